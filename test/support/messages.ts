@@ -2,7 +2,7 @@
  * A second, independent codec for the messages the interop tests exchange.
  *
  * It shares no code with src/wire on purpose: a mistake made once in one encoder and decoder pair cancels itself out,
- * made against this one it shows. It is table-driven and slow, and it keeps what the product's codec may drop: a
+ * made against this one it shows. It is table-driven, and it keeps what the product's codec may drop: a
  * decoded message lists unknown fields, so two servers are compared on every byte they sent that has a meaning.
  *
  * Decoded form: one property per field of the table, scalars with their default when absent, int64/uint64 as bigint,
@@ -19,6 +19,7 @@ interface Field {
   readonly name: string;
   /** A scalar type or the name of another message. */
   readonly type: string;
+  readonly isVarint: boolean;
   readonly repeated: boolean;
   /** Member of a oneof: absent and default are different. */
   readonly optional: boolean;
@@ -148,6 +149,9 @@ ResignResponse 1:header:ResponseHeader
 `;
 
 const messages = parseTables(tables);
+const blanks = new Map<string, Message>();
+/** Up to this length bytes are copied one by one, which is faster than joining buffers. */
+const shortBytesMax = 128;
 
 /** The fields of a message in ascending number. */
 function fieldsOf(name: string): readonly Field[] {
@@ -160,50 +164,44 @@ function fieldsOf(name: string): readonly Field[] {
 export function encodeMessage(name: string, message: Message): Buffer {
   const out: number[] = [];
   const chunks: Uint8Array[] = [];
-  const flush = () => {
-    if (out.length > 0) chunks.push(Uint8Array.from(out.splice(0)));
-  };
-  const known = fieldsOf(name);
-  for (const property of Object.keys(message)) {
-    if (!known.some(field => field.name === property)) throw new Error(`${name} has no field ${property}`);
-  }
-  for (const field of known) {
+  const blank = blankOf(name);
+  for (const property in message) if (!(property in blank)) throw new Error(`${name} has no field ${property}`);
+  for (const field of fieldsOf(name)) {
     const value = message[field.name];
     if (value === undefined) continue;
     for (const item of field.repeated ? (value as readonly Value[]) : [value]) {
       if (!field.repeated && !field.optional && isDefault(item)) continue;
-      if (isVarint(field.type)) {
-        writeVarint(out, BigInt(field.number << 3));
+      if (field.isVarint) {
+        writeVarint(out, field.number << 3);
         writeVarint(out, BigInt.asUintN(64, BigInt(item as bigint | number | boolean)));
         continue;
       }
       const bytes = toBytes(field.type, item);
-      writeVarint(out, BigInt((field.number << 3) | 2));
-      writeVarint(out, BigInt(bytes.length));
-      flush();
-      chunks.push(bytes);
+      writeVarint(out, (field.number << 3) | 2);
+      writeVarint(out, bytes.length);
+      if (bytes.length > shortBytesMax) chunks.push(Buffer.from(out.splice(0)), bytes);
+      else for (let at = 0; at < bytes.length; at += 1) out.push(bytes[at]!);
     }
   }
-  flush();
-  return Buffer.concat(chunks);
+  return chunks.length === 0 ? Buffer.from(out) : Buffer.concat([...chunks, Buffer.from(out)]);
 }
 
 /** Decodes a message completely; throws on bytes that are not a message. */
 export function decodeMessage(name: string, bytes: Uint8Array): Message {
-  const result: Record<string, Value> = {};
+  const result: Record<string, Value> = { ...blankOf(name) };
   const known = fieldsOf(name);
-  for (const field of known) result[field.name] = field.repeated ? [] : defaultOf(field);
+  for (const field of known) if (field.repeated) result[field.name] = [];
   const unknown: string[] = [];
   const reader = new Reader(bytes);
   while (!reader.done) {
-    const tag = Number(reader.varint());
+    const tag = reader.smallVarint();
     const field = known.find(candidate => candidate.number === tag >>> 3);
     const wireType = tag & 7;
-    if (field === undefined || wireType !== (isVarint(field.type) ? 0 : 2)) {
+    if (field === undefined || wireType !== (field.isVarint ? 0 : 2)) {
       unknown.push(`${tag >>> 3}/${wireType}=${reader.skip(wireType)}`);
       continue;
     }
-    const value = isVarint(field.type)
+    const value = field.isVarint
       ? fromVarint(field.type, reader.varint())
       : fromBytes(field.type, reader.lengthDelimited());
     if (field.repeated) (result[field.name] as Value[]).push(value);
@@ -211,6 +209,16 @@ export function decodeMessage(name: string, bytes: Uint8Array): Message {
   }
   if (unknown.length > 0) result.unknown = unknown;
   return result;
+}
+
+/** The message in which every field has its default. */
+function blankOf(name: string): Message {
+  let blank = blanks.get(name);
+  if (blank === undefined) {
+    blank = Object.fromEntries(fieldsOf(name).map(field => [field.name, defaultOf(field)]));
+    blanks.set(name, blank);
+  }
+  return blank;
 }
 
 /** A message as one line of text: bytes quoted (binary ones in hex), absent and default fields left out. */
@@ -246,11 +254,8 @@ function parseField(text: string): Field {
   const match = /^(\d+):(\w+):(\w+)([*?]?)$/.exec(text);
   if (match === null) throw new Error(`bad field ${text}`);
   const [, number, name, type, mark] = match;
-  return { number: Number(number), name: name!, type: type!, repeated: mark === '*', optional: mark === '?' };
-}
-
-function isVarint(type: string): boolean {
-  return ['int64', 'uint64', 'uint32', 'enum', 'bool'].includes(type);
+  const isVarint = ['int64', 'uint64', 'uint32', 'enum', 'bool'].includes(type!);
+  return { number: Number(number), name: name!, type: type!, isVarint, repeated: mark === '*', optional: mark === '?' };
 }
 
 function isDefault(value: Value): boolean {
@@ -282,12 +287,9 @@ function toBytes(type: string, value: Value): Uint8Array {
   return typeof value === 'string' ? Buffer.from(value) : encodeMessage(type, value as Message);
 }
 
-function writeVarint(out: number[], value: bigint): void {
+function writeVarint(out: number[], value: bigint | number): void {
   let rest = value;
-  while (rest >= 0x80n) {
-    out.push(Number(rest & 0x7fn) | 0x80);
-    rest >>= 7n;
-  }
+  for (; rest >= 0x80; rest = BigInt(rest) >> 7n) out.push(Number(BigInt(rest) & 0x7fn) | 0x80);
   out.push(Number(rest));
 }
 
@@ -296,11 +298,16 @@ class Reader {
   #position = 0;
 
   constructor(bytes: Uint8Array) {
-    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.#bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
 
   get done(): boolean {
     return this.#position === this.#bytes.length;
+  }
+
+  /** A tag or a length. */
+  smallVarint(): number {
+    return this.#bytes[this.#position]! < 0x80 ? this.#bytes[this.#position++]! : Number(this.varint());
   }
 
   varint(): bigint {
@@ -315,7 +322,7 @@ class Reader {
   }
 
   lengthDelimited(): Buffer {
-    return this.#take(Number(this.varint()));
+    return this.#take(this.smallVarint());
   }
 
   skip(wireType: number): string {
