@@ -301,6 +301,7 @@ export class Member implements Turning {
     this.#openCalls.endAll(EtcdErrorCode.Stopped);
     this.#upkeep.stateReplaced();
     this.#snapshotSender.abandon();
+    this.#snapshotReceiver.abandon();
     this.#host.flush();
     this.#open.state.store.commitIfRoom();
     this.#indexImages.close();
@@ -421,6 +422,7 @@ export class Member implements Turning {
     this.#leases.tick(this.#nowMs, this.#requestTimeoutMs);
     this.#membership.tick(this.#nowMs, this.#requestTimeoutMs);
     this.#peers.tick(this.#nowMs);
+    this.#snapshotReceiver.tick(this.#nowMs);
     this.#streams.checkLeader(this.#nowMs, this.#hasLeader());
   }
 

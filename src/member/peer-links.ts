@@ -217,6 +217,8 @@ export class PeerLinks {
 
   /** Sends a piece of a snapshot. Returns false if the ring has no room now. */
   sendChunk(to: MemberId, transferId: number, sequence: number, payload: Uint8Array): boolean {
+    // A short piece would overtake a long one that waits for room, and the peer takes pieces in order only.
+    if (this.isBackedUp(to)) return false;
     return this.#sendUrgent(to, EnvelopeKind.SnapshotChunk, sequence & 0xffff, transferId, payload);
   }
 

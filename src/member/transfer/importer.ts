@@ -94,9 +94,9 @@ export class StateImporter {
     return { appliedIndex: end.appliedIndex, appliedTerm: end.appliedTerm };
   }
 
-  /** Abandons the import and removes its directory. Has no effect after finish() or a second time. */
+  /** Abandons an import that the log has not installed, finished or not, and removes its directory. */
   abandon(): void {
-    if (this.#state !== 'open') return;
+    if (this.#state === 'abandoned') return;
     this.#state = 'abandoned';
     void this.#environment.close();
     this.#options.disk.files.remove(this.#target);

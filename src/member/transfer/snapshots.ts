@@ -10,7 +10,8 @@
  *     last piece: the MsgSnap itself            -->  verify, hand MsgSnap to Raft, which installs the store
  *
  * A piece is one byte of kind and its payload. Pieces can get lost in a full ring or a cut link. A transfer without
- * progress for `stallMs` is abandoned, and Raft, which is told, starts another.
+ * progress for `stallMs` is abandoned, and Raft, which is told, starts another. The follower removes its half
+ * of the store a while later, because there may be no other transfer to replace it.
  *
  * Invariants: pieces are accepted strictly in order. A store becomes visible only after all pieces of one transfer.
  */
@@ -163,6 +164,7 @@ export class SnapshotReceiver {
   #from: MemberId = 0n;
   #transferId = 0;
   #nextSequence = 0;
+  #progressMs = 0;
 
   constructor(createImporter: () => StateImporter, cells: MetricCells) {
     this.#cells = cells;
@@ -182,8 +184,7 @@ export class SnapshotReceiver {
     const fresh = from !== this.#from || transferId !== this.#transferId;
     if (fresh) {
       if (sequence !== 0 || payload[0] !== Piece.state) return { acknowledge: false };
-      if (this.#importer !== undefined) this.#failed();
-      this.#importer?.abandon();
+      this.abandon();
       this.#importer = this.#create();
       if (this.#importer === undefined) return { acknowledge: false };
       this.#startedMs = performance.now();
@@ -199,6 +200,7 @@ export class SnapshotReceiver {
     try {
       if (payload[0] === Piece.state) {
         importer.write(payload.subarray(1));
+        this.#progressMs = performance.now();
         return { acknowledge: true };
       }
       const finishMs = performance.now();
@@ -208,13 +210,25 @@ export class SnapshotReceiver {
       // A damaged piece or a full disk ends this transfer but not the member. The sender notices and starts another.
       const isDamaged = error instanceof StorageError && error.kind === StorageErrorKind.Corrupt;
       if (!isDamaged && !isShortage(error)) throw error;
-      importer.abandon();
-      this.#failed();
-      this.#importer = undefined;
+      this.abandon();
       return { acknowledge: false };
     }
     this.#importer = undefined;
     return { acknowledge: true, received: { message: decodeMessage(payload.subarray(1)), importer } };
+  }
+
+  /** Called each tick: abandons a transfer that its sender has given up. */
+  tick(nowMs: number): void {
+    if (nowMs - this.#progressMs > 2 * stallMs) this.abandon();
+  }
+
+  /** Ends the transfer under way, if there is one, and removes what it has brought. */
+  abandon(): void {
+    if (this.#importer === undefined) return;
+    this.#importer.abandon();
+    this.#importer = undefined;
+    this.#count(PeerScalar.snapshotReceivesInflight, -1);
+    this.#count(PeerScalar.snapshotReceiveFailures, 1);
   }
 
   /** Returns undefined if the disk has no room. */
@@ -235,11 +249,6 @@ export class SnapshotReceiver {
     this.#cells.observe(Histogram.dbSnapshotFsync, (nowMs - finishMs) / 1_000);
     this.#cells.observe(Histogram.dbSnapshotSave, seconds);
     if (this.#cellsAt !== undefined) this.#cells.observe(PeerHistogram.snapshotReceive, seconds, this.#cellsAt);
-  }
-
-  #failed(): void {
-    this.#count(PeerScalar.snapshotReceivesInflight, -1);
-    this.#count(PeerScalar.snapshotReceiveFailures, 1);
   }
 
   #count(cell: number, amount: number): void {
