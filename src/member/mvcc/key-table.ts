@@ -48,7 +48,8 @@ const ROW_OFFSET_MASK = 2 ** ROW_CHUNK_SHIFT - 1;
 const OLDER_CHUNK_SHIFT = 16;
 const OLDER_OFFSET_MASK = 2 ** OLDER_CHUNK_SHIFT - 1;
 const SHARD_MASK = 255;
-const SHARD_CAPACITY_MIN = 16;
+/** V8 keeps an array of 64 bytes in its own heap, where 256 of them cost next to nothing. */
+const SHARD_CAPACITY_MIN = 8;
 
 /** One memory, seen as numbers and as bytes. */
 interface RowChunk {

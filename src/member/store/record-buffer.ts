@@ -112,7 +112,7 @@ export class RecordBuffer {
     }
     let block = this.#blocks[this.#block];
     if (block === undefined) {
-      block = new Uint8Array(BLOCK_BYTES);
+      block = memoryLike(0, BLOCK_BYTES);
       this.#blocks[this.#block] = block;
     }
     const start = this.#used;

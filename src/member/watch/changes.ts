@@ -32,6 +32,7 @@ export class Changes {
   }
 
   clear(): void {
+    if (this.mains.length === 0) return;
     this.mains.length = 0;
     this.tombstones.length = 0;
     this.#records.length = 0;
