@@ -29,14 +29,18 @@ import { SimulatedMember } from './member.js';
 import { VirtualTime } from './time.js';
 import { Trace } from './trace.js';
 
+/** What makes rare paths common when it is small. */
+export interface SimulatedLimits extends MemberLimits {
+  /** The capacity of every ring; default 64 KiB. */
+  readonly ringBytes?: number;
+}
+
 export interface ClusterOptions {
   readonly seed: number;
   /** Default 3. */
   readonly members?: number;
   readonly settings?: Partial<MemberSettings>;
-  /** What makes rare paths common when it is small. */
-  readonly limits?: MemberLimits;
-  readonly ringBytes?: number;
+  readonly limits?: SimulatedLimits;
   /** Told what happens, for people. */
   readonly tell?: ((nowMs: number, text: string) => void) | undefined;
 }
@@ -232,7 +236,7 @@ export class SimulatedCluster {
   }
 
   #createLink(): LinkBuffers {
-    return createLink(this.#options.ringBytes ?? 64 << 10);
+    return createLink(this.#options.limits?.ringBytes ?? 64 << 10);
   }
 
   #connection({ position: own }: SimulatedMember, { position, identity, bell }: SimulatedMember): PeerConnection {

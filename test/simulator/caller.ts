@@ -1,4 +1,5 @@
 /** Asks the members of a simulated cluster, and notes for the judges what clients asked and heard. */
+import type { Waiter } from '../../src/host/member/port.js';
 import type { SimulatedCluster } from '../../src/simulator/cluster.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import { Method } from '../../src/wire/methods.js';
@@ -28,6 +29,10 @@ export class Caller {
   revision = 1n;
   /** Of the latest deletion that had an effect. */
   deletion = 1n;
+  /** Greatest revision up to which a compaction was asked for. */
+  compaction = 0n;
+  /** The methods of the calls that have not ended, by their waiters. */
+  readonly open = new Map<Waiter, Method>();
   readonly #cluster: SimulatedCluster;
 
   constructor(cluster: SimulatedCluster) {
@@ -43,25 +48,25 @@ export class Caller {
     principal?: Uint8Array,
   ): void {
     const { trace, time } = this.#cluster;
-    let isOver = false;
-    const waiter = {
+    const waiter: Waiter = {
       reply: (bytes: Uint8Array) => {
-        isOver = true;
+        this.open.delete(waiter);
         trace.addBytes(bytes);
-        const copy = bytes.slice();
+        const copy = Buffer.from(bytes);
         // Never from within the drain: what follows may take a member down.
         time.after(0, () => answered?.(copy));
       },
       end: (code: number) => {
-        isOver = true;
+        this.open.delete(waiter);
         trace.add(code);
         time.after(0, () => refused?.(code));
       },
     };
+    this.open.set(waiter, method);
     const id = member.port.open(method, request, false, waiter, principal, principal === undefined);
     if (withinMs === undefined) return;
     time.after(withinMs, () => {
-      if (isOver) return;
+      if (!this.open.delete(waiter)) return;
       member.port.cancel(id);
       refused?.(0);
     });

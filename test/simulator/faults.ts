@@ -162,6 +162,7 @@ export class Faults {
       // What happened at the revision itself stays: a deletion, too.
       const revision = prng.nextBelow(2) === 0 ? deletion : now - BigInt(prng.nextBelow(20));
       const request = { revision: revision > 1n ? revision : 1n, physical: prng.nextBelow(2) === 0 };
+      if (request.revision > this.#caller.compaction) this.#caller.compaction = request.revision;
       const answered = (): void => this.#watchers.lookFrom(member, request.revision);
       this.#caller.ask(member, Method.KvCompact, encodeMessage('CompactionRequest', request), { answered });
     },
@@ -171,8 +172,13 @@ export class Faults {
       const old = others[prng.nextBelow(Math.max(1, others.length))];
       if (old !== undefined && up.length === present.length && this.areOver) this.#replacements.replace(old);
     },
+    'power in a replacement': prng => {
+      this.#kinds.replacement(prng);
+      // A change of the configuration takes a few calls of each disk.
+      for (const { disk } of this.#cluster.up) if (prng.nextBelow(2) === 0) disk.cutAfter(prng.nextBelow(12));
+    },
     storm: prng => {
-      const kinds = faultKinds.filter(kind => kind !== 'storm' && kind !== 'replacement');
+      const kinds = faultKinds.filter(kind => kind !== 'storm' && !kind.endsWith('replacement'));
       for (let left = 2 + prng.nextBelow(3); left > 0; left -= 1) {
         this.begin({ kind: kinds[prng.nextBelow(kinds.length)]!, after: 0, seed: prng.nextUint32() });
       }

@@ -1,5 +1,7 @@
 /** What clients and watchers of a simulated cluster have seen: all that the judges know. */
 
+import { compareBytes } from '../../src/base/bytes.js';
+import type { ModelChange } from '../support/kv-model.js';
 import type { Message } from '../support/messages.js';
 import type { MethodName } from '../support/programs.js';
 
@@ -44,11 +46,22 @@ export interface Held {
   untilMs: number;
 }
 
+/** A snapshot that a client has received whole. */
+export interface Snapshot {
+  readonly member: string;
+  /** The member had answered with this revision before the snapshot was asked for. */
+  readonly revisionMin: bigint;
+  /** No compaction beyond this revision had been asked for. */
+  readonly compactedMax: bigint;
+  readonly records: readonly ModelChange[];
+}
+
 export interface History {
   readonly calls: readonly Call[];
   readonly watched: readonly Watched[];
   readonly leases: readonly Leased[];
   readonly held: readonly Held[];
+  readonly snapshots: readonly Snapshot[];
 }
 
 /** A promise was broken. */
@@ -63,11 +76,23 @@ export class Broken extends Error {
 }
 
 export function latin(bytes: unknown): string {
-  const { buffer, byteOffset, length } = bytes as Uint8Array;
-  return Buffer.from(buffer, byteOffset, length).toString('latin1');
+  return Buffer.prototype.latin1Slice.call(bytes);
 }
 
-/** For people, and for comparing: bytes as text, without what is undefined. */
+/** Whether two messages or changes are equal in depth. A field that is undefined counts as absent. */
+export function isSame(left: unknown, right: unknown): boolean {
+  if (left === right) return true;
+  if (typeof left !== 'object' || typeof right !== 'object' || left === null || right === null) return false;
+  if (left instanceof Uint8Array) return right instanceof Uint8Array && compareBytes(left, right) === 0;
+  if (Array.isArray(left)) {
+    return Array.isArray(right) && left.length === right.length && left.every((item, at) => isSame(item, right[at]));
+  }
+  for (const name in left) if (!isSame((left as Message)[name], (right as Message)[name])) return false;
+  for (const name in right) if (!(name in left) && (right as Message)[name] !== undefined) return false;
+  return true;
+}
+
+/** For people: bytes as text, without what is undefined. */
 export function textOf(value: unknown): string {
   if (value instanceof Uint8Array) return JSON.stringify(latin(value));
   if (typeof value === 'bigint') return `${value}`;
@@ -83,4 +108,16 @@ export function textOf(value: unknown): string {
 
 export function revisionOf(message: Message): bigint {
   return (message.header as Message).revision as bigint;
+}
+
+/** A KeyValue as the model has it. */
+export function kvOf(kv: Message): NonNullable<ModelChange['kv']> {
+  return {
+    key: latin(kv.key),
+    create: kv.create_revision as bigint,
+    mod: kv.mod_revision as bigint,
+    version: kv.version as bigint,
+    value: latin(kv.value),
+    lease: kv.lease as bigint,
+  };
 }

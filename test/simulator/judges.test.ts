@@ -28,7 +28,7 @@ function get(value: string | undefined, calledMs: number, returnedMs: number, re
   return { method: 'Range', request: full('RangeRequest', { key }), calledMs, answer: { response, returnedMs } };
 }
 
-const history = (...calls: Call[]): History => ({ calls, watched: [], leases: [], held: [] });
+const history = (...calls: Call[]): History => ({ calls, watched: [], leases: [], held: [], snapshots: [] });
 const breaks = (judge: string) => (error: unknown) => error instanceof Broken && error.judge === judge;
 
 test('the search: calls at one time in any order, stale reads never', () => {

@@ -1,13 +1,13 @@
 /** Everything that a seed decides about a run, as data: so that a run can be made shorter and still be the same one. */
 import { Prng } from '../../src/base/prng.js';
-import type { MemberLimits } from '../../src/member/member.js';
+import type { SimulatedLimits } from '../../src/simulator/cluster.js';
 import type { MemberSettings } from '../../src/transport/control.js';
 
 export const faultKinds = [
   ...(['power', 'power in a call', 'kill', 'pause', 'isolated', 'deaf', 'mute', 'halves', 'lossy'] as const),
   ...(['slow disk', 'failing disk', 'full disk', 'lying disk', 'rot', 'clock', 'blackout', 'storm'] as const),
   ...(['duel', 'relay', 'fork', 'usurper', 'echoes', 'hand-over'] as const),
-  ...(['defragmentation', 'compaction', 'replacement'] as const),
+  ...(['defragmentation', 'compaction', 'replacement', 'power in a replacement'] as const),
 ];
 export type FaultKind = (typeof faultKinds)[number];
 
@@ -31,7 +31,7 @@ export interface Plan {
   readonly logins: boolean;
   readonly faults: readonly Fault[];
   readonly settings: Partial<MemberSettings>;
-  readonly limits: MemberLimits;
+  readonly limits: SimulatedLimits;
 }
 
 /** A short life: two hundred calls, a handful of faults. */
@@ -63,6 +63,7 @@ export function planOf(seed: number, calls = 200): Plan {
           cacheBytesMax: oneOf(0, 4096),
           inflightMessagesMax: oneOf(1, 8, 512),
           messageBytesMax: oneOf(1, 512, 1 << 20),
+          ringBytes: oneOf(2 << 10, 8 << 10, 64 << 10),
         }
       : {},
   };

@@ -2,6 +2,7 @@
  * The life of a simulated cluster by plan, and what is judged at its end:
  *
  *   founded ─> clients call while faults come and go ─> all heals ─> a write succeeds, hashes are equal ─> judges
+ *           ─> the clients leave, and the members hold nothing for them
  */
 import { Prng } from '../../src/base/prng.js';
 import { SimulatedCluster } from '../../src/simulator/cluster.js';
@@ -16,11 +17,14 @@ import { judgeAnswers } from './judges/answers.js';
 import { judgeWatches, truthOf } from './judges/events.js';
 import { judgeLeases } from './judges/leases.js';
 import { judgeLocks } from './judges/locks.js';
+import { judgeLogs, leakOf } from './judges/members.js';
 import { judgeRealTime } from './judges/real-time.js';
 import { judgeBySearch } from './judges/search.js';
+import { judgeSnapshots } from './judges/snapshots.js';
 import { Logins } from './logins.js';
 import type { Plan } from './plan.js';
 import { Requests } from './requests.js';
+import { Snapshots } from './snapshots.js';
 import { Watchers } from './watchers.js';
 
 export interface Outcome {
@@ -57,6 +61,7 @@ class Story {
   readonly #watchers: Watchers;
   readonly #holders: Holders;
   readonly #logins: Logins;
+  readonly #snapshots: Snapshots;
   readonly #faults: Faults;
   readonly #prng: Prng;
   #begun = 0;
@@ -72,6 +77,7 @@ class Story {
     this.#watchers = new Watchers(cluster, prng);
     this.#holders = new Holders(cluster, this.#caller, prng);
     this.#logins = new Logins(cluster, this.#caller, prng);
+    this.#snapshots = new Snapshots(cluster, this.#caller, prng);
     this.#faults = new Faults(cluster, this.#caller, this.#requests, this.#watchers);
   }
 
@@ -94,6 +100,8 @@ class Story {
     this.#until(60_000, 'not all members are ready although everything is healed', isWell);
     const last = this.#settle();
     const isWhole = this.#judge(last);
+    judgeLogs(cluster.present);
+    this.#leave();
     const answered = this.#caller.calls.filter(({ answer }) => answer !== undefined).length;
     return {
       ...{ hash: cluster.trace.hash, simulatedMs: cluster.time.nowMs - 1_000, turns: cluster.turns, answered },
@@ -129,17 +137,20 @@ class Story {
       this.#holders.lease(member, ended);
     } else {
       if (dice === 3) this.#watchers.look(member, this.#caller.revision);
+      if (dice === 4) this.#snapshots.take(member);
       const { method, request } = this.#requests.next(this.#caller.revision);
       this.#caller.call(member, method, request, { answered: ended, refused: ended });
     }
   }
 
-  /** A last write, equal hashes at its revision, and everybody has heard of it. */
+  /** A last write, equal hashes at its revision, and everybody has heard of it. `atMs`: when it was called. */
   #settle(): { readonly revision: bigint; readonly atMs: number } {
     const cluster = this.#cluster;
     const { time } = cluster;
     let last = 0n;
+    let atMs = 0;
     const put = (): void => {
+      atMs = time.nowMs;
       const answered = (response: Message): void => {
         last = revisionOf(response);
       };
@@ -148,7 +159,6 @@ class Story {
     };
     put();
     this.#until(60_000, 'no write succeeds although everything is healed', () => last > 0n);
-    const atMs = time.nowMs;
     const hashes = new Map<string, string>();
     const ask = (member: SimulatedMember): void => {
       const answered = (reply: Uint8Array): void => {
@@ -167,14 +177,31 @@ class Story {
     return { revision: last, atMs };
   }
 
+  /** B2: every call ends, and nothing of calls, watchers and transfers stays behind. */
+  #leave(): void {
+    const cluster = this.#cluster;
+    const { time } = cluster;
+    this.#watchers.leave();
+    for (const untilMs = time.nowMs + 60_000; ; ) {
+      // Members publish their gauges once a tick.
+      cluster.run(time.nowMs + 2 * cluster.settings.heartbeatIntervalMs, () => false);
+      const [method] = this.#caller.open.values();
+      const leak = method === undefined ? leakOf(cluster.present) : `a call of method ${method} never ends`;
+      if (leak === undefined) return;
+      if (time.nowMs > untilMs) throw new Broken('leaks', leak);
+    }
+  }
+
   /** Returns whether everything could be judged: up to the last write, although leases go on ending. */
   #judge({ revision, atMs }: { readonly revision: bigint; readonly atMs: number }): boolean {
     const { watched } = this.#watchers;
     const { leases, held } = this.#holders;
-    const calls = this.#caller.calls.map(({ answer, ...call }) =>
-      answer === undefined || answer.returnedMs > atMs ? call : { ...call, answer },
-    );
-    const history: History = { calls, watched, leases, held };
+    const calls = this.#caller.calls.map(call => {
+      const { answer, method, request, calledMs } = call;
+      const isLater = answer !== undefined && answer.returnedMs >= atMs && revisionOf(answer.response) > revision;
+      return isLater ? { method, request, calledMs } : call;
+    });
+    const history: History = { calls, watched, leases, held, snapshots: this.#snapshots.taken };
     judgeRealTime(history);
     judgeBySearch(history);
     judgeLeases(history);
@@ -183,6 +210,7 @@ class Story {
     if (!truth.isWhole) return false;
     judgeWatches(history, truth);
     judgeAnswers(history, truth);
+    judgeSnapshots(history, truth);
     return true;
   }
 }

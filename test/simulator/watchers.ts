@@ -13,6 +13,9 @@ export class Watchers {
   readonly #prng: Prng;
   /** The next revision that each place of everything waits for. */
   readonly #next = new Map<number, bigint>();
+  /** What ends each stream, unless it is over. */
+  readonly #cancels = new Set<() => void>();
+  #hasLeft = false;
 
   constructor(cluster: SimulatedCluster, prng: Prng) {
     this.#cluster = cluster;
@@ -22,6 +25,12 @@ export class Watchers {
   /** Whether each of those that watch everything has heard of the revision. */
   haveHeardOf(revision: bigint): boolean {
     return [...this.#next.values()].every(next => next > revision);
+  }
+
+  /** All watchers hang up, and no more come. */
+  leave(): void {
+    this.#hasLeft = true;
+    for (const cancel of this.#cancels) cancel();
   }
 
   /** At this place, from `from` on: another one goes on when its member has gone. */
@@ -71,6 +80,7 @@ export class Watchers {
     moved: (next: bigint) => void,
     ended: (delayMs: number) => void,
   ): void {
+    if (this.#hasLeft) return;
     const { port } = member;
     const { from, key, end, previous, heard } = watched;
     const received = (body: Uint8Array, _given: boolean, head: Uint8Array | undefined): void => {
@@ -90,6 +100,7 @@ export class Watchers {
     const waiter = { received, ended: () => ended(100) };
     const stream: number = port.openStream(Method.Watch, false, waiter, undefined, true);
     if (stream === -1) return;
+    this.#cancels.add(() => port.cancel(stream));
     this.watched.push(watched);
     const request = {
       ...{ key: Buffer.from(key, 'latin1'), range_end: Buffer.from(end, 'latin1'), start_revision: from },

@@ -5,7 +5,7 @@
 import { KvModel, type ModelChange } from '../../support/kv-model.js';
 import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
 import { methods } from '../../support/programs.js';
-import { Broken, type Call, type History, revisionOf, textOf } from '../history.js';
+import { Broken, type Call, type History, isSame, revisionOf, textOf } from '../history.js';
 import type { Truth } from './events.js';
 
 export function judgeAnswers(history: History, truth: Truth): void {
@@ -62,12 +62,12 @@ class AnswerJudge {
   /** The answer and the effect of a call, made behind what the model holds now. */
   #check(call: Call, effect: readonly ModelChange[]): void {
     const { answer, changes } = this.#try(call);
-    const given = comparable(call.method, call.answer!.response);
-    const expected = 'error' in answer ? answer.error : comparable(call.method, answer.response);
-    if (given !== expected) {
-      throw new Broken('answers', `${textOf(call.request)} was answered ${given}, not ${expected}`);
+    const given = comparable(call.answer!.response);
+    const expected = 'error' in answer ? answer.error : comparable(throughWire(call.method, answer.response));
+    if (!isSame(given, expected)) {
+      throw new Broken('answers', `${textOf(call.request)} was answered ${textOf(given)}, not ${textOf(expected)}`);
     }
-    if (textOf(changes) !== textOf(effect)) {
+    if (!isSame(changes, effect)) {
       throw new Broken('answers', `${textOf(call)} changed ${textOf(effect)}, not ${textOf(changes)}`);
     }
   }
@@ -81,8 +81,7 @@ class AnswerJudge {
   }
 
   #explain(group: readonly ModelChange[], unknown: Call[]): void {
-    const wanted = textOf(group);
-    const at = unknown.findIndex(call => textOf(this.#try(call).changes) === wanted);
+    const at = unknown.findIndex(call => isSame(this.#try(call).changes, group));
     if (at >= 0) {
       unknown.splice(at, 1);
       return;
@@ -92,7 +91,7 @@ class AnswerJudge {
     const attached = [...state.values()].filter(kv => kv.lease === lease).map(({ key }) => key);
     const isEnd = lease !== 0n && group.every(({ kv }) => kv === undefined);
     if (isEnd && textOf(attached) === textOf(group.map(({ key }) => key))) return;
-    throw new Broken('answers', `nobody asked for ${wanted}`);
+    throw new Broken('answers', `nobody asked for ${textOf(group)}`);
   }
 }
 
@@ -108,9 +107,13 @@ export function wrote(method: Call['method'], response: Message): boolean {
   );
 }
 
-/** As it would be on the wire, with nothing of the header but the revision. */
-function comparable(method: Call['method'], response: Message): string {
+/** The model's response as a client would decode it, with every default. */
+function throughWire(method: Call['method'], response: Message): Message {
   const name = methods[method].response;
-  const { header, ...rest } = decodeMessage(name, encodeMessage(name, response));
-  return textOf({ revision: (header as Message).revision, ...rest });
+  return decodeMessage(name, encodeMessage(name, response));
+}
+
+/** With nothing of the header but the revision. */
+function comparable(response: Message): Message {
+  return { ...response, header: revisionOf(response) };
 }

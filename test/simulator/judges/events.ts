@@ -5,7 +5,7 @@
 
 import type { ModelChange } from '../../support/kv-model.js';
 import type { Message } from '../../support/messages.js';
-import { Broken, type History, latin, revisionOf, textOf, type Watched } from '../history.js';
+import { Broken, type History, isSame, kvOf, latin, revisionOf, textOf, type Watched } from '../history.js';
 
 export interface Truth {
   /** Ascending by revision and place in it. */
@@ -22,7 +22,7 @@ export function truthOf({ watched }: History, last: bigint): Truth {
     for (const [main, changes] of byRevision(watcher)) {
       const known = revisions.get(main);
       if (known === undefined) revisions.set(main, { changes, from: watcher });
-      else if (textOf(known.changes) !== textOf(changes)) {
+      else if (!isSame(known.changes, changes)) {
         const both = `${known.from.member}: ${textOf(known.changes)}, ${watcher.member}: ${textOf(changes)}`;
         throw new Broken('events', `members tell revision ${main} differently: ${both}`);
       }
@@ -51,13 +51,6 @@ function byRevision({ heard }: Watched): Map<bigint, ModelChange[]> {
     }
   }
   return found;
-}
-
-function kvOf(kv: Message): NonNullable<ModelChange['kv']> {
-  return {
-    ...{ key: latin(kv.key), create: kv.create_revision as bigint, mod: kv.mod_revision as bigint },
-    ...{ version: kv.version as bigint, value: latin(kv.value), lease: kv.lease as bigint },
-  };
 }
 
 /** What each watcher heard, against the truth. */
@@ -121,5 +114,5 @@ function judgePrevious(
   const kv = event.kv as Message;
   const name = latin(kv.key);
   const before = truth.findLast(change => change.key === name && change.main < (kv.mod_revision as bigint));
-  if (before !== undefined && textOf(before.kv) !== textOf(kvOf(given))) broken('W8: the previous value', event);
+  if (before !== undefined && !isSame(before.kv, kvOf(given))) broken('W8: the previous value', event);
 }

@@ -29,11 +29,30 @@ export function judgeBySearch({ calls }: History): number {
   }
   let undecided = 0;
   for (const [key, steps] of byKey) {
-    const verdict = search(steps);
+    const verdict = search(withoutUnseen(steps));
     if (verdict === undefined) undecided += 1;
     if (verdict === false) throw new Broken('search', `no order explains the answers for ${key}: ${textOf(steps)}`);
   }
   return undecided;
+}
+
+/**
+ * Leaves out unanswered puts of values that no answer shows. They explain nothing, and each of them would double the
+ * number of orders to try.
+ */
+function withoutUnseen(steps: readonly Step[]): Step[] {
+  const seen = new Set(steps.map(({ call }) => valueFoundBy(call)));
+  return steps.filter(
+    ({ call: { answer, method, request } }) =>
+      answer !== undefined || method !== 'Put' || seen.has(latin(request.value)),
+  );
+}
+
+/** The value that the key had according to the call's answer; undefined if the answer shows none. */
+function valueFoundBy({ answer }: Call): string | undefined {
+  const { kvs, prev_kvs = kvs, prev_kv } = answer?.response ?? {};
+  const kv = (prev_kv ?? (prev_kvs as Message[] | undefined)?.[0]) as Message | undefined;
+  return kv === undefined ? undefined : latin(kv.value);
 }
 
 function isRange({ range_end }: Message): boolean {
@@ -76,18 +95,10 @@ function search(steps: readonly Step[]): boolean | undefined {
 }
 
 /** The key's value behind the call; undefined: it cannot have been made here. */
-function apply(
-  { method, request, answer }: Call,
-  value: string | undefined,
-): { value: string | undefined } | undefined {
-  const response = answer?.response;
-  if (method === 'Range') {
-    const [kv] = response!.kvs as Message[];
-    return (kv === undefined ? undefined : latin(kv.value)) === value ? { value } : undefined;
-  }
-  if (response !== undefined && request.prev_kv === true) {
-    const previous = (method === 'Put' ? response.prev_kv : (response.prev_kvs as Message[])[0]) as Message | undefined;
-    if ((previous === undefined ? undefined : latin(previous.value)) !== value) return undefined;
-  }
+function apply(call: Call, value: string | undefined): { value: string | undefined } | undefined {
+  const { method, request, answer } = call;
+  const showsValue = answer !== undefined && (method === 'Range' || request.prev_kv === true);
+  if (showsValue && valueFoundBy(call) !== value) return undefined;
+  if (method === 'Range') return { value };
   return { value: method === 'Put' ? latin(request.value) : undefined };
 }

@@ -1,0 +1,64 @@
+/** Clients that take snapshots. They read the member's stream as the task does that makes etcd's file of it. */
+import type { Prng } from '../../src/base/prng.js';
+import { visitTuple } from '../../src/member/transfer/content.js';
+import { TupleStream } from '../../src/member/transfer/tuples.js';
+import type { SimulatedCluster } from '../../src/simulator/cluster.js';
+import type { SimulatedMember } from '../../src/simulator/member.js';
+import { messageOverheadBytes } from '../../src/transport/stream-credit.js';
+import { Method } from '../../src/wire/methods.js';
+import type { ModelChange } from '../support/kv-model.js';
+import { decodeMessage, type Message } from '../support/messages.js';
+import type { Caller } from './caller.js';
+import { kvOf, revisionOf, type Snapshot } from './history.js';
+
+export class Snapshots {
+  readonly taken: Snapshot[] = [];
+  readonly #cluster: SimulatedCluster;
+  readonly #caller: Caller;
+  readonly #prng: Prng;
+
+  constructor(cluster: SimulatedCluster, caller: Caller, prng: Prng) {
+    this.#cluster = cluster;
+    this.#caller = caller;
+    this.#prng = prng;
+  }
+
+  /** Begins with a linearizable read, as `cluster.snapshot()` does: the snapshot must have what that has seen. */
+  take(member: SimulatedMember): void {
+    const { incarnation } = member;
+    const answered = (response: Message): void => {
+      if (member.incarnation === incarnation && !member.disk.isRotten) this.#receive(member, revisionOf(response));
+    };
+    this.#caller.call(member, 'Range', { key: Buffer.from('snapshot') }, { answered });
+  }
+
+  #receive({ port, identity }: SimulatedMember, revisionMin: bigint): void {
+    const messages: Uint8Array[] = [];
+    const received = (message: Uint8Array): void => {
+      messages.push(Buffer.from(message));
+      port.credit(stream, message.length + messageOverheadBytes);
+    };
+    const ended = (code: number): void => {
+      if (code !== 0) return;
+      const { compaction: compactedMax } = this.#caller;
+      // The first message is the head of the stream.
+      this.taken.push({ member: identity.name, revisionMin, compactedMax, records: recordsOf(messages.slice(1)) });
+    };
+    const stream: number = port.openStream(Method.Snapshot, false, { received, ended }, undefined, true);
+    const givesUp = stream !== -1 && this.#prng.nextBelow(4) === 0;
+    if (givesUp) this.#cluster.time.after(this.#prng.nextFloat(), () => port.cancel(stream));
+  }
+}
+
+/** Throws StorageError if the frames are not a whole state. */
+function recordsOf(frames: readonly Uint8Array[]): ModelChange[] {
+  const records: ModelChange[] = [];
+  const record = (main: number, sub: number, isTombstone: boolean, value: Uint8Array): void => {
+    const kv = kvOf(decodeMessage('KeyValue', value));
+    records.push({ main: BigInt(main), sub: BigInt(sub), key: kv.key, kv: isTombstone ? undefined : kv });
+  };
+  const tuples = new TupleStream((key, value) => visitTuple(key, value, { entry: () => {}, record }));
+  for (const frame of frames) tuples.write(frame);
+  tuples.finish();
+  return records;
+}
