@@ -227,7 +227,8 @@ export class Lessor {
     let passMs = mostMs;
     let waitMs = 0;
     for (const { id, expiryMs, ttlSeconds } of this.#leases.values()) {
-      const dueMs = Math.max(expiryMs - nowMs, SCAN_INTERVAL_MS);
+      // Whole milliseconds: with fractions, rounding could end the jump just before the expiry.
+      const dueMs = Math.max(Math.ceil(expiryMs - nowMs), SCAN_INTERVAL_MS);
       if (expiryMs <= nowMs || held.has(id) || dueMs > mostMs) continue;
       passMs = Math.min(passMs, dueMs);
       waitMs = Math.max(waitMs, HOLDER_COMES_MS - (nowMs - (expiryMs - ttlSeconds * 1_000)));

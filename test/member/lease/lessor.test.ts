@@ -280,3 +280,16 @@ test('a lease that still has keys is not removed', () => {
   lessor.remove(5n);
   lessor.check();
 });
+
+test('a jump in time ends where the next lease is due, whatever fractions the clock has', () => {
+  for (let step = 1; step <= 200; step += 1) {
+    const lessor = primary();
+    lessor.advance(step / 7);
+    lessor.grant(5n, 60n);
+    const [nowMs, aheadMs] = [1_000 + step / 3, step / 11];
+    lessor.advance(nowMs + aheadMs);
+    const { passMs } = lessor.foresee(600_000, new Set());
+    // The member adds the jump to its lead over real time.
+    assert.deepEqual(dueAt(lessor, nowMs + (aheadMs + passMs)), [5n], `step ${step}`);
+  }
+});
