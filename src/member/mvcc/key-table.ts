@@ -48,8 +48,7 @@ const ROW_OFFSET_MASK = 2 ** ROW_CHUNK_SHIFT - 1;
 const OLDER_CHUNK_SHIFT = 16;
 const OLDER_OFFSET_MASK = 2 ** OLDER_CHUNK_SHIFT - 1;
 const SHARD_MASK = 255;
-/** V8 keeps an array of 64 bytes in its own heap, where 256 of them cost next to nothing. */
-const SHARD_CAPACITY_MIN = 8;
+const SHARD_CAPACITY_MIN = 16;
 
 /** One memory, seen as numbers and as bytes. */
 interface RowChunk {
@@ -62,7 +61,7 @@ export class KeyTable {
   before: BeforeImages | undefined;
   readonly #rows = new Slabs<RowChunk>(ROW_CHUNK_SHIFT, length => rowChunk(new Float64Array(length)));
   readonly #older = new Slabs<Float64Array>(OLDER_CHUNK_SHIFT, length => new Float64Array(length));
-  readonly #shards: Int32Array[] = Array.from({ length: SHARD_MASK + 1 }, () => new Int32Array(SHARD_CAPACITY_MIN * 2));
+  readonly #shards = emptyShards();
   readonly #shardSizes = new Int32Array(SHARD_MASK + 1);
 
   /** The slot of a key, or -1. */
@@ -430,6 +429,13 @@ function hashOf(key: Uint8Array): number {
   hash ^= hash >>> 16;
   hash = Math.imul(hash, 0x85ebca6b);
   return hash ^ (hash >>> 13);
+}
+
+/** They begin as parts of one array, because each allocation outside of V8's heap costs microseconds. */
+function emptyShards(): Int32Array[] {
+  const length = SHARD_CAPACITY_MIN * 2;
+  const all = new Int32Array((SHARD_MASK + 1) * length);
+  return Array.from({ length: SHARD_MASK + 1 }, (_, at) => all.subarray(at * length, (at + 1) * length));
 }
 
 /** Where a shard has room for a new entry of this hash. */

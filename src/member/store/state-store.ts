@@ -163,7 +163,7 @@ export class StateStore {
     }
   }
 
-  private constructor(environment: Environment, { disk, directory, stamp, committed }: StateStoreOptions) {
+  protected constructor(environment: Environment, { disk, directory, stamp, committed }: StateStoreOptions) {
     this.#environment = environment;
     this.#committed = committed;
     this.#files = disk.files;

@@ -212,6 +212,17 @@ export class SimulatedDisk implements Disk {
     this.#handles.clear();
   }
 
+  /** A second disk on which everything that is visible now is synced. Environments share their trees; files are copied. */
+  fork(): SimulatedDisk {
+    const fork = new SimulatedDisk(this.#prng);
+    for (const [name, content] of this.#names) {
+      const copy = content instanceof SimulatedFile ? content.copy() : Object.assign(new SimulatedTree(), content);
+      fork.#names.set(name, copy);
+      fork.#durableNames.set(name, copy);
+    }
+    return fork;
+  }
+
   /** All data are gone: a new disk. */
   wipe(): void {
     this.#names.clear();

@@ -69,6 +69,14 @@ export class SimulatedFile {
     return whole;
   }
 
+  /** A file with the same content, all of it synced. */
+  copy(): SimulatedFile {
+    const copy = new SimulatedFile();
+    copy.#bytes = this.#bytes.slice();
+    copy.#length = this.#length;
+    return copy;
+  }
+
   /** Changes bits that are on disk, without a word. */
   rot(position: number, mask: number): void {
     if (position < this.#bytes.length) this.#bytes[position]! ^= mask;

@@ -214,7 +214,9 @@ test('the same log gives the same answers and the same store, from the beginning
   stage.put('both', 'v1');
   const { subject } = stage;
   const content = (store: MemoryStateStore): unknown =>
-    ['auth', 'authUsers', 'authRoles'].map(table => store.list(table).map(pair => pair.map(each => Buffer.from(each))));
+    (['auth', 'authUsers', 'authRoles'] as const).map(table =>
+      store.list(table).map(pair => pair.map(each => Buffer.from(each))),
+    );
   const expected = { tables: content(subject.store), revision: subject.applier.currentRevision };
   for (let commitAt = 0; commitAt <= subject.log.length; commitAt += 1) {
     const store = new MemoryStateStore();

@@ -56,7 +56,7 @@ function recordsOf(store: Pick<StateStore, 'scanRecords'>): string[] {
   return records;
 }
 
-test('programs over the real store answer as over the one in memory, and leave the same records', async () => {
+test('programs over LMDB answer as over the disk in memory, and leave the same records', async () => {
   for (let seed = 1; seed <= 25; seed += 1) {
     const prng = new Prng(seed);
     const name = `program-${opened++}`;

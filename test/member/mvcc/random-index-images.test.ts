@@ -137,7 +137,7 @@ class Lives {
         this.#pieces.push(piece.slice());
         continue;
       }
-      this.#life.store.nameImage(this.#image.revision, joined(this.#pieces));
+      this.#life.store.writeImage(this.#image.revision, joined(this.#pieces));
       this.#image = undefined;
     }
   }
@@ -148,8 +148,8 @@ class Lives {
     store.commit();
     const bare = new Life(store.withoutImage());
     const next = new Life(store.crash());
-    assert.equal(next.mvcc.imageRevision > 0, store.hasImage);
-    if (store.hasImage) this.restored += 1;
+    assert.equal(next.mvcc.imageRevision > 0, store.image !== undefined);
+    if (store.image !== undefined) this.restored += 1;
     assert.deepEqual(next.describe(), bare.describe());
     this.#life = next;
     this.#image = undefined;
