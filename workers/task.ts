@@ -21,13 +21,7 @@ export async function encodeSnapshot(task: EncodeTask): Promise<TaskOutcome<Enco
 
 export async function restoreSnapshot(task: RestoreTask): Promise<TaskOutcome<RestoredSnapshot>> {
   const { restoreSnapshot: restore } = await import('../src/tasks/restore-snapshot.js');
-  const stores = StoreGate.ofThisThread();
-  stores.enter();
-  try {
-    return await restore(task);
-  } finally {
-    stores.leave();
-  }
+  return await StoreGate.ofThisThread().inside(() => restore(task));
 }
 
 export async function issueCertificates(task: CertificateTask): Promise<TaskOutcome<IssuedCertificates>> {

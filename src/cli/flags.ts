@@ -70,6 +70,12 @@ export const flagGroups = {
       help: 'start a new cluster with the data of a running etcd; ignored if there is a cluster already',
     },
     {
+      name: 'threads',
+      kind: 'text',
+      placeholder: 'each|one',
+      help: 'a thread for each member (default), or one for all, which starts faster',
+    },
+    {
       name: 'unsafe-no-fsync',
       kind: 'boolean',
       placeholder: '',
@@ -414,6 +420,7 @@ export function clusterOptions(values: FlagValues, defaultPorts: readonly number
     logLevel: choiceOf(values, 'log-level', logLevels) ?? 'info',
     logFormat: choiceOf(values, 'log-format', logFormats),
     // The cluster refuses what is none of theirs, in etcd's words.
+    threads: values.get('threads') as ClusterOptions['threads'],
     metrics: values.get('metrics') as ClusterOptions['metrics'],
     autoCompactionMode: values.get('auto-compaction-mode') as ClusterOptions['autoCompactionMode'],
   };

@@ -10,7 +10,7 @@
 import { didYouMean } from '../base/nearest.js';
 import { etcdVersion, kvorumVersion } from '../base/version.js';
 import { speakOfFlags } from '../host/cluster-options.js';
-import { MemberThread } from '../host/member/thread.js';
+import { MemberThreads } from '../host/member/thread.js';
 import { defaultClientPorts, membersMax } from '../host/options.js';
 import { StartError } from '../host/start-error.js';
 import type { Printer } from './arguments.js';
@@ -67,7 +67,7 @@ async function main(args: string[]): Promise<void> {
   const options = clusterOptions(values, defaultClientPorts);
   // The members' threads load beside this one; with all of the host loaded first they would begin much later.
   const members = Math.min(options.members ?? 1, membersMax);
-  const threads = Array.from({ length: members }, (_, position) => new MemberThread(position));
+  const threads = new MemberThreads(options).load(members);
   const { start } = await import('./start.js');
   await start(values, options, threads);
 }

@@ -6,7 +6,7 @@
  */
 import { Cluster } from '../host/cluster/cluster.js';
 import type { ClusterOptions } from '../host/cluster-options.js';
-import type { MemberThread } from '../host/member/thread.js';
+import type { MemberThreads } from '../host/member/thread.js';
 import type { LabServer } from '../lab/server.js';
 import { booleanOf, evenSizeWarning, type FlagValues, unknownVariables } from './flags.js';
 import { withServer } from './from.js';
@@ -14,7 +14,7 @@ import { wrapped } from './help.js';
 import { watchNpm } from './npm-parent.js';
 
 /** `threads`: of the first members, loading already. */
-export async function start(values: FlagValues, options: ClusterOptions, threads: MemberThread[]): Promise<void> {
+export async function start(values: FlagValues, options: ClusterOptions, threads: MemberThreads): Promise<void> {
   const person = process.stdout.isTTY === true;
   const startedMs = performance.now();
   const forgetNpm = watchNpm(() => process.kill(process.pid, 'SIGTERM'));

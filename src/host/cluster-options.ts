@@ -15,9 +15,16 @@ export type LogLevel = (typeof logLevels)[number];
 export const logFormats = ['json', 'console'] as const;
 export type LogFormat = (typeof logFormats)[number];
 
+export const threadChoices = ['each', 'one'] as const;
+
 export interface ClusterOptions extends EdgeOptions {
   /** Number of members, 1 to 7; default 3. */
   readonly members?: number;
+  /**
+   * `each` (the default): every member has a thread. `one`: all members share a thread, which starts faster and takes
+   * less memory; a member that is busy or waits for its disk then holds up the others.
+   */
+  readonly threads?: (typeof threadChoices)[number];
   /** The directory for the data, which survives restarts. Without it the cluster is ephemeral. */
   readonly dataDir?: string;
   /** Use a temporary directory that is removed on close, and do not sync writes to disk. */
@@ -210,6 +217,7 @@ type FlagNames<Options> = { readonly [Name in keyof Required<Options>]: string |
 /** Undefined if there is no such flag, or if the flag has another meaning. */
 export const clusterFlags = {
   members: 'members',
+  threads: 'threads',
   dataDir: 'data-dir',
   ephemeral: 'ephemeral',
   unsafeNoFsync: 'unsafe-no-fsync',

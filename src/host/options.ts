@@ -8,7 +8,13 @@ import type { Http2Limits } from '../http2/limits.js';
 import { type MemberSettings, memberDefaults } from '../transport/control.js';
 import type { AuthSettings } from './auth/host-auth.js';
 import { parseTokenOptions, type TokenOptions } from './auth/token-options.js';
-import { type ClusterOptions, type ClusterTlsOptions, nameOf, refuseUnknownOptions } from './cluster-options.js';
+import {
+  type ClusterOptions,
+  type ClusterTlsOptions,
+  nameOf,
+  refuseUnknownOptions,
+  threadChoices,
+} from './cluster-options.js';
 import { parseDurationMs } from './duration.js';
 import { edgeLimits } from './edge.js';
 import { type FoundingMember, namedFounders } from './founders.js';
@@ -96,6 +102,9 @@ export function resolveOptions(options: ClusterOptions): ResolvedOptions {
   const members = named?.length ?? options.members ?? options.listenClientUrls?.length ?? options.ports?.length ?? 3;
   if (!Number.isInteger(members) || members < 1 || members > membersMax) {
     throw new StartError(`${nameOf('members')} must be a whole number from 1 to ${membersMax}, not ${members}; use 3`);
+  }
+  if (options.threads !== undefined && !threadChoices.includes(options.threads)) {
+    throw new StartError(`${nameOf('threads')} is ${threadChoices.join(' or ')}, not ${options.threads}`);
   }
   if (options.ephemeral === true && options.dataDir !== undefined) {
     throw new StartError(`${nameOf('ephemeral')} and ${nameOf('dataDir')} exclude each other; drop one of them`);

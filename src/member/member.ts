@@ -7,10 +7,10 @@
  *
  * A turn is synchronous, so nothing else runs in this thread meanwhile. What arrives during its disk write is the batch
  * of the next turn. A turn is limited (turn-limits.ts), and the next one continues at once with what it has left. Only
- * park.ts sleeps.
+ * loop.ts sleeps.
  *
  * Invariants: nothing that depends on an entry leaves this thread before the entry is durable here (acknowledgements)
- * or on a quorum (replies). applied <= committed <= persisted. Any error of the log or the store ends the thread.
+ * or on a quorum (replies). applied <= committed <= persisted. Any error of the log or the store ends the member.
  */
 import { assert } from '../base/assert.js';
 import { Prng } from '../base/prng.js';
@@ -45,6 +45,7 @@ import { UnaryCalls } from './calls/unary-calls.js';
 import { HostLink } from './host-link.js';
 import { lastEntries, lastRevisions } from './inspection.js';
 import { KnownLeader } from './known-leader.js';
+import type { Turning } from './loop.js';
 import { confChangeFields, memberMessage } from './membership/members.js';
 import { MemberMetrics, type MetricSources } from './metrics.js';
 import {
@@ -58,7 +59,6 @@ import {
   replaceState,
   rollBackState,
 } from './open.js';
-import type { Turning } from './park.js';
 import { PeerLinks } from './peer-links.js';
 import { OpenCalls } from './pending/open-calls.js';
 import { PeerCalls, PeerQuestion } from './pending/peer-calls.js';
@@ -299,14 +299,28 @@ export class Member implements Turning {
     this.#streams.stateLeaves();
     if (this.#ending === 'crash') return;
     this.#openCalls.endAll(EtcdErrorCode.Stopped);
-    this.#upkeep.stateReplaced();
-    this.#snapshotSender.abandon();
-    this.#snapshotReceiver.abandon();
+    this.#abandonCopies();
     this.#host.flush();
     this.#open.state.store.commitIfRoom();
     this.#indexImages.close();
     await this.#open.state.store.close();
     await this.#open.log.close();
+  }
+
+  /** After a crash or an error, in a thread that goes on: closes all files, and commits nothing. */
+  async abandon(): Promise<void> {
+    this.#streams.stateLeaves();
+    this.#abandonCopies();
+    await this.#open.state.store.close();
+    await this.#open.log.abandon();
+  }
+
+  /** Ends all work that copies the state, to or from this member. */
+  #abandonCopies(): void {
+    this.#upkeep.stateReplaced();
+    this.#indexImages.abandon();
+    this.#snapshotSender.abandon();
+    this.#snapshotReceiver.abandon();
   }
 
   turn(nowMs: number, ticked: boolean): number {
@@ -593,7 +607,7 @@ export class Member implements Turning {
     holdCompactions(this.#open.state);
     if (kept !== undefined) kept.logins ??= auth.logins();
     if (restored !== undefined) {
-      this.#indexImages.indexGoesBack();
+      this.#indexImages.abandon();
       this.#changeState(() => rollBackState(this.#open, restored));
       this.#open.state.applier.auth.resume([...(restored.logins ?? []), ...auth.logins()]);
       this.#leaseExpiry.leads(this.#open.raft.isLeader, restored.timesLeft);

@@ -87,16 +87,29 @@ export function openMember(asked: MemberBoot, disk: Disk, limits: MemberLimits =
     cells.observe(Histogram.walFsyncFine, syncMs / 1_000);
   };
   const log = RaftLog.open({ ...limits, disk, directory: boot.directory, stamp, wrote });
-  // A member that joins a cluster starts empty. The leader sends it the log or the state, including its own addition.
-  const founded = !log.bootstrapped && founding.length > 0;
-  if (founded) {
-    const { entries, hardState, confState } = bootstrapLog(founding);
-    log.bootstrap(entries, hardState, confState);
+  let state: OpenState | undefined;
+  try {
+    // A member that joins a cluster starts empty. The leader sends it the log or the state, including its own addition.
+    const founded = !log.bootstrapped && founding.length > 0;
+    if (founded) {
+      const { entries, hardState, confState } = bootstrapLog(founding);
+      log.bootstrap(entries, hardState, confState);
+    }
+    state = openState(boot, disk, stamp, log, cells);
+    const raft = openRaft(boot, log, state, limits);
+    return { boot, disk, cells, identity, stamp, log, founded, raft, newestGeneration: log.stateGeneration, state };
+  } catch (error) {
+    // The thread may go on with other members.
+    void state?.store.close();
+    void log.abandon();
+    throw error;
   }
-  const state = openState(boot, disk, stamp, log, cells);
+}
+
+function openRaft(boot: MemberBoot, log: RaftLog, state: OpenState, limits: MemberLimits): Raft {
   const confState = log.reconcile(state.store.appliedIndex, state.store.appliedTerm);
-  const raft = new Raft({
-    id: identity.id,
+  return new Raft({
+    id: boot.identity.id,
     storage: log,
     electionTicks: electionTicksOf(boot.settings),
     heartbeatTicks: 1,
@@ -111,7 +124,6 @@ export function openMember(asked: MemberBoot, disk: Disk, limits: MemberLimits =
     confState,
     prng: new Prng(boot.seed),
   });
-  return { boot, disk, cells, identity, stamp, log, founded, raft, newestGeneration: log.stateGeneration, state };
 }
 
 /** Applies a configuration change to the member table and to Raft. */
@@ -164,11 +176,16 @@ function openState(boot: MemberBoot, disk: Disk, stamp: Stamp, log: RaftLog, cel
       cells.observe(Histogram.backendCommit, (deleteMs + putMs + commitMs) / 1_000);
     },
   });
-  const members = new Members(store, boot.settings.maxLearners);
-  const checkpoints = new Checkpoints(store);
-  const state = { store, members, checkpoints, applier: createApplier(boot, store, members, cells) };
-  holdCompactions(state);
-  return state;
+  try {
+    const members = new Members(store, boot.settings.maxLearners);
+    const checkpoints = new Checkpoints(store);
+    const state = { store, members, checkpoints, applier: createApplier(boot, store, members, cells) };
+    holdCompactions(state);
+    return state;
+  } catch (error) {
+    void store.close();
+    throw error;
+  }
 }
 
 /**

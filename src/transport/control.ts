@@ -210,10 +210,10 @@ export interface WatcherView {
   readonly behind: number;
 }
 
-/** The control calls of a member's thread. */
+/** The control calls of one member. */
 export interface MemberControl {
-  /** Opens the store and starts the loop. Rejects with a plain Error whose message is for the operator. */
-  start(boot: MemberBoot): Promise<MemberReport>;
+  /** Opens the store and starts the loop. Throws an Error whose message is for the operator. */
+  start(boot: MemberBoot): MemberReport;
   /** A member was added to the host. Does nothing if the peer is already connected. */
   connect(peer: PeerConnection): void;
   /** The member at this position was removed and its thread has ended. */
@@ -222,11 +222,10 @@ export interface MemberControl {
   campaign(): void;
   /**
    * Commits and closes the store. With `handOver` a leader first transfers its leadership to the best follower, for at
-   * most one election timeout. Resolves when the thread can start another member. If the thread ends instead, the call
-   * never resolves.
+   * most one election timeout.
    */
-  stop(handOver: boolean): Promise<void>;
-  /** Ends the thread after the current turn without a commit, like kill -9. */
+  stop(handOver: boolean): void;
+  /** Ends the member after the current turn without a commit, like kill -9. */
   crash(): void;
   /** The log's entries [from, to), newest first; fewer when they are large. */
   entries(from: number, to: number): LogEntry[];
@@ -234,8 +233,24 @@ export interface MemberControl {
   revisions(key: Uint8Array, before: number, limit: number): KeyRevision[];
   /** Watchers, those that are furthest behind first. */
   watchers(limit: number): WatcherView[];
-  /** Blocks the thread at this PauseGate between two turns. It handles no control calls until the gate opens. */
-  pause(gate: SharedArrayBuffer): void;
+  /** The member takes no turn until it is resumed, stopped or crashed. Calls are served between two turns. */
+  pause(): void;
+  resume(): void;
+}
+
+/** The control calls of a thread that runs members. */
+export interface ThreadControl {
+  /** The members that the thread runs, by the numbers given to `run`. */
+  readonly members: Readonly<Record<number, MemberControl>>;
+  /**
+   * Adds a member to `members`, and resolves when it has ended and left nothing behind. A member that crashes or fails
+   * ends its thread instead, unless the thread `isShared`: then a failure rejects the call.
+   */
+  run(number: number, isShared: boolean): Promise<void>;
+  /** Whether the thread holds so little memory that it may be kept for another cluster. */
+  isLight(): boolean;
+  /** Ends a thread that runs no member. */
+  end(): void;
 }
 
 /** The control calls as the host uses them: each returns a promise. */

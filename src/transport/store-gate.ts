@@ -51,6 +51,16 @@ export class StoreGate {
     if (before === SHUT + 1) Atomics.notify(this.#cells, 0);
   }
 
+  /** Runs `work` between `enter` and `leave`. */
+  async inside<Result>(work: () => Promise<Result>): Promise<Result> {
+    this.enter();
+    try {
+      return await work();
+    } finally {
+      this.leave();
+    }
+  }
+
   /** Blocks the calling thread until nobody is inside, at most so long. */
   shut(patienceMs: number): void {
     const untilMs = performance.now() + patienceMs;

@@ -3,7 +3,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
-import { MemberThread } from '../../host/member/thread.js';
+import { MemberThreads } from '../../host/member/thread.js';
 import { StartError } from '../../host/start-error.js';
 import { settingIn } from '../arguments.js';
 import { type FlagValues, variableOf } from '../flags.js';
@@ -50,7 +50,7 @@ export async function etcdCommand(args: readonly string[]): Promise<void> {
     return await serveInCompany(settings);
   }
   const { members = 1 } = settings.options;
-  const threads = Array.from({ length: members }, (_, position) => new MemberThread(position));
+  const threads = new MemberThreads(settings.options).load(members);
   await (await import('./serve.js')).serve(settings, threads);
 }
 

@@ -7,7 +7,7 @@ import { etcdVersion, kvorumVersion } from '../../base/version.js';
 import { Cluster } from '../../host/cluster/cluster.js';
 import type { ClusterOptions } from '../../host/cluster-options.js';
 import { type Log, openLog } from '../../host/logger.js';
-import type { MemberThread } from '../../host/member/thread.js';
+import type { MemberThreads } from '../../host/member/thread.js';
 import { StartError } from '../../host/start-error.js';
 import { withServer } from '../from.js';
 import { watchNpm } from '../npm-parent.js';
@@ -15,7 +15,7 @@ import { stopOnSignals } from '../start.js';
 import type { Settings } from './settings.js';
 
 /** Runs until a signal ends it, or sets the exit code. `threads`: of the first members, loading already. */
-export async function serve({ options, warnings }: Settings, threads: MemberThread[]): Promise<void> {
+export async function serve({ options, warnings }: Settings, threads: MemberThreads): Promise<void> {
   const forgetNpm = watchNpm(() => process.kill(process.pid, 'SIGTERM'));
   let cluster: Cluster;
   try {

@@ -36,10 +36,10 @@ import { inProcessClient } from '../endpoint/in-process.js';
 import { type ListenAddress, parseClientUrl } from '../listen-address.js';
 import { type Log, openLog } from '../logger.js';
 import { type CallContext, serverContext } from '../member/call.js';
-import { MemberHandle } from '../member/handle.js';
+import { type HandleCallbacks, MemberHandle } from '../member/handle.js';
 import type { MemberPort } from '../member/port.js';
 import { type SavedSnapshot, saveSnapshot } from '../member/snapshots.js';
-import { MemberThread } from '../member/thread.js';
+import { MemberThreads } from '../member/thread.js';
 import {
   addedMetricsAddresses,
   type BackupSettings,
@@ -89,14 +89,14 @@ export class Cluster {
   #closing: Promise<void> | undefined;
   #draining: Promise<void> = Promise.resolve();
 
-  private constructor({ directory, options, resolved, auth, founding, tls, log, closed }: ClusterParts) {
+  private constructor({ directory, options, resolved, auth, founding, tls, log, threads, closed }: ClusterParts) {
     this.#closed = closed;
     this.#auth = auth;
     const { logger } = log;
     const hostDoorbell = createDoorbell();
     const mesh = new Mesh();
     const seat = (identity: MemberIdentity, endpoint: Endpoint): Supervised =>
-      seatMember({ directory, resolved, founding, mesh, hostDoorbell, logger, roster }, identity, endpoint);
+      seatMember({ directory, resolved, founding, mesh, hostDoorbell, logger, roster, threads }, identity, endpoint);
     const roster = new Roster(
       { directory, resolved, auth, mesh, logger, tls, client: this.client(), seat },
       founding.description,
@@ -129,22 +129,22 @@ export class Cluster {
 
   /**
    * Starts a cluster and waits until it has a leader. Throws StartError with a line that tells what to change.
-   * `threads` are threads that are already loading, for the first members. The cluster takes them over.
+   * `threads` may be loading already. The cluster takes them over.
    */
-  static start(options: ClusterOptions = {}, threads: MemberThread[] = []): Promise<Cluster> {
+  static start(options: ClusterOptions = {}, threads = new MemberThreads(options)): Promise<Cluster> {
     return awaited(Cluster.#start(options, threads));
   }
 
   /** `begin` fills a new data directory, for example from a snapshot. */
   static async #start(
     options: ClusterOptions,
-    threads: MemberThread[],
+    threads: MemberThreads,
     begin?: (directory: DataDirectory) => Promise<void>,
   ): Promise<Cluster> {
     const { resolved, log } = await settingsOf(options, threads);
     const { logger } = log;
     const later = resolved.founders.filter(({ startsLater }) => startsLater === true);
-    while (threads.length < resolved.members - later.length) threads.push(new MemberThread(threads.length));
+    threads.load(resolved.members - later.length);
     const ephemeral = resolved.dataDir === undefined;
     const path = resolved.dataDir ?? temporaryPath();
     const endpoints: Endpoint[] = [];
@@ -172,18 +172,17 @@ export class Cluster {
       const moved = movedWarning(addresses, endpoints);
       if (moved !== undefined) logger.warn(moved);
       const founding = foundOrReopen(directory, resolved, endpoints);
-      const cluster = new Cluster({ directory, options, resolved, auth, founding, tls, log, closed });
+      const cluster = new Cluster({ directory, options, resolved, auth, founding, tls, log, threads, closed });
       const starting = cluster.#supervised.filter(member => !later.some(({ name }) => name === member.name));
-      while (threads.length < starting.length) threads.push(new MemberThread(threads.length));
-      const surplus = threads.splice(starting.length);
-      await Promise.all([cluster.#boot(starting, threads), ...surplus.map(thread => thread.abandon())]);
+      await cluster.#boot(starting);
+      await threads.abandon();
       if (starting.length === cluster.members.length) cluster.#roster.founded();
       if (cluster.exposure !== undefined) logger.warn(cluster.exposure);
       if (resolved.backup !== undefined) cluster.#backUp(resolved.backup, founding.description.clusterId);
       if (options.keepProcessAlive === true) cluster.#keepProcessAlive();
       return cluster;
     } catch (error) {
-      await Promise.all(threads.map(thread => thread.abandon()));
+      await threads.abandon();
       for (const endpoint of endpoints) await endpoint.close(0);
       directory?.close();
       closed();
@@ -287,7 +286,9 @@ export class Cluster {
       });
       await this.#lab.fork(members);
     };
-    return awaited(Cluster.#start(forkedOptions(this.#options, this.#resolved), [], begin));
+    return awaited(
+      Cluster.#start(forkedOptions(this.#options, this.#resolved), new MemberThreads(this.#options), begin),
+    );
   }
 
   /**
@@ -374,10 +375,10 @@ export class Cluster {
     await this.close();
   }
 
-  async #boot(members: readonly Supervised[], threads: readonly MemberThread[]): Promise<void> {
+  async #boot(members: readonly Supervised[]): Promise<void> {
     this.#draining = this.#drainLoop();
     try {
-      await this.#openMembers(members, threads);
+      await this.#openMembers(members);
       // A member that was removed just before the last stop learns of it now, and is not waited for.
       const ready = Promise.all(this.#supervised.map(({ handle, retired }) => Promise.race([handle.ready, retired])));
       const timeout = new AbortController();
@@ -395,20 +396,20 @@ export class Cluster {
   }
 
   /**
-   * Starts the members in `threads` and lets one of them campaign. In a new cluster all logs are equal, so it is the
+   * Starts the members and lets one of them campaign. In a new cluster all logs are equal, so it is the
    * member that completes a majority, while the others still start. Otherwise it is the one with the best log, once all
    * have started.
    */
-  async #openMembers(members: readonly Supervised[], threads: readonly MemberThread[]): Promise<void> {
+  async #openMembers(members: readonly Supervised[]): Promise<void> {
     const majority = Math.floor(this.#supervised.length / 2) + 1;
     let founded = 0;
-    const open = async (member: Supervised, thread: MemberThread): Promise<MemberReport> => {
-      const report = await member.boot(thread);
+    const open = async (member: Supervised): Promise<MemberReport> => {
+      const report = await member.boot();
       if (report.founded) founded += 1;
       if (report.founded && founded === majority) member.handle.campaign();
       return report;
     };
-    const reports = await Promise.all(members.map((member, at) => open(member, threads[at] as MemberThread)));
+    const reports = await Promise.all(members.map(open));
     if (founded >= majority) return;
     const best = reports.reduce((a, b, at) => {
       const other = reports[a] as (typeof reports)[number];
@@ -534,6 +535,7 @@ interface ClusterParts {
   readonly founding: Founding;
   readonly tls: OpenTls | undefined;
   readonly log: Log;
+  readonly threads: MemberThreads;
   /** To be called when the data directory is closed. */
   readonly closed: () => void;
 }
@@ -637,11 +639,12 @@ interface Seating {
   readonly hostDoorbell: DoorbellBuffer;
   readonly logger: Logger;
   readonly roster: Roster;
+  readonly threads: MemberThreads;
 }
 
 /** Creates a member with its place in the mesh. Its thread is started later. */
 function seatMember(seating: Seating, identity: MemberIdentity, endpoint: Endpoint): Supervised {
-  const { directory, resolved, founding, mesh, hostDoorbell, logger, roster } = seating;
+  const { directory, resolved, founding, mesh, hostDoorbell, logger, roster, threads } = seating;
   const { description } = founding;
   const isFounding = founding.identities.some(({ id }) => id === identity.id);
   const known = description.added?.find(({ id }) => id === identity.id.toString(16));
@@ -665,19 +668,20 @@ function seatMember(seating: Seating, identity: MemberIdentity, endpoint: Endpoi
     },
     members: (appliedIndex: number, list: Uint8Array) => roster.heard(identity.id, appliedIndex, list),
   };
-  const member = new Supervised(identity, endpoint, logger, callbacks, rest => new MemberHandle(recipe, rest));
+  const createHandle = (all: HandleCallbacks) => new MemberHandle(recipe, threads, all);
+  const member = new Supervised(identity, endpoint, logger, callbacks, createHandle);
   for (const { handle } of roster.members) handle.connect(mesh.between(handle.position, position));
   roster.members.push(member);
   return member;
 }
 
 /** The checked options. If they are wrong, `threads` are ended before the error is thrown. */
-async function settingsOf(options: ClusterOptions, threads: readonly MemberThread[]) {
+async function settingsOf(options: ClusterOptions, threads: MemberThreads) {
   try {
     const resolved = resolveOptions(options);
     return { resolved, log: openLog(resolved.log) };
   } catch (error) {
-    await Promise.all(threads.map(thread => thread.abandon()));
+    await threads.abandon();
     throw error;
   }
 }

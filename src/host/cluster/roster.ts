@@ -28,7 +28,6 @@ import { refuseUnknown } from '../cluster-options.js';
 import type { ClusterDescription, DataDirectory } from '../data/directory.js';
 import { Endpoint } from '../endpoint/endpoint.js';
 import type { ListenAddress } from '../listen-address.js';
-import { MemberThread } from '../member/thread.js';
 import { addedMetricsAddresses, freePeerUrl, memberName, type ResolvedOptions } from '../options.js';
 import { StartError } from '../start-error.js';
 import type { OpenTls } from '../tls/open.js';
@@ -245,7 +244,7 @@ export class Roster {
       { member: name, 'local-member-id': id, endpoint: endpoint.url },
       'starting an added member',
     );
-    await member.boot(new MemberThread(member.handle.position));
+    await member.boot();
     const added = (this.#description.added ?? []).map(other =>
       other.id === id ? { ...other, complete: true } : other,
     );

@@ -16,7 +16,6 @@ import type { Endpoint } from '../endpoint/endpoint.js';
 import type { GatewayContext } from '../gateway/gateway.js';
 import { logMemberRecord } from '../logger.js';
 import type { HandleCallbacks, MemberHandle } from '../member/handle.js';
-import type { MemberThread } from '../member/thread.js';
 import { awaited } from '../process.js';
 import { StartError } from '../start-error.js';
 
@@ -57,7 +56,7 @@ export interface ClusterMember {
   /** Whether the member is paused (`pause`). */
   readonly paused: boolean;
   /**
-   * Stops the member's thread until `resume`, as SIGSTOP stops a process. Resolves when it stands still. Its calls
+   * Stops the member until `resume`, as SIGSTOP stops a process. Resolves when it stands still. Its calls
    * wait; if it was the leader, the others elect a new one. /metrics still answers, health checks fail. `stop`, `kill`
    * and a removal end the pause. Rejects with StartError if the member is down.
    */
@@ -130,9 +129,9 @@ export class Supervised implements ClusterMember {
   }
 
   /** The first start, when the cluster starts. The endpoint is already open. */
-  async boot(thread: MemberThread): Promise<MemberReport> {
+  async boot(): Promise<MemberReport> {
     this.#wanted = true;
-    const report = await this.handle.start(thread);
+    const report = await this.handle.start();
     this.#upSinceMs = performance.now();
     return report;
   }

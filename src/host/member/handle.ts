@@ -5,8 +5,7 @@
  *                        \          \--died--> down (the cluster decides about a restart)
  *
  * The cluster starts and stops members with it, and endpoints find the member's port here. The thread obeys stop and
- * crash between two turns (member/thread.ts). A running member can be paused and resumed. Stop and crash first resume a
- * paused member, because a paused thread obeys nothing.
+ * crash between two turns (member/run.ts). A running member can be paused and resumed; stop and crash end a pause.
  */
 import { assert } from '../../base/assert.js';
 import {
@@ -19,12 +18,11 @@ import {
 import { DiskFaultCells } from '../../transport/disk-faults.js';
 import { Doorbell } from '../../transport/doorbell.js';
 import { MetricCells } from '../../transport/metric-cells.js';
-import { PauseGate } from '../../transport/pause-gate.js';
 import { Door } from './door.js';
 import { keepLink, takeLink } from './kept.js';
 import { MemberPort } from './port.js';
 import { ServingStatus } from './serving-status.js';
-import { MemberThread } from './thread.js';
+import type { MemberThread, MemberThreads } from './thread.js';
 
 export type MemberState = 'down' | 'starting' | 'up' | 'stopping';
 
@@ -73,6 +71,7 @@ export class MemberHandle {
   readonly recipe: BootRecipe;
   readonly #doorbell: Doorbell;
   readonly #callbacks: HandleCallbacks;
+  readonly #threads: MemberThreads;
   #state: MemberState = 'down';
   #thread: MemberThread | undefined;
   #exited: Promise<void> = Promise.resolve();
@@ -81,14 +80,14 @@ export class MemberHandle {
   #incarnation = 0;
   #metrics = new MetricCells();
   #hostLinks: HostLinks | undefined;
-  /** The gate at which the thread is paused, or will be. */
-  #gate: PauseGate | undefined;
+  #isPaused = false;
   /** Undefined for those of the recipe. */
   #clientUrls: readonly string[] | undefined;
   /** A start has succeeded. If the directory is empty after that, its data were lost. */
   #opened = false;
 
-  constructor(recipe: BootRecipe, callbacks: HandleCallbacks) {
+  constructor(recipe: BootRecipe, threads: MemberThreads, callbacks: HandleCallbacks) {
+    this.#threads = threads;
     this.position = recipe.position;
     this.recipe = recipe;
     this.#doorbell = new Doorbell(recipe.doorbell);
@@ -131,12 +130,10 @@ export class MemberHandle {
     return this.#state;
   }
 
-  /**
-   * Starts the member in a new thread, or in one that is loading already. Rejects if that fails, with a message for the
-   * operator.
-   */
-  async start(thread = new MemberThread(this.position)): Promise<MemberReport> {
+  /** Starts the member. Rejects if that fails, with a message for the operator. */
+  async start(): Promise<MemberReport> {
     assert(this.#state === 'down', 'only a member that is down can be started', { state: this.#state });
+    const thread = this.#threads.take(this.position);
     this.#state = 'starting';
     this.#incarnation += 1;
     this.#metrics = new MetricCells();
@@ -199,20 +196,18 @@ export class MemberHandle {
   }
 
   get paused(): boolean {
-    return this.#gate !== undefined;
+    return this.#isPaused;
   }
 
-  /** Stops the thread between two turns until `resume`. Resolves when the thread stands still or has ended. */
+  /** Stops the member between two turns until `resume`. Resolves when it stands still or has ended. */
   async pause(): Promise<void> {
-    const gate = this.#gate ?? new PauseGate();
-    if (this.#gate === undefined) this.#thread?.tell(control => control.pause(gate.buffer));
-    this.#gate = gate;
-    await Promise.race([gate.stands(), this.#exited]);
+    this.#isPaused = true;
+    await this.#thread?.ask(control => control.pause()).catch(() => undefined);
   }
 
   resume(): void {
-    this.#gate?.open();
-    this.#gate = undefined;
+    this.#isPaused = false;
+    this.#thread?.tell(control => control.resume());
   }
 
   /** Stops the member: it commits, closes its store and ends. With `handOver` a leader first hands over leadership. */
@@ -220,7 +215,7 @@ export class MemberHandle {
     await this.#end(thread => thread.stop(handOver));
   }
 
-  /** Ends the member and its thread at once, without a commit. */
+  /** Ends the member at once, without a commit. */
   async crash(): Promise<void> {
     await this.#end(thread => thread.crash());
   }
@@ -232,7 +227,7 @@ export class MemberHandle {
       this.#state = 'stopping';
       verb(thread);
     }
-    this.resume();
+    this.#isPaused = false;
     await this.#exited;
   }
 
@@ -241,7 +236,7 @@ export class MemberHandle {
     this.#state = 'down';
     this.door.close();
     this.#thread = undefined;
-    this.#gate = undefined;
+    this.#isPaused = false;
     this.port.detach();
     if (this.#hostLinks !== undefined) {
       keepLink(this.#hostLinks.fromHost);

@@ -8,15 +8,15 @@
  * The rings could use new memory, were it not for glibc. From the second time on it takes such large blocks from its
  * heap, zeroes every page, and hardly ever returns them to the system.
  *
- * Invariant: what is kept is not in use. A thread is only kept if its member has closed normally, and a ring only when
- * the threads at both ends have ended or are kept.
+ * Invariant: what is kept is not in use. A thread is only kept if its members have closed their files and none has
+ * failed, and a ring only when the members at both ends have ended.
  */
 import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import * as Comlink from 'comlink';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
 import { assert } from '../../base/assert.js';
-import type { MemberControl, RemoteMemberControl } from '../../transport/control.js';
+import type { RemoteMemberControl, ThreadControl } from '../../transport/control.js';
 import { clearLink, createLink, type LinkBuffers, ringBytes } from '../../transport/layout.js';
 import { inherited } from '../inherited.js';
 
@@ -37,14 +37,14 @@ const keptMs = 10_000;
 const oldSpaceFlag = '--initial-old-space-size';
 const oldSpaceMegabytes = 64;
 
-/** A thread that can run one member after another. */
+/** A thread that runs members: one after another, or those of a cluster together. */
 export class Thread {
-  readonly control: RemoteMemberControl;
-  /**
-   * Called when the thread has ended, with the error that ended it. There is one user at a time, and so one listener.
-   */
-  exited: (failure: Error | undefined) => void = () => {};
   readonly #worker: Worker;
+  readonly #control: Comlink.Remote<ThreadControl>;
+  /** What tells the end of each member that it runs, by the member's number. */
+  readonly #runs = new Map<number, (failure: Error | undefined) => void>();
+  #lastNumber = 0;
+  #isSpoiled = false;
 
   constructor(position: number) {
     // Threads read this option when they start. A size that the user has set for this process has precedence.
@@ -59,12 +59,42 @@ export class Thread {
     worker.once('exit', () => {
       const at = threads.indexOf(this);
       if (at >= 0) threads.splice(at, 1);
-      this.exited(failure);
+      for (const ended of this.#runs.values()) ended(failure);
+      this.#runs.clear();
     });
-    this.control = Comlink.wrap<MemberControl>(nodeEndpoint(worker));
+    this.#control = Comlink.wrap<ThreadControl>(nodeEndpoint(worker));
     // The thread does not keep the process alive; pending calls do (process.ts). This comes last because listening to
     // messages refs the thread again.
     worker.unref();
+  }
+
+  /**
+   * Makes room for a member and returns its control calls. `ended` is called once, when the member has ended, with the
+   * error that ended it. After its last member the thread is kept or ends.
+   */
+  run(isShared: boolean, ended: (failure: Error | undefined) => void): RemoteMemberControl {
+    const number = ++this.#lastNumber;
+    this.#runs.set(number, ended);
+    void this.#control.run(number, isShared).then(
+      () => this.#left(number, undefined),
+      failure => this.#left(number, failure),
+    );
+    // comlink follows a path of properties only when it is called, although its types say otherwise.
+    return (this.#control.members as unknown as RemoteMemberControl[])[number] as RemoteMemberControl;
+  }
+
+  /** Asks a thread without members to end. It does so before it answers. */
+  end(): void {
+    void this.#control.end();
+  }
+
+  async #left(number: number, failure: Error | undefined): Promise<void> {
+    const isLight = await this.#control.isLight();
+    if (failure !== undefined) this.#isSpoiled = true;
+    this.#runs.get(number)?.(failure);
+    if (!this.#runs.delete(number) || this.#runs.size > 0) return;
+    if (isLight && !this.#isSpoiled) keepThread(this);
+    else this.end();
   }
 
   /** How long its event loop was busy since it started, in seconds. */
@@ -83,12 +113,11 @@ export function takeThread(position: number): Thread {
   return threads.pop() ?? new Thread(position);
 }
 
-/** Keeps a thread whose member has closed normally and to which nothing refers any more. */
-export function keepThread(thread: Thread): void {
+/** Keeps a thread whose members have closed their files. */
+function keepThread(thread: Thread): void {
   assert(!threads.includes(thread), 'a thread is kept once');
-  thread.exited = () => {};
   threads.push(thread);
-  if (threads.length > threadsMax) endThread(threads.shift() as Thread);
+  if (threads.length > threadsMax) threads.shift()?.end();
   keepForAWhile();
 }
 
@@ -115,12 +144,7 @@ function keepForAWhile(): void {
     expiry = undefined;
     rings.length = 0;
     keptRingBytes = 0;
-    for (const thread of threads.splice(0)) endThread(thread);
+    for (const thread of threads.splice(0)) thread.end();
   }, keptMs);
   expiry.refresh().unref();
-}
-
-/** Asks the thread to end. It may do so before it answers. */
-function endThread(thread: Thread): void {
-  thread.control.crash().catch(() => {});
 }

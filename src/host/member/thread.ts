@@ -6,32 +6,80 @@
  * ends on request. If its member has closed normally, the thread does not end but is kept for another one (kept.ts).
  */
 import type { MemberBoot, MemberReport, RemoteMemberControl } from '../../transport/control.js';
-import { keepThread, type Thread, takeThread } from './kept.js';
+import type { ClusterOptions } from '../cluster-options.js';
+import { type Thread, takeThread } from './kept.js';
 
+/** The threads of a cluster's members: one for each, or one for all. */
+export class MemberThreads {
+  readonly #isShared: boolean;
+  /** Taken ahead, for the members that start first. */
+  readonly #loading: MemberThread[] = [];
+  /** The shared thread, and how many members it runs. It belongs to this cluster only while there are any. */
+  #shared: Thread | undefined;
+  #sharers = 0;
+
+  constructor({ threads }: Pick<ClusterOptions, 'threads'>) {
+    this.#isShared = threads === 'one';
+  }
+
+  /** Lets the threads of so many members load. */
+  load(members: number): this {
+    while (this.#loading.length < members) this.#loading.push(this.#create(this.#loading.length));
+    return this;
+  }
+
+  /** A thread for the member at `position`, which is about to start. */
+  take(position: number): MemberThread {
+    return this.#loading.shift() ?? this.#create(position);
+  }
+
+  /** Gives up the threads that were loaded and not taken. */
+  async abandon(): Promise<void> {
+    await Promise.all(this.#loading.splice(0).map(thread => thread.abandon()));
+  }
+
+  #create(position: number): MemberThread {
+    if (!this.#isShared) return new MemberThread(takeThread(position), false);
+    this.#shared ??= takeThread(0);
+    this.#sharers += 1;
+    return new MemberThread(this.#shared, true, () => {
+      this.#sharers -= 1;
+      if (this.#sharers === 0) this.#shared = undefined;
+    });
+  }
+}
+
+/** One run of a member in a thread. */
 export class MemberThread {
-  /** Resolves when the thread no longer runs a member, with the error that ended it; undefined after a normal stop. */
+  /** Resolves when the thread no longer runs the member, with the error that ended it, if one did. */
   readonly ended: Promise<Error | undefined>;
 
   readonly #thread: Thread;
+  readonly #control: RemoteMemberControl;
   readonly #busySecondsBefore: number;
-  #isOver = false;
   #end: (failure: Error | undefined) => void = () => {};
 
-  constructor(position: number) {
-    this.#thread = takeThread(position);
-    this.#busySecondsBefore = this.#thread.busySeconds();
+  /** `left` is called at the end, before the thread can be given to another cluster. */
+  constructor(thread: Thread, isShared: boolean, left?: () => void) {
+    this.#thread = thread;
+    this.#busySecondsBefore = thread.busySeconds();
     this.ended = new Promise(resolve => {
-      this.#end = failure => {
-        this.#isOver = true;
-        resolve(failure);
-      };
+      this.#end = resolve;
     });
-    this.#thread.exited = this.#end;
+    this.#control = thread.run(isShared, failure => {
+      left?.();
+      this.#end(failure);
+    });
   }
 
-  /** Starts the member. Rejects with the reason if it cannot start. */
+  /** Starts the member. If it cannot start, rejects with the reason once it has ended. */
   async start(boot: MemberBoot): Promise<MemberReport> {
-    return await this.ask(control => control.start(boot));
+    try {
+      return await this.ask(control => control.start(boot));
+    } catch (error) {
+      await this.ended;
+      throw error;
+    }
   }
 
   /**
@@ -40,25 +88,20 @@ export class MemberThread {
    */
   async ask<Answer>(question: (control: RemoteMemberControl) => Promise<Answer>): Promise<Answer> {
     const died = this.ended.then(failure => Promise.reject(failure ?? new Error('the member thread ended')));
-    return await Promise.race([question(this.#thread.control), died]);
+    return await Promise.race([question(this.#control), died]);
   }
 
   /** Tells the member something if the thread still runs it. The thread may end before it answers. */
   tell(verb: (control: RemoteMemberControl) => Promise<void>): void {
-    if (!this.#isOver) verb(this.#thread.control).catch(() => undefined);
+    verb(this.#control).catch(() => undefined);
   }
 
   /** Stops the member normally (MemberControl.stop). */
   stop(handOver: boolean): void {
-    this.tell(async control => {
-      await control.stop(handOver);
-      if (this.#isOver) return;
-      this.#end(undefined);
-      keepThread(this.#thread);
-    });
+    this.tell(control => control.stop(handOver));
   }
 
-  /** Ends the thread at once (MemberControl.crash). */
+  /** Ends the member at once (MemberControl.crash). */
   crash(): void {
     this.tell(control => control.crash());
   }

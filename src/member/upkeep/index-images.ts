@@ -64,15 +64,10 @@ export class IndexImages {
   close(): void {
     if (!this.#open.disk.durable) return;
     this.#follow();
-    this.#abandon();
+    this.abandon();
     if (!this.#isWorthIt()) return;
     this.#begin();
     this.#copy(Number.POSITIVE_INFINITY);
-  }
-
-  /** The index goes back to an earlier revision, so the image under way is void. */
-  indexGoesBack(): void {
-    this.#abandon();
   }
 
   /**
@@ -83,7 +78,7 @@ export class IndexImages {
     const { store, applier } = this.#open.state;
     const isSmall = store.treeEntries() < recordsMin;
     if (isSmall || store.image !== undefined || applier.mvcc.listsRemoved) return undefined;
-    this.#abandon();
+    this.abandon();
     return applier.mvcc.createImage();
   }
 
@@ -93,7 +88,7 @@ export class IndexImages {
     const { store, applier } = state;
     if (store === this.#store && log.stateGeneration === this.#generation) return;
     const directory = stateDirectory(boot.directory, log.stateGeneration);
-    this.#abandon();
+    this.abandon();
     const isRead = applier.mvcc.imageRevision > 0;
     if (store !== this.#store && !isRead) this.#sayWhatWasRead(store);
     removeOtherImages(disk.files, directory, isRead ? store.image : undefined);
@@ -141,7 +136,7 @@ export class IndexImages {
     const { image, file } = this.#copying;
     try {
       // Other files grow on the same disk, so its space is checked for every slice.
-      if (!this.#open.disk.hasPlenty(this.#directory, 0)) return this.#abandon();
+      if (!this.#open.disk.hasPlenty(this.#directory, 0)) return this.abandon();
       for (let bytes = 0; bytes < bytesMax; ) {
         const piece = image.next();
         if (piece === undefined) {
@@ -155,7 +150,7 @@ export class IndexImages {
       return true;
     } catch (error) {
       this.#refused(error);
-      return this.#abandon();
+      return this.abandon();
     }
   }
 
@@ -169,7 +164,8 @@ export class IndexImages {
     removeOtherImages(disk.files, this.#directory, store.image);
   }
 
-  #abandon(): false {
+  /** Gives up the image under way, if there is one: the index goes back, or the member ends. */
+  abandon(): false {
     this.#copying?.image.close();
     this.#copying?.file.abandon();
     this.#copying = undefined;

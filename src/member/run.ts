@@ -1,0 +1,130 @@
+/**
+ * One run of a member in a thread, from its boot message to its end. It serves the host's control calls, which arrive
+ * between two turns.
+ *
+ *     new ──start──> running <──pause, resume──> paused
+ *                       `──stop, crash, an error in a turn──> ended
+ */
+import { assert } from '../base/assert.js';
+import type {
+  KeyRevision,
+  LogEntry,
+  MemberBoot,
+  MemberControl,
+  MemberReport,
+  PeerConnection,
+  WatcherView,
+} from '../transport/control.js';
+import { DiskFaultCells } from '../transport/disk-faults.js';
+import { Doorbell } from '../transport/doorbell.js';
+import { StoreGate } from '../transport/store-gate.js';
+import { Loop } from './loop.js';
+import { Member } from './member.js';
+import { faultyDisk } from './store/faulty-disk.js';
+import { lmdbDisk, lmdbDiskUnsynced } from './store/lmdb-disk.js';
+
+const stores = StoreGate.ofThisThread();
+
+interface Ending {
+  /** The member has stopped in good order and closed its store. */
+  readonly isClosed: boolean;
+  /** The error that ended it. */
+  readonly failure?: unknown;
+}
+
+export class MemberRun implements MemberControl {
+  /** Never rejects. */
+  readonly ended: Promise<Ending>;
+  readonly #sharesThread: boolean;
+  #end: (ending: Ending) => void = () => {};
+  #member: Member | undefined;
+  #loop: Loop | undefined;
+  #crashes = false;
+
+  constructor(sharesThread: boolean) {
+    this.#sharesThread = sharesThread;
+    this.ended = new Promise(resolve => {
+      this.#end = resolve;
+    });
+  }
+
+  start(boot: MemberBoot): MemberReport {
+    assert(this.#member === undefined, 'a run has one start');
+    stores.enter();
+    try {
+      const disk = boot.settings.durable ? lmdbDisk : lmdbDiskUnsynced;
+      const member = new Member(boot, faultyDisk(disk, new DiskFaultCells(boot.diskFaults)));
+      this.#member = member;
+      this.#loop = new Loop(member, new Doorbell(boot.doorbell), boot.settings.heartbeatIntervalMs, this.#sharesThread);
+      void this.#live(member, this.#loop).then(this.#end);
+      return member.report();
+    } catch (failure) {
+      this.#end({ isClosed: false, failure });
+      throw failure;
+    } finally {
+      stores.leave();
+    }
+  }
+
+  connect(peer: PeerConnection): void {
+    this.#member?.connect(peer);
+    this.#loop?.wake();
+  }
+
+  disconnect(position: number): void {
+    this.#member?.disconnect(position);
+  }
+
+  campaign(): void {
+    this.#member?.campaign();
+    this.#loop?.wake();
+  }
+
+  stop(handOver: boolean): void {
+    this.#member?.end(handOver ? 'hand-over' : 'stop');
+    this.resume();
+  }
+
+  crash(): void {
+    if (this.#member === undefined) this.#end({ isClosed: false });
+    this.#crashes = true;
+    this.#member?.end('crash');
+    this.resume();
+  }
+
+  pause(): void {
+    this.#loop?.pause();
+  }
+
+  resume(): void {
+    this.#loop?.resume();
+  }
+
+  entries(from: number, to: number): LogEntry[] {
+    return this.#member?.entries(from, to) ?? [];
+  }
+
+  revisions(key: Uint8Array, before: number, limit: number): KeyRevision[] {
+    return this.#member?.revisions(key, before, limit) ?? [];
+  }
+
+  watchers(limit: number): WatcherView[] {
+    return this.#member?.watchers(limit) ?? [];
+  }
+
+  /** After an end without a close: closes the member's files and commits nothing. */
+  abandon(): Promise<void> {
+    return stores.inside(async () => await this.#member?.abandon());
+  }
+
+  async #live(member: Member, loop: Loop): Promise<Ending> {
+    try {
+      await loop.run();
+      await stores.inside(() => member.close());
+      return { isClosed: !this.#crashes };
+    } catch (failure) {
+      member.lastWords();
+      return { isClosed: false, failure };
+    }
+  }
+}

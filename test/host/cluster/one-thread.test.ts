@@ -1,0 +1,71 @@
+/** Members that share a thread end, fail and stand still one by one. long-one-thread.test.ts has everything else. */
+import assert from 'node:assert/strict';
+import { existsSync, readdirSync, readlinkSync, renameSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { type Cluster, startCluster } from 'kvorum';
+import { directoryFor, followerOf, leaderOf, startFor, until } from '../maintenance/stage.js';
+
+let threads = 0;
+process.on('worker', () => {
+  threads += 1;
+});
+
+/** The files below a directory that this process has open; none where the system does not tell. */
+function openFiles(directory: string): string[] {
+  const table = '/proc/self/fd';
+  const links = existsSync(table) ? readdirSync(table).map(name => join(table, name)) : [];
+  return links.flatMap(link => (existsSync(link) ? readlinkSync(link) : [])).filter(path => path.startsWith(directory));
+}
+
+async function assertAlike(cluster: Cluster): Promise<void> {
+  const hashes = await cluster.hashes();
+  assert.equal(hashes.size, cluster.members.length);
+  assert.equal(new Set(hashes.values()).size, 1);
+}
+
+test('one thread runs the members of a cluster, whatever befalls them, and then those of the next', async t => {
+  const dataDir = directoryFor(t);
+  const cluster = await startFor(t, { threads: 'one', dataDir, strictReconfigCheck: false });
+  const client = cluster.client();
+  await client.put('k', '1');
+  const killed = leaderOf(cluster);
+  await killed.kill();
+  assert.deepEqual(openFiles(join(dataDir, killed.name)), []);
+  await client.put('k', '2');
+  await killed.start();
+  const paused = leaderOf(cluster);
+  await paused.pause();
+  await until(() => cluster.leader() !== undefined);
+  await client.put('k', '3');
+  paused.resume();
+  await cluster.addMember();
+  await assertAlike(cluster);
+  await cluster.close();
+  assert.deepEqual(openFiles(dataDir), []);
+  const next = await startFor(t, { threads: 'one', dataDir });
+  assert.equal((await next.client().get('k'))?.version, 3);
+  assert.equal(threads, 1);
+});
+
+test('a member that dies of its disk, or cannot start, takes no other with it', async t => {
+  const dataDir = directoryFor(t);
+  const cluster = await startFor(t, { threads: 'one', dataDir, electionTimeoutMs: 10_000 });
+  const [leader, follower] = [leaderOf(cluster), followerOf(cluster)];
+  follower.disk({ failNextSync: true });
+  await Promise.all([until(() => !follower.running), cluster.client().put('k', '1')]);
+  await until(() => follower.running);
+  await follower.stop();
+  const file = join(dataDir, follower.name, 'wal-0');
+  renameSync(file, `${file}.away`);
+  await assert.rejects(follower.start(), /wal-0 is missing/);
+  assert.deepEqual(openFiles(join(dataDir, follower.name)), []);
+  renameSync(`${file}.away`, file);
+  await follower.start();
+  await assertAlike(cluster);
+  assert.equal(cluster.leader(), leader);
+});
+
+test('another choice of threads is refused with a word', async () => {
+  await assert.rejects(startCluster({ threads: 1 as never }), { message: 'threads is each or one, not 1' });
+});
