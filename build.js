@@ -27,14 +27,14 @@ const stamp = join(library, 'package.json');
 const entries = [
   'src/index',
   'src/simulator/index',
-  'src/cli/main',
   'src/cli/kvorum-etcd',
-  'workers/member',
   'workers/task',
   ...['index', 'playwright', 'jest-preset', 'jest-setup', 'jest-worker', 'jest-globals'].map(
     name => `src/testing/${name}`,
   ),
 ];
+/** Programs, which no test runner loads by its own rules: they start from bytecode (src/loader/code-cache.ts). */
+const programs = ['src/cli/main', 'workers/member'];
 /** Packages that come as ES modules only; test runners without these could not load them. */
 const bundledPackages = ['comlink', 'jose'];
 
@@ -77,13 +77,13 @@ const oneLibrary = {
   },
 };
 
-async function bundle(entry) {
+async function bundle(entry, output = entry) {
   const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-  const up = posix.relative(posix.dirname(entry), '.');
+  const up = posix.relative(posix.dirname(output), '.');
   await build({
     absWorkingDir: root,
     entryPoints: [`${entry}.ts`],
-    outfile: join(library, `${entry}.js`),
+    outfile: join(library, `${output}.js`),
     bundle: true,
     platform: 'node',
     target: 'node20.19',
@@ -93,13 +93,24 @@ async function bundle(entry) {
     external: [...Object.keys(dependencies).filter(name => !bundledPackages.includes(name)), './main.js', ...theirs],
     plugins: [modulePlaces, oneLibrary],
     banner: {
-      js: `const moduleUrl = place => require('node:url').pathToFileURL(require('node:path').join(__dirname, '${up}', place)).href;`,
+      js: `'use strict'; const moduleUrl = place => require('node:url').pathToFileURL(require('node:path').join(__dirname, '${up}', place)).href;`,
     },
     sourcemap: 'linked',
     sourcesContent: false,
     legalComments: 'eof',
     logLevel: 'warning',
   });
+}
+
+async function bundleProgram(entry) {
+  await Promise.all([bundle(entry, `${entry}.bundle`), bundle('src/loader/entry', entry)]);
+}
+
+async function writeCodeCaches() {
+  const entryPoints = [join(root, 'src/loader/code-cache.ts')];
+  const { outputFiles } = await build({ entryPoints, format: 'esm', write: false });
+  const { writeCodeCache } = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
+  for (const entry of programs) await writeCodeCache(join(library, `${entry}.bundle.js`));
 }
 
 /** vitest cannot be required. */
@@ -164,7 +175,8 @@ if (!isCurrent()) {
   for (const project of ['src', 'src/console']) {
     execFileSync(process.execPath, [compiler, '-p', join(root, project)], { stdio: 'inherit' });
   }
-  await Promise.all([...entries.map(bundle), bundleForVitest(), bundlePage()]);
+  await Promise.all([...entries.map(entry => bundle(entry)), ...programs.map(bundleProgram)]);
+  await Promise.all([bundleForVitest(), bundlePage(), writeCodeCaches()]);
   // Links lead to them.
   const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   for (const file of Object.values(bin)) chmodSync(join(root, file), 0o755);

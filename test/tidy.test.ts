@@ -39,6 +39,7 @@ const walls: Record<string, readonly string[]> = {
   'src/lab': ['src/lab', 'src/host', 'src/client', 'src/transport', 'src/wire', 'src/base'],
   // What the lab can do stands in tables that browsers load, too.
   'src/console': ['src/console', 'src/lab/verbs.ts', 'src/lab/queries.ts', 'src/lab/fields.ts'],
+  'src/loader': ['src/loader'],
   'src/testing': ['src/testing'],
   'src/cli': ['src/cli', 'src/lab', 'src/host', 'src/client', 'src/snapshot', 'src/load', 'src/wire', 'src/base'],
   src: ['src/host', 'src/client', 'src/wire'],
@@ -150,6 +151,7 @@ test('every source file is reachable from an entry', () => {
         'src/cli/main.ts',
         'src/cli/kvorum-etcd.ts',
         'src/console/main.tsx',
+        'src/loader/entry.ts',
       ].includes(path) || /^(workers|bench)\/|^src\/testing\/(index|vitest|playwright|jest-[a-z]+)\.ts$/.test(path),
   );
   const reached = new Set<string>();
@@ -166,6 +168,7 @@ test('every source file is reachable from an entry', () => {
 test('what a file exports is used by another one, and not by tests alone', () => {
   /** What the product only reads and tests write, and names that they print. */
   const forTests = ['encodeConfChangeV2', 'LEAVE_JOINT', 'etcdErrorName', 'issueRevocationList'];
+  const forBuild = ['writeCodeCache'];
   const wordsOf = ({ lines }: SourceFile): string[] =>
     lines.filter(line => !isComment(line)).flatMap(line => line.match(/[\w$]+/g) ?? []);
   const users = new Map<string, Set<string>>();
@@ -177,7 +180,7 @@ test('what a file exports is used by another one, and not by tests alone', () =>
     const words = wordsOf(file);
     for (const line of file.lines) {
       const name = /^export (?:abstract |async )*(?:const|class|function\*?) ([\w$]+)/.exec(line)?.[1];
-      if (name === undefined || forTests.includes(name)) continue;
+      if (name === undefined || [...forTests, ...forBuild].includes(name)) continue;
       const others = [...(users.get(name) as Set<string>)].filter(path => path !== file.path);
       if (others.length === 0) found.push(`${file.path}: no other file uses ${name}, so it needs no export`);
       const isInUse = words.filter(word => word === name).length > 1;

@@ -15,13 +15,12 @@ import type {
   RestoreTask,
   TaskOutcome,
 } from '../transport/tasks.js';
+import { bundledPath } from './bundled.js';
 import { inherited } from './inherited.js';
 import { StartError } from './start-error.js';
 
 const threadsMax = 2;
 const idleMs = 5_000;
-
-const workerUrl = new URL('../../workers/task.js', import.meta.url).href;
 
 /** The argument and the result of each job. */
 interface Tasks {
@@ -48,5 +47,11 @@ export async function runTask<Name extends keyof Tasks>(name: Name, task: Tasks[
 export async function taskPool(maxThreads: number, idleTimeout: number): Promise<Piscina> {
   // Loaded when needed, so that clusters without such jobs start faster.
   const { Piscina } = await import('piscina');
-  return new Piscina({ filename: workerUrl, minThreads: 0, maxThreads, idleTimeout, ...inherited() });
+  return new Piscina({
+    filename: bundledPath('workers/task.js'),
+    minThreads: 0,
+    maxThreads,
+    idleTimeout,
+    ...inherited(),
+  });
 }

@@ -1,19 +1,15 @@
 /**
  * The files of the lab's page, as the build has put them into the package. They need no token: there is nothing in them.
  */
-import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import type { ServerResponse } from 'node:http';
 import { extname, join, posix } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
+import { bundledPath } from '../host/bundled.js';
 import { LabError } from './error.js';
 
-/** Beside what was bundled; seen from what tsc has built file by file, in its neighbour. */
-const folder = ['../../console/', '../../lib/console/']
-  .map(path => fileURLToPath(new URL(path, import.meta.url)))
-  .find(path => existsSync(path)) as string;
+const folder = bundledPath('console/');
 
 const types: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',

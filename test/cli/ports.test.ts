@@ -7,8 +7,8 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { startCluster } from 'kvorum';
 import { clusterOptions, readFlags } from '../../src/cli/flags.js';
-import { startCluster } from '../../src/index.js';
 import { ownDirectory } from '../support/server-process.js';
 
 /** A port that somebody listens on until the test is over. */

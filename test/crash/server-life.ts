@@ -32,7 +32,7 @@ export interface ServerPlan {
 }
 
 /** The compiled command of this package beside the compiled tests. */
-export const kvorumCommand = join(import.meta.dirname, '..', '..', 'src', 'cli', 'main.js');
+export const kvorumCommand = join(import.meta.dirname, '..', '..', 'lib', 'src', 'cli', 'main.js');
 
 /** The log is compacted every few hundred entries, so that crashes meet compactions. */
 export const compactOften = ['--snapshot-count', '300', '--snapshot-catchup-entries', '50'] as const;

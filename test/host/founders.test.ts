@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { type Cluster, type ClusterOptions, connect, type Founder, startCluster } from '../../src/index.js';
+import { type Cluster, type ClusterOptions, connect, type Founder, startCluster } from 'kvorum';
 import { ownDirectory } from '../support/server-process.js';
 
 const defaultMember: Founder = {

@@ -4,9 +4,9 @@
  */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { connect } from '../../client/connect.js';
+import { bundledPath } from '../../host/bundled.js';
 import { DataDirectory } from '../../host/data/directory.js';
 import { temporaryPath } from '../../host/data/temporary.js';
 import { inherited } from '../../host/inherited.js';
@@ -55,7 +55,7 @@ export function isStartedHere(name: string): boolean {
   return name === 'embedded' || !name.includes(':');
 }
 
-const command = fileURLToPath(new URL('../main.js', import.meta.url));
+const command = bundledPath('src/cli/main.js');
 const members = 3;
 /** Large values for some seconds are more than the two gigabytes that etcd allows by default. */
 const quotaFlags = ['--quota-backend-bytes', String(8 * 2 ** 30)];

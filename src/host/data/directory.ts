@@ -177,9 +177,10 @@ export class DataDirectory {
   /** Writes the description, durably and atomically: before any founding member is created, and again when all are. */
   record(description: Omit<ClusterDescription, 'formatVersion'>): void {
     const path = join(this.path, 'cluster.json');
-    writeDurably(`${path}.new`, `${JSON.stringify({ ...description, formatVersion: FORMAT_VERSION }, undefined, 2)}\n`);
+    const text = `${JSON.stringify({ ...description, formatVersion: FORMAT_VERSION }, undefined, 2)}\n`;
+    writeFileSync(`${path}.new`, text, { mode: 0o600, flush: !this.#isEphemeral });
     renameSync(`${path}.new`, path);
-    syncDirectory(this.path);
+    if (!this.#isEphemeral) syncPath(this.path);
   }
 
   #checkMembers({ clusterId, members, removed = [], added = [] }: ClusterDescription): void {
@@ -210,11 +211,14 @@ export class DataDirectory {
    * a directory with that name that is not empty.
    */
   publish(path: string): void {
+    // Nothing of it was synced while it was ephemeral.
+    syncPath(join(this.#path, 'cluster.json'));
+    syncPath(this.#path);
     this.#lock.keepDirectory();
     renameSync(this.#path, path);
     this.#path = path;
     this.#isEphemeral = false;
-    syncDirectory(dirname(path));
+    syncPath(dirname(path));
   }
 
   /** Releases the lock. An ephemeral directory is removed. */
@@ -290,22 +294,13 @@ export function makeDirectories(path: string): void {
   mkdirSync(path, { mode: 0o700 });
 }
 
-function writeDurably(path: string, text: string): void {
-  const file = openSync(path, 'w', 0o600);
+/** Syncs a file or a directory. */
+function syncPath(path: string): void {
+  const descriptor = openSync(path, 'r');
   try {
-    writeFileSync(file, text);
-    fsyncSync(file);
+    fsyncSync(descriptor);
   } finally {
-    closeSync(file);
-  }
-}
-
-function syncDirectory(path: string): void {
-  const directory = openSync(path, 'r');
-  try {
-    fsyncSync(directory);
-  } finally {
-    closeSync(directory);
+    closeSync(descriptor);
   }
 }
 

@@ -11,16 +11,14 @@
  * Invariant: what is kept is not in use. A thread is only kept if its members have closed their files and none has
  * failed, and a ring only when the members at both ends have ended.
  */
-import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import * as Comlink from 'comlink';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
 import { assert } from '../../base/assert.js';
 import type { RemoteMemberControl, ThreadControl } from '../../transport/control.js';
 import { clearLink, createLink, type LinkBuffers, ringBytes } from '../../transport/layout.js';
+import { bundledPath } from '../bundled.js';
 import { inherited } from '../inherited.js';
-
-const workerUrl = new URL('../../../workers/member.js', import.meta.url);
 
 /** The threads of the largest cluster. */
 const threadsMax = 7;
@@ -29,13 +27,6 @@ const threadsMax = 7;
  */
 const ringBytesMax = 200 * 1024 * 1024;
 const keptMs = 10_000;
-/**
- * V8 starts a full collection when a thread's heap and the memory outside of it, which holds large values, have grown
- * by some megabytes. With a larger heap it does so less often. With values of 100 KB this leaves a tenth of the
- * collections and saves a third of the processor time.
- */
-const oldSpaceFlag = '--initial-old-space-size';
-const oldSpaceMegabytes = 64;
 
 /** A thread that runs members: one after another, or those of a cluster together. */
 export class Thread {
@@ -47,10 +38,7 @@ export class Thread {
   #isSpoiled = false;
 
   constructor(position: number) {
-    // Threads read this option when they start. A size that the user has set for this process has precedence.
-    const isChosen = `${process.execArgv} ${process.env.NODE_OPTIONS}`.replaceAll('_', '-').includes(oldSpaceFlag);
-    if (!isChosen) setFlagsFromString(`${oldSpaceFlag}=${oldSpaceMegabytes}`);
-    const worker = new Worker(workerUrl, { name: `kvorum-${position + 1}`, ...inherited() });
+    const worker = new Worker(bundledPath('workers/member.js'), { name: `kvorum-${position + 1}`, ...inherited() });
     this.#worker = worker;
     let failure: Error | undefined;
     worker.on('error', error => {

@@ -7,7 +7,7 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { connect } from '../../../src/index.js';
+import { connect } from 'kvorum';
 import { freePorts } from '../../support/etcd.js';
 import { type Started, startEtcdCommand } from '../../support/kvorum-etcd.js';
 import { ownDirectory } from '../../support/server-process.js';

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { connect } from '../../../src/index.js';
+import { connect } from 'kvorum';
 import { freePorts } from '../../support/etcd.js';
 import { kvorumEtcd, runToEnd, startEtcdCommand } from '../../support/kvorum-etcd.js';
 import { ownDirectory } from '../../support/server-process.js';

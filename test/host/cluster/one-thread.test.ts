@@ -1,6 +1,7 @@
 /** Members that share a thread end, fail and stand still one by one. long-one-thread.test.ts has everything else. */
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, readlinkSync, renameSync } from 'node:fs';
+import { existsSync, readdirSync, renameSync } from 'node:fs';
+import { readlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type Cluster, startCluster } from 'kvorum';
@@ -12,10 +13,12 @@ process.on('worker', () => {
 });
 
 /** The files below a directory that this process has open; none where the system does not tell. */
-function openFiles(directory: string): string[] {
+async function openFiles(directory: string): Promise<string[]> {
   const table = '/proc/self/fd';
   const links = existsSync(table) ? readdirSync(table).map(name => join(table, name)) : [];
-  return links.flatMap(link => (existsSync(link) ? readlinkSync(link) : [])).filter(path => path.startsWith(directory));
+  // Other threads close descriptors meanwhile.
+  const paths = await Promise.all(links.map(link => readlink(link).catch(() => '')));
+  return paths.filter(path => path.startsWith(directory));
 }
 
 async function assertAlike(cluster: Cluster): Promise<void> {
@@ -31,7 +34,7 @@ test('one thread runs the members of a cluster, whatever befalls them, and then 
   await client.put('k', '1');
   const killed = leaderOf(cluster);
   await killed.kill();
-  assert.deepEqual(openFiles(join(dataDir, killed.name)), []);
+  assert.deepEqual(await openFiles(join(dataDir, killed.name)), []);
   await client.put('k', '2');
   await killed.start();
   const paused = leaderOf(cluster);
@@ -42,7 +45,7 @@ test('one thread runs the members of a cluster, whatever befalls them, and then 
   await cluster.addMember();
   await assertAlike(cluster);
   await cluster.close();
-  assert.deepEqual(openFiles(dataDir), []);
+  assert.deepEqual(await openFiles(dataDir), []);
   const next = await startFor(t, { threads: 'one', dataDir });
   assert.equal((await next.client().get('k'))?.version, 3);
   assert.equal(threads, 1);
@@ -59,7 +62,7 @@ test('a member that dies of its disk, or cannot start, takes no other with it', 
   const file = join(dataDir, follower.name, 'wal-0');
   renameSync(file, `${file}.away`);
   await assert.rejects(follower.start(), /wal-0 is missing/);
-  assert.deepEqual(openFiles(join(dataDir, follower.name)), []);
+  assert.deepEqual(await openFiles(join(dataDir, follower.name)), []);
   renameSync(`${file}.away`, file);
   await follower.start();
   await assertAlike(cluster);

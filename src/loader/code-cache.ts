@@ -1,0 +1,41 @@
+/**
+ * V8's bytecode of a bundled file, which saves a starting thread the parsing and compiling of most of a megabyte.
+ *
+ *     x.js                    the entry (entry.ts)
+ *     x.bundle.js             the code
+ *     x.bundle.js.<runtime>   its bytecode, for the release of Node and the machine that built the package
+ *
+ * V8 trusts bytecode as it trusts code. Only the build writes it, therefore, and only beside the code. Where it is missing
+ * or V8 refuses it, the code is compiled as usual.
+ */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname } from 'node:path';
+import { Script } from 'node:vm';
+
+/** Runs a bundled CommonJS file that exports nothing. */
+export function runBundle(path: string): void {
+  const require = createRequire(path);
+  // Source maps and coverage only work for what Node's own loader has compiled.
+  if (process.sourceMapsEnabled || process.env.NODE_V8_COVERAGE || !existsSync(cacheOf(path))) require(path);
+  else compile(path, readFileSync(cacheOf(path))).runInThisContext()(require, dirname(path));
+}
+
+/** Writes the bytecode of every function of a bundled file. */
+export async function writeCodeCache(path: string): Promise<void> {
+  const { setFlagsFromString } = await import('node:v8');
+  setFlagsFromString('--no-lazy');
+  const script = compile(path);
+  // V8 only takes bytecode that was saved with the flags that it runs with.
+  setFlagsFromString('--lazy');
+  writeFileSync(cacheOf(path), script.createCachedData());
+}
+
+function compile(path: string, cachedData?: Buffer): Script {
+  const source = `(function (require, __dirname) {\n${readFileSync(path, 'utf8').replace(/^#!/, '//')}\n})`;
+  return new Script(source, { filename: path, lineOffset: -1, ...(cachedData && { cachedData }) });
+}
+
+function cacheOf(path: string): string {
+  return `${path}.${process.version}-${process.platform}-${process.arch}`;
+}
