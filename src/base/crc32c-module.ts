@@ -3,20 +3,26 @@
  *
  *     memory   table[0] … table[15], 1024 bytes each | the window that holds the bytes to be summed up
  *     export   sum(at, end, crc) -> crc               16 bytes a round, end - at is a positive multiple of 16
- *              sumPair(at, end, crc, other) -> crc    the same, and beside it, from a register of ones, as many bytes from
- *                                                     `other` on, whose sum is then at PAIR_AT
+ *              fold(at, end)                          folds these bytes into the FOLDED_BYTES that follow them
  *
  * A round is `w0 = load(at) ^ crc; w1 … w3 = load(at + 4, 8, 12); crc = XOR over the 16 bytes b of
- * table[15 - b][byte b]`: lookups that do not depend on each other. Rounds do, and a processor has room for those of a
- * second run meanwhile.
+ * table[15 - b][byte b]`: lookups that do not depend on each other.
+ *
+ * Folding needs no lookups. The polynomial divides x^209 + x^144 + x^54 + x^39 + x^14 + 1, and so also the 64th power of
+ * that, which has the same six terms in x^64. Adding this multiple changes no checksum: it clears one word of 64 bits, and
+ * XORs it into five later ones.
  */
 
 export const STEP_BYTES = 16;
 export const TABLE_BYTES = 1024;
 export const WINDOW_AT = STEP_BYTES * TABLE_BYTES;
-/** Tables, window and the second sum of a pair make one page of WebAssembly's memory. */
-export const PAIR_AT = 65_536 - 2 * STEP_BYTES;
-export const WINDOW_BYTES = PAIR_AT - WINDOW_AT;
+/** Tables and window make two pages of WebAssembly's memory. */
+const PAGES = 2;
+export const WINDOW_BYTES = PAGES * 65_536 - WINDOW_AT;
+/** How far ahead a word is folded. */
+const FOLD_BYTES = [144, 54, 39, 14, 0].map(power => (209 - power) * 8);
+/** What is left to sum up after folding: the farthest of these, in whole steps. */
+export const FOLDED_BYTES = 210 * 8;
 
 /** What the global of this name has, as far as it is used. */
 interface WebAssemblyGlobal {
@@ -27,7 +33,7 @@ declare const WebAssembly: WebAssemblyGlobal;
 
 interface Exports {
   readonly sum: (at: number, end: number, crc: number) => number;
-  readonly sumPair: (at: number, end: number, crc: number, other: number) => number;
+  readonly fold: (at: number, end: number) => void;
   readonly memory: { readonly buffer: ArrayBuffer };
 }
 
@@ -37,6 +43,7 @@ export function startModule(): Exports {
 }
 
 const I32 = 0x7f;
+const I64 = 0x7e;
 const Section = { Type: 1, Function: 3, Memory: 5, Export: 7, Code: 10 } as const;
 const ExportKind = { Function: 0, Memory: 2 } as const;
 const Op = {
@@ -47,7 +54,8 @@ const Op = {
   Set: 0x21,
   Tee: 0x22,
   Load: 0x28,
-  Store: 0x36,
+  Load64: 0x29,
+  Store64: 0x37,
   Const: 0x41,
   LessUnsigned: 0x49,
   Add: 0x6a,
@@ -55,59 +63,70 @@ const Op = {
   Xor: 0x73,
   ShiftLeft: 0x74,
   ShiftRightUnsigned: 0x76,
+  Xor64: 0x85,
 } as const;
 const NO_RESULT = 0x40;
 const ALIGNED_4 = 2;
-/** Locals: the parameters, the second run's sum (only pairs have these two), then the four words of a round. */
+const ALIGNED_8 = 3;
+/** Locals of `sum`: the parameters, then the four words of a round. `fold` has its one word in the place of CRC. */
 const AT = 0;
 const END = 1;
 const CRC = 2;
-const OTHER_AT = 3;
-const OTHER_CRC = 4;
+const FOLDED = 2;
+const FIRST_WORD = 3;
 const WORDS = STEP_BYTES / 4;
 
 function assemble(): Uint8Array {
-  const single = [1, WORDS, I32, ...loop([...round(AT, CRC, 3)]), Op.Get, CRC, Op.End];
-  const store = [Op.Const, ...signed(PAIR_AT), Op.Get, OTHER_CRC, Op.Store, ALIGNED_4, 0];
-  const rounds = [...round(AT, CRC, 5), ...round(OTHER_AT, OTHER_CRC, 5), ...advance(OTHER_AT), Op.Set, OTHER_AT];
-  const ones = [Op.Const, 0x7f, Op.Set, OTHER_CRC];
-  const pair = [1, 1 + WORDS, I32, ...ones, ...loop(rounds), ...store, Op.Get, CRC, Op.End];
+  const sum = [1, WORDS, I32, ...loop(round()), Op.Get, CRC, Op.End];
+  const fold = [1, 1, I64, ...loop(foldRound()), Op.End];
   const MAGIC_AND_VERSION = [0x00, 0x61, 0x73, 0x6d, 1, 0, 0, 0];
-  const types = [2, 0x60, 3, I32, I32, I32, 1, I32, 0x60, 4, I32, I32, I32, I32, 1, I32];
-  const functions = [...name('sum'), ExportKind.Function, 0, ...name('sumPair'), ExportKind.Function, 1];
+  const types = [2, 0x60, 3, I32, I32, I32, 1, I32, 0x60, 2, I32, I32, 0];
+  const functions = [...name('sum'), ExportKind.Function, 0, ...name('fold'), ExportKind.Function, 1];
   return new Uint8Array([
     ...MAGIC_AND_VERSION,
     ...section(Section.Type, types),
     ...section(Section.Function, [2, 0, 1]),
-    ...section(Section.Memory, [1, 1, 1, 1]),
+    ...section(Section.Memory, [1, 1, PAGES, PAGES]),
     ...section(Section.Export, [3, ...functions, ...name('memory'), ExportKind.Memory, 0]),
-    ...section(Section.Code, [2, ...sized(single), ...sized(pair)]),
+    ...section(Section.Code, [2, ...sized(sum), ...sized(fold)]),
   ]);
 }
 
 /** Does the rounds again while there is more. */
 function loop(rounds: readonly number[]): number[] {
-  const more = [...advance(AT), Op.Tee, AT, Op.Get, END, Op.LessUnsigned, Op.BranchIf, 0];
+  const next = [Op.Get, AT, Op.Const, ...signed(STEP_BYTES), Op.Add];
+  const more = [...next, Op.Tee, AT, Op.Get, END, Op.LessUnsigned, Op.BranchIf, 0];
   return [Op.Loop, NO_RESULT, ...rounds, ...more, Op.End];
 }
 
-function advance(at: number): number[] {
-  return [Op.Get, at, Op.Const, ...signed(STEP_BYTES), Op.Add];
+/** XORs the two words at AT into five later ones each. All loads come first, so that none waits for a store. */
+function foldRound(): number[] {
+  const loads: number[] = [];
+  const stores: number[] = [];
+  for (const offset of [0, 8]) {
+    loads.push(Op.Get, AT, Op.Load64, ALIGNED_8, offset, Op.Set, FOLDED);
+    for (const ahead of FOLD_BYTES) {
+      const place = [ALIGNED_8, ...unsigned(offset + ahead)];
+      loads.push(Op.Get, AT, Op.Get, AT, Op.Load64, ...place, Op.Get, FOLDED, Op.Xor64);
+      stores.unshift(Op.Store64, ...place);
+    }
+  }
+  return [...loads, ...stores];
 }
 
-/** Loads the words at the local `at`, and looks all their bytes up. */
-function round(at: number, crc: number, words: number): number[] {
+/** Loads the words at AT, and looks all their bytes up. */
+function round(): number[] {
   const code: number[] = [];
   for (let word = 0; word < WORDS; word += 1) {
-    code.push(Op.Get, at, Op.Load, ALIGNED_4, ...unsigned(word * 4));
-    if (word === 0) code.push(Op.Get, crc, Op.Xor);
-    code.push(Op.Set, words + word);
+    code.push(Op.Get, AT, Op.Load, ALIGNED_4, ...unsigned(word * 4));
+    if (word === 0) code.push(Op.Get, CRC, Op.Xor);
+    code.push(Op.Set, FIRST_WORD + word);
   }
   for (let byte = 0; byte < STEP_BYTES; byte += 1) {
-    code.push(...lookUp(words + (byte >> 2), byte & 3, STEP_BYTES - 1 - byte));
+    code.push(...lookUp(FIRST_WORD + (byte >> 2), byte & 3, STEP_BYTES - 1 - byte));
     if (byte > 0) code.push(Op.Xor);
   }
-  return [...code, Op.Set, crc];
+  return [...code, Op.Set, CRC];
 }
 
 /** table[which][byte of the word]: the byte is shifted to where it is an offset of four-byte entries. */

@@ -6,13 +6,8 @@
  *
  * Many bytes a step ("slicing"): table[k][b] is the checksum of byte b followed by k zero bytes, so that the lookups of
  * one step do not depend on each other. Short inputs are summed up here, 8 bytes a step; long ones are copied into a
- * WebAssembly module's memory (crc32c-module.ts) and go 16 bytes a step, from 4 KiB on both halves at once. Measured on one
- * core, Node 20:
- *
- *     bytes              64      256     1 KiB   4 KiB    64 KiB
- *     here, 8 a step     0.8     0.9     1.0     1.0      1.05 GB/s      (16 a step: no faster)
- *     module, 16 a step  0.65    1.5     2.1     2.1      2.2 GB/s       (8 a step: 1.4)
- *     both halves                                2.7      3.1 GB/s       (three thirds: no faster)
+ * WebAssembly module's memory (crc32c-module.ts) and go 16 bytes a step, which is twice as fast. All but their last 1,680
+ * bytes are folded instead, which is four times as fast again.
  *
  * Invariant: crc32c(a ‖ b) === crc32c(b, crc32c(a)), for every split.
  *
@@ -20,13 +15,11 @@
  * a multiplication by x^(8 · length) modulo the polynomial. So the sum of bytes that were summed up once is known for
  * every other `previous` without looking at them again (crc32cBehind): 0.05 µs for each byte of the length.
  */
-import { PAIR_AT, STEP_BYTES, startModule, TABLE_BYTES, WINDOW_AT, WINDOW_BYTES } from './crc32c-module.js';
+import { FOLDED_BYTES, STEP_BYTES, startModule, TABLE_BYTES, WINDOW_AT, WINDOW_BYTES } from './crc32c-module.js';
 
 const POLYNOMIAL_REFLECTED = 0x82f63b78;
 /** From here on copying and calling are cheaper than what they save. */
 const LONG_BYTES_MIN = 128;
-/** From here on two halves at once are quicker than one sum, though they have to be put together. */
-const PAIR_BYTES_MIN = 4096;
 
 const table = buildTable();
 
@@ -90,20 +83,19 @@ function multiply(left: number, right: number): number {
 }
 
 function createLong(): Long {
-  const { memory, sum, sumPair } = startModule();
+  const { memory, sum, fold } = startModule();
   new Int32Array(memory.buffer, 0, table.length).set(table);
   const window = new Uint8Array(memory.buffer, WINDOW_AT, WINDOW_BYTES);
-  const other = new Int32Array(memory.buffer, PAIR_AT, 1);
+  const firstWord = new Int32Array(memory.buffer, WINDOW_AT, 1);
   return (bytes, register) => {
     window.set(bytes);
     const end = WINDOW_AT + bytes.length - (bytes.length % STEP_BYTES);
-    if (bytes.length < PAIR_BYTES_MIN) return sum(WINDOW_AT, end, register);
-    const half = (end - WINDOW_AT) >> 1;
-    const halfBytes = half - (half % STEP_BYTES);
-    const first = sumPair(WINDOW_AT, WINDOW_AT + halfBytes, register, WINDOW_AT + halfBytes);
-    const both = ~crc32cBehind(~first, ~other[0]!, 0, halfBytes);
-    const summedAt = WINDOW_AT + 2 * halfBytes;
-    return summedAt === end ? both : sum(summedAt, end, both);
+    const foldedAt = end - FOLDED_BYTES;
+    if (foldedAt <= WINDOW_AT) return sum(WINDOW_AT, end, register);
+    // With the register in the first word, the words that folding clears add nothing to a register of 0.
+    firstWord[0]! ^= register;
+    fold(WINDOW_AT, foldedAt);
+    return sum(foldedAt, end, 0);
   };
 }
 

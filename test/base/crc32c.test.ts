@@ -56,6 +56,8 @@ test('long inputs, however they lie, are cut and shared, agree with the definiti
   const bytes = new Uint8Array(memory);
   bytes.set(pseudoRandomBytes(bytes.length));
   const lengths = [127, 128, 129, 143, 144, 1000, 4099, 49_151, 49_152, 49_153, 49_168, 98_304, 98_321, 299_990];
+  // Where folding begins, and where the module's window ends.
+  lengths.push(1_680, 1_695, 1_696, 1_712, 114_687, 114_688, 114_689, 114_704, 116_384);
   for (const [at, length] of lengths.entries()) {
     const part = bytes.subarray(at % 11, (at % 11) + length);
     const expected = reference(part);
