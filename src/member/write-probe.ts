@@ -11,6 +11,8 @@ import { Histogram, type MetricCells, Scalar } from '../transport/metric-cells.j
 import type { Entry } from './raft/types.js';
 
 const givenUpMs = 10_000;
+/** More than the header of an entry takes, with its id and the name of a user. */
+const endBytes = 128;
 
 const Stage = { Idle: 0, Proposed: 1, Persisting: 2, Persisted: 3, Applied: 4 } as const;
 type Stage = (typeof Stage)[keyof typeof Stage];
@@ -107,10 +109,13 @@ export class WriteProbe {
   }
 }
 
-/** Whether two entries are the same request. Their ids differ first, and are at the end. */
+/** Whether two entries are the same request. Their ids tell, which are at one of the ends. */
 function isSame(left: Uint8Array, right: Uint8Array): boolean {
   if (left === right) return true;
   if (left.length !== right.length) return false;
-  for (let at = left.length - 1; at >= 0; at -= 1) if (left[at] !== right[at]) return false;
+  for (let at = 0; at < Math.min(left.length, endBytes); at += 1) {
+    const back = left.length - 1 - at;
+    if (left[back] !== right[back] || left[at] !== right[at]) return false;
+  }
   return true;
 }

@@ -99,14 +99,24 @@ export function readKeyValue(reader: ProtoReader): KeyValue {
 
 /** The record of a put. */
 export function encodeKeyValue(kv: KeyValue): Uint8Array {
-  const writer = records.reset();
+  return writeKeyValue(records.reset(), kv).finish();
+}
+
+/** The same as a view that is valid until the next call. It leaves no garbage, however large the value is. */
+export function viewKeyValue(kv: KeyValue): Uint8Array {
+  return writeKeyValue(viewed.reset(), kv).view();
+}
+
+const viewed = new ProtoWriter(1_024);
+
+function writeKeyValue(writer: ProtoWriter, kv: KeyValue): ProtoWriter {
   writer.bytesField(1, kv.key);
   writer.int64Field(2, kv.createRevision);
   writer.int64Field(3, kv.modRevision);
   writer.int64Field(4, kv.version);
   writer.bytesField(5, kv.value);
   writer.bigint64Field(6, kv.lease);
-  return writer.finish();
+  return writer;
 }
 
 /** A marshalled KeyValue as `keys_only` answers it: the same without its value. Copies. */

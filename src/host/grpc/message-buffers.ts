@@ -13,6 +13,8 @@
  * more expensive than others. No other code has seen these buffers. The buffer of a complete message is passed on with
  * it.
  */
+import { memoryLike } from '../../base/bytes.js';
+
 const mib = 1024 * 1024;
 
 const connectionBytesMax = 256 * mib;
@@ -55,7 +57,7 @@ export class MessageBuffers {
     if (held > connectionBytesMax + this.#messageBytesMax) return undefined;
     if (processBytes + moreBytes > processBytesMax + this.#messageBytesMax && held > shareBytes) return undefined;
     this.#count(moreBytes);
-    const grown = takeSpare(size) ?? new Uint8Array(size);
+    const grown = takeSpare(size) ?? memoryLike(0, size);
     grown.set(buffer.subarray(0, heldBytes));
     keepSpare(buffer);
     return grown;

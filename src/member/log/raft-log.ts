@@ -63,6 +63,8 @@ const MOVE_ENTRIES_MAX_DEFAULT = 1024;
 const MOVE_BYTES_MAX = 1 << 20;
 const REMOVE_ENTRIES_MAX = 1024;
 const MOVE_FROM_RATIO = 0.5;
+/** Large entries wait longer, so that all of the full file lies before the end that is kept, and none need be moved. */
+const MOVE_HEAVY_FROM_RATIO = 0.8;
 /** This much of the log's end is kept for followers, however large its entries are. */
 const LIGHT_BYTES_MAX = 8 << 20;
 /** Smaller entries cost little in LMDB, and searching for them would take long. */
@@ -310,7 +312,7 @@ export class RaftLog implements LogStorage {
    * Undefined if there are none.
    */
   get heavyIndex(): number | undefined {
-    if (!this.#isMoveDue || this.#tail.meanBytes < HEAVY_ENTRY_BYTES_MIN) return undefined;
+    if (!this.#isMoveDue || !this.#isHeavy) return undefined;
     const index = this.#tail.indexBefore(LIGHT_BYTES_MAX);
     return index >= this.firstIndex() ? index : undefined;
   }
@@ -520,7 +522,11 @@ export class RaftLog implements LogStorage {
   }
 
   get #isMoveDue(): boolean {
-    return this.#wal.waitsForMove && this.#wal.fillRatio >= MOVE_FROM_RATIO;
+    return this.#wal.waitsForMove && this.#wal.fillRatio >= (this.#isHeavy ? MOVE_HEAVY_FROM_RATIO : MOVE_FROM_RATIO);
+  }
+
+  get #isHeavy(): boolean {
+    return this.#tail.meanBytes >= HEAVY_ENTRY_BYTES_MIN;
   }
 
   #movePiece(): void {

@@ -15,7 +15,7 @@
  */
 import { assert } from '../../base/assert.js';
 import { MetricCells, Scalar } from '../../transport/metric-cells.js';
-import { decodeKeyValue, encodeKeyValue } from '../../wire/kv.js';
+import { decodeKeyValue, viewKeyValue } from '../../wire/kv.js';
 import { type Attached, IndexImage, StoredImage } from './index-image.js';
 import { KeyIndex, type RangeEnd } from './key-index.js';
 import { copyRecord, recordKey, tombstoneRecord } from './record.js';
@@ -31,7 +31,7 @@ import {
 export interface ChangeListener {
   /**
    * Called for each change of the current write, in order. `record` is the stored record; that of a tombstone only has
-   * the key. It does not change later and may be kept.
+   * the key. It is a view and only valid during the call.
    */
   changed(main: number, sub: number, tombstone: boolean, slot: number, record: Uint8Array): void;
 }
@@ -131,7 +131,7 @@ export class Mvcc {
     const slot = this.index.put(key, main, sub);
     const createRevision = this.index.table.createdMain(slot);
     const version = this.index.table.version(slot);
-    const record = encodeKeyValue({ key, createRevision, modRevision: main, version, value, lease });
+    const record = viewKeyValue({ key, createRevision, modRevision: main, version, value, lease });
     this.storage.putRecord(main, sub, false, record);
     this.#attachments.attach(slot, lease);
     this.listener?.changed(main, sub, false, slot, record);

@@ -6,23 +6,23 @@
  *   subs    [ 0 1 0 0 1 2 ]       a first guess is right when every revision has one record
  *   values  [ . . . . . . ]       views of the blocks, checksum at the end; undefined: deleted again
  *
- * clear() reuses the blocks, so views taken before are void then. A block is one ArrayBuffer, because LMDB looks up the
+ * clear() reuses the last block, so views taken before are void then. A block is one ArrayBuffer, because LMDB looks up the
  * address of each.
  */
 import { assert } from '../../base/assert.js';
-import { memoryLike } from '../../base/bytes.js';
+import { EMPTY_BYTES, memoryLike } from '../../base/bytes.js';
 import { CHECKSUM_BYTES, recordSeed, seal } from './tables.js';
 
-const BLOCK_BYTES = 1 << 20;
-const BLOCKS_KEPT = 4;
+/** Each block is twice as large as the one before, until one holds what a commit takes. */
+const BLOCK_BYTES_MIN = 16 << 10;
+const BLOCK_BYTES_MAX = 8 << 20;
 
 export class RecordBuffer {
   readonly mains: number[] = [];
   readonly subs: number[] = [];
   readonly tombstones: boolean[] = [];
   readonly values: (Uint8Array | undefined)[] = [];
-  readonly #blocks: Uint8Array[] = [];
-  #block = 0;
+  #block = EMPTY_BYTES;
   #used = 0;
   #bytes = 0;
 
@@ -97,26 +97,19 @@ export class RecordBuffer {
     this.subs.length = 0;
     this.tombstones.length = 0;
     this.values.length = 0;
-    this.#blocks.length = Math.min(this.#blocks.length, BLOCKS_KEPT);
-    this.#block = 0;
     this.#used = 0;
     this.#bytes = 0;
   }
 
   /** A view of `length` bytes. A value larger than a block gets its own memory. */
   #allocate(length: number): Uint8Array {
-    if (length > BLOCK_BYTES / 2) return memoryLike(0, length);
-    if (this.#used + length > BLOCK_BYTES) {
-      this.#block += 1;
+    if (length > BLOCK_BYTES_MAX) return memoryLike(0, length);
+    if (this.#used + length > this.#block.length) {
+      this.#block = memoryLike(0, Math.min(BLOCK_BYTES_MAX, Math.max(BLOCK_BYTES_MIN, 2 * this.#block.length, length)));
       this.#used = 0;
-    }
-    let block = this.#blocks[this.#block];
-    if (block === undefined) {
-      block = memoryLike(0, BLOCK_BYTES);
-      this.#blocks[this.#block] = block;
     }
     const start = this.#used;
     this.#used = start + length;
-    return block.subarray(start, start + length);
+    return this.#block.subarray(start, start + length);
   }
 }

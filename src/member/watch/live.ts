@@ -10,12 +10,16 @@
  *
  * Invariant: after deliver(), every synced watcher has been sent all events up to `delivered` that it wants.
  */
+import { ProtoWriter } from '../../wire/proto.js';
 import type { Mvcc } from '../mvcc/mvcc.js';
 import { Changes } from './changes.js';
 import { Hits } from './hits.js';
 import type { Outlet } from './outlet.js';
 import type { Watcher, WatcherGroup } from './watcher.js';
 import { advance, type Watchers } from './watchers.js';
+
+/** Small copies share their memory, which is far cheaper than an array for each. */
+const copies = new ProtoWriter();
 
 export class Live {
   readonly #watchers: Watchers;
@@ -40,9 +44,11 @@ export class Live {
     return this.#changes.length > 0 ? this.#changes.mains[0]! : this.#delivered + 1;
   }
 
-  /** Adds a change. Changes come in ascending order, and `record` is kept without a copy. */
+  /** Adds a change. Changes come in ascending order, and `record` is copied if there is a watcher. */
   changed(main: number, tombstone: boolean, record: Uint8Array): void {
-    if (this.#watchers.synced > 0) this.#changes.push(main, tombstone, record);
+    if (this.#watchers.synced === 0) return;
+    copies.reset().raw(record);
+    this.#changes.push(main, tombstone, copies.finish());
   }
 
   /** Drops the changes that were not delivered and continues after the revision `delivered`. */
