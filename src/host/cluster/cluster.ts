@@ -51,6 +51,7 @@ import { awaited, clusterOpened, holdProcess, releaseProcess } from '../process.
 import { StartError } from '../start-error.js';
 import type { ClientCredentials } from '../tls/auto.js';
 import type { OpenTls } from '../tls/open.js';
+import { V8Tuning } from '../v8-tuning.js';
 import { Backups, prepareBackups } from './backups.js';
 import { forkedDescription, forkedOptions } from './fork.js';
 import { type Advanced, type AdvanceOptions, type Checkpoint, Lab } from './lab.js';
@@ -425,15 +426,23 @@ export class Cluster {
    * have a turn.
    */
   async #drainLoop(): Promise<void> {
+    const tuning = new V8Tuning(() => this.#ringBytes());
     while (this.#closing === undefined || this.#supervised.some(member => member.handle.running)) {
       let more = false;
       for (const { handle } of this.#supervised) {
         more = handle.port.drain() || more;
         handle.port.flush();
       }
+      const nowMs = performance.now();
+      tuning.round(nowMs);
       // With a doorbell that rings all the time there is no sleep, so the event loop gets a round for the sockets.
-      await ((more ? undefined : this.#doorbell.wait(idleWaitMs)) ?? nextRound());
+      await ((more ? undefined : this.#doorbell.wait(idleWaitMs, nowMs)) ?? nextRound());
     }
+  }
+
+  #ringBytes(): number {
+    const counts = this.#supervised.map(({ handle }) => handle.port.ringBytes);
+    return counts.reduce((sum, { toMember, fromMember }) => sum + toMember + fromMember, 0);
   }
 
   /** The leader. Without one, another running member. */
