@@ -217,10 +217,10 @@ type FlagNames<Options> = { readonly [Name in keyof Required<Options>]: string |
 /** Undefined if there is no such flag, or if the flag has another meaning. */
 export const clusterFlags = {
   members: 'members',
-  threads: 'threads',
   dataDir: 'data-dir',
   ephemeral: 'ephemeral',
   unsafeNoFsync: 'unsafe-no-fsync',
+  threads: 'threads',
   keepProcessAlive: undefined,
   fromSnapshot: undefined,
   from: 'from',

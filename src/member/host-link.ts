@@ -42,7 +42,17 @@ export class HostLink {
   constructor(boot: MemberBoot) {
     const doorbell = new Doorbell(boot.hostDoorbell);
     this.#sender = new Sender({ link: boot.toHost, incarnation: boot.incarnation, doorbell });
-    this.#receiver = new Receiver({ link: boot.fromHost, incarnation: boot.incarnation, doorbell });
+    this.#receiver = new Receiver({
+      link: boot.fromHost,
+      incarnation: boot.incarnation,
+      doorbell,
+      borrows: () => true,
+    });
+  }
+
+  /** Whether the host has sent nothing that is not taken yet. */
+  get isIdle(): boolean {
+    return this.#receiver.isIdle;
   }
 
   /** Takes as many records as one turn may (turn-limits.ts). Returns true if there may be more. */

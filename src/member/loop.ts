@@ -2,8 +2,9 @@
  * The loop of a member. Only here does it sleep or read the time, except that metrics.ts measures
  * durations.
  *
- * Between turns the thread waits for its doorbell, at most until the next tick. The member gets the time as an argument
- * of its turn. It is always monotonic, never the wall clock.
+ * Between turns the thread waits for its doorbell, at most until the next tick: in its event loop, or under
+ * load by blocking, which is cheaper. The member gets the time as an argument of its turn. It is always monotonic, never
+ * the wall clock.
  *
  * Missed ticks are not repeated: after a long commit or a pause of the process, the thread ticks once. Several ticks in
  * a row would make a follower that has just resumed depose a healthy leader.
@@ -18,6 +19,8 @@ export interface LoopObserver {
   turned(startedMs: number, endedMs: number): void;
   /** The thread was woken from its sleep `latencyMs` after its doorbell was rung. */
   woke(latencyMs: number): void;
+  /** The thread has slept for so long outside of its event loop, which counts that time as busy. */
+  blocked(ms: number): void;
 }
 
 export interface Turning {
@@ -34,7 +37,9 @@ export interface Turning {
 const stores = StoreGate.ofThisThread();
 
 /** Control calls arrive through the event loop. Under constant load it runs this often. */
-const portEveryMs = 5;
+const portEveryMs = 10;
+/** After a sleep shorter than this the next one blocks the thread, for at most as long. */
+const blockMs = 2;
 
 export class Loop {
   readonly #member: Turning;
@@ -42,6 +47,8 @@ export class Loop {
   readonly #tickMs: number;
   /** How long the loop may keep the thread's event loop from running. */
   readonly #holdMs: number;
+  #tickedMs = performance.now();
+  #endedMs = Number.NEGATIVE_INFINITY;
   #paused: Promise<void> | undefined;
   #goOn: () => void = () => {};
 
@@ -82,35 +89,44 @@ export class Loop {
   }
 
   async #turns(): Promise<void> {
-    const [member, doorbell, tickMs] = [this.#member, this.#doorbell, this.#tickMs];
-    let nowMs = performance.now();
-    let tickedMs = nowMs;
-    let portMs = nowMs;
-    while (!member.ending) {
-      const ticked = nowMs - tickedMs >= tickMs;
-      if (ticked) tickedMs = nowMs;
-      stores.enter();
-      let restMs: number;
-      try {
-        restMs = member.turn(nowMs, ticked);
-      } finally {
-        stores.leave();
-      }
-      if (member.ending) return;
-      const endedMs = performance.now();
-      member.metrics.turned(nowMs, endedMs);
-      const untilTickMs = Math.max(0, tickedMs + tickMs - endedMs);
-      const sleep = restMs > 0 ? doorbell.wait(Math.min(restMs, untilTickMs), endedMs) : undefined;
-      if (sleep === undefined) {
-        nowMs = endedMs;
-        if (nowMs - portMs < this.#holdMs) continue;
-      }
-      await (sleep ?? nextRound());
+    while (!this.#member.ending) {
+      const restMs = this.#hold();
+      if (this.#member.ending) return;
+      await ((restMs > 0 ? this.#doorbell.wait(restMs) : undefined) ?? nextRound());
       while (this.#paused !== undefined) await this.#paused;
-      nowMs = performance.now();
-      portMs = nowMs;
-      const latencyMs = sleep && doorbell.takeLatencyMs(nowMs);
+    }
+  }
+
+  /** Runs turns while one follows the other closely, up to `#holdMs`. Returns how long the member may sleep then. */
+  #hold(): number {
+    const member = this.#member;
+    let nowMs = performance.now();
+    const untilMs = nowMs + this.#holdMs;
+    for (;;) {
+      const latencyMs = this.#doorbell.takeLatencyMs(nowMs);
       if (latencyMs !== undefined) member.metrics.woke(latencyMs);
+      const isBusy = nowMs - this.#endedMs < blockMs;
+      const restMs = this.#turn(nowMs);
+      if (member.ending || this.#endedMs >= untilMs || (restMs > 0 && !isBusy)) return restMs;
+      const isRung = restMs <= 0 || this.#doorbell.block(Math.min(restMs, blockMs));
+      nowMs = performance.now();
+      member.metrics.blocked(nowMs - this.#endedMs);
+      if (!isRung) return restMs - blockMs;
+    }
+  }
+
+  /** Returns how long the member may sleep after the turn. */
+  #turn(nowMs: number): number {
+    const ticked = nowMs - this.#tickedMs >= this.#tickMs;
+    if (ticked) this.#tickedMs = nowMs;
+    stores.enter();
+    try {
+      const restMs = this.#member.turn(nowMs, ticked);
+      this.#endedMs = performance.now();
+      this.#member.metrics.turned(nowMs, this.#endedMs);
+      return Math.min(restMs, this.#tickedMs + this.#tickMs - this.#endedMs);
+    } finally {
+      stores.leave();
     }
   }
 }

@@ -9,6 +9,9 @@
  * of the next turn. A turn is limited (turn-limits.ts), and the next one continues at once with what it has left. Only
  * loop.ts sleeps.
  *
+ * Most turns only read and write keys. They leave out the chores: leases, membership, compactions, transfers and the like.
+ * Chores are done at every tick, after anything else has arrived or was applied, and as long as they have more to do.
+ *
  * Invariants: nothing that depends on an entry leaves this thread before the entry is durable here (acknowledgements)
  * or on a quorum (replies). applied <= committed <= persisted. Any error of the log or the store ends the member.
  */
@@ -26,6 +29,7 @@ import {
   StatusCells,
   type WatcherView,
 } from '../transport/control.js';
+import { Doorbell } from '../transport/doorbell.js';
 import { LogOutline } from '../transport/log-outline.js';
 import { Scalar } from '../transport/metric-cells.js';
 import { EtcdErrorCode } from '../wire/errors.js';
@@ -34,6 +38,7 @@ import { decodeInternalRequest, InternalField, type InternalRequest, newInternal
 import { Method } from '../wire/methods.js';
 import { decode, encode, type MessageInput, type Message as WireMessage } from '../wire/schema.js';
 import { isAuthField } from './apply/auth-requests.js';
+import type { Reply } from './apply/reply.js';
 import { HostInbox } from './calls/inbox.js';
 import { LabCalls } from './calls/lab.js';
 import { LeaseCalls } from './calls/lease.js';
@@ -42,6 +47,7 @@ import { MembershipCalls } from './calls/membership.js';
 import { Principals } from './calls/principals.js';
 import { Streams } from './calls/streams.js';
 import { UnaryCalls } from './calls/unary-calls.js';
+import { Doze } from './doze.js';
 import { HostLink } from './host-link.js';
 import { lastEntries, lastRevisions } from './inspection.js';
 import { KnownLeader } from './known-leader.js';
@@ -62,7 +68,7 @@ import {
 import { PeerLinks } from './peer-links.js';
 import { OpenCalls } from './pending/open-calls.js';
 import { PeerCalls, PeerQuestion } from './pending/peer-calls.js';
-import { Proposals } from './pending/proposals.js';
+import { type Proposal, Proposals } from './pending/proposals.js';
 import { Reads } from './pending/reads.js';
 import { type Entry, EntryType, type Message, MessageType, NO_MEMBER, type Ready, Role, weigh } from './raft/types.js';
 import { publishApplied, publishLog, publishRaft } from './status-cells.js';
@@ -77,6 +83,9 @@ import { WatchHub, type WatchOptions } from './watch/watch-hub.js';
 
 /** How many records compactions and hashes may process in a turn. */
 const backgroundRecordsPerTurn = 1_000;
+
+/** Some chores come before Raft's work in a turn, so what that work brings is seen by those of the next turn. */
+const choreTurns = 2;
 
 /** The names in etcd's log, by Role. */
 const roleNames = ['follower', 'pre-candidate', 'candidate', 'leader'] as const;
@@ -116,7 +125,10 @@ export class Member implements Turning {
   readonly #request = newInternalRequest();
   /** Snapshots that were completed in this turn. Raft installs at most one of them. */
   #received: ReceivedSnapshot[] = [];
+  readonly #doze: Doze;
   #nowMs = 0;
+  /** How many turns, beginning with this one, do the chores. */
+  #choreTurns = choreTurns;
   /** The weight of the entries that this turn has applied. */
   #appliedBytes = 0;
   #leaderElectedMs = Number.NEGATIVE_INFINITY;
@@ -139,6 +151,7 @@ export class Member implements Turning {
     this.#open = openMember(boot, disk, limits);
     publishLog(this.#outline, this.#open.log);
     this.#host = new HostLink(boot);
+    this.#doze = new Doze(new Doorbell(boot.doorbell), limits?.dozeAfterTurns);
     this.#indexImages = new IndexImages(this.#host, this.#open);
     this.#openCalls = new OpenCalls(this.#host);
     const { cells } = this.#open;
@@ -223,6 +236,7 @@ export class Member implements Turning {
       isLearner: () => this.#isLearner,
       hasLeader: () => this.#hasLeader(),
       peerGone: position => this.#gonePeers.push(position),
+      unusual: () => this.#wantChores(),
     });
     publishRaft(this.#cells, this.#open, this.#peers);
     publishApplied(this.#cells, this.#open, this.#host);
@@ -278,6 +292,7 @@ export class Member implements Turning {
   end(how: 'hand-over' | 'stop' | 'crash'): void {
     if (this.#ending === 'crash') return;
     this.#ending = how;
+    this.#wantChores();
     const { raft } = this.#open;
     if (how !== 'hand-over' || !raft.isLeader) return;
     const others = raft.status.progress.filter(({ id, isLearner }) => id !== raft.id && !isLearner);
@@ -326,67 +341,96 @@ export class Member implements Turning {
   turn(nowMs: number, ticked: boolean): number {
     this.#nowMs = nowMs;
     const { raft } = this.#open;
+    const { keyReads } = this.#unaryCalls;
     this.#advanceClocks();
-    this.#unaryCalls.keyReads.begin();
-    let more = this.#inbox.drain(nowMs);
+    const isCalled = !this.#host.isIdle;
+    const hasClients = isCalled || this.#openCalls.size > 0;
+    if (hasClients) keyReads.begin();
+    let more = isCalled && (this.#doze.isDozing || this.#inbox.drain(nowMs));
     more = this.#peers.drain(nowMs) || more;
-    for (const position of this.#gonePeers.splice(0)) {
-      const gone = this.#peers.gone(position);
-      if (gone !== NO_MEMBER) raft.forgetLeader(gone);
+    if (ticked || this.#open.state.applier.wantsNoSpaceAlarm) this.#wantChores();
+    if (this.#choreTurns > 0) this.#choresBeforeRaft(ticked);
+    if (this.#proposals.hasUnsent && !this.#peers.isBackedUp(raft.leader)) {
+      more = this.#proposals.offer(raft, this.#open.state.store.roomFor(this.#proposals.bytes)) || more;
     }
-    if (ticked) this.#tick();
-    const { state } = this.#open;
-    this.#publisher.offer(nowMs, state, this.#leadsCommitted ? state.members : undefined);
-    this.#leaseExpiry.turn(nowMs);
-    const roomBytes = this.#open.state.store.roomFor(this.#proposals.bytes);
-    if (!this.#peers.isBackedUp(raft.leader)) more = this.#proposals.offer(raft, roomBytes) || more;
-    this.#leases.offer(nowMs);
-    this.#membership.offer(nowMs);
     this.#reads.ask(raft, nowMs);
     this.#appliedBytes = 0;
     while (this.#appliedBytes < weightPerTurn && raft.hasReady()) {
       const ready = raft.ready();
       this.#process(ready);
       raft.advance(ready);
-      this.#reads.applied(this.#open.state.store.appliedIndex);
+      if (this.#reads.applied(this.#open.state.store.appliedIndex)) this.#wantChores();
     }
-    this.#inbox.applied(this.#requestTimeoutMs);
-    this.#unaryCalls.keyReads.turn();
-    for (const { importer } of this.#received.splice(0)) importer.abandon();
-    publishRaft(this.#cells, this.#open, this.#peers);
+    if (hasClients) {
+      this.#inbox.applied(this.#requestTimeoutMs);
+      keyReads.turn();
+    }
+    if (this.#choreTurns > 0) publishRaft(this.#cells, this.#open, this.#peers);
     this.metrics.publish(this.#metricSources);
     // Answers are sent before watch events and background work, which may take milliseconds.
     this.#host.flush();
     this.metrics.published();
     this.#peers.flush(ticked);
-    this.#watches.deliver();
+    if (hasClients) more = this.#watches.step(nowMs, backgroundRecordsPerTurn) || more;
+    if (this.#choreTurns > 0) more = this.#choresAfterRaft() || more;
+    else if (this.#appliedBytes > 0) this.#keepHouse();
+    this.#host.flush();
+    const dozeMs = this.#doze.restMs(nowMs, hasClients || this.#proposals.size > 0);
+    more = more || this.#appliedBytes >= weightPerTurn || (hasClients && keyReads.more());
+    return more ? 0 : Math.min(dozeMs, Math.max(0, this.#peers.dueMs - nowMs));
+  }
+
+  #wantChores(): void {
+    this.#choreTurns = choreTurns;
+  }
+
+  /** The chores that have something to tell Raft. */
+  #choresBeforeRaft(ticked: boolean): void {
+    const nowMs = this.#nowMs;
+    const { raft, state } = this.#open;
+    for (const position of this.#gonePeers.splice(0)) {
+      const gone = this.#peers.gone(position);
+      if (gone !== NO_MEMBER) raft.forgetLeader(gone);
+    }
+    if (ticked) this.#tick();
+    this.#publisher.offer(nowMs, state, this.#leadsCommitted ? state.members : undefined);
+    this.#leaseExpiry.turn(nowMs);
+    this.#leases.offer(nowMs);
+    this.#membership.offer(nowMs);
+  }
+
+  /** A slice of all background work. Returns whether there is more to do at once. */
+  #choresAfterRaft(): boolean {
+    const nowMs = this.#nowMs;
+    this.#choreTurns -= 1;
+    for (const { importer } of this.#received.splice(0)) importer.abandon();
     this.#snapshotSender.pump(nowMs);
     // Compactions stand still during a defragmentation, which leaves out what they would remove.
     let busy = this.#unaryCalls.background(backgroundRecordsPerTurn, !this.#upkeep.defragmentation.isRunning);
     this.#maintenance.turn(nowMs);
     busy = this.#upkeep.turn(nowMs, nowMs + this.#lab.aheadMs) || busy;
     busy = this.#lab.turn() || busy;
-    busy = this.#watches.step(nowMs, backgroundRecordsPerTurn) || busy;
     busy = this.#streams.pump() || busy;
     this.#keepHouse();
     busy = this.#indexImages.turn(nowMs) || busy;
     if (this.#ending === 'hand-over') this.#handOver();
     this.#peers.flush();
-    this.#host.flush();
-    more = more || busy || this.#appliedBytes >= weightPerTurn || this.#unaryCalls.keyReads.more();
-    return more ? 0 : Math.max(0, this.#peers.dueMs - nowMs);
+    if (busy || this.#snapshotSender.active) this.#wantChores();
+    return busy;
   }
 
   // What peers send (PeerHandler).
 
   raft(message: Message): void {
     const { raft } = this.#open;
+    if (!isOfWrites(message)) this.#wantChores();
     if (this.#isRefused(message)) return;
     raft.step(message);
     if (message.from === raft.leader) this.#knownLeader.heard(this.#nowMs);
   }
 
   snapshotChunk(from: bigint, transferId: number, sequence: number, payload: Uint8Array): void {
+    this.#wantChores();
     // A snapshot that was completed in this turn still has to be installed. A new transfer would clear its directory.
     if (this.#received.length > 0) return;
     const { acknowledge, received } = this.#snapshotReceiver.take(from, transferId, sequence, payload);
@@ -401,6 +445,7 @@ export class Member implements Turning {
   }
 
   peerCall(from: bigint, method: number, callId: number, payload: Uint8Array): void {
+    this.#wantChores();
     const question = new PeerQuestion(this.#peers, from, callId);
     if (method === Method.MemberPromote) this.#membership.peerCall(question, payload);
     else if (method === Method.HashKv || method === Method.KvCompact) this.#upkeep.peerCall(question, method, payload);
@@ -408,6 +453,7 @@ export class Member implements Turning {
   }
 
   peerReply(from: bigint, callId: number, errorCode: number, payload: Uint8Array): void {
+    this.#wantChores();
     this.#calls.reply(from, callId, errorCode, payload);
   }
 
@@ -443,35 +489,63 @@ export class Member implements Turning {
   /** Does one batch of Raft's work, in the order that Raft requires (raft/types.ts). */
   #process(ready: Ready): void {
     if (ready.softState !== undefined) this.#onSoftState(ready.softState.leader, ready.softState.role);
-    this.#send(ready.sendNow);
+    if (ready.sendNow.length > 0) this.#send(ready.sendNow);
     // Flushed first, so that peers write to their disks at the same time as this member. With nothing to write, answers
     // are sent first.
-    if (ready.entries.length > 0) this.#peers.flush();
+    if (ready.entries.length > 0 && ready.sendNow.length > 0) this.#peers.flush();
+    const answersFirst = this.#answersFirst(ready);
+    if (answersFirst) {
+      this.#applyAll(ready.committedEntries);
+      this.#host.flush();
+    }
     if (ready.snapshot !== undefined) this.#install(ready);
     else if (ready.entries.length > 0 || ready.hardState !== undefined) this.#persist(ready);
-    for (const { context, index } of ready.readStates) this.#reads.confirm(context, index);
-    this.#send(ready.sendAfterPersist);
-    if (ready.sendAfterPersist.length > 0) this.#peers.flush();
-    if (ready.committedEntries.length > 0) this.metrics.applying();
-    for (const entry of ready.committedEntries) this.#apply(entry);
-    this.#appliedBytes += weigh(ready.committedEntries);
+    if (ready.readStates.length > 0)
+      for (const { context, index } of ready.readStates) this.#reads.confirm(context, index);
+    if (ready.sendAfterPersist.length > 0) {
+      this.#send(ready.sendAfterPersist);
+      this.#peers.flush();
+    }
+    if (!answersFirst && ready.committedEntries.length > 0) this.#applyAll(ready.committedEntries);
+  }
+
+  /** Whether clients wait for committed entries that are on disk already. They then need not wait for the next sync. */
+  #answersFirst({ entries, committedEntries }: Ready): boolean {
+    if (entries.length === 0 || committedEntries.length === 0 || this.#proposals.size === 0) return false;
+    return (committedEntries[committedEntries.length - 1] as Entry).index < (entries[0] as Entry).index;
+  }
+
+  #applyAll(entries: readonly Entry[]): void {
+    this.metrics.applying();
+    for (let at = 0; at < entries.length; at += 1) this.#apply(entries[at] as Entry);
+    this.#appliedBytes += weigh(entries);
   }
 
   #persist({ entries, hardState, mustSync }: Ready): void {
     if (entries.length > 0) this.metrics.writing(entries);
     this.#open.log.append(entries, hardState, mustSync);
+    if (entries.length === 0) return;
     this.#outline.appended(entries, Date.now);
-    if (entries.length > 0) this.metrics.written();
+    this.metrics.written();
+    if (this.#role === Role.Follower) this.#doze.appended(this.#nowMs);
   }
 
   #send(messages: readonly Message[]): void {
-    for (const message of messages) {
+    for (let at = 0; at < messages.length; at += 1) {
+      const message = messages[at] as Message;
       if (message.type === MessageType.Snap) this.#startSnapshot(message);
-      else if (!this.#peers.send(message)) this.#open.raft.reportUnreachable(message.to);
+      else if (!this.#peers.send(message, this.#canWait(message))) this.#open.raft.reportUnreachable(message.to);
     }
   }
 
+  /** Whether a follower that dozes may go on: the message only brings the commit index, or a quorum does without it. */
+  #canWait({ type, to, entries }: Message): boolean {
+    if (type !== MessageType.App || this.#choreTurns > 0) return false;
+    return entries.length === 0 || this.#open.raft.isSpare(to);
+  }
+
   #startSnapshot(message: Message): void {
+    this.#wantChores();
     if (this.#snapshotSender.isSendingTo(message.to)) return;
     if (!this.#open.state.store.commitIfRoom()) {
       this.#open.raft.reportSnapshot(message.to, false);
@@ -520,6 +594,7 @@ export class Member implements Turning {
   }
 
   #onSoftState(leader: bigint, role: Role): void {
+    this.#wantChores();
     const previous = this.#cells.get(Cell.leaderPosition);
     const position = this.#peers.positionOf(leader);
     this.#cells.set(Cell.leaderPosition, position);
@@ -542,50 +617,67 @@ export class Member implements Turning {
   }
 
   #apply(entry: Entry): void {
-    const { raft } = this.#open;
-    const { applier } = this.#open.state;
     assert(entry.index === this.#open.state.store.appliedIndex + 1, 'entries are applied in order, each once', {
       index: entry.index,
       applied: this.#open.state.store.appliedIndex,
     });
-    if (entry.type !== EntryType.Normal) {
-      this.#applyConfChange(entry);
-      return;
-    }
-    if (entry.data.length === 0) {
-      applier.applyEmpty(entry);
-      if (raft.isLeader && entry.term === raft.term) {
-        this.#leadsCommitted = true;
-        this.#publisher.leads();
-      }
+    if (entry.type !== EntryType.Normal || entry.data.length === 0) {
+      this.#applyOfRaft(entry);
       return;
     }
     const request = this.#request;
     decodeInternalRequest(entry.data, request);
-    const mine = request.idMember === this.#idMember;
-    const proposal = mine ? this.#proposals.applied(request.idCounter) : undefined;
-    const call = proposal?.call;
-    if (request.field === InternalField.Lab) {
-      applier.applyEmpty(entry);
-      const outcome = this.#applyLab(decode('kvorumpb.LabRequest', entry.data, request.bodyStart, request.bodyEnd));
-      call?.reply(encode('kvorumpb.LabResponse', outcome));
+    const proposal = request.idMember === this.#idMember ? this.#proposals.applied(request.idCounter) : undefined;
+    const { field } = request;
+    const isOfKeys = field === InternalField.Put || field === InternalField.Txn || field === InternalField.DeleteRange;
+    const reply = isOfKeys ? this.#applyRequest(entry, request, proposal) : this.#applyOther(entry, request, proposal);
+    if (proposal?.call !== undefined) this.#unaryCalls.applied(proposal.call, proposal.authRevision, reply);
+  }
+
+  /** Applies a change of the configuration, or the empty entry of a new leader. */
+  #applyOfRaft(entry: Entry): void {
+    const { raft, state } = this.#open;
+    this.#wantChores();
+    if (entry.type !== EntryType.Normal) {
+      this.#applyConfChange(entry);
       return;
+    }
+    state.applier.applyEmpty(entry);
+    if (!raft.isLeader || entry.term !== raft.term) return;
+    this.#leadsCommitted = true;
+    this.#publisher.leads();
+  }
+
+  #applyRequest(entry: Entry, request: InternalRequest, proposal: Proposal | undefined): Reply | undefined {
+    const { raft, state } = this.#open;
+    const reply = state.applier.apply(entry, request, raft.term, proposal?.call !== undefined);
+    const counter = request.idMember === this.#idMember ? request.idCounter : -1;
+    this.metrics.applied(request.field, reply === undefined || !('error' in reply), counter);
+    if (proposal !== undefined) this.metrics.answered(request.field, proposal.startedMs);
+    return reply;
+  }
+
+  /** Applies a request that is not one of keys, and tells the parts of the member that it concerns. */
+  #applyOther(entry: Entry, request: InternalRequest, proposal: Proposal | undefined): Reply | undefined {
+    const { field, bodyStart, bodyEnd } = request;
+    const { applier } = this.#open.state;
+    this.#wantChores();
+    if (field === InternalField.Lab) {
+      applier.applyEmpty(entry);
+      const outcome = this.#applyLab(decode('kvorumpb.LabRequest', entry.data, bodyStart, bodyEnd));
+      return { ok: encode('kvorumpb.LabResponse', outcome) };
     }
     if (this.#isOfFormerState(entry, request)) {
       applier.applyEmpty(entry);
-      call?.end(EtcdErrorCode.LeaseNotFound);
-      return;
+      return { error: EtcdErrorCode.LeaseNotFound };
     }
-    const reply = applier.apply(entry, request, raft.term, call !== undefined);
-    this.metrics.applied(request.field, reply === undefined || !('error' in reply), mine ? request.idCounter : -1);
-    if (proposal !== undefined) this.metrics.answered(request.field, proposal.startedMs);
-    this.#publisher.applied(request.field, proposal !== undefined);
-    const { field } = request;
+    const reply = this.#applyRequest(entry, request, proposal);
+    this.#publisher.applied(field, proposal !== undefined);
     const isPublic = field === InternalField.Alarm || field === InternalField.ClusterVersionSet || isAuthField(field);
     if (isPublic) publishApplied(this.#cells, this.#open, this.#host);
     if (field === InternalField.ClusterMemberAttrSet) this.#announceMembers();
     if (isAuthField(field) && this.#principals.changed()) this.#watches.rightsChanged();
-    if (call !== undefined) this.#unaryCalls.applied(call, proposal?.authRevision, reply);
+    return reply;
   }
 
   /**
@@ -688,4 +780,9 @@ export class Member implements Turning {
     if (lacksRoom) this.#host.log('error', 'rejecting writes: no space left on disk', { error: shortage });
     else this.#host.log('info', 'accepting writes: disk space is available again', {});
   }
+}
+
+/** Whether the message is one of those that every write causes. */
+function isOfWrites({ type }: Message): boolean {
+  return type === MessageType.App || type === MessageType.AppResp || type === MessageType.Prop;
 }

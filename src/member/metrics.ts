@@ -62,6 +62,10 @@ export class MemberMetrics implements SendTimes {
     this.#cells.observe(Histogram.doorbell, latencyMs / 1_000);
   }
 
+  blocked(ms: number): void {
+    this.#cells.add(Scalar.blockedMs, ms);
+  }
+
   /** Entries are about to be written to the log. */
   writing(entries: readonly Entry[]): void {
     this.#cells.observe(Histogram.turnEntries, entries.length);

@@ -46,6 +46,7 @@ const uncommittedBytesMax = 64 * 1024 * 1024;
 export interface MemberLimits extends Pick<RaftLogOptions, 'cacheBytesMax' | 'walFileBytes' | 'moveEntriesMax'> {
   readonly inflightMessagesMax?: number;
   readonly messageBytesMax?: number;
+  readonly dozeAfterTurns?: number;
 }
 
 export interface OpenMember {

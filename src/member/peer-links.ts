@@ -45,14 +45,18 @@ const proposedMax = 4_096;
 /** The `aux` of a keep-alive: a question, or the answer to one. */
 const Alive = { asks: 0, answers: 1 } as const;
 
+/** They go with later ones; they are published, and wake the peer unless it dozes; they wake it. */
+const Due = { nothing: 0, nudge: 1, ring: 2 } as const;
+type Due = (typeof Due)[keyof typeof Due];
+
 interface Peer {
   readonly id: MemberId;
   readonly position: number;
   readonly sender: Sender;
   readonly receiver: Receiver;
   readonly handle: MessageHandler;
-  /** The peer waits for something that was sent, so the next flush wakes it. */
-  urgent: boolean;
+  /** What the next flush does for the messages that were sent since the last one. */
+  due: Due;
   /** The last index that this member has acknowledged to the peer. */
   acknowledged: number;
   /** The peer has sent something that was taken in this turn. */
@@ -84,6 +88,7 @@ export class PeerLinks {
   #takenBytes = 0;
   /** The number of the last proposal that was sent. Every start begins with another number. */
   #proposalId: number;
+  #dueMs = Number.POSITIVE_INFINITY;
 
   /** `handler` handles everything that `drain` takes from the rings. */
   constructor(boot: MemberBoot, handler: PeerHandler, cells: MetricCells) {
@@ -103,14 +108,20 @@ export class PeerLinks {
       id,
       position,
       sender: new Sender({ link: toPeer, incarnation, doorbell }),
-      receiver: new Receiver({ link: fromPeer, incarnation, doorbell, prng: new Prng(seed + position) }),
+      receiver: new Receiver({
+        link: fromPeer,
+        incarnation,
+        doorbell,
+        prng: new Prng(seed + position),
+        borrows: isRaft,
+      }),
       handle: (kind, aux, callId, payload) => {
         peer.heard = true;
         if (kind === EnvelopeKind.Raft && callId !== 0 && !isNew(peer.proposed, callId)) return;
         if (kind === EnvelopeKind.Alive) this.#alive(peer, aux, callId);
         else this.#takenBytes += handle(id, this.#handler, kind, aux, callId, payload);
       },
-      urgent: false,
+      due: Due.nothing,
       acknowledged: -1,
       heard: false,
       heardMs: 0,
@@ -189,8 +200,11 @@ export class PeerLinks {
     return (this.#byId.get(id)?.sender.backlogBytes ?? 0) > 0;
   }
 
-  /** Sends a Raft message. Returns false if it was dropped because the ring is full or the member unknown. */
-  send(message: Message): boolean {
+  /**
+   * Sends a Raft message. One that `canWait` does not wake a peer that dozes. Returns false if it was dropped because the
+   * ring is full or the member unknown.
+   */
+  send(message: Message, canWait = false): boolean {
     const peer = this.#byId.get(message.to);
     if (peer === undefined) return false;
     // An empty append would overtake a large one that waits for room. The peer would refuse it, and the large one would
@@ -202,7 +216,7 @@ export class PeerLinks {
     // leader for it would cost a third of the leader's time.
     const stale = message.type === MessageType.AppResp && !message.reject && message.index === peer.acknowledged;
     if (message.type === MessageType.AppResp) peer.acknowledged = message.reject ? -1 : message.index;
-    if (!stale) peer.urgent = true;
+    if (!stale && peer.due !== Due.ring) peer.due = canWait ? Due.nudge : Due.ring;
     const bytes = this.#encoder.encode(message);
     if (message.type === MessageType.Prop) {
       // Other messages have number 0.
@@ -239,7 +253,7 @@ export class PeerLinks {
 
   #alive(peer: Peer, aux: number, id: number): void {
     if (aux === Alive.asks) {
-      peer.urgent = true;
+      peer.due = Due.ring;
       peer.sender.trySend(EnvelopeKind.Alive, Alive.answers, id, EMPTY_BYTES);
     } else if (id === peer.askedId && peer.cellsAt !== undefined) {
       const seconds = (performance.now() - peer.askedMs) / 1_000;
@@ -258,7 +272,7 @@ export class PeerLinks {
   #sendUrgent(to: MemberId, kind: EnvelopeKind, aux: number, id: number, payload: Uint8Array): boolean {
     const peer = this.#byId.get(to);
     if (peer === undefined) return false;
-    peer.urgent = true;
+    peer.due = Due.ring;
     return peer.sender.trySend(kind, aux, id, payload);
   }
 
@@ -268,13 +282,18 @@ export class PeerLinks {
    */
   drain(nowMs: number): boolean {
     let more = false;
-    for (const peer of this.#peers) {
+    this.#dueMs = Number.POSITIVE_INFINITY;
+    for (let at = 0; at < this.#peers.length; at += 1) {
+      const peer = this.#peers[at] as Peer;
+      if (peer.receiver.isIdle) continue;
       this.#takenBytes = 0;
       let taken = 0;
       while (taken < recordsPerTurn && this.#takenBytes < weightPerTurn) {
         if (peer.receiver.drain(peer.handle, 1, nowMs) === 0) break;
         taken += 1;
+        if (peer.receiver.isIdle) break;
       }
+      this.#dueMs = Math.min(this.#dueMs, peer.receiver.dueMs);
       if (taken >= recordsPerTurn || this.#takenBytes >= weightPerTurn) more = true;
       if (!peer.heard) continue;
       peer.heard = false;
@@ -286,17 +305,23 @@ export class PeerLinks {
 
   /** The time at which a delayed message (a link fault) is due, on the clock of the turns. Infinity without one. */
   get dueMs(): number {
-    return this.#peers.reduce((due, { receiver }) => Math.min(due, receiver.dueMs), Number.POSITIVE_INFINITY);
+    return this.#dueMs;
   }
 
   /** Publishes what was sent and wakes the peers that wait for it; with `all`, also the others. */
   flush(all = false): void {
-    for (const peer of this.#peers) {
-      if (!peer.urgent && !all && peer.sender.backlogBytes === 0) continue;
-      peer.urgent = false;
-      peer.sender.flush();
+    for (let at = 0; at < this.#peers.length; at += 1) {
+      const peer = this.#peers[at] as Peer;
+      if (peer.due === Due.nothing && !all && peer.sender.backlogBytes === 0) continue;
+      peer.sender.flush(peer.due === Due.nudge && !all);
+      peer.due = Due.nothing;
     }
   }
+}
+
+/** The entries of a Raft message are copied when it is decoded. */
+function isRaft(kind: number): boolean {
+  return kind === EnvelopeKind.Raft;
 }
 
 /** Remembers a proposal. Returns false if it came before, as on a link that duplicates messages. */

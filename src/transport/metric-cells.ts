@@ -25,7 +25,7 @@ import {
 } from './member-metrics.js';
 
 /** Counters and gauges that are no metrics by themselves: the host computes others from them. */
-const otherScalars = ['hostBacklogBytes', 'hostPublishedMs'] as const;
+const otherScalars = ['hostBacklogBytes', 'hostPublishedMs', 'blockedMs'] as const;
 
 const scalarMetricNames = Object.keys(scalarMetrics) as (keyof typeof scalarMetrics)[];
 

@@ -14,6 +14,7 @@
  * incarnation; each lane has at most one message in assembly.
  */
 import { assert } from '../base/assert.js';
+import { memoryLike } from '../base/bytes.js';
 import { Prng } from '../base/prng.js';
 import type { Doorbell } from './doorbell.js';
 import { FaultQueue } from './faults.js';
@@ -89,7 +90,7 @@ export class Receiver {
   #lossless: Assembly | undefined;
   readonly #borrows: (kind: number) => boolean;
   /** Memory to put the next borrowed message together in; undefined while one is, or is with the handler. */
-  #spare: Buffer | undefined = undefined;
+  #spare: Uint8Array | undefined = undefined;
   #more = false;
   #draining = false;
   #consumedBytes = 0;
@@ -149,6 +150,12 @@ export class Receiver {
   /** The last drain stopped before the ring was empty: no bell will ring for the rest, so drain again before you wait. */
   get more(): boolean {
     return this.#more;
+  }
+
+  /** Whether a drain would find nothing to do. It costs far less than that drain. */
+  get isIdle(): boolean {
+    // Atomic, as in #readTail.
+    return Atomics.load(this.#control, CELL_TAIL) === this.#head && this.#faults.dueMs === Number.POSITIVE_INFINITY;
   }
 
   /**
@@ -274,7 +281,7 @@ export class Receiver {
   #memoryFor(kind: number, bytesTotal: number): Uint8Array {
     const spare = this.#spare;
     if (!this.#borrows(kind) || spare === undefined || spare.length < bytesTotal) {
-      return Buffer.allocUnsafeSlow(bytesTotal);
+      return memoryLike(0, bytesTotal);
     }
     this.#spare = undefined;
     return spare.subarray(0, bytesTotal);
@@ -283,7 +290,7 @@ export class Receiver {
   /** A borrowed message has been handled. */
   #keep({ buffer, byteLength }: Uint8Array): void {
     if (byteLength > spareBytesMax || buffer.byteLength <= (this.#spare?.length ?? 0)) return;
-    this.#spare = Buffer.from(buffer as ArrayBuffer);
+    this.#spare = new Uint8Array(buffer);
   }
 
   #abandon(): void {

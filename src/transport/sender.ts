@@ -172,10 +172,13 @@ export class Sender {
     this.#publish();
   }
 
-  /** Publishes what was written, moves the backlog as far as there is room, and rings the consumer if it has news. */
-  flush(): void {
+  /**
+   * Publishes what was written, moves the backlog as far as there is room, and rings the consumer if it has news.
+   * News that `canWait` only nudge it (doorbell.ts).
+   */
+  flush(canWait = false): void {
     if (this.#backlogFront === this.#backlog.length) {
-      this.#publish();
+      this.#publish(canWait);
       return;
     }
     this.#moveBacklog();
@@ -341,13 +344,14 @@ export class Sender {
     return true;
   }
 
-  #publish(): void {
+  #publish(canWait = false): void {
     if (this.#tail === this.#published) return;
     // Atomic: everything written before it, headers and payloads, is visible to whoever reads this tail.
     Atomics.store(this.#control, CELL_TAIL, this.#tail);
     this.#publishedBytes += (this.#tail - this.#published) | 0;
     this.#published = this.#tail;
-    this.#doorbell.ring();
+    if (canWait) this.#doorbell.nudge();
+    else this.#doorbell.ring();
   }
 
   #readHead(): void {

@@ -5,6 +5,7 @@ import { live } from './story.js';
 
 /** Lives that are not counted: everything is compiled meanwhile. */
 const warmUpLives = 50;
+const long = { lives: 10, calls: 2_000 } as const;
 const idleMs = 600_000;
 
 /** Returns the exit code: 1 when a fault was never reached, or a seed was two lives. */
@@ -22,7 +23,11 @@ export function tellFigures(seed: number, count: number): number {
     }
   });
   say(`under load and faults: ${Math.round(simulatedMs / cpuMs)} simulated s a CPU s`);
-  say(`${Math.round((count * 60_000) / cpuMs)} lives a CPU minute`);
+  say(`${Math.round((count * 60_000) / cpuMs)} short lives a CPU minute`);
+  const longCpuMs = cpuMsOf(() => {
+    for (let at = 0; at < long.lives; at += 1) live(planOf(seed + at, long.calls));
+  });
+  say(`${Math.round((long.lives * 60_000) / longCpuMs)} lives of ${long.calls} calls a CPU minute`);
   say(`faults: ${[...reached].map(([kind, times]) => `${kind} ${times}`).join(', ')}`);
   const hashes = [live(planOf(seed)).hash, live(planOf(seed)).hash];
   say(`seed ${seed} twice: ${hashes.join(' and ')}`);

@@ -63,6 +63,7 @@ export function planOf(seed: number, calls = 200): Plan {
           cacheBytesMax: oneOf(0, 4096),
           inflightMessagesMax: oneOf(1, 8, 512),
           messageBytesMax: oneOf(1, 512, 1 << 20),
+          dozeAfterTurns: oneOf(1, 4),
           ringBytes: oneOf(2 << 10, 8 << 10, 64 << 10),
         }
       : {},

@@ -37,7 +37,7 @@ export function run(wanted: Wanted): number {
     } catch (error) {
       const judge = foundBy(error);
       failures.push(judge);
-      if (failures.length <= toldMax) say(textOf(error));
+      say(failures.length <= toldMax ? textOf(error) : (error as Error).message.slice(0, 200));
       const further = `${calls === 200 ? '' : ` --calls ${calls}`}${plant === undefined ? '' : ` --plant '${plant}'`}`;
       say(`npm run simulate -- --seed ${seed}${further}`);
       if (wanted.shrink) say(`npm run simulate -- --trace --plan '${JSON.stringify(shrink(life))}'`);

@@ -17,7 +17,7 @@ import {
 } from '../../transport/control.js';
 import { DiskFaultCells } from '../../transport/disk-faults.js';
 import { Doorbell } from '../../transport/doorbell.js';
-import { MetricCells } from '../../transport/metric-cells.js';
+import { MetricCells, Scalar } from '../../transport/metric-cells.js';
 import { Door } from './door.js';
 import { keepLink, takeLink } from './kept.js';
 import { MemberPort } from './port.js';
@@ -78,6 +78,7 @@ export class MemberHandle {
   #ready: Promise<void> = Promise.resolve();
   #becomeReady: () => void = () => undefined;
   #incarnation = 0;
+  #busySeconds = 0;
   #metrics = new MetricCells();
   #hostLinks: HostLinks | undefined;
   #isPaused = false;
@@ -116,9 +117,13 @@ export class MemberHandle {
     return this.#hostLinks;
   }
 
-  /** How long the thread's event loop was busy, in seconds; undefined without a thread. */
+  /** How long the thread was busy, in seconds; undefined without a thread. */
   busySeconds(): number | undefined {
-    return this.#thread?.busySeconds();
+    if (this.#thread === undefined) return undefined;
+    // A sleep is only counted at its end, and a counter never goes back.
+    const seconds = this.#thread.busySeconds() - this.#metrics.get(Scalar.blockedMs) / 1_000;
+    this.#busySeconds = Math.max(this.#busySeconds, seconds);
+    return this.#busySeconds;
   }
 
   /** How often the member was started. */
@@ -137,6 +142,7 @@ export class MemberHandle {
     this.#state = 'starting';
     this.#incarnation += 1;
     this.#metrics = new MetricCells();
+    this.#busySeconds = 0;
     this.serving.set(true);
     const boot: MemberBoot = {
       ...this.recipe,

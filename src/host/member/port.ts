@@ -250,8 +250,10 @@ export class MemberPort {
 
   /** Handles what the member has sent. Returns true if there may be more. */
   drain(): boolean {
-    this.#receiver?.drain(this.#handle, recordsPerDrain, 0, bytesPerDrain);
-    return this.#receiver?.more ?? false;
+    const receiver = this.#receiver;
+    if (receiver === undefined || receiver.isIdle) return false;
+    receiver.drain(this.#handle, recordsPerDrain, 0, bytesPerDrain);
+    return receiver.more;
   }
 
   /** Moves waiting requests into the ring if it has room. */

@@ -21,6 +21,7 @@ import {
 } from '../../transport/envelope.js';
 import { decodePrincipal, type Principal, principalBytes, SERVER_PRINCIPAL } from '../../transport/principal.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
+import { Method } from '../../wire/methods.js';
 import type { HostLink } from '../host-link.js';
 import type { OpenMember } from '../open.js';
 import type { OpenCall, OpenCalls } from '../pending/open-calls.js';
@@ -41,6 +42,8 @@ interface HostInboxContext {
   readonly hasLeader: () => boolean;
   /** Called when the thread of the member at this position has ended. */
   readonly peerGone: (position: number) => void;
+  /** Called for every record but a request that reads or writes keys. */
+  readonly unusual: () => void;
 }
 
 export class HostInbox {
@@ -69,6 +72,7 @@ export class HostInbox {
 
   readonly #take = (kind: number, aux: number, id: number, payload: Uint8Array, flags: number): void => {
     const { openCalls } = this.#context;
+    if (kind !== EnvelopeKind.Open || !isOfKeys(methodOf(aux))) this.#context.unusual();
     if (kind === EnvelopeKind.Open) this.#identify(aux, id, payload, flags);
     else if (kind === EnvelopeKind.Cancel) openCalls.cancel(id);
     else if (kind === EnvelopeKind.Control) this.#notice(aux, id);
@@ -129,6 +133,12 @@ export class HostInbox {
   #isForVoters(principal: Principal | undefined, method: number, payload: Uint8Array | undefined): boolean {
     return principal !== SERVER_PRINCIPAL && this.#context.isLearner() && !servedByLearner(method, payload);
   }
+}
+
+function isOfKeys(method: number): boolean {
+  return (
+    method === Method.KvPut || method === Method.KvRange || method === Method.KvTxn || method === Method.KvDeleteRange
+  );
 }
 
 function creditOf(payload: Uint8Array): number {

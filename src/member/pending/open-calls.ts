@@ -118,6 +118,8 @@ export type AnswerLink = Pick<HostLink, 'reply' | 'part' | 'message' | 'end' | '
 export class OpenCalls {
   readonly host: AnswerLink;
   readonly #slots: (OpenCall | undefined)[] = [];
+  /** The number of open calls. */
+  size = 0;
 
   constructor(host: AnswerLink) {
     this.host = host;
@@ -129,6 +131,7 @@ export class OpenCalls {
     assert(this.#slots[slot] === undefined, 'the host gives a slot away when its last call is over', { id });
     const call = new OpenCall(this, id, principal, source, nowMs);
     this.#slots[slot] = call;
+    this.size += 1;
     return call;
   }
 
@@ -153,6 +156,7 @@ export class OpenCalls {
   close(call: OpenCall): boolean {
     if (call.over) return false;
     call.over = true;
+    this.size -= 1;
     this.#slots[call.id & slotMask] = undefined;
     call.handler?.ended?.();
     return true;

@@ -55,6 +55,8 @@ class Proposal implements CallHandler {
   }
 }
 
+export type { Proposal };
+
 const counterModulus = 2 ** 48;
 
 export class Proposals {
@@ -79,6 +81,11 @@ export class Proposals {
 
   get size(): number {
     return this.#waiting.size;
+  }
+
+  /** Whether there may be proposals that Raft has not accepted yet. */
+  get hasUnsent(): boolean {
+    return this.#unsent.length > 0;
   }
 
   /** The total size of the proposals that are not applied yet. */

@@ -95,11 +95,7 @@ export class Reads {
       this.#refused = [];
       for (const batch of again) this.#askBatch(raft, batch, nowMs);
     }
-    for (const [context, batch] of this.#asked) {
-      if (nowMs - batch.askedMs < retryMs) continue;
-      this.#asked.delete(context);
-      this.#askBatch(raft, batch, nowMs);
-    }
+    if (this.#asked.size > 0) this.#askAgain(raft, nowMs);
     if (this.#collected.length === 0) return;
     const batch = { reads: this.#collected, startedMs: nowMs, askedMs: nowMs, index: 0 };
     this.#collected = [];
@@ -116,15 +112,16 @@ export class Reads {
     this.#confirmed.push(batch);
   }
 
-  /** Called after entries were applied: confirms the reads that waited for `appliedIndex` or less. */
-  applied(appliedIndex: number): void {
-    if (this.#confirmed.length === 0) return;
+  /** Confirms the reads that waited for `appliedIndex` or less, and tells whether any did. */
+  applied(appliedIndex: number): boolean {
+    if (this.#confirmed.length === 0) return false;
     const batches = this.#confirmed;
     this.#confirmed = batches.filter(({ index }) => index > appliedIndex);
     for (const { index, reads } of batches) {
       if (index > appliedIndex) continue;
       for (const read of reads) if (!read.over) read.confirmed();
     }
+    return this.#confirmed.length < batches.length;
   }
 
   /** The leader has changed: the former leader will not confirm what was requested from it. */
@@ -150,6 +147,14 @@ export class Reads {
     this.#refused = this.#refused.filter(isInTime);
     this.slowBatches += late.length;
     for (const batch of late) fail(batch, ErrorCode.Timeout);
+  }
+
+  #askAgain(raft: Raft, nowMs: number): void {
+    for (const [context, batch] of this.#asked) {
+      if (nowMs - batch.askedMs < retryMs) continue;
+      this.#asked.delete(context);
+      this.#askBatch(raft, batch, nowMs);
+    }
   }
 
   #askBatch(raft: Raft, batch: Batch, nowMs: number): void {

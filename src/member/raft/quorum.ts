@@ -21,7 +21,6 @@ export function majority(count: number): number {
 function reachedByMajority<Voter>(voters: readonly Voter[], reachedIndex: (voter: Voter) => number): number {
   const count = voters.length;
   if (count === 0) return Infinity;
-  scratch.length = 0;
   for (let i = 0; i < count; i++) {
     const index = reachedIndex(voters[i]!);
     let hole = i;

@@ -110,6 +110,11 @@ export class Raft {
     return readStatus(this.#core);
   }
 
+  /** On a leader: whether the members that are furthest are a quorum without the member `id`. */
+  isSpare(id: MemberId): boolean {
+    return this.#core.tracker.isSpare(id, this.#core.id);
+  }
+
   /** One unit of time passed. */
   tick(): void {
     this.#assertBetweenReadies();

@@ -8,7 +8,7 @@
 import { checkConfState, EMPTY_CONF_STATE, normalizeConfState } from './conf-change.js';
 import { Inflights } from './inflights.js';
 import { Progress } from './progress.js';
-import { quorumVote, reachedByQuorum, type VoteResult } from './quorum.js';
+import { majority, quorumVote, reachedByQuorum, type VoteResult } from './quorum.js';
 import type { ConfState, MemberId } from './types.js';
 
 export class Tracker {
@@ -69,6 +69,20 @@ export class Tracker {
   /** The last index that a quorum has on disk. */
   durableIndex(): number {
     return reachedByQuorum(this.#incoming, this.#outgoing, matchOf);
+  }
+
+  /** Whether the leader and the voters whose logs are ahead of this member's, or as far with a smaller id, are a quorum. */
+  isSpare(id: MemberId, leader: MemberId): boolean {
+    const own = this.#byId.get(id);
+    if (own === undefined || this.#outgoing.length > 0) return false;
+    let others = 0;
+    let isBefore = true;
+    for (let i = 0; i < this.#incoming.length; i++) {
+      const other = this.#incoming[i]!;
+      if (other === own) isBefore = false;
+      else if (other.match > own.match || (other.match === own.match && isBefore) || other.id === leader) others += 1;
+    }
+    return others >= majority(this.#incoming.length);
   }
 
   /** The last read position that a quorum has echoed. */

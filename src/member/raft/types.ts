@@ -16,6 +16,8 @@
  *       apply(ready.committedEntries);                               // calls raft.applyConfChange for each conf change
  *       raft.advance(ready);
  *     }
+ *
+ * The one freedom: if all committed entries are older than `entries`, they may be applied before the append.
  */
 
 /** A member of the cluster. 0n = none. */

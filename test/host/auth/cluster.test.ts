@@ -282,7 +282,7 @@ test('a key that does not fit ends the start before anything is written', async 
 
 test('a plain start loads nothing of this', async () => {
   const coverage = join(directory, 'coverage');
-  const index = new URL('../../../lib/src/index.js', import.meta.url).href;
+  const index = new URL('../../../src/index.js', import.meta.url).href;
   const script = join(directory, 'start.mjs');
   const text = `
     const { startCluster } = await import('${index}');

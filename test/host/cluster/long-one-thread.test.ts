@@ -12,7 +12,8 @@ const files = [
 ];
 
 const hooks = new URL('../../support/one-thread-hooks.js', import.meta.url).href;
-const preload = `data:text/javascript,${encodeURIComponent(`(await import('node:module')).register(${JSON.stringify(hooks)})`)}`;
+const code = `import { register } from 'node:module'; register(${JSON.stringify(hooks)});`;
+const preload = `data:text/javascript,${encodeURIComponent(code)}`;
 // Without the variable the child reports as text, not to a runner.
 const { NODE_TEST_CONTEXT: _, SEEDS: __, ...env } = process.env;
 
