@@ -307,7 +307,9 @@ export class SimulatedCluster {
     const isCut = cause instanceof PowerCut;
     this.tell(`${member.identity.name} ends: ${error.message}`);
     const isOfDisk = (cause as NodeJS.ErrnoException).code !== undefined || isShortage(error);
-    const isRefusal = member.disk.isRotten && error instanceof StorageError;
+    // A rotten last record looks like a torn one. The member notices its loss when the leader names it as committed.
+    const isDamage = error instanceof StorageError || error.message.startsWith('I8: commit <= last');
+    const isRefusal = member.disk.isRotten && isDamage;
     if (!isCut && !isOfDisk && !isRefusal) {
       throw new MemberFailure(`${member.identity.name}: ${error.message}`, { cause: error });
     }

@@ -30,10 +30,13 @@ type Finder =
   | 'search'
   | 'leases'
   | 'locks'
-  | 'logins';
+  | 'logins'
+  | 'snapshots'
+  | 'logs'
+  | 'leaks';
 
 const anyRead = ['real time', 'search', 'answers'] as const;
-const anyLoss = ['law', 'disk', 'events', 'answers', 'hashes', 'progress'] as const;
+const anyLoss = ['law', 'disk', 'events', 'answers', 'hashes', 'logs', 'progress'] as const;
 
 /**
  * Leaders are cut off while they stand still: when they go on, they have not heard that somebody else leads. These seeds
@@ -291,6 +294,18 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: 'if (proposed.has(id))',
     to: 'if (false)',
     by: ['answers'],
+  },
+  'half of a received state stays on disk': {
+    file: 'member',
+    from: 'this.#snapshotReceiver.tick(this.#nowMs);',
+    to: '',
+    by: ['leaks'],
+  },
+  'a snapshot keeps its view of the store': {
+    file: 'calls/snapshot',
+    from: 'this.exporter.close();',
+    to: '',
+    by: ['leaks'],
   },
   'reads are answered before the member has applied as much': {
     file: 'pending/reads',
