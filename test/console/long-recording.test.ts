@@ -1,21 +1,70 @@
-/** A recording in TypeScript has no error under `strict`, in a project that has kvorum installed. */
+/** What was done in the console runs as a test, in every language that it is copied in. */
+import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { chmod, mkdir, symlink, writeFile } from 'node:fs/promises';
+import { delimiter, join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
+import { transform } from 'esbuild';
+import { type Language, languages, lineOf } from '../../src/console/words/recording.js';
 import { testOf } from '../../src/console/words/test-file.js';
-import { installPackage } from '../support/installed-package.js';
 import { packageRoot } from '../support/package-root.js';
+import { requirePython } from '../support/peers.js';
 import { ownDirectory } from '../support/server-process.js';
 import { members, recording } from './recorded.js';
 
-test('a recording compiles', async t => {
-  const { path: directory, remove } = await ownDirectory('kvorum-recording-');
-  t.after(remove);
-  await installPackage(directory, 'module', ['@types/node']);
-  await writeFile(join(directory, 'recorded.mts'), testOf('TypeScript', recording, members));
-  const compiler = join(packageRoot, 'node_modules', 'typescript', 'bin', 'tsc');
-  const options = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'es2022', '--types', 'node'];
-  await promisify(execFile)(process.execPath, [compiler, ...options, 'recorded.mts'], { cwd: directory });
+const run = promisify(execFile);
+
+test('a line says the same in each language', () => {
+  const body = { from: 'm1', to: 'm2', ms: 200, oneWay: true };
+  assert.equal(lineOf('Shell', 'delay', body), 'kvorum lab delay m1 m2 200ms --one-way');
+  assert.match(lineOf('TypeScript', 'delay', body), /^cluster\.disturb\(m1, m2, \{.*200.*\}\);$/);
+  assert.equal(lineOf('TypeScript', 'kill', { member: 'new' }), 'await member_new.kill();');
+  assert.equal(lineOf('TypeScript', 'kill', { member: 'etcd-0' }), 'await etcd_0.kill();');
+  assert.equal(lineOf('Python', 'delay', body), 'lab("delay", {"from": "m1", "to": "m2", "ms": 200, "oneWay": True})');
 });
+
+for (const language of languages) {
+  test(`a recording runs as ${language}`, async t => {
+    const text = testOf(language, recording, members);
+    assert.match(text, /m3 leads term 3, 1\.3 s later/);
+    const { path: directory } = await ownDirectory('kvorum-recording-');
+    await programs[language](text, directory, t);
+  });
+}
+
+type Run = (text: string, directory: string, t: Parameters<typeof requirePython>[0]) => Promise<void>;
+
+const programs: Readonly<Record<Language, Run>> = {
+  Shell: async (text, directory) => {
+    await writeFile(join(directory, 'test.sh'), text);
+    await underLab(directory, ['sh', join(directory, 'test.sh')]);
+  },
+  TypeScript: async (text, directory) => {
+    // Its types are checked by long-recording.test.ts.
+    await mkdir(join(directory, 'node_modules'));
+    await symlink(packageRoot, join(directory, 'node_modules', 'kvorum'));
+    await writeFile(join(directory, 'recorded.mjs'), (await transform(text, { loader: 'ts' })).code);
+    // Without what this runner tells the tests that it starts: one in a test of its own reports to nobody.
+    const { NODE_TEST_CONTEXT: _, ...env } = process.env;
+    const { stdout } = await run(process.execPath, ['--test', 'recorded.mjs'], { cwd: directory, env }).catch(
+      (error: { stdout: string }) => error,
+    );
+    assert.match(stdout, /pass 1\n/, stdout);
+  },
+  Python: async (text, directory, t) => {
+    const python = requirePython(t);
+    if (python === undefined) return;
+    await writeFile(join(directory, 'recorded.py'), text);
+    await underLab(directory, [python, join(directory, 'recorded.py')]);
+  },
+};
+
+/** `kvorum exec --lab -- COMMAND`, with `kvorum` on the path. */
+async function underLab(directory: string, command: readonly string[]): Promise<void> {
+  const kvorum = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
+  await writeFile(join(directory, 'kvorum'), `#!/bin/sh\nexec '${process.execPath}' '${kvorum}' "$@"\n`);
+  await chmod(join(directory, 'kvorum'), 0o755);
+  const env = { ...process.env, PATH: `${directory}${delimiter}${process.env.PATH}` };
+  await run('kvorum', ['exec', '--lab', '--', ...command], { env });
+}

@@ -150,8 +150,8 @@ export class RaftLog implements LogStorage {
     for (const record of records) this.#replay(record);
     this.#confStates = confStatesFrom(this.#confStates, compaction.index);
     if (this.#hardState.commit > this.lastIndex()) throw lostEntries(this.#hardState.commit, this.lastIndex());
-    // What was read from the files may never have reached the disk: after a failed sync it is still in the page cache,
-    // and a later sync would succeed without it. Moving it to LMDB writes it again, before anything is appended.
+    // The first move stores the hard state of the last record, which must not outlive that record's entries.
+    wal.secure(recovered);
     while (this.#tail.waiting.length > 0 || wal.waitsForMove) this.#movePiece();
     wal.start();
   }

@@ -54,6 +54,14 @@ export interface WalRecord {
 export interface WalContent {
   readonly header: WalHeader;
   readonly records: readonly WalRecord[];
+  readonly capacityBytes: number;
+  /** The last record as it lies in the file; no bytes if there is none. */
+  readonly last: WalSpan;
+}
+
+export interface WalSpan {
+  readonly position: number;
+  readonly bytes: Uint8Array;
 }
 
 /** Called after a record was written, with its bytes and the milliseconds of the write and of the sync. */
@@ -89,11 +97,15 @@ export function createWalFile(
 }
 
 /** Reads header and records. Throws StorageError `corrupt`, `otherMember`, `inconsistent` (no such file). */
-export function readWalFile(files: Files, file: string, stamp: Stamp): WalContent & { readonly capacityBytes: number } {
+export function readWalFile(files: Files, file: string, stamp: Stamp): WalContent {
   const bytes = files.read(file);
   if (bytes === undefined) throw new StorageError(StorageErrorKind.Inconsistent, `the log file ${file} is missing`);
   const header = decodeHeader(bytes, stamp, file);
-  return { header, records: readRecords(bytes, header, file), capacityBytes: bytes.length };
+  const records = readRecords(bytes, header, file);
+  const sizes = records.map(({ payload }) => walRecordBytes(payload.length));
+  const end = sizes.reduce((sum, size) => sum + size, WAL_RECORDS_START);
+  const position = end - (sizes.at(-1) ?? 0);
+  return { header, records, capacityBytes: bytes.length, last: { position, bytes: bytes.slice(position, end) } };
 }
 
 /** The file that is being written. After any failure it must not be used again. */
@@ -131,6 +143,12 @@ export class WalFile {
     fillWithZeros(this.#files, this.#handle, this.#capacityBytes, bytes);
     this.#files.datasync(this.#handle);
     this.#capacityBytes += bytes;
+  }
+
+  /** Writes bytes that were read from the file to their place again. Durable on return. */
+  rewrite({ position, bytes }: WalSpan): void {
+    writeWhole(this.#files, this.#handle, bytes, bytes.length, position);
+    this.#files.datasync(this.#handle);
   }
 
   /** Starts a new use of the file, which makes its present content void. Durable on return. */

@@ -25,6 +25,7 @@ import {
   WalFile,
   type WalObserver,
   type WalRecord,
+  type WalSpan,
   walRecordBytes,
 } from './wal-file.js';
 
@@ -71,6 +72,8 @@ export interface Recovered {
   readonly generation: number;
   /** Which of the two files was written last. */
   readonly newest: number;
+  /** The last record of that file. */
+  readonly last: WalSpan;
   /** The size of each file, and the last sequence in it. */
   readonly files: readonly { readonly fileBytes: number; readonly lastSequence: number }[];
 }
@@ -95,7 +98,7 @@ export function recoverWriteAheadLog(options: WriteAheadLogOptions, taken: numbe
     fileBytes: content.capacityBytes,
     lastSequence: content.records[content.records.length - 1]?.sequence ?? NO_RECORDS,
   }));
-  return { records, nextSequence: next, generation, newest, files };
+  return { records, nextSequence: next, generation, newest, last: contents[newest]!.last, files };
 }
 
 export class WriteAheadLog {
@@ -125,6 +128,14 @@ export class WriteAheadLog {
     });
     this.#lastSequences = recovered.files.map(file => file.lastSequence);
     this.#current = recovered.newest;
+  }
+
+  /**
+   * Makes sure that the recovered records are on disk. The last one may only be in the page cache, and after a failed sync
+   * another sync would succeed without it, so it is written again. Throws the error of the disk.
+   */
+  secure({ records, newest, last }: Recovered): void {
+    if (records.length > 0 && last.bytes.length > 0) this.#wals[newest]!.rewrite(last);
   }
 
   /**

@@ -3,6 +3,7 @@ import * as fs from 'node:fs/promises';
 import * as path from 'node:path';
 import { describe, test } from 'node:test';
 import { AssertionError } from '../../../src/base/assert.js';
+import { Prng } from '../../../src/base/prng.js';
 import { LogEnvironment } from '../../../src/member/log/log-environment.js';
 import type { RaftLog } from '../../../src/member/log/raft-log.js';
 import { entryBytes } from '../../../src/member/raft/types.js';
@@ -10,6 +11,7 @@ import { nodeFiles } from '../../../src/member/store/files.js';
 import { lmdbDisk } from '../../../src/member/store/lmdb-disk.js';
 import { inspectStamp, STAMP_FILE } from '../../../src/member/store/stamp.js';
 import { StorageError, type StorageErrorKind } from '../../../src/member/store/storage-error.js';
+import { SimulatedDisk } from '../../../src/simulator/disk/disk.js';
 import { watchedDisk } from '../../support/watched-disk.js';
 import { SimulatedFiles } from './simulated-files.js';
 import {
@@ -50,6 +52,29 @@ describe('raft log', () => {
     assert.deepEqual(log.initialState().hardState, { term: 0, vote: 0n, commit: 0 });
     assert.deepEqual(inspectStamp(nodeFiles, directory), STAMP);
     await log.close();
+  });
+
+  test('a sync fails, and then the power goes at any step of the next start: the record is there whole or not at all', () => {
+    const former = entries(1, 4, 1);
+    const replaced = [...former.slice(0, 2), ...entries(3, 6, 2)];
+    for (let calls = 0; calls < 16; calls += 1) {
+      const disk = new SimulatedDisk(new Prng(calls));
+      const open = () => openLog('/m1', { disk, moveEntriesMax: 1 });
+      const first = open();
+      first.append(former, hardState(1, 0), true);
+      disk.failAfter(1);
+      assert.throws(() => first.append(replaced.slice(2), hardState(2, 4), true), /EIO/);
+      disk.cutAfter(calls);
+      try {
+        open();
+      } catch (error) {
+        assert.ok(error instanceof StorageError && error.kind === 'io', String(error));
+      }
+      disk.cutPower();
+      const log = open();
+      const { commit } = log.initialState().hardState;
+      assert.deepEqual(contentOf(log), described(commit === 4 ? replaced : former), `after ${calls} calls`);
+    }
   });
 
   test('a creation that an older version did not finish begins anew in the format of now', async context => {

@@ -1,0 +1,21 @@
+/** A recording in TypeScript has no error under `strict`, in a project that has kvorum installed. */
+import { execFile } from 'node:child_process';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import { testOf } from '../../src/console/words/test-file.js';
+import { installPackage } from '../support/installed-package.js';
+import { packageRoot } from '../support/package-root.js';
+import { ownDirectory } from '../support/server-process.js';
+import { members, recording } from './recorded.js';
+
+test('a recording compiles', async t => {
+  const { path: directory, remove } = await ownDirectory('kvorum-recording-');
+  t.after(remove);
+  await installPackage(directory, 'module', ['@types/node']);
+  await writeFile(join(directory, 'recorded.mts'), testOf('TypeScript', recording, members));
+  const compiler = join(packageRoot, 'node_modules', 'typescript', 'bin', 'tsc');
+  const options = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'es2022', '--types', 'node'];
+  await promisify(execFile)(process.execPath, [compiler, ...options, 'recorded.mts'], { cwd: directory });
+});
