@@ -13,7 +13,16 @@
  * src/host/x.ts is dist/lib/src/host/x.js, so what it looks for beside itself is the bundled neighbour.
  */
 import { execFileSync } from 'node:child_process';
-import { chmodSync, copyFileSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  chmodSync,
+  copyFileSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join, posix, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
@@ -25,7 +34,6 @@ const types = join(root, 'dist', 'types');
 const stamp = join(library, 'package.json');
 
 const entries = [
-  'src/index',
   'src/simulator/index',
   'src/cli/kvorum-etcd',
   'workers/task',
@@ -33,8 +41,8 @@ const entries = [
     name => `src/testing/${name}`,
   ),
 ];
-/** Programs, which no test runner loads by its own rules: they start from bytecode (src/loader/code-cache.ts). */
-const programs = ['src/cli/main', 'workers/member'];
+/** What every start loads: these begin from bytecode (src/loader/code-cache.ts). */
+const cachedEntries = ['src/index', 'src/cli/main', 'workers/member'];
 /** Packages that come as ES modules only; test runners without these could not load them. */
 const bundledPackages = ['comlink', 'jose'];
 
@@ -102,15 +110,22 @@ async function bundle(entry, output = entry) {
   });
 }
 
-async function bundleProgram(entry) {
+async function bundleCached(entry) {
   await Promise.all([bundle(entry, `${entry}.bundle`), bundle('src/loader/entry', entry)]);
+  // For an `import`, Node searches a CommonJS file for this list of its exports: in the bundle that took 0.1 s.
+  const [exported = ''] = /^0 && \(module\.exports = [^;]*;\n/m.exec(readFileSync(bundleOf(entry), 'utf8')) ?? [];
+  appendFileSync(join(library, `${entry}.js`), exported);
+}
+
+function bundleOf(entry) {
+  return join(library, `${entry}.bundle.js`);
 }
 
 async function writeCodeCaches() {
   const entryPoints = [join(root, 'src/loader/code-cache.ts')];
   const { outputFiles } = await build({ entryPoints, format: 'esm', write: false });
   const { writeCodeCache } = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
-  for (const entry of programs) await writeCodeCache(join(library, `${entry}.bundle.js`));
+  for (const entry of cachedEntries) await writeCodeCache(bundleOf(entry));
 }
 
 /** vitest cannot be required. */
@@ -175,7 +190,7 @@ if (!isCurrent()) {
   for (const project of ['src', 'src/console']) {
     execFileSync(process.execPath, [compiler, '-p', join(root, project)], { stdio: 'inherit' });
   }
-  await Promise.all([...entries.map(entry => bundle(entry)), ...programs.map(bundleProgram)]);
+  await Promise.all([...entries.map(entry => bundle(entry)), ...cachedEntries.map(bundleCached)]);
   await Promise.all([bundleForVitest(), bundlePage(), writeCodeCaches()]);
   // Links lead to them.
   const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));

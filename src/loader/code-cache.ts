@@ -9,16 +9,16 @@
  * or V8 refuses it, the code is compiled as usual.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
+import { Module } from 'node:module';
 import { dirname } from 'node:path';
 import { Script } from 'node:vm';
 
-/** Runs a bundled CommonJS file that exports nothing. */
-export function runBundle(path: string): void {
-  const require = createRequire(path);
-  // Source maps and coverage only work for what Node's own loader has compiled.
-  if (process.sourceMapsEnabled || process.env.NODE_V8_COVERAGE || !existsSync(cacheOf(path))) require(path);
-  else compile(path, readFileSync(cacheOf(path))).runInThisContext()(require, dirname(path));
+/** Runs a bundled CommonJS file in the place of the module `entry`, whose `require` it gets and whose exports it sets. */
+export function runBundle(path: string, entry: { exports: unknown }, require: NodeJS.Require): void {
+  // Source maps, coverage and test runners with modules of their own only work for what their loader has compiled.
+  const needsLoader = process.sourceMapsEnabled || process.env.NODE_V8_COVERAGE || !(entry instanceof Module);
+  if (needsLoader || !existsSync(cacheOf(path))) entry.exports = require(path);
+  else compile(path, readFileSync(cacheOf(path))).runInThisContext()(entry, require, dirname(path));
 }
 
 /** Writes the bytecode of every function of a bundled file. */
@@ -32,7 +32,7 @@ export async function writeCodeCache(path: string): Promise<void> {
 }
 
 function compile(path: string, cachedData?: Buffer): Script {
-  const source = `(function (require, __dirname) {\n${readFileSync(path, 'utf8').replace(/^#!/, '//')}\n})`;
+  const source = `(function (module, require, __dirname) {\n${readFileSync(path, 'utf8').replace(/^#!/, '//')}\n})`;
   return new Script(source, { filename: path, lineOffset: -1, ...(cachedData && { cachedData }) });
 }
 
