@@ -23,7 +23,7 @@ import { packageRoot } from './support/package-root.js';
 const pureFolders = ['base', 'wire', 'transport', 'member', 'http2', 'snapshot/bbolt', 'console/words'];
 /** They begin first, so that none is left alone at the end. */
 const longest = [
-  ...['simulator/random-lives', 'package/released', 'host/leases/leases', 'cli/etcdctl-verbs', 'console/recording'],
+  ...['simulator/random-lives', 'host/leases/leases', 'cli/etcdctl-verbs', 'console/access'],
   ...['interop/random-watches', 'host/lab/checkpoints', 'host/member/snapshots', 'cli/terminal', 'member/random-boots'],
 ];
 /** Tests of clusters wait for much of their time. */
@@ -59,6 +59,8 @@ const part = process.argv[2] ?? 'default';
 const belongs = parts[part];
 if (belongs === undefined) throw new Error(`${part} is none of ${Object.keys(parts).join(', ')}`);
 if (part === 'all') process.env.SEEDS ??= 'many';
+// Each of hundreds of processes would read these certificates. Only tests of `all` run npm, which may need them.
+else delete process.env.NODE_EXTRA_CA_CERTS;
 
 // By their sources: what was compiled once stays in dist when its source is gone.
 const files = readdirSync(join(packageRoot, 'test'), { recursive: true, encoding: 'utf8' })

@@ -6,7 +6,7 @@ import { delimiter, join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { transform } from 'esbuild';
-import { type Language, languages, lineOf } from '../../src/console/words/recording.js';
+import { type Language, languages } from '../../src/console/words/recording.js';
 import { testOf } from '../../src/console/words/test-file.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePython } from '../support/peers.js';
@@ -14,15 +14,6 @@ import { ownDirectory } from '../support/server-process.js';
 import { members, recording } from './recorded.js';
 
 const run = promisify(execFile);
-
-test('a line says the same in each language', () => {
-  const body = { from: 'm1', to: 'm2', ms: 200, oneWay: true };
-  assert.equal(lineOf('Shell', 'delay', body), 'kvorum lab delay m1 m2 200ms --one-way');
-  assert.match(lineOf('TypeScript', 'delay', body), /^cluster\.disturb\(m1, m2, \{.*200.*\}\);$/);
-  assert.equal(lineOf('TypeScript', 'kill', { member: 'new' }), 'await member_new.kill();');
-  assert.equal(lineOf('TypeScript', 'kill', { member: 'etcd-0' }), 'await etcd_0.kill();');
-  assert.equal(lineOf('Python', 'delay', body), 'lab("delay", {"from": "m1", "to": "m2", "ms": 200, "oneWay": True})');
-});
 
 for (const language of languages) {
   test(`a recording runs as ${language}`, async t => {
@@ -41,7 +32,7 @@ const programs: Readonly<Record<Language, Run>> = {
     await underLab(directory, ['sh', join(directory, 'test.sh')]);
   },
   TypeScript: async (text, directory) => {
-    // Its types are checked by long-recording.test.ts.
+    // Its types are checked by long-recording-types.test.ts.
     await mkdir(join(directory, 'node_modules'));
     await symlink(packageRoot, join(directory, 'node_modules', 'kvorum'));
     await writeFile(join(directory, 'recorded.mjs'), (await transform(text, { loader: 'ts' })).code);

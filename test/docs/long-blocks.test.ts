@@ -13,6 +13,7 @@ import { format } from 'node:util';
 import { type Cluster, startCluster } from 'kvorum';
 import { certificates } from '../support/certificates.js';
 import { freePorts, requireEtcd, startEtcd } from '../support/etcd.js';
+import { controlPatience } from '../support/patience.js';
 import { requirePackage, requirePeer } from '../support/peers.js';
 import { type Block, pages } from './pages.js';
 import { type Ports, reasonsNotToRun, runners, Stage, withPorts } from './stage.js';
@@ -92,7 +93,7 @@ test('the code blocks of the documentation run as they are written', {
       if (block.settings.get('with') === 'changes') cluster.client().put('greeting', 'hello').catch(t.diagnostic);
     }, 100);
     const { code, output } = await stage
-      .run(['/bin/sh', '-ec', text], directory, variables, until)
+      .run(['/bin/sh', '-ec', `${patientControl}\n${text}`], directory, variables, until)
       .finally(() => clearInterval(changing));
     if (until === undefined) assert.equal(code, 0, output);
   };
@@ -170,6 +171,8 @@ function listening(text: string, ports: Ports): NodeJS.ProcessEnv {
 
 /** On a busy machine a login takes longer than etcdctl waits by default. */
 const patience = { ETCDCTL_COMMAND_TIMEOUT: '5m', ETCDCTL_DIAL_TIMEOUT: '5m' };
+/** Some verbs of etcdctl set their deadline before they read these variables, so it gets flags instead. */
+const patientControl = `etcdctl() { env -u ${Object.keys(patience).join(' -u ')} etcdctl ${controlPatience.join(' ')} "$@"; }`;
 
 /** Whom etcdctl asks in a block that does not say it. */
 function asking(text: string, ports: Ports): NodeJS.ProcessEnv {

@@ -43,7 +43,7 @@ const othersFlags = new Set([
     'dial-timeout',
     'max-learners',
     'save-dev',
-    'initial-old-space-size',
+    ...['interrupt-budget', 'heap-growing-percent', 'enable-source-maps'],
     'write-out',
     'keys-only',
     'prev-kv',

@@ -10,9 +10,9 @@ const program = join(packageRoot, 'dist', 'test', 'simulator', 'main.js');
 /** Most are found in one of the first ten. */
 const lives = '1000';
 
-for (const [name, { by }] of Object.entries(plants)) {
+for (const [name, { by, life }] of Object.entries(plants)) {
   test(name, t => {
-    const given = ['--plant', name, '--count', lives];
+    const given = ['--plant', name, '--count', life === undefined ? lives : '1'];
     const { stdout, stderr } = spawnSync(process.execPath, [program, ...given], { encoding: 'utf8' });
     const [found = stdout + stderr, judge] = /found by (.+) with seed \d+.*/.exec(stdout) ?? [];
     t.diagnostic(found);

@@ -20,9 +20,9 @@ import { plants } from './plants.js';
 
 const { values } = parseArgs({
   options: {
-    seed: { type: 'string', default: '1' },
+    seed: { type: 'string' },
     count: { type: 'string', default: '1' },
-    calls: { type: 'string', default: '200' },
+    calls: { type: 'string' },
     plan: { type: 'string' },
     plant: { type: 'string' },
     figures: { type: 'boolean', default: false },
@@ -31,11 +31,14 @@ const { values } = parseArgs({
   },
 });
 
+const first = plants[values.plant ?? '']?.life ?? { seed: 1, calls: 200 };
+const seed = Number(values.seed ?? first.seed);
+
 if (values.plant === 'all') {
   huntAll();
 } else if (values.figures) {
   const { tellFigures } = await import('./figures.js');
-  process.exitCode = tellFigures(Number(values.seed), values.count === '1' ? 300 : Number(values.count));
+  process.exitCode = tellFigures(seed, values.count === '1' ? 300 : Number(values.count));
 } else {
   if (values.plant !== undefined) {
     const plant = plants[values.plant];
@@ -45,9 +48,9 @@ if (values.plant === 'all') {
   const { run } = await import('./run.js');
   process.exitCode = run({
     ...values,
-    seed: Number(values.seed),
+    seed,
     count: Number(values.count),
-    calls: Number(values.calls),
+    calls: Number(values.calls ?? first.calls),
     instead: values.plant === undefined ? undefined : plants[values.plant]?.plan,
   });
 }
@@ -56,7 +59,8 @@ if (values.plant === 'all') {
 function huntAll(): void {
   const seconds: number[] = [];
   for (const [name, { by }] of Object.entries(plants)) {
-    const given = ['--plant', name, '--seed', values.seed, '--count', values.count === '1' ? '1000' : values.count];
+    const from = values.seed === undefined ? [] : ['--seed', values.seed];
+    const given = ['--plant', name, ...from, '--count', values.count === '1' ? '1000' : values.count];
     const { stdout } = spawnSync(process.execPath, [fileURLToPath(import.meta.url), ...given], { encoding: 'utf8' });
     const [, judge = 'nobody', seed = '-', cpuSeconds = 'Infinity'] =
       /found by (.+) with seed (\d+) after ([\d.]+) CPU s/.exec(stdout) ?? [];

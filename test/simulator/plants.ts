@@ -15,6 +15,8 @@ export interface Plant {
   readonly by: readonly Finder[];
   /** What such a life has instead of what its seed says: without it nobody would ever meet the mistake. */
   readonly plan?: Partial<Plan>;
+  /** For a mistake that the product once had: a life that shows it. The hunt begins there, for some take thousands. */
+  readonly life?: { readonly seed: number; readonly calls: number };
 }
 
 /** Judges by name, `law` for an assertion, `disk` for a member that cannot open its data. */
@@ -294,12 +296,21 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: 'if (proposed.has(id))',
     to: 'if (false)',
     by: ['answers'],
+    life: { seed: 17, calls: 50 },
   },
-  'half of a received state stays on disk': {
-    file: 'member',
-    from: 'this.#snapshotReceiver.tick(this.#nowMs);',
+  'a recovered record is trusted to be on disk': {
+    file: 'log/raft-log',
+    from: 'wal.secure(recovered);',
     to: '',
+    by: anyLoss,
+    life: { seed: 10_388, calls: 50 },
+  },
+  'a received state that is not installed stays on disk': {
+    file: 'transfer/importer',
+    from: "if (this.#state === 'abandoned')",
+    to: "if (this.#state !== 'open')",
     by: ['leaks'],
+    life: { seed: 63, calls: 100 },
   },
   'a snapshot keeps its view of the store': {
     file: 'calls/snapshot',

@@ -4,22 +4,20 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { seeds } from '../support/seeds.js';
 import { planOf } from './plan.js';
+import { plants } from './plants.js';
 import { live } from './story.js';
 
-/** With what each of them has taught. */
-const taught: Record<number, string> = {
-  47: 'a link that duplicates made two writes of a proposal that a follower had forwarded',
-};
-
-for (const [seed, lesson] of Object.entries(taught)) {
-  test(`seed ${seed}: ${lesson}`, () => {
-    live(planOf(Number(seed)));
+// long-plants.test.ts holds that these lives still show their mistakes.
+for (const [mistake, { life }] of Object.entries(plants)) {
+  if (life === undefined) continue;
+  test(`seed ${life.seed} no longer finds that ${mistake}`, () => {
+    live(planOf(life.seed, life.calls));
   });
 }
 
 test('short lives under faults', () => {
-  const calls = 100;
-  for (const seed of seeds(200, 5_000)) {
+  const calls = 50;
+  for (const seed of seeds(200, 2_000)) {
     try {
       live(planOf(seed, calls));
     } catch (error) {

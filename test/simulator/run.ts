@@ -38,7 +38,7 @@ export function run(wanted: Wanted): number {
       const judge = foundBy(error);
       failures.push(judge);
       say(failures.length <= toldMax ? textOf(error) : (error as Error).message.slice(0, 200));
-      const further = `${calls === 200 ? '' : ` --calls ${calls}`}${plant === undefined ? '' : ` --plant '${plant}'`}`;
+      const further = ` --calls ${calls}${plant === undefined ? '' : ` --plant '${plant}'`}`;
       say(`npm run simulate -- --seed ${seed}${further}`);
       if (wanted.shrink) say(`npm run simulate -- --trace --plan '${JSON.stringify(shrink(life))}'`);
       if (plant !== undefined) {

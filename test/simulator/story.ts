@@ -40,6 +40,9 @@ export interface Outcome {
   readonly faults: Readonly<Record<string, number>>;
 }
 
+/** Members that take so many turns for one step of the story answer each other for ever. An idle minute has 5,000. */
+const turnsMax = 200_000;
+
 export type Tell = (nowMs: number, text: string) => void;
 
 /** Throws Broken, MemberFailure, or what else was wrong. */
@@ -110,9 +113,13 @@ class Story {
   }
 
   #until(withinMs: number, otherwise: string, done: () => boolean): void {
-    const { time } = this.#cluster;
-    if (this.#cluster.run(time.nowMs + withinMs, done)) return;
-    throw new Broken('progress', `${otherwise} after ${withinMs / 1_000} s`);
+    const cluster = this.#cluster;
+    const lastTurn = cluster.turns + turnsMax;
+    if (cluster.run(cluster.time.nowMs + withinMs, () => done() || cluster.turns > lastTurn) && done()) return;
+    throw new Broken(
+      'progress',
+      `${otherwise} after ${cluster.turns > lastTurn ? `${turnsMax} turns` : `${withinMs / 1_000} s`}`,
+    );
   }
 
   /** What a client does next. */

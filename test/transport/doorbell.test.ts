@@ -123,3 +123,15 @@ for (const [name, options] of Object.entries({
     assert.deepEqual(await Promise.all(ends), [options.rounds, options.rounds]);
   });
 }
+
+test('a nudge is a ring unless the owner dozes; a blocked owner hears of rings before, and of no others', () => {
+  const bell = new Doorbell(createDoorbell());
+  bell.nudge();
+  assert.equal(bell.block(FOREVER_MS), true);
+  bell.setDozing(true);
+  bell.nudge();
+  assert.equal(bell.block(1), false);
+  bell.ring();
+  assert.equal(bell.block(FOREVER_MS), true);
+  assert.equal(bell.block(0), false);
+});

@@ -9,6 +9,8 @@ import { StateStore } from '../../../src/member/store/state-store.js';
 import { StorageError, type StorageErrorKind } from '../../../src/member/store/storage-error.js';
 import { FRAME_BYTES_MAX, StateExporter } from '../../../src/member/transfer/exporter.js';
 import { StateImporter } from '../../../src/member/transfer/importer.js';
+import { SnapshotReceiver } from '../../../src/member/transfer/snapshots.js';
+import { MetricCells } from '../../../src/transport/metric-cells.js';
 import { confStateOf, entries, hardState, openLog, STAMP, temporaryDirectory } from '../log/support.js';
 
 const MAP_SIZE_BYTES = 1 << 30;
@@ -61,6 +63,19 @@ function contentOf(store: StateStore): unknown {
 }
 
 describe('state transfer', () => {
+  test('half of a state is removed when its sender has gone silent', async context => {
+    const directory = await temporaryDirectory(context);
+    const sender = filledStore(path.join(directory, 'sender'));
+    context.after(() => sender.close());
+    const receiver = new SnapshotReceiver(() => importerIn(directory, 2), new MetricCells());
+    const beganMs = performance.now();
+    assert.ok(receiver.take(1n, 1, 0, new Uint8Array([0, ...framesOf(sender)[0]!])).acknowledge);
+    receiver.tick(beganMs + 9_000);
+    assert.deepEqual(await fs.readdir(directory), ['sender', 'state-2']);
+    receiver.tick(performance.now() + 11_000);
+    assert.deepEqual(await fs.readdir(directory), ['sender']);
+  });
+
   test('the receiver has what the sender had when it began, under its own stamp', async context => {
     const directory = await temporaryDirectory(context);
     const sender = filledStore(path.join(directory, 'sender'));
