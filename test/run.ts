@@ -25,6 +25,14 @@ const pureFolders = ['base', 'wire', 'transport', 'member', 'http2', 'snapshot/b
 const longest = [
   ...['simulator/random-lives', 'host/leases/leases', 'cli/etcdctl-verbs', 'console/access'],
   ...['interop/random-watches', 'host/lab/checkpoints', 'host/member/snapshots', 'cli/terminal', 'member/random-boots'],
+  ...[
+    'crash/random-kills',
+    'simulator/long-plants',
+    'host/cluster/long-one-thread',
+    'docs/long-blocks',
+    'docs/long-go',
+  ],
+  ...['package/long-npm-install', 'crash/long-power-cuts', 'crash/long-defragmentations', 'interop/random-programs'],
 ];
 /** Tests of clusters wait for much of their time. */
 const filesAtOnce = Math.min(16, 4 * availableParallelism());

@@ -172,7 +172,9 @@ function listening(text: string, ports: Ports): NodeJS.ProcessEnv {
 /** On a busy machine a login takes longer than etcdctl waits by default. */
 const patience = { ETCDCTL_COMMAND_TIMEOUT: '5m', ETCDCTL_DIAL_TIMEOUT: '5m' };
 /** Some verbs of etcdctl set their deadline before they read these variables, so it gets flags instead. */
-const patientControl = `etcdctl() { env -u ${Object.keys(patience).join(' -u ')} etcdctl ${controlPatience.join(' ')} "$@"; }`;
+const patientControl = `etcdctl() {
+  env -u ${Object.keys(patience).join(' -u ')} etcdctl ${controlPatience.join(' ')} "$@"
+}`;
 
 /** Whom etcdctl asks in a block that does not say it. */
 function asking(text: string, ports: Ports): NodeJS.ProcessEnv {

@@ -54,7 +54,7 @@ describe('raft log', () => {
     await log.close();
   });
 
-  test('a sync fails, and then the power goes at any step of the next start: the record is there whole or not at all', () => {
+  test('a sync fails, then the power goes during the next start: the record is there whole or not at all', () => {
     const former = entries(1, 4, 1);
     const replaced = [...former.slice(0, 2), ...entries(3, 6, 2)];
     for (let calls = 0; calls < 16; calls += 1) {
