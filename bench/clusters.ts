@@ -10,7 +10,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { startCluster } from '../src/index.js';
+import { startCluster } from 'kvorum';
 
 const clusters = Number(process.argv[2] ?? 200);
 const directory = mkdtempSync(join(tmpdir(), 'clusters-'));

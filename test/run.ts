@@ -23,7 +23,7 @@ import { packageRoot } from './support/package-root.js';
 const pureFolders = ['base', 'wire', 'transport', 'member', 'http2', 'snapshot/bbolt', 'console/words'];
 /** They begin first, so that none is left alone at the end. */
 const longest = [
-  ...['simulator/random-lives', 'host/leases/leases', 'cli/etcdctl-verbs', 'console/access'],
+  ...['simulator/random-lives', 'host/leases/leases', 'cli/etcdctl-verbs', 'console/keys'],
   ...['interop/random-watches', 'host/lab/checkpoints', 'host/member/snapshots', 'cli/terminal', 'member/random-boots'],
   ...[
     'crash/random-kills',

@@ -9,7 +9,7 @@
  * of the next turn. A turn is limited (turn-limits.ts), and the next one continues at once with what it has left. Only
  * loop.ts sleeps.
  *
- * Most turns only read and write keys. They leave out the chores: leases, membership, compactions, transfers and the like.
+ * Most turns only write keys. They leave out the chores: leases, membership, compactions, transfers and the like.
  * Chores are done at every tick, after anything else has arrived or was applied, and as long as they have more to do.
  *
  * Invariants: nothing that depends on an entry leaves this thread before the entry is durable here (acknowledgements)
@@ -346,6 +346,7 @@ export class Member implements Turning {
     const isCalled = !this.#host.isIdle;
     const hasClients = isCalled || this.#openCalls.size > 0;
     if (hasClients) keyReads.begin();
+    // After a doze the calls wait for one turn, in which the member catches up.
     let more = isCalled && (this.#doze.isDozing || this.#inbox.drain(nowMs));
     more = this.#peers.drain(nowMs) || more;
     if (ticked || this.#open.state.applier.wantsNoSpaceAlarm) this.#wantChores();
@@ -496,12 +497,12 @@ export class Member implements Turning {
     const answersFirst = this.#answersFirst(ready);
     if (answersFirst) {
       this.#applyAll(ready.committedEntries);
+      this.metrics.publish(this.#metricSources);
       this.#host.flush();
     }
     if (ready.snapshot !== undefined) this.#install(ready);
     else if (ready.entries.length > 0 || ready.hardState !== undefined) this.#persist(ready);
-    if (ready.readStates.length > 0)
-      for (const { context, index } of ready.readStates) this.#reads.confirm(context, index);
+    for (const { context, index } of ready.readStates) this.#reads.confirm(context, index);
     if (ready.sendAfterPersist.length > 0) {
       this.#send(ready.sendAfterPersist);
       this.#peers.flush();
@@ -512,7 +513,9 @@ export class Member implements Turning {
   /** Whether clients wait for committed entries that are on disk already. They then need not wait for the next sync. */
   #answersFirst({ entries, committedEntries }: Ready): boolean {
     if (entries.length === 0 || committedEntries.length === 0 || this.#proposals.size === 0) return false;
-    return (committedEntries[committedEntries.length - 1] as Entry).index < (entries[0] as Entry).index;
+    const firstIndex = (entries[0] as Entry).index;
+    // A change of the configuration writes to the log, where the room for `entries` is reserved already.
+    return committedEntries.every(({ index, type }) => index < firstIndex && type === EntryType.Normal);
   }
 
   #applyAll(entries: readonly Entry[]): void {

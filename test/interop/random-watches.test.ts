@@ -79,10 +79,15 @@ test('a response that is too large for one message is cut where that was asked f
     write('Put', put('c')),
   ];
   const servers: readonly Family[] = isThorough ? ['kvorum', 'etcd-3.5', 'etcd-3.4'] : ['kvorum', 'etcd-3.5'];
+  const observe = async (family: Family): Promise<WatchObservation> => {
+    await using sides = await startSides(family, family, 1);
+    return await runWatchProgram(sides.both[0], 1, program);
+  };
   const seen = await Promise.all(
     servers.map(async family => {
-      await using sides = await startSides(family, family, 1);
-      const observation = await runWatchProgram(sides.both[0], 1, program);
+      let observation = await observe(family);
+      // etcd notes a watcher's options after it has started the watcher, so on a busy machine its first events lack them.
+      if (family !== 'kvorum' && observation.complaints.length > 0) observation = await observe(family);
       assert.deepEqual(observation.complaints, []);
       assert.ok(observation.fragments > 0, `${family} cuts responses`);
       return comparableWatches(observation, family, new Map());

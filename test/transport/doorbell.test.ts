@@ -111,6 +111,7 @@ test('spinning hears a ring as well', () => {
 for (const [name, options] of Object.entries({
   'ping-pong, always asleep in between': { rounds: 20_000, delaysMax: 0, timeoutMs: FOREVER_MS, spinsMax: 0 },
   'rings at random moments around arming': { rounds: 8000, delaysMax: 3000, timeoutMs: FOREVER_MS, spinsMax: 0 },
+  'blocking and waiting in turn': { rounds: 8000, delaysMax: 3000, timeoutMs: FOREVER_MS, spinsMax: 0, blocks: true },
   'with a spin before arming': { rounds: 8000, delaysMax: 3000, timeoutMs: FOREVER_MS, spinsMax: 500 },
 })) {
   test(`no wakeup is lost between two threads: ${name}`, async () => {

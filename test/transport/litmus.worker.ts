@@ -13,11 +13,13 @@ export interface LitmusData {
   readonly delaysMax: number;
   readonly timeoutMs: number;
   readonly spinsMax: number;
+  /** Half of the sleeps block the thread. */
+  readonly blocks?: boolean;
   readonly bells: readonly DoorbellBuffer[];
   readonly counters: SharedArrayBuffer;
 }
 
-const { side, rounds, delaysMax, timeoutMs, spinsMax, bells, counters } = workerData as LitmusData;
+const { side, rounds, delaysMax, timeoutMs, spinsMax, blocks, bells, counters } = workerData as LitmusData;
 const mine = new Doorbell(bells[side]!, { spinsMax });
 const theirs = new Doorbell(bells[1 - side]!);
 const cells = new Int32Array(counters);
@@ -31,7 +33,10 @@ for (let round = 1; round <= rounds; round++) {
   Atomics.store(cells, myCell, round);
   theirs.ring();
   delay();
-  while (Atomics.load(cells, theirCell) < round) await mine.wait(timeoutMs);
+  while (Atomics.load(cells, theirCell) < round) {
+    if (blocks && prng.nextBelow(2) === 0) mine.block(timeoutMs);
+    else await mine.wait(timeoutMs);
+  }
 }
 parentPort?.postMessage(Atomics.load(cells, myCell));
 clearInterval(keepAlive);

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
 const files = [
-  ...['backups', 'catch-up', 'cluster', 'membership', 'partitions'].map(name => `host/cluster/${name}`),
+  ...['backups', 'long-catch-up', 'cluster', 'membership', 'partitions'].map(name => `host/cluster/${name}`),
   ...['checkpoints', 'clock', 'disks', 'fork'].map(name => `host/lab/${name}`),
   ...['auth/cluster', 'leases/leases', 'maintenance/maintenance', 'member/snapshots'].map(name => `host/${name}`),
   ...['client/failover', 'client/lock', 'client/watch'],

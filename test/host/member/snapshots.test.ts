@@ -67,7 +67,7 @@ test('the drill: write, snapshot, delete the data directory, restore: everything
   const file = join(base, 'backup.db');
   const before = await start({ dataDir });
   const client = before.client();
-  for (let at = 0; at < 500; at += 1) await client.put(`k${at % 90}`, `value ${at}`);
+  await Promise.all(Array.from({ length: 500 }, (_, at) => client.put(`k${at % 90}`, `value ${at}`)));
   await client.delete({ prefix: 'k8' });
   await client.compact(300);
   const lease = await client.leaseGrant({ ttlSeconds: 5_000 });

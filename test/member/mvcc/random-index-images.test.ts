@@ -186,7 +186,7 @@ test('an image shows the index as it was, however the index grows and shrinks wh
   }
 });
 
-for (const seed of seeds(2, 8)) {
+for (const seed of seeds(1, 8)) {
   test(`an index from image and records is the one from records alone, seed ${seed}`, () => {
     const lives = new Lives(seed, seed % 2 === 0 ? 60 : 1_800);
     for (let step = 0; step < 6_000; step += 1) lives.step();

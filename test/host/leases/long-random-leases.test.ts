@@ -14,11 +14,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cluster, ClusterMember } from 'kvorum';
 import { Prng } from '../../../src/base/prng.js';
-import { fewOrMany, newSeed } from '../../support/seeds.js';
+import { newSeed } from '../../support/seeds.js';
 import { clockSlackMs, type KeepAlives, LeaseClient, pause, Refusal, startFor, until } from './lease-client.js';
 
 /** As long at least, and until everything has happened. */
-const runMs = fewOrMany(4_000, 10_000);
+const runMs = 10_000;
 const workers = 8;
 const leasesPerWorker = 4;
 const callDeadlineMs = 3_000;

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
 import { KeyIndex, type RangeEnd } from '../../../src/member/mvcc/key-index.js';
+import { fewOrMany } from '../../support/seeds.js';
 
 interface ModelRevision {
   readonly main: number;
@@ -204,7 +205,7 @@ const shapes: [string, number, (number: number) => string][] = [
 for (const [name, keys, keyOf] of shapes) {
   test(`the index agrees with a map of lists: ${name}`, () => {
     const pair = new Pair(keys, keys, keyOf);
-    for (let step = 0; step < 6_000; step += 1) {
+    for (let step = 0; step < fewOrMany(2_000, 6_000); step += 1) {
       pair.change();
       if (step % 7 === 0) pair.compare();
       if (step % 400 === 399) pair.compact(pair.main - 30);

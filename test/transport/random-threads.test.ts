@@ -6,9 +6,12 @@ import { EnvelopeKind } from '../../src/transport/envelope.js';
 import { createLink } from '../../src/transport/layout.js';
 import { Receiver } from '../../src/transport/receiver.js';
 import { Sender } from '../../src/transport/sender.js';
+import { fewOrMany } from '../support/seeds.js';
 import type { FloodData } from './flood.worker.js';
 import type { StressData, StressResult } from './stress.worker.js';
 import type { TakerData } from './taker.worker.js';
+
+const lives = fewOrMany(3, 8);
 
 /** Runs two threads against each other until each has got everything the other sent. */
 async function stress(capacityBytes: number, messages: number, bytesMax: number): Promise<StressResult[]> {
@@ -44,9 +47,9 @@ async function stress(capacityBytes: number, messages: number, bytesMax: number)
 }
 
 for (const [capacityBytes, messages, bytesMax] of [
-  [1024, 50_000, 1000],
-  [16_384, 100_000, 20_000],
-  [1 << 20, 150_000, 100_000],
+  [1024, fewOrMany(10_000, 50_000), 1000],
+  [16_384, fewOrMany(20_000, 100_000), 20_000],
+  [1 << 20, fewOrMany(30_000, 150_000), 100_000],
 ] as const) {
   test(`two threads, ${messages} messages each way through rings of ${capacityBytes} bytes`, async () => {
     for (const { lossless, lossy, refused } of await stress(capacityBytes, messages, bytesMax)) {
@@ -70,7 +73,7 @@ test('a producer that is killed again and again never leaves a torn message', as
     taken += 1;
     for (let i = 0; i < payload.length; i++) if (payload[i] !== (id & 0xff)) assert.fail(`message ${id} is torn`);
   };
-  for (let life = 1; life <= 8; life++) {
+  for (let life = 1; life <= lives; life++) {
     const workerData: FloodData = { link, incarnation: life, myBell: producerBell, peerBell: bell };
     const worker = new Worker(new URL('./flood.worker.js', import.meta.url), { workerData });
     const failed = new Promise<never>((_, reject) => worker.once('error', reject));
@@ -104,7 +107,7 @@ test('a consumer that is killed again and again hears nothing of its past lives'
       sender.send(EnvelopeKind.Message, life, id, new Uint8Array(length).fill(id));
     }
   };
-  for (let life = 1; life <= 8; life++) {
+  for (let life = 1; life <= lives; life++) {
     const workerData: TakerData = { link, incarnation: life, myBell: takerBell, peerBell: bell, taken };
     const worker = new Worker(new URL('./taker.worker.js', import.meta.url), { workerData });
     const failed = new Promise<never>((_, reject) => worker.once('error', reject));
