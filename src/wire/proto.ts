@@ -301,7 +301,9 @@ export class ProtoWriter {
   /** The message, for good. */
   finish(): Uint8Array {
     const message = new Uint8Array(this.buffer.buffer as ArrayBuffer, this.start, this.position - this.start);
-    this.start = this.position;
+    // Every message begins at a multiple of 8, so that the room it takes in a ring does not depend on those before it.
+    this.start = Math.min(Math.ceil(this.position / 8) * 8, this.buffer.length);
+    this.position = this.start;
     return message;
   }
 

@@ -132,7 +132,8 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: 'raft/raft-log',
     from: 'if (!this.matches(prevIndex, prevTerm))',
     to: 'if (prevIndex > this.lastIndex())',
-    by: anyLoss,
+    // Members with different logs give one revision to two writes.
+    by: [...anyLoss, 'real time'],
   },
   'heartbeats commit more than the follower has': {
     file: 'raft/replication',

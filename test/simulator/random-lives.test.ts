@@ -3,7 +3,7 @@ import './compile-early.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { seeds } from '../support/seeds.js';
-import { planOf } from './plan.js';
+import { type Plan, planOf } from './plan.js';
 import { plants } from './plants.js';
 import { live } from './story.js';
 
@@ -24,6 +24,12 @@ test('short lives under faults', () => {
       throw new Error(`npm run simulate -- --seed ${seed} --calls ${calls}`, { cause: error });
     }
   }
+});
+
+test('a seed is one life, whichever came before it', () => {
+  const plans = Array.from({ length: 6 }, (_, at) => ({ ...planOf(50 + at, 50), limits: { ringBytes: 1 << 10 } }));
+  const hashOf = (plan: Plan): string => live(plan).hash;
+  assert.deepEqual(plans.map(hashOf), plans.toReversed().map(hashOf).reverse());
 });
 
 test('a seed is one life: the machine has no part in it', () => {

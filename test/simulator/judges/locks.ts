@@ -2,7 +2,8 @@
 import { Broken, type History, textOf } from '../history.js';
 
 export function judgeLocks({ held }: History): void {
-  const sorted = [...held].sort((a, b) => a.fromMs - b.fromMs);
+  // Who hears of the lock after the time of its lease has never held it.
+  const sorted = held.filter(({ fromMs, untilMs }) => fromMs <= untilMs).sort((a, b) => a.fromMs - b.fromMs);
   for (const [at, next] of sorted.entries()) {
     const before = sorted[at - 1];
     if (before !== undefined && next.fromMs < before.untilMs) {
