@@ -217,16 +217,25 @@ const scenarios: Record<string, () => Promise<void>> = {
     let cluster = await startCluster({ dataDir: data, logLevel: 'error' });
     const acknowledged = new Map<string, string>();
     let going = true;
+    let written = (_bytes: number): void => {};
     const writers = Array.from({ length: 12 }, async (_, writer) => {
       const value = 'x'.repeat(writer * 4_000);
       for (let n = 0; going; n += 1) {
         const [key, text] = [`${writer}/${n % 20}`, `${n} ${value}`];
         await putWhenPossible(cluster, key, text);
         acknowledged.set(key, text);
+        written(text.length);
       }
     });
     for (let round = 0; round < 8; round += 1) {
-      await delay(150 + 50 * (round % 3));
+      // By bytes, not by time: on a fast machine the writers would use the disk up for good.
+      let leftBytes = 200_000 + 100_000 * (round % 3);
+      await new Promise<void>(resolve => {
+        written = bytes => {
+          leftBytes -= bytes;
+          if (leftBytes <= 0) resolve();
+        };
+      });
       filler.fill(round % 2 === 0 ? 0 : 1_500);
       await delay(300);
       filler.release();

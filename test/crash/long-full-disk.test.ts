@@ -16,7 +16,7 @@ const program = fileURLToPath(new URL('full-disk.js', import.meta.url));
 const mounts = {
   tmpfs: 'mount -t tmpfs -o size=64m none "$0"',
   'larger tmpfs': 'mount -t tmpfs -o size=200m none "$0"',
-  ext4: 'truncate -s 100m "$0.image" && mkfs.ext4 -q -m0 "$0.image" && mount -o loop "$0.image" "$0"',
+  ext4: 'truncate -s 200m "$0.image" && mkfs.ext4 -q -m0 "$0.image" && mount -o loop "$0.image" "$0"',
 };
 
 /** Runs a scenario of full-disk.ts; temporary directories are on the small disk, too. */
@@ -57,7 +57,7 @@ test('data of an older format is refused untouched where the disk has no room fo
 });
 
 test('a disk that fills up at any moment of many writes: nothing acknowledged is lost', async t => {
-  await onSmallDisk(t, 'tmpfs', 'load');
+  await onSmallDisk(t, 'larger tmpfs', 'load');
 });
 
 test('the same on a file system that journals', async t => {
