@@ -44,7 +44,7 @@ const earlyOptimising = new PassingFlag('--interrupt-budget', { usual: 67_584, u
  * By how much a heap and the buffers outside of it grow between two full collections. V8 chooses by what is allocated in
  * the heap alone, from 10 to 300 %, and so collects for every 9 MB of large values: a third of the processor time.
  */
-const rareCollections = new PassingFlag('--heap-growing-percent', { usual: 0, underLoad: 300 });
+const rareCollections = new PassingFlag('--heap-growing-percent', { usual: 0, underLoad: 200 });
 
 const lookEveryMs = 250;
 const busyRoundsPerSecond = 150;
