@@ -8,8 +8,8 @@
  * write under way that saves a third of the syncs and half of the turns. If a needed follower fails, another one answers
  * after `dozeMs` and is the needed one from then on.
  *
- * Invariant: no client sees a doze. A member with an open call does not doze, and one that dozed takes what its peers have
- * sent before it takes a call.
+ * Invariant: a member with an open call does not doze, and one that dozed spends a turn on what its peers have sent before
+ * it takes a call.
  */
 import type { Doorbell } from '../transport/doorbell.js';
 

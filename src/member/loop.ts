@@ -1,6 +1,5 @@
 /**
- * The loop of a member. Only here does it sleep or read the time, except that metrics.ts measures
- * durations.
+ * The loop of a member. Only here does it sleep or read the time, except that metrics.ts measures durations.
  *
  * Between turns the thread waits for its doorbell, at most until the next tick: in its event loop, or under
  * load by blocking, which is cheaper. The member gets the time as an argument of its turn. It is always monotonic, never

@@ -37,6 +37,7 @@ import { ResponseHeaderTemplate } from '../wire/header.js';
 import { decodeInternalRequest, InternalField, type InternalRequest, newInternalRequest } from '../wire/internal.js';
 import { Method } from '../wire/methods.js';
 import { decode, encode, type MessageInput, type Message as WireMessage } from '../wire/schema.js';
+import { AlarmType } from './apply/alarms.js';
 import { isAuthField } from './apply/auth-requests.js';
 import type { Reply } from './apply/reply.js';
 import { HostInbox } from './calls/inbox.js';
@@ -697,6 +698,8 @@ export class Member implements Turning {
   #applyLab(request: WireMessage<'kvorumpb.LabRequest'>): MessageInput<'kvorumpb.LabResponse'> {
     const { applier, checkpoints, members } = this.#open.state;
     const { auth } = applier;
+    // Members commit at different moments, so another one's file may be full while this one's is not.
+    const wasFull = applier.alarmTypes().includes(AlarmType.NoSpace);
     const { currentRevision: revision, compactRevision } = applier.mvcc;
     const { kept, restored, refusal } = checkpoints.apply(request, { revision, compactRevision }, members);
     holdCompactions(this.#open.state);
@@ -709,7 +712,7 @@ export class Member implements Turning {
       this.#publisher.leads();
       this.#host.log('info', 'restored a checkpoint', { revision: restored.revision });
     }
-    return { revision: kept?.revision, refusal, is_full: this.#open.state.applier.isNearlyFull };
+    return { revision: kept?.revision, refusal, is_full: wasFull || this.#open.state.applier.isNearlyFull };
   }
 
   /** The lab may have advanced the time of leases and tokens beyond that of the turn. */

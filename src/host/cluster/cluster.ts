@@ -318,9 +318,9 @@ export class Cluster {
     return this.#clientWith({ principal: await principalOf(this.#auth, token) });
   }
 
-  #clientWith(context: CallContext): EtcdClient {
+  #clientWith(context: CallContext, port = () => this.#preferredPort()): EtcdClient {
     const isClosed = (): boolean => this.#closing !== undefined;
-    return inProcessClient(() => this.#preferredPort(), { context, auth: this.#auth, isClosed });
+    return inProcessClient(port, { context, auth: this.#auth, isClosed });
   }
 
   /**
@@ -361,9 +361,9 @@ export class Cluster {
     await this.#memberClient(port).channel.unary(Method.MemberList, request, options);
   }
 
-  /** A client of this one member, with all permissions. */
+  /** A client of this one member, with all permissions. It repeats a read that a change of the leader has failed. */
   #memberClient(port: MemberPort): EtcdClient {
-    return inProcessClient(() => port, { context: serverContext, auth: this.#auth });
+    return this.#clientWith(serverContext, () => port);
   }
 
   /** Stops everything. Further calls return the same promise as the first. */
