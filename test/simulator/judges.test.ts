@@ -6,6 +6,7 @@ import { decodeMessage, encodeMessage, type Message } from '../support/messages.
 import { Broken, type Call, type History } from './history.js';
 import { judgeRealTime } from './judges/real-time.js';
 import { judgeBySearch } from './judges/search.js';
+import { judgeSnapshots } from './judges/snapshots.js';
 
 const full = (name: string, fields: Message): Message => decodeMessage(name, encodeMessage(name, fields));
 const key = Buffer.from('k');
@@ -90,4 +91,20 @@ test('both ways to judge agree, on thousands of small histories', () => {
     if (seed % 2 === 0) assert.ok(verdicts[0], `seed ${seed}: nobody lied`);
   }
   assert.ok(refused.search > 100, `${refused.search} histories were refused`);
+});
+
+test('a snapshot has all that was read before, less what was compacted, and nothing else', () => {
+  const change = (main: bigint, value: string) => {
+    return { main, sub: 0n, key: 'k', kv: { key: 'k', create: 2n, mod: main, version: main - 1n, value, lease: 0n } };
+  };
+  const changes = [change(2n, 'a'), change(3n, 'b'), change(4n, 'c')];
+  const judge = (records: typeof changes, compactedMax = 0n): void => {
+    const snapshots = [{ member: 'm1', revisionMin: 3n, compactedMax, records }];
+    judgeSnapshots({ ...history(), snapshots }, { changes, isWhole: true });
+  };
+  judge(changes.slice(0, 2));
+  judge(changes.slice(1), 3n);
+  assert.throws(() => judge(changes.slice(0, 1)), /lacks revision 3/);
+  assert.throws(() => judge(changes.slice(1)), /lacks .*"a"/);
+  assert.throws(() => judge([change(2n, 'a'), change(3n, 'other')]), /never happened/);
 });
