@@ -36,8 +36,8 @@ const longest = [
 ];
 /** Tests of clusters wait for much of their time. */
 const filesAtOnce = Math.min(16, 4 * availableParallelism());
-/** A file that hangs fails then. */
-const fileMsMax = 20 * 60_000;
+/** A file that hangs fails then. Beside the others, the longest takes a third of it on two cores. */
+const fileMsMax = 40 * 60_000;
 /** So many are named at the end. */
 const slowFiles = 10;
 
