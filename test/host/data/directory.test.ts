@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import fs, { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
@@ -71,4 +72,22 @@ test('an ephemeral directory goes with its host', () => {
 test('a path that cannot be a directory is refused', () => {
   writeFileSync(join(base, 'file'), '');
   assert.throws(() => DataDirectory.open(join(base, 'file', 'x'), { ephemeral: false }), StartError);
+});
+
+test('the description is synced before it gets its name', t => {
+  const path = join(base, 'data');
+  const directory = DataDirectory.open(path, { ephemeral: false });
+  const synced: string[] = [];
+  const spy = t.mock.method(fs, 'fsyncSync', (descriptor: number) => {
+    const what = fs.fstatSync(descriptor).isFile() ? 'file' : 'directory';
+    synced.push(`${what} ${existsSync(join(path, 'cluster.json')) ? 'after' : 'before'}`);
+  });
+  syncBuiltinESMExports();
+  t.after(() => {
+    spy.mock.restore();
+    syncBuiltinESMExports();
+  });
+  directory.record({ clusterId: '1', token: 't', members: [], complete: false });
+  directory.close();
+  assert.deepEqual(synced, ['file before', 'directory after']);
 });
