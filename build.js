@@ -43,8 +43,11 @@ const entries = [
 ];
 /** What every start loads: these begin from bytecode (src/loader/code-cache.ts). */
 const cachedEntries = ['src/index', 'src/cli/main', 'workers/member'];
-/** Packages that come as ES modules only; test runners without these could not load them. */
-const bundledPackages = ['comlink', 'jose'];
+/**
+ * comlink and jose come as ES modules only, which some test runners cannot load. lmdb and pino are some thirty files that
+ * every start would have to find and compile.
+ */
+const bundledPackages = ['comlink', 'jose', 'lmdb', 'pino'];
 
 /** Test runners of users. */
 const theirs = ['vitest', '@playwright/test'];
@@ -66,10 +69,10 @@ function isCurrent() {
 const modulePlaces = {
   name: 'module places',
   setup(builder) {
-    builder.onLoad({ filter: /\.ts$/ }, ({ path }) => {
+    builder.onLoad({ filter: /\.ts$|[\\/]lmdb[\\/][\w-]+\.js$/ }, ({ path }) => {
       const place = relative(root, path).split(sep).join('/').replace(/\.ts$/, '.js');
       const text = readFileSync(path, 'utf8').replaceAll('import.meta.url', `moduleUrl('${place}')`);
-      return { contents: text, loader: 'ts' };
+      return { contents: text, loader: 'default' };
     });
   },
 };
@@ -85,10 +88,25 @@ const oneLibrary = {
   },
 };
 
+/**
+ * lmdb gets its addon from src/loader/lmdb-addon.ts, and does without msgpackr: stores hold bytes.
+ * @type {import('esbuild').Plugin}
+ */
+const lightLmdb = {
+  name: 'light lmdb',
+  setup(builder) {
+    const addonLoader = join(root, 'src/loader/lmdb-addon.ts');
+    builder.onResolve({ filter: /^node-gyp-build-optional-packages$/ }, () => ({ path: addonLoader }));
+    builder.onResolve({ filter: /^msgpackr$/ }, ({ path }) => ({ path, namespace: 'left-out' }));
+    builder.onLoad({ filter: /./, namespace: 'left-out' }, () => ({ contents: 'export const Encoder = undefined;' }));
+  },
+};
+
+/** @returns {Promise<string[]>} the paths of all files that went into the bundle */
 async function bundle(entry, output = entry) {
   const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const up = posix.relative(posix.dirname(output), '.');
-  await build({
+  const { metafile } = await build({
     absWorkingDir: root,
     entryPoints: [`${entry}.ts`],
     outfile: join(library, `${output}.js`),
@@ -99,22 +117,29 @@ async function bundle(entry, output = entry) {
     // import() of CommonJS code fails in test runners with a module system of their own.
     supported: { 'dynamic-import': false },
     external: [...Object.keys(dependencies).filter(name => !bundledPackages.includes(name)), './main.js', ...theirs],
-    plugins: [modulePlaces, oneLibrary],
+    plugins: [modulePlaces, oneLibrary, lightLmdb],
     banner: {
       js: `'use strict'; const moduleUrl = place => require('node:url').pathToFileURL(require('node:path').join(__dirname, '${up}', place)).href;`,
     },
     sourcemap: 'linked',
     sourcesContent: false,
     legalComments: 'eof',
+    metafile: true,
     logLevel: 'warning',
   });
+  return Object.keys(metafile.inputs);
 }
 
 async function bundleCached(entry) {
-  await Promise.all([bundle(entry, `${entry}.bundle`), bundle('src/loader/entry', entry)]);
+  const [inputs] = await Promise.all([bundle(entry, `${entry}.bundle`), bundle('src/loader/entry', entry)]);
+  // One character beyond ASCII, in a comment or a pattern, makes every thread decode the whole file.
+  const escaped = character => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  const code = readFileSync(bundleOf(entry), 'utf8').replace(/[\u0080-\uffff]/g, escaped);
+  writeFileSync(bundleOf(entry), code);
   // For an `import`, Node searches a CommonJS file for this list of its exports: in the bundle that took 0.1 s.
-  const [exported = ''] = /^0 && \(module\.exports = [^;]*;\n/m.exec(readFileSync(bundleOf(entry), 'utf8')) ?? [];
+  const [exported = ''] = /^0 && \(module\.exports = [^;]*;\n/m.exec(code) ?? [];
   appendFileSync(join(library, `${entry}.js`), exported);
+  return inputs;
 }
 
 function bundleOf(entry) {
@@ -175,10 +200,17 @@ async function bundlePage() {
     logLevel: 'warning',
   });
   for (const [name, source] of Object.entries(pageFiles)) copyFileSync(join(root, source), join(folder, name));
-  const inputs = [...Object.keys(metafile.inputs), ...Object.values(pageFiles)];
+  writeLicences(folder, [...Object.keys(metafile.inputs), ...Object.values(pageFiles)]);
+}
+
+/** Writes licences.txt, of the packages that the files `inputs` belong to. */
+function writeLicences(folder, inputs) {
   const packages = new Set(inputs.flatMap(path => /^node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? []));
   const licences = [...packages].sort().map(name => {
-    const text = readFileSync(join(root, 'node_modules', name, 'LICENSE'), 'utf8').trim();
+    const home = join(root, 'node_modules', name);
+    const file = readdirSync(home).find(entry => /^licen[cs]e/i.test(entry));
+    const read = entry => readFileSync(join(home, entry), 'utf8').trim();
+    const text = file === undefined ? JSON.parse(read('package.json')).license : read(file);
     return `${name}\n\n${text}\n`;
   });
   writeFileSync(join(folder, 'licences.txt'), licences.join(`\n${'-'.repeat(80)}\n\n`));
@@ -190,7 +222,8 @@ if (!isCurrent()) {
   for (const project of ['src', 'src/console']) {
     execFileSync(process.execPath, [compiler, '-p', join(root, project)], { stdio: 'inherit' });
   }
-  await Promise.all([...entries.map(entry => bundle(entry)), ...cachedEntries.map(bundleCached)]);
+  const inputs = await Promise.all([...entries.map(entry => bundle(entry)), ...cachedEntries.map(bundleCached)]);
+  writeLicences(library, inputs.flat());
   await Promise.all([bundleForVitest(), bundlePage(), writeCodeCaches()]);
   // Links lead to them.
   const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));

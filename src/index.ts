@@ -7,15 +7,21 @@
  *
  *     const client = connect({ endpoints: 'etcd.example:2379' });      // the same calls; see client/client.ts
  */
-import { Cluster } from './host/cluster/cluster.js';
+import type { Cluster } from './host/cluster/cluster.js';
 import type { ClusterOptions } from './host/cluster-options.js';
+import { MemberThreads } from './host/member/thread.js';
+import { resolveOptions } from './host/options.js';
 
 /**
  * Starts a cluster and resolves when it has a leader and serves. Without `dataDir` it lives in a temporary directory
  * that is removed on close. Rejects with StartError, one line that names the fix.
  */
-export function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  return Cluster.start(options);
+export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
+  // The members' threads load while this one loads the host.
+  const starting = resolveOptions(options).founders.filter(({ startsLater }) => startsLater !== true);
+  const threads = new MemberThreads(options).load(starting.length);
+  const { Cluster } = await import('./host/cluster/cluster.js');
+  return await Cluster.start(options, threads);
 }
 
 export type { Channel, ClientStream, StreamListener, StreamOptions } from './client/channel.js';

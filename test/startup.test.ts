@@ -14,7 +14,8 @@ import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
-const expected = { main: ['koffi', 'lmdb', 'pino'], member: ['lmdb'] } as const;
+/** Besides those that build.js bundles. */
+const expected = { main: ['koffi'], member: [] } as const;
 
 /** Of package.json; what those bring along is theirs. */
 const { dependencies } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as {

@@ -7,6 +7,7 @@ import { dirname, join, normalize } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { kvorumVersion } from '../src/base/version.js';
+import { lmdbVersion } from '../src/loader/lmdb-addon.js';
 
 const root = repositoryRoot();
 
@@ -30,7 +31,7 @@ const walls: Record<string, readonly string[]> = {
   'src/member': ['src/member', 'src/transport', 'src/wire', 'src/base'],
   'src/http2': ['src/http2', 'src/base'],
   'src/host/grpc': ['src/host/grpc', 'src/http2', 'src/wire', 'src/base'],
-  'src/host': ['src/host', 'src/client', 'src/http2', 'src/transport', 'src/wire', 'src/base'],
+  'src/host': ['src/host', 'src/loader', 'src/client', 'src/http2', 'src/transport', 'src/wire', 'src/base'],
   'src/tasks': ['src/tasks', 'src/snapshot', 'src/member', 'src/transport', 'src/wire', 'src/base'],
   'src/client': ['src/client', 'src/wire', 'src/base'],
   'src/snapshot/bbolt': ['src/snapshot/bbolt', 'src/base'],
@@ -107,11 +108,16 @@ for (const house of [...housesOfRooms, ...housesOfFiles]) {
   });
 }
 
+test('the bundled half of lmdb is of the one release that users get', () => {
+  const read = (path: string) => JSON.parse(readFileSync(join(root, path), 'utf8'));
+  assert.equal(read('package.json').dependencies.lmdb, lmdbVersion);
+  assert.equal(read('node_modules/lmdb/package.json').version, lmdbVersion);
+});
+
 test('only members open LMDB, only the socket rim opens sockets', () => {
   for (const file of files.filter(({ path }) => path.startsWith('src/'))) {
     const inStore = /^src\/member\/(store|log|transfer)\//.test(file.path);
-    const sideEffectOnly = file.lines.some(line => line === "import 'lmdb';");
-    assert.ok(!file.imports.includes('lmdb') || inStore || sideEffectOnly, `${file.path} imports lmdb`);
+    assert.ok(!file.imports.includes('lmdb') || inStore, `${file.path} imports lmdb`);
     const socket = file.imports.some(name => ['node:net', 'node:http2', 'node:tls'].includes(name));
     assert.ok(
       !socket || ['src/http2/', 'src/host/', 'src/client/', 'src/load/'].some(folder => file.path.startsWith(folder)),

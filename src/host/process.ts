@@ -9,7 +9,9 @@
  * The clusters then end as by kill -9, and what was acknowledged is on disk. The process only waits until every member
  * is between two turns (transport/store-gate.ts), and removes the directories of ephemeral clusters.
  */
+import loadLmdbAddon from '../loader/lmdb-addon.js';
 import { StoreGate } from '../transport/store-gate.js';
+import { StartError } from './start-error.js';
 
 /** Node's longest timer. */
 const timerMsMax = 2 ** 31 - 1;
@@ -46,6 +48,21 @@ export async function awaited<Value>(work: Promise<Value>): Promise<Value> {
 /** The gate that threads pass when they use a store. */
 const stores = StoreGate.forThreads();
 const cleanUps = new Set<() => void>();
+
+/**
+ * To be called before a thread starts that will open a store: it then knows the gate, and where lmdb's addon is. Throws
+ * StartError if that cannot be loaded.
+ *
+ * The host never opens a store, but it holds the addon. Otherwise that would be unloaded when the last thread that uses it
+ * ends, and late finalizers of a restarted member would jump into unmapped memory.
+ */
+export function prepareStoreThreads(): void {
+  try {
+    loadLmdbAddon();
+  } catch (cause) {
+    throw new StartError(`cannot load lmdb: ${(cause as Error).message.split('\n')[0]}`, { cause });
+  }
+}
 
 /**
  * Registers an open cluster until the returned function is called. If the process ends before that, `cleanUp` runs once

@@ -10,11 +10,7 @@
  * faults on them (partitions.ts), scheduled backups (backups.ts).
  *
  * Endpoints are bound before anything is written, so that a port in use leaves no half-founded cluster behind.
- *
- * The host never opens a store, but it imports lmdb. Otherwise the native addon would be unloaded when the last thread
- * that uses it ends, and late finalizers of a restarted member would jump into unmapped memory.
  */
-import 'lmdb';
 import { rmSync } from 'node:fs';
 import { setTimeout as delay, setImmediate as nextRound } from 'node:timers/promises';
 import type { Logger } from 'pino';

@@ -6,13 +6,12 @@
  * Only the rename is visible. If the process is killed before it, DIR does not exist, and the next restore starts again
  * in DIR.restoring. After it, DIR has a complete cluster with the state of the snapshot.
  */
-// As in cluster.ts, this keeps the addon loaded for late finalizers of an ended thread.
-import 'lmdb';
 import { readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { MessageChannel } from 'node:worker_threads';
 import type { RestoredSnapshot, RestoreProgress, RestoreTask } from '../../transport/tasks.js';
 import { bootstrapIds } from '../../wire/ids.js';
+import { prepareStoreThreads } from '../process.js';
 import { StartError } from '../start-error.js';
 import { runTask } from '../tasks.js';
 import { DataDirectory } from './directory.js';
@@ -68,6 +67,7 @@ async function makeStores(
   clusterId: bigint,
   members: RestoreTask['members'],
 ): Promise<RestoredSnapshot> {
+  prepareStoreThreads();
   const { port1: progress, port2: port } = new MessageChannel();
   progress.on('message', (message: RestoreProgress) => options.onProgress?.(message));
   try {

@@ -19,6 +19,7 @@ import type { RemoteMemberControl, ThreadControl } from '../../transport/control
 import { clearLink, createLink, type LinkBuffers, ringBytes } from '../../transport/layout.js';
 import { bundledPath } from '../bundled.js';
 import { inherited } from '../inherited.js';
+import { prepareStoreThreads } from '../process.js';
 import { endV8Tuning } from '../v8-tuning.js';
 
 /** The threads of the largest cluster. */
@@ -39,6 +40,7 @@ export class Thread {
   #isSpoiled = false;
 
   constructor(position: number) {
+    prepareStoreThreads();
     endV8Tuning();
     const worker = new Worker(bundledPath('workers/member.js'), { name: `kvorum-${position + 1}`, ...inherited() });
     this.#worker = worker;

@@ -45,7 +45,8 @@ const cellEmits = 1 << 9;
 const cellInvalid = 1 << 8;
 /** Bit n is the value 1 where a string may end at node n. */
 const mayEnd = new Uint8Array(256);
-const cells = buildCells();
+/** Made for the first string: a cluster without clients on sockets does not wait for it. */
+let builtCells: Uint32Array | undefined;
 
 /** How many octets `text` takes when Huffman coded. */
 export function huffmanLength(text: string): number {
@@ -91,6 +92,8 @@ export function huffmanEncode(text: string, target: Uint8Array, at: number): num
  * or -1 for a string that is not validly coded: EOS inside, padding that is too long or has a zero bit.
  */
 export function huffmanDecode(bytes: Uint8Array, from: number, to: number, target: Uint8Array): number {
+  builtCells ??= buildCells();
+  const cells = builtCells;
   let node = 0;
   let length = 0;
   for (let at = from; at < to; at += 1) {

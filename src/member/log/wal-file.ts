@@ -283,8 +283,7 @@ function readRecords(bytes: Uint8Array, header: WalHeader, file: string): WalRec
     at += walRecordBytes(record.payload.length);
     sequence += 1;
   }
-  for (let later = at; later + WAL_RECORD_HEADER_BYTES <= bytes.length; later += 8) {
-    if (view.getUint32(later + 16, true) !== header.generation) continue;
+  for (const later of placesOfGeneration(bytes, at, header.generation)) {
     const record = readRecord(bytes, view, later, header);
     if (record === undefined || record.sequence < sequence) continue;
     throw new StorageError(
@@ -294,6 +293,17 @@ function readRecords(bytes: Uint8Array, header: WalHeader, file: string): WalRec
     );
   }
   return records;
+}
+
+/** The places from `from` on at which a record of this generation may start. */
+function* placesOfGeneration(bytes: Uint8Array, from: number, generation: number): Generator<number> {
+  const file = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  // The generation and the zeros after it. Buffer's search is native: this loop runs once, too seldom to be optimised.
+  const field = Buffer.alloc(8);
+  field.writeUInt32LE(generation);
+  for (let at = file.indexOf(field, from + 16); at >= 0; at = file.indexOf(field, at + 1)) {
+    if (at % 8 === 0) yield at - 16;
+  }
 }
 
 /** The record at `at`, if its length, generation and checksum are valid. */

@@ -17,17 +17,13 @@
  * file again. A thread with an open environment is never terminated from outside.
  */
 import * as fs from 'node:fs';
-import { createRequire } from 'node:module';
 import * as path from 'node:path';
-import type { RootDatabase } from 'lmdb';
+import { open, type RootDatabase } from 'lmdb';
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
 import type { Environment, EnvironmentOptions, View, Visitor, Writer } from './disk.js';
 import { admissibleBytes, FileRoom, makeWholeFile, refusalOf, shortageFor } from './disk-room.js';
 import { asStorageError, StorageError, StorageErrorKind } from './storage-error.js';
-
-/** lmdb's CommonJS build is a single file. A starting member thread loads it in 21 ms, and its ES modules in 43 ms. */
-const { open } = createRequire(import.meta.url)('lmdb') as typeof import('lmdb');
 
 const APPEND = { append: true };
 const PAGE_RESERVE = 1024;
