@@ -1,31 +1,33 @@
 /**
  * The inner loop of CRC-32C as a WebAssembly module, assembled here: bytes that somebody can read how they came to be.
  *
- *     memory   table[0] … table[15], 1024 bytes each | the window that holds the bytes to be summed up
+ *     memory   table[0] … table[15], 1024 bytes each | the rest of a folding | zeros | the window that holds the input
  *     export   sum(at, end, crc) -> crc               16 bytes a round, end - at is a positive multiple of 16
- *              fold(at, end)                          folds these bytes into the FOLDED_BYTES that follow them
+ *              fold(at, end, target)                  XORs into `target` what earlier words owe to these places
  *
  * A round is `w0 = load(at) ^ crc; w1 … w3 = load(at + 4, 8, 12); crc = XOR over the 16 bytes b of
  * table[15 - b][byte b]`: lookups that do not depend on each other.
  *
- * Folding needs no lookups. The polynomial divides x^209 + x^144 + x^54 + x^39 + x^14 + 1, and so also the 64th power of
- * that, which has the same six terms in x^64. Adding this multiple changes no checksum: it clears one word of 64 bits, and
- * XORs it into five later ones.
+ * Folding needs no lookups. The polynomial divides x^209 + x^144 + x^54 + x^39 + x^14 + 1, and so also the 32nd power of
+ * that, which has the same six terms in x^32. Adding this multiple changes no checksum: it clears one word of 32 bits, and
+ * XORs it into five later ones. So each word gets the XOR of five earlier ones, four words at a time.
  */
 
 export const STEP_BYTES = 16;
 export const TABLE_BYTES = 1024;
-export const WINDOW_AT = STEP_BYTES * TABLE_BYTES;
+/** How far ahead a word is folded. */
+const FOLD_BYTES = [144, 54, 39, 14, 0].map(power => (209 - power) * 4);
+/** What is left to sum up after folding: the farthest of these, in whole steps. */
+export const REST_BYTES = 212 * 4;
+export const REST_AT = STEP_BYTES * TABLE_BYTES;
+export const WINDOW_AT = REST_AT + 2 * REST_BYTES;
 /** Tables and window make two pages of WebAssembly's memory. */
 const PAGES = 2;
 export const WINDOW_BYTES = PAGES * 65_536 - WINDOW_AT;
-/** How far ahead a word is folded. */
-const FOLD_BYTES = [144, 54, 39, 14, 0].map(power => (209 - power) * 8);
-/** What is left to sum up after folding: the farthest of these, in whole steps. */
-export const FOLDED_BYTES = 210 * 8;
 
 /** What the global of this name has, as far as it is used. */
 interface WebAssemblyGlobal {
+  validate(bytes: Uint8Array): boolean;
   readonly Module: new (bytes: Uint8Array) => object;
   readonly Instance: new (module: object) => { readonly exports: unknown };
 }
@@ -33,17 +35,18 @@ declare const WebAssembly: WebAssemblyGlobal;
 
 interface Exports {
   readonly sum: (at: number, end: number, crc: number) => number;
-  readonly fold: (at: number, end: number) => void;
+  readonly fold: (at: number, end: number, target: number) => void;
   readonly memory: { readonly buffer: ArrayBuffer };
 }
 
 /** A loop with a memory of its own, compiled and started: about half a millisecond. The tables are the caller's to fill. */
 export function startModule(): Exports {
-  return new WebAssembly.Instance(new WebAssembly.Module(assemble())).exports as Exports;
+  const wide = assemble(VECTORS);
+  const code = WebAssembly.validate(wide) ? wide : assemble(INTEGERS);
+  return new WebAssembly.Instance(new WebAssembly.Module(code)).exports as Exports;
 }
 
 const I32 = 0x7f;
-const I64 = 0x7e;
 const Section = { Type: 1, Function: 3, Memory: 5, Export: 7, Code: 10 } as const;
 const ExportKind = { Function: 0, Memory: 2 } as const;
 const Op = {
@@ -54,33 +57,35 @@ const Op = {
   Set: 0x21,
   Tee: 0x22,
   Load: 0x28,
-  Load64: 0x29,
-  Store64: 0x37,
   Const: 0x41,
   LessUnsigned: 0x49,
   Add: 0x6a,
+  Subtract: 0x6b,
   And: 0x71,
   Xor: 0x73,
   ShiftLeft: 0x74,
   ShiftRightUnsigned: 0x76,
-  Xor64: 0x85,
 } as const;
+/** What folding works with: v128, or i64 on a processor without SSE 4.1. */
+const VECTORS = { bytes: 16, load: [0xfd, 0x00], store: [0xfd, 0x0b], xor: [0xfd, 0x51] };
+const INTEGERS = { bytes: 8, load: [0x29], store: [0x37], xor: [0x85] };
+type Width = typeof VECTORS;
 const NO_RESULT = 0x40;
 const ALIGNED_4 = 2;
-const ALIGNED_8 = 3;
-/** Locals of `sum`: the parameters, then the four words of a round. `fold` has its one word in the place of CRC. */
+/** Locals: the parameters; then in `sum` the four words of a round, and in `fold` AT less REST_BYTES. */
 const AT = 0;
 const END = 1;
 const CRC = 2;
-const FOLDED = 2;
+const TARGET = 2;
+const EARLIER = 3;
 const FIRST_WORD = 3;
 const WORDS = STEP_BYTES / 4;
 
-function assemble(): Uint8Array {
+function assemble(width: Width): Uint8Array {
   const sum = [1, WORDS, I32, ...loop(round()), Op.Get, CRC, Op.End];
-  const fold = [1, 1, I64, ...loop(foldRound()), Op.End];
+  const fold = [1, 1, I32, ...loop(foldRound(width)), Op.End];
   const MAGIC_AND_VERSION = [0x00, 0x61, 0x73, 0x6d, 1, 0, 0, 0];
-  const types = [2, 0x60, 3, I32, I32, I32, 1, I32, 0x60, 2, I32, I32, 0];
+  const types = [2, 0x60, 3, I32, I32, I32, 1, I32, 0x60, 3, I32, I32, I32, 0];
   const functions = [...name('sum'), ExportKind.Function, 0, ...name('fold'), ExportKind.Function, 1];
   return new Uint8Array([
     ...MAGIC_AND_VERSION,
@@ -99,19 +104,17 @@ function loop(rounds: readonly number[]): number[] {
   return [Op.Loop, NO_RESULT, ...rounds, ...more, Op.End];
 }
 
-/** XORs the two words at AT into five later ones each. All loads come first, so that none waits for a store. */
-function foldRound(): number[] {
-  const loads: number[] = [];
-  const stores: number[] = [];
-  for (const offset of [0, 8]) {
-    loads.push(Op.Get, AT, Op.Load64, ALIGNED_8, offset, Op.Set, FOLDED);
+/** XORs five earlier steps into the one at TARGET, and moves TARGET on. */
+function foldRound({ bytes, load, store, xor }: Width): number[] {
+  const code = [Op.Get, AT, Op.Const, ...signed(REST_BYTES), Op.Subtract, Op.Set, EARLIER];
+  for (let offset = 0; offset < STEP_BYTES; offset += bytes) {
+    code.push(Op.Get, TARGET, Op.Get, TARGET, ...load, ALIGNED_4, offset);
     for (const ahead of FOLD_BYTES) {
-      const place = [ALIGNED_8, ...unsigned(offset + ahead)];
-      loads.push(Op.Get, AT, Op.Get, AT, Op.Load64, ...place, Op.Get, FOLDED, Op.Xor64);
-      stores.unshift(Op.Store64, ...place);
+      code.push(Op.Get, EARLIER, ...load, ALIGNED_4, ...unsigned(REST_BYTES - ahead + offset), ...xor);
     }
+    code.push(...store, ALIGNED_4, offset);
   }
-  return [...loads, ...stores];
+  return [...code, Op.Get, TARGET, Op.Const, ...signed(STEP_BYTES), Op.Add, Op.Set, TARGET];
 }
 
 /** Loads the words at AT, and looks all their bytes up. */

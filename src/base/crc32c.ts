@@ -6,8 +6,8 @@
  *
  * Many bytes a step ("slicing"): table[k][b] is the checksum of byte b followed by k zero bytes, so that the lookups of
  * one step do not depend on each other. Short inputs are summed up here, 8 bytes a step; long ones are copied into a
- * WebAssembly module's memory (crc32c-module.ts) and go 16 bytes a step, which is twice as fast. All but their last 1,680
- * bytes are folded instead, which is four times as fast again.
+ * WebAssembly module's memory (crc32c-module.ts) and go 16 bytes a step, which is twice as fast. All but their last 848
+ * bytes are folded instead, which is several times as fast again.
  *
  * Invariant: crc32c(a ‖ b) === crc32c(b, crc32c(a)), for every split.
  *
@@ -15,7 +15,7 @@
  * a multiplication by x^(8 · length) modulo the polynomial. So the sum of bytes that were summed up once is known for
  * every other `previous` without looking at them again (crc32cBehind): 0.05 µs for each byte of the length.
  */
-import { FOLDED_BYTES, STEP_BYTES, startModule, TABLE_BYTES, WINDOW_AT, WINDOW_BYTES } from './crc32c-module.js';
+import { REST_AT, REST_BYTES, STEP_BYTES, startModule, TABLE_BYTES, WINDOW_AT, WINDOW_BYTES } from './crc32c-module.js';
 
 const POLYNOMIAL_REFLECTED = 0x82f63b78;
 /** From here on copying and calling are cheaper than what they save. */
@@ -85,17 +85,20 @@ function multiply(left: number, right: number): number {
 function createLong(): Long {
   const { memory, sum, fold } = startModule();
   new Int32Array(memory.buffer, 0, table.length).set(table);
-  const window = new Uint8Array(memory.buffer, WINDOW_AT, WINDOW_BYTES);
+  const all = new Uint8Array(memory.buffer);
   const firstWord = new Int32Array(memory.buffer, WINDOW_AT, 1);
   return (bytes, register) => {
-    window.set(bytes);
+    all.set(bytes, WINDOW_AT);
     const end = WINDOW_AT + bytes.length - (bytes.length % STEP_BYTES);
-    const foldedAt = end - FOLDED_BYTES;
-    if (foldedAt <= WINDOW_AT) return sum(WINDOW_AT, end, register);
+    const restAt = end - REST_BYTES;
+    if (restAt < WINDOW_AT + REST_BYTES) return sum(WINDOW_AT, end, register);
     // With the register in the first word, the words that folding clears add nothing to a register of 0.
     firstWord[0]! ^= register;
-    fold(WINDOW_AT, foldedAt);
-    return sum(foldedAt, end, 0);
+    fold(WINDOW_AT, restAt, WINDOW_AT);
+    // The words of the rest are not cleared, so they owe nothing to each other.
+    all.copyWithin(REST_AT, restAt, end).fill(0, restAt, end);
+    fold(restAt, end, REST_AT);
+    return sum(REST_AT, REST_AT + REST_BYTES, 0);
   };
 }
 

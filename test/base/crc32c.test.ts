@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { crc32c, crc32cBehind } from '../../src/base/crc32c.js';
+import { WINDOW_BYTES } from '../../src/base/crc32c-module.js';
 
 /** The definition, one bit at a time. */
 function reference(bytes: Uint8Array): number {
@@ -57,7 +58,7 @@ test('long inputs, however they lie, are cut and shared, agree with the definiti
   bytes.set(pseudoRandomBytes(bytes.length));
   const lengths = [127, 128, 129, 143, 144, 1000, 4099, 49_151, 49_152, 49_153, 49_168, 98_304, 98_321, 299_990];
   // Where folding begins, and where the module's window ends.
-  lengths.push(1_680, 1_695, 1_696, 1_712, 114_687, 114_688, 114_689, 114_704, 116_384);
+  lengths.push(1_680, 1_695, 1_696, 1_712, ...[-1, 0, 1, 16, 1_696].map(more => WINDOW_BYTES + more));
   for (const [at, length] of lengths.entries()) {
     const part = bytes.subarray(at % 11, (at % 11) + length);
     const expected = reference(part);
@@ -94,4 +95,12 @@ test('a checksum behind something else is known without the bytes', () => {
       }
     }
   }
+});
+
+test('a processor without vectors gets the same checksums', async t => {
+  const validate = t.mock.method(Reflect.get(globalThis, 'WebAssembly'), 'validate', () => false);
+  const fresh = await import(String(new URL('../../src/base/crc32c.js?without-vectors', import.meta.url)));
+  const bytes = pseudoRandomBytes(200_001);
+  assert.equal(fresh.crc32c(bytes), reference(bytes));
+  assert.equal(validate.mock.callCount(), 1);
 });
