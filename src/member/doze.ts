@@ -18,6 +18,8 @@ const dozeMs = 10;
 export class Doze {
   readonly #doorbell: Doorbell;
   readonly #afterTurns: number;
+  /** Turns with appends in a row, and those of them since the last open call. */
+  #streamTurns = 0;
   #turns = 0;
   #appendedMs = Number.NEGATIVE_INFINITY;
   isDozing = false;
@@ -32,8 +34,14 @@ export class Doze {
 
   /** The turn that began at `nowMs` has appended entries of the leader. */
   appended(nowMs: number): void {
+    this.#streamTurns = nowMs - this.#appendedMs < dozeMs ? this.#streamTurns + 1 : 1;
     this.#turns += 1;
     this.#appendedMs = nowMs;
+  }
+
+  /** Whether there are writes enough for a doze, but clients keep the member alert. */
+  get isKeptAlert(): boolean {
+    return !this.isDozing && this.#streamTurns >= this.#afterTurns;
   }
 
   /** Called at the end of a turn. Returns how long the member may sleep, in milliseconds. */

@@ -13,7 +13,8 @@
  * Chores are done at every tick, after anything else has arrived or was applied, and as long as they have more to do.
  *
  * Invariants: nothing that depends on an entry leaves this thread before the entry is durable here (acknowledgements)
- * or on a quorum (replies). applied <= committed <= persisted. Any error of the log or the store ends the member.
+ * or on a quorum (replies). applied <= committed, and the state on disk is never ahead of the log on disk. Any error of
+ * the log or the store ends the member.
  */
 import { assert } from '../base/assert.js';
 import { Prng } from '../base/prng.js';
@@ -72,6 +73,7 @@ import { PeerCalls, PeerQuestion } from './pending/peer-calls.js';
 import { type Proposal, Proposals } from './pending/proposals.js';
 import { Reads } from './pending/reads.js';
 import { type Entry, EntryType, type Message, MessageType, NO_MEMBER, type Ready, Role, weigh } from './raft/types.js';
+import { Spare } from './spare.js';
 import { publishApplied, publishLog, publishRaft } from './status-cells.js';
 import type { Disk } from './store/disk.js';
 import { type ReceivedSnapshot, SnapshotReceiver, SnapshotSender } from './transfer/snapshots.js';
@@ -127,6 +129,9 @@ export class Member implements Turning {
   /** Snapshots that were completed in this turn. Raft installs at most one of them. */
   #received: ReceivedSnapshot[] = [];
   readonly #doze: Doze;
+  readonly #spare: Spare;
+  /** What the leader's last append has said. */
+  #isSpare = false;
   #nowMs = 0;
   /** How many turns, beginning with this one, do the chores. */
   #choreTurns = choreTurns;
@@ -153,6 +158,7 @@ export class Member implements Turning {
     publishLog(this.#outline, this.#open.log);
     this.#host = new HostLink(boot);
     this.#doze = new Doze(new Doorbell(boot.doorbell), limits?.dozeAfterTurns);
+    this.#spare = new Spare(this.#open.log, message => this.#send([message]), limits?.deferMs);
     this.#indexImages = new IndexImages(this.#host, this.#open);
     this.#openCalls = new OpenCalls(this.#host);
     const { cells } = this.#open;
@@ -372,6 +378,7 @@ export class Member implements Turning {
     // Answers are sent before watch events and background work, which may take milliseconds.
     this.#host.flush();
     this.metrics.published();
+    if (nowMs >= this.#spare.dueMs) this.#spare.settle(raft.term);
     this.#peers.flush(ticked);
     if (hasClients) more = this.#watches.step(nowMs, backgroundRecordsPerTurn) || more;
     if (this.#choreTurns > 0) more = this.#choresAfterRaft() || more;
@@ -379,7 +386,7 @@ export class Member implements Turning {
     this.#host.flush();
     const dozeMs = this.#doze.restMs(nowMs, hasClients || this.#proposals.size > 0);
     more = more || this.#appliedBytes >= weightPerTurn || (hasClients && keyReads.more());
-    return more ? 0 : Math.min(dozeMs, Math.max(0, this.#peers.dueMs - nowMs));
+    return more ? 0 : Math.min(dozeMs, Math.max(0, Math.min(this.#peers.dueMs, this.#spare.dueMs) - nowMs));
   }
 
   #wantChores(): void {
@@ -423,8 +430,9 @@ export class Member implements Turning {
 
   // What peers send (PeerHandler).
 
-  raft(message: Message): void {
+  raft(message: Message, isSpare: boolean): void {
     const { raft } = this.#open;
+    if (message.type === MessageType.App) this.#isSpare = isSpare;
     if (!isOfWrites(message)) this.#wantChores();
     if (this.#isRefused(message)) return;
     raft.step(message);
@@ -502,12 +510,8 @@ export class Member implements Turning {
       this.#host.flush();
     }
     if (ready.snapshot !== undefined) this.#install(ready);
-    else if (ready.entries.length > 0 || ready.hardState !== undefined) this.#persist(ready);
+    else this.#persist(ready);
     for (const { context, index } of ready.readStates) this.#reads.confirm(context, index);
-    if (ready.sendAfterPersist.length > 0) {
-      this.#send(ready.sendAfterPersist);
-      this.#peers.flush();
-    }
     if (!answersFirst && ready.committedEntries.length > 0) this.#applyAll(ready.committedEntries);
   }
 
@@ -525,27 +529,46 @@ export class Member implements Turning {
     this.#appliedBytes += weigh(entries);
   }
 
-  #persist({ entries, hardState, mustSync }: Ready): void {
+  #persist(ready: Ready): void {
+    const { entries, hardState, mustSync } = ready;
     if (entries.length > 0) this.metrics.writing(entries);
-    this.#open.log.append(entries, hardState, mustSync);
-    if (entries.length === 0) return;
-    this.#outline.appended(entries, Date.now);
-    this.metrics.written();
-    if (this.#role === Role.Follower) this.#doze.appended(this.#nowMs);
+    const isDeferred = this.#mayDefer && this.#spare.defers(ready, this.#nowMs);
+    if (!isDeferred) this.#open.log.append(entries, hardState, mustSync);
+    if (entries.length > 0) {
+      this.#outline.appended(entries, Date.now);
+      this.metrics.written();
+      if (this.#role === Role.Follower) this.#doze.appended(this.#nowMs);
+    }
+    if (!isDeferred) this.#sendPromises(ready);
+  }
+
+  /** A follower that dozes has its batches already, and a disk without syncs needs none. */
+  get #mayDefer(): boolean {
+    return this.#isSpare && this.#role === Role.Follower && this.#doze.isKeptAlert && this.#open.disk.durable;
+  }
+
+  /** Sends what has waited for the disk. */
+  #sendPromises({ sendAfterPersist }: Ready): void {
+    this.#spare.settle(this.#open.raft.term);
+    if (sendAfterPersist.length === 0) return;
+    this.#send(sendAfterPersist);
+    this.#peers.flush();
   }
 
   #send(messages: readonly Message[]): void {
     for (let at = 0; at < messages.length; at += 1) {
       const message = messages[at] as Message;
       if (message.type === MessageType.Snap) this.#startSnapshot(message);
-      else if (!this.#peers.send(message, this.#canWait(message))) this.#open.raft.reportUnreachable(message.to);
+      else if (!this.#sendOne(message)) this.#open.raft.reportUnreachable(message.to);
     }
   }
 
-  /** Whether a follower that dozes may go on: the message only brings the commit index, or a quorum does without it. */
-  #canWait({ type, to, entries }: Message): boolean {
-    if (type !== MessageType.App || this.#choreTurns > 0) return false;
-    return entries.length === 0 || this.#open.raft.isSpare(to);
+  #sendOne(message: Message): boolean {
+    if (message.type !== MessageType.App) return this.#peers.send(message);
+    const isSpare = this.#open.raft.isSpare(message.to);
+    // A follower that dozes may go on if the append only brings the commit index, or a quorum does without it.
+    const canWait = this.#choreTurns === 0 && (isSpare || message.entries.length === 0);
+    return this.#peers.send(message, canWait, isSpare);
   }
 
   #startSnapshot(message: Message): void {
@@ -580,6 +603,7 @@ export class Member implements Turning {
     });
     cells.set(Scalar.snapshotApplyInProgress, 0);
     this.#host.log('info', 'applied snapshot', { 'snapshot-index': metadata.index });
+    this.#sendPromises(ready);
   }
 
   /** Runs `replace`, which replaces the state by another one. */

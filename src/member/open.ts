@@ -42,11 +42,12 @@ const inflightBytesMax = 4 * 1024 * 1024;
 /** The most bytes of entries that a leader has not committed. Beyond this clients wait. It limits memory. */
 const uncommittedBytesMax = 64 * 1024 * 1024;
 
-/** Limits that a simulation lowers, so that rare events happen. */
+/** Limits that a simulation changes, so that rare events happen. */
 export interface MemberLimits extends Pick<RaftLogOptions, 'cacheBytesMax' | 'walFileBytes' | 'moveEntriesMax'> {
   readonly inflightMessagesMax?: number;
   readonly messageBytesMax?: number;
   readonly dozeAfterTurns?: number;
+  readonly deferMs?: number;
 }
 
 export interface OpenMember {
@@ -170,6 +171,7 @@ function openState(boot: MemberBoot, disk: Disk, stamp: Stamp, log: RaftLog, cel
     directory: stateDirectory(boot.directory, log.stateGeneration),
     stamp,
     mapSizeBytes: mapSizeBytes(boot),
+    committing: () => log.writeDeferred(),
     committed: (deleteMs, putMs, commitMs) => {
       cells.observe(Histogram.backendCommitRebalance, deleteMs / 1_000);
       cells.observe(Histogram.backendCommitSpill, putMs / 1_000);

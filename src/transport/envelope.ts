@@ -26,7 +26,7 @@ export const EnvelopeKind = {
   Reply: 5,
   /** A call ends: aux = the error's number in the one error table (0 = OK), payload = UTF-8 detail or empty. */
   End: 6,
-  /** A Raft message in the ring's own encoding; lossy, as Raft allows. */
+  /** A Raft message in the ring's own encoding; lossy, as Raft allows. aux = 1 for an append to a spare follower. */
   Raft: 7,
   /** A piece of a state snapshot from the leader to a lagging member; lossless, paced by SnapshotAck. */
   SnapshotChunk: 8,

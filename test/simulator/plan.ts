@@ -65,6 +65,7 @@ export function planOf(seed: number, calls = 200): Plan {
           messageBytesMax: oneOf(1, 512, 1 << 20),
           dozeAfterTurns: oneOf(1, 4),
           ringBytes: oneOf(2 << 10, 8 << 10, 64 << 10),
+          deferMs: oneOf(0, 10, 300),
         }
       : {},
   };

@@ -110,6 +110,18 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: 'this.#send(ready.sendNow); this.#send(ready.sendAfterPersist.splice(0)); this.#peers.flush();',
     by: anyLoss,
   },
+  'a spare follower acknowledges what it has deferred': {
+    file: 'spare',
+    from: 'this.#log.writeDeferred();',
+    to: '',
+    by: anyLoss,
+  },
+  'the state is committed before the deferred entries': {
+    file: 'open',
+    from: 'committing: () => log.writeDeferred(),',
+    to: '',
+    by: ['disk'],
+  },
   'a follower commits what it has not compared': {
     file: 'raft/follower',
     from: 'log.commitTo(Math.min(message.commit, matched));',

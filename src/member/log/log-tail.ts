@@ -73,7 +73,7 @@ export class LogTail {
     this.waiting.push(sequence, entries);
   }
 
-  /** Adds entries without a record, which the caller moves to LMDB at once. */
+  /** Adds entries without a record, which the caller moves to LMDB at once or accepts again with their record. */
   acceptUnrecorded(entries: readonly Entry[]): void {
     if (entries.length === 0) return;
     const from = Math.max(entries[0]!.index, this.firstIndex);

@@ -9,6 +9,7 @@
  *   - append() returns: its entries and the hard state, together, in one record. Either both are there after a crash or
  *     neither is. Without entries and with mustSync false nothing is written: a hard state in which only `commit` moved
  *     travels with the next write.
+ *   - defer() returns: nothing yet. Its entries are written by writeDeferred(), or before anything else is.
  *   - setConfState(), bootstrap(), installSnapshot() return: what they were given.
  *   - compact() returns: nothing yet, the next write carries it; until then a crash may bring compacted entries back,
  *     which does no harm.
@@ -46,6 +47,7 @@ import {
   type LogRecord,
   loggedEntryBytes,
   logRecordBytes,
+  RECORD_PARTS_BYTES,
   readLogRecord,
   writeConfStateRecord,
   writeLogRecord,
@@ -58,6 +60,8 @@ const CACHE_BYTES_DEFAULT = 16 << 20;
 const SCRATCH_BYTES = 64 << 10;
 /** The size of two of the largest requests allowed by default, or of ten with 400 KB. */
 const SCRATCH_KEEP_BYTES = 4 << 20;
+/** Beyond this a write takes long for its bytes, and sparing its sync gains nothing. */
+const DEFERRED_BYTES_MAX = 512 << 10;
 /** The most entries that one move takes. */
 const MOVE_ENTRIES_MAX_DEFAULT = 1024;
 const MOVE_BYTES_MAX = 1 << 20;
@@ -96,6 +100,9 @@ export class RaftLog implements LogStorage {
   #hardState: HardState;
   /** The hard state has changed since the last write. */
   #hardStateIsNews = false;
+  /** The last entries of the log, which no record has yet, and their size in one. */
+  #deferred: Entry[] = [];
+  #deferredBytes = 0;
   #confStates: ConfStateHistory;
   #compactedTerm: number;
   /** The latest compaction has not been written yet. */
@@ -229,6 +236,7 @@ export class RaftLog implements LogStorage {
     // Nothing fills that much between now and the append.
     if (this.#roomToGrow) return entries.length;
     this.#checkUsable();
+    this.writeDeferred();
     const pendingBytes = recordedBytes(pending);
     if (this.#hasRoomFor(pending, entries, pendingBytes + recordedBytes(entries))) return entries.length;
     let bytes = this.#wal.payloadBytesMax - KEPT_BYTES - pendingBytes;
@@ -267,13 +275,38 @@ export class RaftLog implements LogStorage {
       if (hardState !== undefined) this.#setHardState(hardState);
       return;
     }
-    const stored = hardState ?? (this.#hardStateIsNews ? this.#hardState : undefined);
-    if (entries.length === 0 && stored === undefined) return;
-    this.#guard(() => this.#appendRecord(entries, stored));
-    if (hardState !== undefined) this.#hardState = hardState;
-    this.#hardStateIsNews = false;
-    this.#bootstrapped = true;
-    this.#tail.shrink(this.#hardState.commit);
+    const continuesDeferred = this.#deferred.length > 0 && this.defer(entries, hardState);
+    this.writeDeferred();
+    if (!continuesDeferred) this.#write(entries, hardState);
+  }
+
+  /**
+   * Like append(), but only in memory. Returns false, and does nothing, unless the entries continue the log in the same
+   * term, are few, and have their room in the current write-ahead file.
+   */
+  defer(entries: readonly Entry[], hardState: HardState | undefined): boolean {
+    this.#checkUsable();
+    this.#checkEntries(entries);
+    const bytes = this.#deferredBytes + recordedBytes(entries);
+    const hasRoom = this.#roomToGrow && bytes <= DEFERRED_BYTES_MAX && this.#wal.hasRoomFor(bytes + RECORD_PARTS_BYTES);
+    const continues = entries.length > 0 ? entries[0]!.index > this.lastIndex() : this.#deferred.length > 0;
+    const { term, vote } = hardState ?? this.#hardState;
+    if (!hasRoom || !continues || term !== this.#hardState.term || vote !== this.#hardState.vote) return false;
+    this.#tail.acceptUnrecorded(entries);
+    this.#deferred.push(...entries);
+    this.#deferredBytes = bytes;
+    if (hardState !== undefined) this.#setHardState(hardState);
+    return true;
+  }
+
+  /** Makes the deferred entries durable, if there are any. A StorageError is final. */
+  writeDeferred(): void {
+    this.#checkUsable();
+    const entries = this.#deferred;
+    if (entries.length === 0) return;
+    this.#deferred = [];
+    this.#deferredBytes = 0;
+    this.#write(entries, undefined);
   }
 
   /**
@@ -283,6 +316,7 @@ export class RaftLog implements LogStorage {
   setConfState(confState: ConfState, index: number): void {
     this.#checkUsable();
     assert(index <= this.lastIndex(), 'configuration of an entry that is not in the log', { index });
+    this.writeDeferred();
     const scratch = this.#beginRecord();
     const type = writeConfStateRecord(scratch, { index, confState });
     this.#guard(() => {
@@ -326,6 +360,7 @@ export class RaftLog implements LogStorage {
     const { index, term, confState } = metadata;
     assert(index >= this.firstIndex() - 1, 'snapshot is older than the log', { index, first: this.firstIndex() });
     assert(stateGeneration !== this.#stateGeneration, 'a snapshot has a directory of its own', { stateGeneration });
+    this.writeDeferred();
     this.#guard(() => {
       this.#tail.restart(index);
       this.#compactedTerm = term;
@@ -432,6 +467,7 @@ export class RaftLog implements LogStorage {
   async close(): Promise<void> {
     if (this.#state === 'closed') return;
     try {
+      if (this.#state === 'open') this.writeDeferred();
       while (this.#state === 'open' && (this.#tail.waiting.length > 0 || this.#hardStateIsNews)) {
         if (!this.#ifRoom(() => this.#movePiece())) break;
       }
@@ -449,6 +485,16 @@ export class RaftLog implements LogStorage {
   }
 
   // Records.
+
+  #write(entries: readonly Entry[], hardState: HardState | undefined): void {
+    const stored = hardState ?? (this.#hardStateIsNews ? this.#hardState : undefined);
+    if (entries.length === 0 && stored === undefined) return;
+    this.#guard(() => this.#appendRecord(entries, stored));
+    if (hardState !== undefined) this.#hardState = hardState;
+    this.#hardStateIsNews = false;
+    this.#bootstrapped = true;
+    this.#tail.shrink(this.#hardState.commit);
+  }
 
   #appendRecord(entries: readonly Entry[], hardState: HardState | undefined): void {
     const index = this.firstIndex() - 1;
@@ -537,6 +583,8 @@ export class RaftLog implements LogStorage {
    * One synced transaction: moves entries to LMDB, removes replaced entries and garbage, and updates everything else.
    */
   #move(entriesMax: number, bytesMax: number): void {
+    // The hard state that goes with the move may call them committed.
+    this.writeDeferred();
     const environment = this.#environment;
     const { entries, lastIndex } = this.#tail.nextPiece(entriesMax, bytesMax);
     const garbage = environment.presentIndexes(this.#presentFirst, this.firstIndex(), REMOVE_ENTRIES_MAX);

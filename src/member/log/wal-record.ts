@@ -30,6 +30,8 @@ const HAS_CONF_STATE = 4;
 const HAS_COMPACTION = 8;
 const COMPACTION_BYTES = 16;
 const ENTRIES_HEADER_BYTES = 12;
+/** The most that the record of an append has besides its entries. */
+export const RECORD_PARTS_BYTES = COMPACTION_BYTES + HARD_STATE_BYTES + ENTRIES_HEADER_BYTES;
 
 /** Entries up to `index` are compacted; `term` is that of the last one. */
 export interface Compaction {

@@ -182,9 +182,14 @@ export class WriteAheadLog {
     return Math.max(0, bytes - WAL_RECORD_HEADER_BYTES);
   }
 
+  /** Whether the current file has room for a payload of this size. */
+  hasRoomFor(payloadBytes: number): boolean {
+    return walRecordBytes(payloadBytes) <= this.#wals[this.#current]!.roomBytes;
+  }
+
   /** Whether LMDB must take the other file's records before a payload of this size can be written. */
   mustMoveFirst(payloadBytes: number): boolean {
-    return this.waitsForMove && walRecordBytes(payloadBytes) > this.#wals[this.#current]!.roomBytes;
+    return this.waitsForMove && !this.hasRoomFor(payloadBytes);
   }
 
   /**
@@ -203,7 +208,7 @@ export class WriteAheadLog {
   /** Writes one record, which is durable on return, and returns its sequence. An error of the disk is final. */
   append(scratch: Scratch, type: number): number {
     const payloadBytes = scratch.length - WAL_RECORD_HEADER_BYTES;
-    if (walRecordBytes(payloadBytes) > this.#wals[this.#current]!.roomBytes) {
+    if (!this.hasRoomFor(payloadBytes)) {
       assert(!this.waitsForMove, 'write-ahead file reused before LMDB has taken its records');
       this.#begin(1 - this.#current);
     }

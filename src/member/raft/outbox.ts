@@ -97,6 +97,7 @@ function isPromise(type: MessageType): boolean {
   }
 }
 
-function isAcceptance(message: Message): boolean {
+/** Whether the message acknowledges entries. */
+export function isAcceptance(message: Message): boolean {
   return message.type === MessageType.AppResp && !message.reject;
 }

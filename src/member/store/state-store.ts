@@ -66,6 +66,8 @@ export interface StateStoreOptions {
   readonly stamp: Stamp;
   /** The address space to reserve (mapSizeFor()). It costs no disk space. */
   readonly mapSizeBytes: number;
+  /** Called before each commit, to make the applied entries durable in the log. Its error is that of the commit. */
+  readonly committing?: () => void;
   /** Called with the durations of each commit. */
   readonly committed?: CommitObserver;
 }
@@ -149,6 +151,7 @@ export class StateStore {
   #admittedBytes = 0;
   #admittedMs = Number.NEGATIVE_INFINITY;
   #follower: CommitFollower | undefined;
+  readonly #committing: (() => void) | undefined;
   readonly #committed: CommitObserver | undefined;
 
   /** Throws StorageError: `otherCluster`, `otherMember`, `format`, `inconsistent`, `corrupt`, `io`. */
@@ -163,8 +166,12 @@ export class StateStore {
     }
   }
 
-  protected constructor(environment: Environment, { disk, directory, stamp, committed }: StateStoreOptions) {
+  protected constructor(
+    environment: Environment,
+    { disk, directory, stamp, committing, committed }: StateStoreOptions,
+  ) {
     this.#environment = environment;
+    this.#committing = committing;
     this.#committed = committed;
     this.#files = disk.files;
     const found = environment.getCopy(STAMP_KEY);
@@ -449,6 +456,7 @@ export class StateStore {
    */
   commit(): void {
     if (this.#appliedIndex === this.#durableIndex && this.pendingOperations === 0) return;
+    this.#committing?.();
     const image = this.#validImage;
     const beganMs = performance.now();
     let [deletedMs, putMs] = [beganMs, beganMs];
