@@ -9,6 +9,7 @@ import { cpus, loadavg } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { kvorumVersion } from '../../base/version.js';
 import { StartError } from '../../host/start-error.js';
+import { cpuMicros, elapsed } from '../../load/processes.js';
 import { type BenchPlan, planOf, type Values } from './flags.js';
 import { measure, type Outcome } from './measure.js';
 import { count, median } from './numbers.js';
@@ -31,15 +32,18 @@ const rows: readonly Row[] = [
 ];
 /** All keys together; what is overwritten comes on top. */
 const liveBytesMax = 64 * 2 ** 20;
-/** The cell that every new cluster has to do once before it counts as warm. */
-const warmUp = { row: '256 B', clients: 100 } as const;
-/** What the last cell has left to do in the background does not count for the next one. */
-const pauseMs = 300;
+/** The row that every new cluster has to do once before it counts as warm. */
+const warmUpRow = '256 B';
+/** A cluster is at rest when it takes less than this share of a processor. */
+const restingShare = 0.2;
+const restLooksMax = 20;
 
 export interface MatrixPlan {
   readonly sides: readonly [string, string];
   readonly pairs: number;
   readonly json: string | undefined;
+  /** The shortest pause between two measurements. */
+  readonly restMs: number;
   readonly cells: readonly MatrixCell[];
 }
 
@@ -91,7 +95,9 @@ export function matrixPlanOf(values: Values, positionals: readonly string[]): Ma
       return { row, clients: calls, plan: planOf({ ...values, ...shape, ...times }, ['put']) };
     }),
   );
-  return { sides, pairs, json: json as string | undefined, cells };
+  // kvorum's members begin some work a second after the last write. Shorter runs leave less behind.
+  const restMs = Math.min(1_300, (cells[0] as MatrixCell).plan.seconds * 1_000);
+  return { sides, pairs, json: json as string | undefined, restMs, cells };
 }
 
 /** Measures all of it; `show` gets a line for each step. */
@@ -102,12 +108,19 @@ export async function measureMatrix(plan: MatrixPlan, show: (line: string) => vo
     const step = (cell: MatrixCell) =>
       show(`pair ${pair + 1} of ${plan.pairs}: ${cell.row}, ${cell.clients} under way`);
     await withTargets(plan.sides, async targets => {
-      const first = plan.cells.find(({ row, clients }) => row === warmUp.row && clients === warmUp.clients);
-      for (const target of targets) await measureCell(first as MatrixCell, target);
+      for (const target of targets) {
+        for (const cell of plan.cells) if (cell.row === warmUpRow) await measureCell(cell, target);
+        await comeToRest(target, plan.restMs);
+      }
+      const measureAndRest = async (cell: MatrixCell, target: Target): Promise<Outcome> => {
+        const outcome = await measureCell(cell, target);
+        await comeToRest(target, plan.restMs);
+        return outcome;
+      };
       for (const [at, cell] of plan.cells.entries()) {
         if (cell.plan.isCold) continue;
         step(cell);
-        measured[at]?.pairs.push(await inTurns(targets, pair + at, target => measureCell(cell, target)));
+        measured[at]?.pairs.push(await inTurns(targets, pair + at, target => measureAndRest(cell, target)));
       }
     });
     for (const [at, cell] of plan.cells.entries()) {
@@ -173,8 +186,18 @@ function tableOf(title: string, cells: MatrixReport['cells'], cellOf: (pairs: Pa
 
 async function measureCell({ plan, clients }: MatrixCell, target: Target): Promise<Outcome> {
   const outcome = await measure(plan, target, clients, () => undefined);
-  await delay(pauseMs);
   return { ...outcome, target: target.name === 'embedded' ? 'kvorum' : target.name };
+}
+
+/** Waits for what a measurement has left to do in the background, so that it does not count against the other side. */
+async function comeToRest({ pids }: Target, restMs: number): Promise<void> {
+  await delay(restMs);
+  const lookMs = restMs / 4;
+  for (let look = 0; look < restLooksMax; look += 1) {
+    const before = cpuMicros(pids);
+    await delay(lookMs);
+    if ((elapsed(before, cpuMicros(pids)) ?? 0) < restingShare * lookMs * 1_000) return;
+  }
 }
 
 /** Both sides' outcomes, the first side's first; in odd turns the second is measured first. */
