@@ -1,6 +1,6 @@
 /**
  * How long a cluster with many keys takes from its start to the first acknowledged put: after an orderly stop, after a
- * kill -9, and when every record must be read because the images of the key index are gone.
+ * kill -9 under full load and one at rest, and when every record must be read because the images of the key index are gone.
  *
  *   node dist/bench/restart.js [--keys 1000000] [--value 256] [--rounds 3] [--directory /var/tmp]
  *
@@ -12,6 +12,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { median } from './samples.js';
@@ -23,6 +24,7 @@ interface Life {
 }
 
 const outstanding = 1_000;
+const restMs = 5_000;
 const mebibyte = 2 ** 20;
 
 const { values } = parseArgs({
@@ -76,13 +78,18 @@ async function measure(): Promise<void> {
   const lives = new Map<string, Life[]>();
   const note = (name: string, life: Life) => lives.set(name, [...(lives.get(name) ?? []), life]);
   try {
-    const [first] = await start(dataDir);
-    first.send(Number(values.keys));
-    await once(first, 'message');
-    await kill(first);
     for (let round = 0; round < Number(values.rounds); round += 1) {
+      rmSync(dataDir, { recursive: true, force: true });
+      const [first] = await start(dataDir);
+      first.send(Number(values.keys));
+      await once(first, 'message');
+      await kill(first);
+      const [loaded, afterLoad] = await start(dataDir);
+      note('kill -9 under full load', afterLoad);
+      await delay(restMs);
+      await kill(loaded);
       const [killed, afterKill] = await start(dataDir);
-      note('kill -9', afterKill);
+      note('kill -9 at rest', afterKill);
       await stop(killed);
       const [stopped, afterStop] = await start(dataDir);
       note('stop', afterStop);
@@ -91,8 +98,6 @@ async function measure(): Promise<void> {
       const [bare, withoutImages] = await start(dataDir);
       note('images removed', withoutImages);
       await stop(bare);
-      const [next] = await start(dataDir);
-      await kill(next);
     }
     const size = files(join(dataDir, 'm1')).reduce((sum, file) => sum + statSync(file).size, 0);
     const images = files(join(dataDir, 'm1')).filter(isImage);

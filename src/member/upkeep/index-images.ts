@@ -4,7 +4,8 @@
  *   due ─> begun at the end of a turn ─> a slice each turn ─> a commit names the new image ─> the former image is removed
  *
  * An image is due when a start would have to read many records that are newer than the last image. Writing an image
- * costs about as much as reading a tenth of the records. A member also writes one when it stops.
+ * costs about as much as reading a tenth of the records. Under load one is written every ten seconds at most; else when
+ * writes have paused for a second, and when the member stops.
  *
  * Only the duration of a start depends on images. Throw-away clusters write none, and none is written while disk space
  * is short.
@@ -26,6 +27,7 @@ const bytesPerPiece = 2 ** 12;
 const recordsMin = 5_000;
 const recordsShareMin = 1 / 16;
 const intervalMs = 10_000;
+const pauseMs = 1_000;
 
 interface Copying {
   readonly image: IndexImage;
@@ -41,7 +43,11 @@ export class IndexImages {
   /** The number of that directory, which is compared in every turn. */
   #generation = -1;
   #copying: Copying | undefined;
-  #begunMs: number | undefined;
+  /** When the next image may begin. */
+  #dueMs: number | undefined;
+  /** The revision that was seen last, and when its pause makes an image due. */
+  #revision = 0;
+  #pausedMs = Number.POSITIVE_INFINITY;
 
   constructor(host: HostLink, open: OpenMember) {
     this.#host = host;
@@ -52,9 +58,13 @@ export class IndexImages {
   turn(nowMs: number): boolean {
     if (!this.#open.disk.durable) return false;
     this.#follow();
-    this.#begunMs ??= nowMs;
-    if (this.#copying === undefined && nowMs - this.#begunMs >= intervalMs && this.#isWorthIt()) {
-      this.#begunMs = nowMs;
+    this.#dueMs ??= nowMs + intervalMs;
+    const { currentRevision } = this.#open.state.applier.mvcc;
+    if (currentRevision !== this.#revision) this.#pausedMs = nowMs + pauseMs;
+    this.#revision = currentRevision;
+    if (this.#copying === undefined && nowMs >= Math.min(this.#dueMs, this.#pausedMs) && this.#isWorthIt()) {
+      this.#dueMs = nowMs + intervalMs;
+      this.#pausedMs = Number.POSITIVE_INFINITY;
       this.#begin();
     }
     return this.#copy(bytesPerTurn);

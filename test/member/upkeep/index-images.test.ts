@@ -348,3 +348,16 @@ test('on a disk with little room no image is written, and one that was started i
   await life.close();
   await assertKnows(directory, 'without room');
 });
+
+test('an image does not wait for its interval once writes have paused for a second', async t => {
+  const life = new Life(join(await temporaryDirectory(t), 'm1'));
+  const namedAt = (nowMs: number): number | undefined => {
+    while (life.images.turn(nowMs));
+    return life.named;
+  };
+  life.put(0, many);
+  assert.equal(namedAt(2_000), undefined);
+  life.put(many, 1);
+  assert.deepEqual([3_000, 3_999, 4_000].map(namedAt), [undefined, undefined, life.mvcc.currentRevision]);
+  await life.close();
+});
