@@ -84,8 +84,8 @@ interface SmallChange {
   readonly stored: Uint8Array | undefined;
 }
 
-/** A commit of this size takes 4 ms, and at p99 less than 10 ms (bench/storage.ts). */
-const COMMIT_BYTES_MAX = 1 << 20;
+/** A commit has two syncs, whatever its size. Within these limits it holds a turn up for some milliseconds. */
+const COMMIT_BYTES_MAX = 4 << 20;
 const COMMIT_OPERATIONS_MAX = 2000;
 const COMMIT_INTERVAL_MS = 100;
 /** How long the known free space of the disk is valid. */

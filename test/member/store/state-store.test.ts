@@ -202,9 +202,9 @@ describe('state store', () => {
 
   test('much to commit makes a commit due at once', async context => {
     const store = openStore(await temporaryDirectory(context));
-    store.putRecord(2, 0, false, new Uint8Array(2 << 20));
+    store.putRecord(2, 0, false, new Uint8Array(4 << 20));
     store.setApplied(1, 1);
-    assert.ok(store.pendingBytes > 2 << 20);
+    assert.ok(store.pendingBytes > 4 << 20);
     assert.equal(store.commitIfDue(0), true);
     assert.equal(store.pendingBytes, 0);
     await store.close();
@@ -274,7 +274,7 @@ describe('state store', () => {
       assert.ok(main < 40, 'it fills up');
       store.putRecord(main, 0, false, value);
       store.setApplied(main, 1);
-      store.commitIfDue(main * 1_000);
+      for (const laterMs of [0, 100]) store.commitIfDue(main * 1_000 + laterMs);
     }
     assert.equal(store.admits(1), false);
     assert.match(store.shortage ?? '', /do not fit/);
