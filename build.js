@@ -106,6 +106,8 @@ const lightLmdb = {
 async function bundle(entry, output = entry) {
   const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const up = posix.relative(posix.dirname(output), '.');
+  // These globals are getters. Nobody replaces them in a member's thread, as fake timers do elsewhere.
+  const fixedGlobals = entry === 'workers/member' ? 'const { Buffer, performance } = globalThis; ' : '';
   const { metafile } = await build({
     absWorkingDir: root,
     entryPoints: [`${entry}.ts`],
@@ -119,7 +121,7 @@ async function bundle(entry, output = entry) {
     external: [...Object.keys(dependencies).filter(name => !bundledPackages.includes(name)), './main.js', ...theirs],
     plugins: [modulePlaces, oneLibrary, lightLmdb],
     banner: {
-      js: `'use strict'; const moduleUrl = place => require('node:url').pathToFileURL(require('node:path').join(__dirname, '${up}', place)).href;`,
+      js: `'use strict'; ${fixedGlobals}const moduleUrl = place => require('node:url').pathToFileURL(require('node:path').join(__dirname, '${up}', place)).href;`,
     },
     sourcemap: 'linked',
     sourcesContent: false,

@@ -41,6 +41,10 @@ import { decode, encode, type MessageInput, type Message as WireMessage } from '
 import { AlarmType } from './apply/alarms.js';
 import { isAuthField } from './apply/auth-requests.js';
 import type { Reply } from './apply/reply.js';
+import { Doze } from './batching/doze.js';
+import { Gathering } from './batching/gathering.js';
+import { Spare } from './batching/spare.js';
+import { Streak } from './batching/streak.js';
 import { HostInbox } from './calls/inbox.js';
 import { LabCalls } from './calls/lab.js';
 import { LeaseCalls } from './calls/lease.js';
@@ -49,7 +53,6 @@ import { MembershipCalls } from './calls/membership.js';
 import { Principals } from './calls/principals.js';
 import { Streams } from './calls/streams.js';
 import { UnaryCalls } from './calls/unary-calls.js';
-import { Doze } from './doze.js';
 import { HostLink } from './host-link.js';
 import { lastEntries, lastRevisions } from './inspection.js';
 import { KnownLeader } from './known-leader.js';
@@ -73,7 +76,6 @@ import { PeerCalls, PeerQuestion } from './pending/peer-calls.js';
 import { type Proposal, Proposals } from './pending/proposals.js';
 import { Reads } from './pending/reads.js';
 import { type Entry, EntryType, type Message, MessageType, NO_MEMBER, type Ready, Role, weigh } from './raft/types.js';
-import { Spare } from './spare.js';
 import { publishApplied, publishLog, publishRaft } from './status-cells.js';
 import type { Disk } from './store/disk.js';
 import { type ReceivedSnapshot, SnapshotReceiver, SnapshotSender } from './transfer/snapshots.js';
@@ -129,6 +131,8 @@ export class Member implements Turning {
   /** Snapshots that were completed in this turn. Raft installs at most one of them. */
   #received: ReceivedSnapshot[] = [];
   readonly #doze: Doze;
+  readonly #streak: Streak;
+  readonly #gathering: Gathering;
   readonly #spare: Spare;
   /** What the leader's last append has said. */
   #isSpare = false;
@@ -157,7 +161,9 @@ export class Member implements Turning {
     this.#open = openMember(boot, disk, limits);
     publishLog(this.#outline, this.#open.log);
     this.#host = new HostLink(boot);
-    this.#doze = new Doze(new Doorbell(boot.doorbell), limits?.dozeAfterTurns);
+    this.#doze = new Doze(new Doorbell(boot.doorbell), limits?.streakWrites);
+    this.#streak = new Streak(limits?.streakWrites);
+    this.#gathering = new Gathering(limits?.gatherMs);
     this.#spare = new Spare(this.#open.log, message => this.#send([message]), limits?.deferMs);
     this.#indexImages = new IndexImages(this.#host, this.#open);
     this.#openCalls = new OpenCalls(this.#host);
@@ -363,7 +369,8 @@ export class Member implements Turning {
     }
     this.#reads.ask(raft, nowMs);
     this.#appliedBytes = 0;
-    while (this.#appliedBytes < weightPerTurn && raft.hasReady()) {
+    const gatherMs = this.#choreTurns > 0 ? 0 : this.#gathering.waitMs(raft, nowMs);
+    while (gatherMs === 0 && this.#appliedBytes < weightPerTurn && raft.hasReady()) {
       const ready = raft.ready();
       this.#process(ready);
       raft.advance(ready);
@@ -386,7 +393,9 @@ export class Member implements Turning {
     this.#host.flush();
     const dozeMs = this.#doze.restMs(nowMs, hasClients || this.#proposals.size > 0);
     more = more || this.#appliedBytes >= weightPerTurn || (hasClients && keyReads.more());
-    return more ? 0 : Math.min(dozeMs, Math.max(0, Math.min(this.#peers.dueMs, this.#spare.dueMs) - nowMs));
+    if (more) return 0;
+    const dueInMs = Math.max(0, Math.min(this.#peers.dueMs, this.#spare.dueMs) - nowMs);
+    return Math.min(gatherMs > 0 ? gatherMs : dozeMs, dueInMs);
   }
 
   #wantChores(): void {
@@ -534,17 +543,22 @@ export class Member implements Turning {
     if (entries.length > 0) this.metrics.writing(entries);
     const isDeferred = this.#mayDefer && this.#spare.defers(ready, this.#nowMs);
     if (!isDeferred) this.#open.log.append(entries, hardState, mustSync);
-    if (entries.length > 0) {
-      this.#outline.appended(entries, Date.now);
-      this.metrics.written();
-      if (this.#role === Role.Follower) this.#doze.appended(this.#nowMs);
-    }
+    if (entries.length > 0) this.#appended(entries);
     if (!isDeferred) this.#sendPromises(ready);
   }
 
-  /** A follower that dozes has its batches already, and a disk without syncs needs none. */
+  #appended(entries: readonly Entry[]): void {
+    this.#outline.appended(entries, Date.now);
+    this.metrics.written();
+    // Without syncs there are none to spare.
+    if (this.#open.disk.durable) this.#streak.appended(this.#nowMs);
+    if (this.#role === Role.Follower) this.#doze.appended(this.#nowMs);
+    else if (this.#streak.isLong) this.#gathering.wrote(this.#open.log.lastIndex(), this.#nowMs);
+  }
+
+  /** A follower that dozes has its batches already. */
   get #mayDefer(): boolean {
-    return this.#isSpare && this.#role === Role.Follower && this.#doze.isKeptAlert && this.#open.disk.durable;
+    return this.#isSpare && this.#role === Role.Follower && this.#streak.isLong && !this.#doze.isDozing;
   }
 
   /** Sends what has waited for the disk. */

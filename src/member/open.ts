@@ -46,7 +46,8 @@ const uncommittedBytesMax = 64 * 1024 * 1024;
 export interface MemberLimits extends Pick<RaftLogOptions, 'cacheBytesMax' | 'walFileBytes' | 'moveEntriesMax'> {
   readonly inflightMessagesMax?: number;
   readonly messageBytesMax?: number;
-  readonly dozeAfterTurns?: number;
+  readonly streakWrites?: number;
+  readonly gatherMs?: number;
   readonly deferMs?: number;
 }
 

@@ -111,16 +111,18 @@ export const plants: Readonly<Record<string, Plant>> = {
     by: anyLoss,
   },
   'a spare follower acknowledges what it has deferred': {
-    file: 'spare',
+    file: 'batching/spare',
     from: 'this.#log.writeDeferred();',
     to: '',
     by: anyLoss,
+    plan: { clients: 6, limits: { streakWrites: 1 } },
   },
   'the state is committed before the deferred entries': {
     file: 'open',
     from: 'committing: () => log.writeDeferred(),',
     to: '',
     by: ['disk'],
+    plan: { clients: 6, limits: { streakWrites: 1, deferMs: 300 } },
   },
   'a follower commits what it has not compared': {
     file: 'raft/follower',

@@ -23,7 +23,12 @@ export class WaitingRecords {
 
   /** The entries from `from` on were replaced, so no record is needed for them. */
   truncate(from: number): void {
-    for (const record of this.#records) record.lastIndex = Math.min(record.lastIndex, from - 1);
+    for (let at = this.#records.length - 1; at >= 0; at -= 1) {
+      const record = this.#records[at]!;
+      // Those with entries ascend.
+      if (record.lastIndex > 0 && record.lastIndex < from) return;
+      record.lastIndex = Math.min(record.lastIndex, from - 1);
+    }
   }
 
   /** How many records LMDB has taken once it has the log up to `index`. */

@@ -459,7 +459,7 @@ function doubled(shard: Int32Array): Int32Array {
 
 /** Elements of a block for `count` older revisions: a power of two of revisions. */
 function olderLength(count: number): number {
-  return count === 1 ? 2 : 2 ** (33 - Math.clz32(count - 1));
+  return count === 1 ? 2 : 4 * (1 << (31 - Math.clz32(count - 1)));
 }
 
 function isPowerOfTwo(count: number): boolean {

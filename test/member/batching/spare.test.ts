@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Prng } from '../../src/base/prng.js';
-import type { RaftLog } from '../../src/member/log/raft-log.js';
-import { draftMessage } from '../../src/member/raft/outbox.js';
-import { type Entry, MessageType, type Ready } from '../../src/member/raft/types.js';
-import { Spare } from '../../src/member/spare.js';
-import { SimulatedDisk } from '../../src/simulator/disk/disk.js';
-import { CONF_STATE, entries, hardState, openLog } from './log/support.js';
+import { Prng } from '../../../src/base/prng.js';
+import { Spare } from '../../../src/member/batching/spare.js';
+import type { RaftLog } from '../../../src/member/log/raft-log.js';
+import { draftMessage } from '../../../src/member/raft/outbox.js';
+import { type Entry, MessageType, type Ready } from '../../../src/member/raft/types.js';
+import { SimulatedDisk } from '../../../src/simulator/disk/disk.js';
+import { CONF_STATE, entries, hardState, openLog } from '../log/support.js';
 
 /** A follower in term 1 with the entries 1 and 2 on its disk, and 3 to 6 deferred at the times 100 and 105. */
 function follower() {

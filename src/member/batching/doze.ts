@@ -11,15 +11,13 @@
  * Invariant: a member with an open call does not doze, and one that dozed spends a turn on what its peers have sent before
  * it takes a call.
  */
-import type { Doorbell } from '../transport/doorbell.js';
+import type { Doorbell } from '../../transport/doorbell.js';
 
 const dozeMs = 10;
 
 export class Doze {
   readonly #doorbell: Doorbell;
   readonly #afterTurns: number;
-  /** Turns with appends in a row, and those of them since the last open call. */
-  #streamTurns = 0;
   #turns = 0;
   #appendedMs = Number.NEGATIVE_INFINITY;
   isDozing = false;
@@ -34,14 +32,8 @@ export class Doze {
 
   /** The turn that began at `nowMs` has appended entries of the leader. */
   appended(nowMs: number): void {
-    this.#streamTurns = nowMs - this.#appendedMs < dozeMs ? this.#streamTurns + 1 : 1;
     this.#turns += 1;
     this.#appendedMs = nowMs;
-  }
-
-  /** Whether there are writes enough for a doze, but clients keep the member alert. */
-  get isKeptAlert(): boolean {
-    return !this.isDozing && this.#streamTurns >= this.#afterTurns;
   }
 
   /** Called at the end of a turn. Returns how long the member may sleep, in milliseconds. */

@@ -8,9 +8,9 @@
  *
  * Invariant (I10): no acknowledgement leaves while the log has deferred entries.
  */
-import type { RaftLog } from './log/raft-log.js';
-import { isAcceptance } from './raft/outbox.js';
-import type { Message, Ready } from './raft/types.js';
+import type { RaftLog } from '../log/raft-log.js';
+import { isAcceptance } from '../raft/outbox.js';
+import type { Message, Ready } from '../raft/types.js';
 
 export class Spare {
   readonly #log: RaftLog;
