@@ -11,6 +11,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { Cluster } from '../host/cluster/cluster.js';
+import { temporaryStem } from '../host/data/temporary.js';
 import { membersMax } from '../host/options.js';
 import { StartError } from '../host/start-error.js';
 import type { LabServer } from '../lab/server.js';
@@ -53,20 +54,20 @@ const notFoundCode = 127;
 const notRunnableCode = 126;
 
 /**
- * Reads `data DIRECTORY` and `target PROCESS`. When its input ends without `done`, this process was killed: it ends the
- * target and removes the directory.
+ * Reads `target PROCESS`. When its input ends without `done`, this process was killed: it ends the target, and removes the
+ * temporary directories, whose paths begin with its argument.
  */
 const guardScript = `
 trap '' INT TERM HUP QUIT
 while read -r word value; do
-  case $word in data) data=$value ;; target) target=$value ;; done) exit ;; esac
+  case $word in target) target=$value ;; done) exit ;; esac
 done
 if [ "$target" ]; then
   kill -s TERM -- "$target"
   for _ in 1 2 3 4 5; do kill -s 0 -- "$target" || break; sleep 1; done
   kill -s KILL -- "$target"
 fi
-[ -z "$data" ] || rm -rf -- "$data"`;
+rm -rf -- "\${1:?}"*`;
 
 /** Runs the verb; the exit code. Rejects with StartError for a wrong command line or a cluster that cannot start. */
 export async function execCommand(args: readonly string[], print: Printer): Promise<number> {
@@ -89,7 +90,6 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
   try {
     const options = clusterOptions(values, new Array<number>(membersMax).fill(0));
     await using cluster = await Cluster.start(await withServer(options));
-    if (options.ephemeral) guard?.stdin?.write(`data ${cluster.dataDir}\n`);
     const lab = booleanOf(values, 'lab') ? await (await import('../lab/server.js')).openLab(cluster) : undefined;
     return await run(command, rest, environmentFor(cluster, lab), guard, print);
   } finally {
@@ -100,7 +100,8 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
 /** The shell that ends what a killed process leaves behind; undefined where there is no such shell. */
 function startGuard(): ChildProcess | undefined {
   if (process.platform === 'win32') return undefined;
-  const guard = spawn('/bin/sh', ['-c', guardScript], { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
+  const args = ['-c', guardScript, 'guard', temporaryStem()];
+  const guard = spawn('/bin/sh', args, { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
   for (const part of [guard, guard.stdin]) part.on('error', () => undefined);
   guard.unref();
   return guard;
@@ -136,6 +137,7 @@ async function run(
   const onTerminal = process.stdin.isTTY === true;
   const ownGroup = !onTerminal && process.platform !== 'win32';
   const child = spawn(command, args, { stdio: 'inherit', env, detached: ownGroup });
+  if (child.pid !== undefined) guard?.stdin?.write(`target ${ownGroup ? -child.pid : child.pid}\n`);
   const forward = (signal: NodeJS.Signals): void => {
     if (child.pid === undefined || (onTerminal && signal === 'SIGINT')) return;
     try {
@@ -147,7 +149,6 @@ async function run(
   for (const signal of signals) process.on(signal, forward);
   try {
     await once(child, 'spawn');
-    guard?.stdin?.write(`target ${ownGroup ? -(child.pid as number) : child.pid}\n`);
     const [code, signal] = (await once(child, 'exit')) as [number | null, NodeJS.Signals | null];
     return code ?? 128 + constants.signals[signal as NodeJS.Signals];
   } catch (error) {

@@ -5,7 +5,8 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
+import { mkdirSync, readdirSync, watch } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -83,6 +84,21 @@ test('after kill -9 the command ends, and its data goes', async () => {
   assert.match((await ended).out, /ended by a signal/);
   while (readdirSync(TMPDIR).length > 0) await delay(50);
 });
+
+for (const signal of ['SIGKILL', 'SIGINT'] as const) {
+  test(`after ${signal} while the cluster starts, its data goes and no other`, { timeout: 120_000 }, async t => {
+    const { path: TMPDIR } = await ownDirectory('kvorum exec *\n');
+    const { child, ended } = start(['--tls', '--', 'true'], { TMPDIR });
+    // A process of another container may have the same id.
+    const other = `kvorum-${child.pid}-0`;
+    const watcher = watch(TMPDIR, (_, name) => name === other || child.kill(signal));
+    mkdirSync(join(TMPDIR, other));
+    await ended;
+    watcher.close();
+    while (readdirSync(TMPDIR).length > 1) await delay(50, undefined, { signal: t.signal });
+    assert.deepEqual(readdirSync(TMPDIR), [other]);
+  });
+}
 
 test('what cannot be run is said in one line', async () => {
   const missing = await start(['--members', '1', '--', 'no-such-command']).ended;

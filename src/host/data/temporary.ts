@@ -10,10 +10,17 @@ import { join } from 'node:path';
 import { DirectoryLock } from './lock.js';
 
 const prefix = 'kvorum-';
+/** Processes of different containers may have the same id. */
+const owner = `${process.pid}-${randomBytes(4).toString('hex')}`;
 
-/** A new path for a temporary directory. `kind` is part of the name and ends with a hyphen. */
+/** What the temporary paths of this process begin with, and no others. `kind` is part of the name and ends with a hyphen. */
+export function temporaryStem(kind = ''): string {
+  return join(tmpdir(), `${prefix}${kind}${owner}`);
+}
+
+/** A new path for a temporary directory, which begins with the stem of its `kind`. */
 export function temporaryPath(kind = ''): string {
-  return join(tmpdir(), `${prefix}${kind}${process.pid}-${randomBytes(4).toString('hex')}`);
+  return `${temporaryStem(kind)}${randomBytes(4).toString('hex')}`;
 }
 
 let hasSwept = false;
