@@ -90,7 +90,8 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: 'raft/reads',
     from: 'core.reads.add(from, context, core.log.committed);',
     to: 'return answer(core, from, context, core.log.committed);',
-    by: anyRead,
+    // Renewals of leases are confirmed as reads are.
+    by: [...anyRead, 'leases'],
   },
   'reads before a commit of the own term': {
     file: 'raft/reads',
