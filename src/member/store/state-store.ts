@@ -86,7 +86,9 @@ interface SmallChange {
 
 /** A commit has two syncs, whatever its size. Within these limits it holds a turn up for some milliseconds. */
 const COMMIT_BYTES_MAX = 4 << 20;
-const COMMIT_OPERATIONS_MAX = 2000;
+const COMMIT_RECORDS_MAX = 6000;
+/** Deletions and changes of small tables may each dirty a page of their own. */
+const COMMIT_CHANGES_MAX = 2000;
 const COMMIT_INTERVAL_MS = 100;
 /** How long the known free space of the disk is valid. */
 const ROOM_KNOWN_MS = 100;
@@ -379,7 +381,10 @@ export class StateStore {
     }
     this.#pendingSinceMs ??= nowMs;
     const isLate = nowMs - this.#pendingSinceMs >= COMMIT_INTERVAL_MS;
-    const isMuch = this.pendingOperations >= COMMIT_OPERATIONS_MAX || this.pendingBytes >= COMMIT_BYTES_MAX;
+    const isMuch =
+      this.#records.length >= COMMIT_RECORDS_MAX ||
+      this.#deletions.size + this.#small.size >= COMMIT_CHANGES_MAX ||
+      this.pendingBytes >= COMMIT_BYTES_MAX;
     if (!isLate && (!isMuch || this.#shortage !== undefined)) return false;
     if (this.commitIfRoom()) return true;
     this.#pendingSinceMs = nowMs;
