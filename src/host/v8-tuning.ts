@@ -5,33 +5,39 @@
  * own. So they are only set under load, for a while, and taken back before a member's thread starts. A flag that the user
  * has given to node is left alone.
  */
-import { setFlagsFromString } from 'node:v8';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 const keptMs = 10_000;
 
 class PassingFlag {
   readonly #name: string;
-  readonly #values: { readonly usual: number; readonly underLoad: number };
+  readonly #usual: number;
+  #value: number;
   #expiry: NodeJS.Timeout | undefined;
 
-  constructor(name: string, values: { readonly usual: number; readonly underLoad: number }) {
+  constructor(name: string, usual: number) {
     this.#name = name;
-    this.#values = values;
+    this.#usual = usual;
+    this.#value = usual;
   }
 
   /** Sets the flag for `keptMs` from now on. */
-  set(): void {
+  set(value: number): void {
     if (`${process.execArgv}`.replaceAll('_', '-').includes(this.#name)) return;
-    if (this.#expiry === undefined) setFlagsFromString(`${this.#name}=${this.#values.underLoad}`);
+    this.#change(value);
     this.#expiry ??= setTimeout(() => this.takeBack(), keptMs).unref();
     this.#expiry.refresh();
   }
 
   takeBack(): void {
-    if (this.#expiry === undefined) return;
     clearTimeout(this.#expiry);
     this.#expiry = undefined;
-    setFlagsFromString(`${this.#name}=${this.#values.usual}`);
+    this.#change(this.#usual);
+  }
+
+  #change(value: number): void {
+    if (value !== this.#value) setFlagsFromString(`${this.#name}=${value}`);
+    this.#value = value;
   }
 }
 
@@ -39,12 +45,13 @@ class PassingFlag {
  * The bytecode that a function runs between two looks of the optimiser. With one put under way Node 20 takes ten seconds to
  * optimise a new cluster, in which a put costs twice as much. Later releases do not have this flag.
  */
-const earlyOptimising = new PassingFlag('--interrupt-budget', { usual: 67_584, underLoad: 24_000 });
+const earlyOptimising = new PassingFlag('--interrupt-budget', 67_584);
+const earlyBudget = 24_000;
 /**
  * By how much a heap and the buffers outside of it grow between two full collections. V8 chooses by what is allocated in
  * the heap alone, from 10 to 300 %, and so collects for every 9 MB of large values: a third of the processor time.
  */
-const rareCollections = new PassingFlag('--heap-growing-percent', { usual: 0, underLoad: 200 });
+const rareCollections = new PassingFlag('--heap-growing-percent', 0);
 
 const lookEveryMs = 250;
 const busyRoundsPerSecond = 150;
@@ -68,14 +75,25 @@ export class V8Tuning {
     if (nowMs - this.#last.atMs < lookEveryMs) return;
     const seconds = (nowMs - this.#last.atMs) / 1_000;
     const bytes = this.#ringBytes();
-    if (bytes - this.#last.bytes >= heavyBytesPerSecond * seconds) rareCollections.set();
+    const bytesPerSecond = (bytes - this.#last.bytes) / seconds;
+    if (bytesPerSecond >= heavyBytesPerSecond) {
+      rareCollections.set(growingPercent(bytesPerSecond, getHeapStatistics().used_heap_size));
+    }
     if (!this.#isWarm && this.#rounds >= busyRoundsPerSecond * seconds) {
       this.#isWarm = true;
-      earlyOptimising.set();
+      earlyOptimising.set(earlyBudget);
     }
     this.#last = { atMs: nowMs, bytes };
     this.#rounds = 0;
   }
+}
+
+/**
+ * Room for two seconds of traffic, from 200 to 900 % of the host's heap. A large heap is that of the user's program, which
+ * must not grow tenfold.
+ */
+export function growingPercent(bytesPerSecond: number, heapBytes: number): number {
+  return 100 * Math.min(9, Math.max(2, Math.floor((2 * bytesPerSecond) / heapBytes)));
 }
 
 /** Gives both flags their usual values again. */
