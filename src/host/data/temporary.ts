@@ -13,7 +13,7 @@ const prefix = 'kvorum-';
 /** Processes of different containers may have the same id. */
 const owner = `${process.pid}-${randomBytes(4).toString('hex')}`;
 
-/** What the temporary paths of this process begin with, and no others. `kind` is part of the name and ends with a hyphen. */
+/** What only the temporary paths of this process begin with. `kind` is part of the name and ends with a hyphen. */
 export function temporaryStem(kind = ''): string {
   return join(tmpdir(), `${prefix}${kind}${owner}`);
 }
