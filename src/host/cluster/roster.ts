@@ -18,9 +18,8 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Logger } from 'pino';
-import { type EtcdClient, EtcdError, type Member } from '../../client/client.js';
+import type { EtcdClient, Member } from '../../client/client.js';
 import type { MemberIdentity } from '../../transport/control.js';
-import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { decode } from '../../wire/schema.js';
 import type { HostAuth } from '../auth/host-auth.js';
@@ -33,6 +32,7 @@ import { StartError } from '../start-error.js';
 import type { OpenTls } from '../tls/open.js';
 import type { Mesh } from './mesh.js';
 import type { Supervised } from './supervised.js';
+import { whenHealthy } from './when-healthy.js';
 
 /** Options of a new member. */
 export interface AddMemberOptions {
@@ -73,7 +73,6 @@ export interface RosterContext {
 const removedStopMs = 1_000;
 
 const addTimeoutMs = 30_000;
-const retryMs = 100;
 
 interface Reservation {
   readonly peerUrls: readonly string[];
@@ -153,7 +152,9 @@ export class Roster {
     const deadlineMs = performance.now() + timeoutMs;
     const id = this.#idOf(nameOrId);
     const seated = this.members.find(member => member.id === id.toString(16));
-    await this.#whenHealthy(deadlineMs, restMs => this.#context.client.memberRemove(id, { timeoutMs: restMs }));
+    await whenHealthy(deadlineMs, this.#closed.signal, restMs =>
+      this.#context.client.memberRemove(id, { timeoutMs: restMs }),
+    );
     await Promise.race([seated?.retired, this.#late(deadlineMs)]);
   }
 
@@ -161,7 +162,9 @@ export class Roster {
   async promote(nameOrId: string, timeoutMs = addTimeoutMs): Promise<void> {
     const deadlineMs = performance.now() + timeoutMs;
     const id = this.#idOf(nameOrId);
-    await this.#whenHealthy(deadlineMs, restMs => this.#context.client.memberPromote(id, { timeoutMs: restMs }));
+    await whenHealthy(deadlineMs, this.#closed.signal, restMs =>
+      this.#context.client.memberPromote(id, { timeoutMs: restMs }),
+    );
   }
 
   /** From now on starts and removes no member. Resolves when nothing is under way. */
@@ -188,7 +191,7 @@ export class Roster {
     const reservation: Reservation = { peerUrls, name, endpoint, started: deferred(), taken: false };
     this.#reservation = reservation;
     try {
-      await this.#whenHealthy(deadlineMs, callMs =>
+      await whenHealthy(deadlineMs, this.#closed.signal, callMs =>
         this.#context.client.memberAdd(peerUrls, { learner, timeoutMs: callMs }),
       );
       const late = this.#late(deadlineMs);
@@ -278,21 +281,6 @@ export class Roster {
     member.hasRetired();
   }
 
-  /**
-   * Repeats `call` while etcd's checks refuse it for reasons that pass: the members must have been connected for five
-   * seconds, and a learner must be in sync.
-   */
-  async #whenHealthy<T>(deadlineMs: number, call: (restMs: number) => Promise<T>): Promise<T> {
-    for (;;) {
-      try {
-        return await call(Math.max(1, deadlineMs - performance.now()));
-      } catch (error) {
-        if (!isPassing(error) || performance.now() + retryMs >= deadlineMs) throw error;
-        await delay(retryMs, undefined, { signal: this.#closed.signal });
-      }
-    }
-  }
-
   /** Resolves at the deadline, or when the cluster is closed. */
   #late(deadlineMs: number): Promise<undefined> {
     const options = { ref: false, signal: this.#closed.signal };
@@ -353,11 +341,4 @@ function deferred<T>(): Deferred<T> {
   // The owner may be waiting for something else when this fails, which must not end the process.
   promise.catch(() => undefined);
   return { promise, resolve, reject };
-}
-
-/** Whether a refusal may end by itself. */
-function isPassing(error: unknown): boolean {
-  const { Unhealthy, LearnerNotReady } = EtcdErrorCode;
-  const texts = [Unhealthy, LearnerNotReady].map(code => etcdError(code).message);
-  return error instanceof EtcdError && texts.includes(error.message);
 }

@@ -1,0 +1,29 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { EtcdError } from '../../../src/client/client.js';
+import { whenHealthy } from '../../../src/host/cluster/when-healthy.js';
+import { GrpcCode } from '../../../src/wire/errors.js';
+
+const unhealthy = new EtcdError(GrpcCode.Unavailable, 'etcdserver: unhealthy cluster');
+const late = new EtcdError(GrpcCode.DeadlineExceeded, 'context deadline exceeded');
+
+/** A change that fails with each of `errors` in turn, and is then accepted. */
+function attempts(errors: Error[], deadlineMs = Number.POSITIVE_INFINITY): Promise<string> {
+  return whenHealthy(deadlineMs, new AbortController().signal, async () => {
+    if (errors.length > 0) throw errors.shift();
+    return 'accepted';
+  });
+}
+
+test('a refusal that passes is tried again until the deadline, and nothing else is', async () => {
+  assert.equal(await attempts([unhealthy, unhealthy]), 'accepted');
+  await assert.rejects(attempts([unhealthy], 0), unhealthy);
+  await assert.rejects(attempts([late]), late);
+});
+
+test('a last attempt that runs out of time still says why the others were refused', async () => {
+  await assert.rejects(attempts([unhealthy, late]), {
+    code: GrpcCode.DeadlineExceeded,
+    message: 'context deadline exceeded; until then: etcdserver: unhealthy cluster',
+  });
+});
