@@ -235,7 +235,6 @@ export class RaftLog implements LogStorage {
   takes(pending: readonly Proposal[], entries: readonly Proposal[]): number {
     // Nothing fills that much between now and the append.
     if (this.#roomToGrow) return entries.length;
-    this.#checkUsable();
     this.writeDeferred();
     const pendingBytes = recordedBytes(pending);
     if (this.#hasRoomFor(pending, entries, pendingBytes + recordedBytes(entries))) return entries.length;

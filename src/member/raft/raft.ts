@@ -279,7 +279,7 @@ export class Raft {
   #committedEntries(): readonly Entry[] {
     const { log, options } = this.#core;
     const entries = log.committedToApply(options.committedBytesMax ?? options.messageBytesMax);
-    // The law of apply: never beyond what is on disk once this Ready's entries are, for those are all unstable ones.
+    // A quorum has these entries on disk. This member's log has them once this Ready's entries are appended.
     const last = entries[entries.length - 1];
     assert(last === undefined || last.index <= log.lastIndex(), 'I6: only persisted entries are applied');
     return entries;
