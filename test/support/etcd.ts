@@ -14,7 +14,7 @@ import { access, constants } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import { freePorts } from '../../src/load/free-ports.js';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import { packageRoot } from './package-root.js';
 import { environmentWithout, ownDirectory, startServer } from './server-process.js';
 

@@ -9,9 +9,9 @@ import { connect } from '../../client/connect.js';
 import { bundledPath } from '../../host/bundled.js';
 import { DataDirectory } from '../../host/data/directory.js';
 import { temporaryPath } from '../../host/data/temporary.js';
+import { freePorts } from '../../host/endpoint/ports.js';
 import { inherited } from '../../host/inherited.js';
 import { StartError } from '../../host/start-error.js';
-import { freePorts } from '../../load/free-ports.js';
 import { Server } from './server.js';
 
 export interface Target {

@@ -155,7 +155,9 @@ export class Supervised implements ClusterMember {
   }
 
   async #stop(): Promise<void> {
-    await this.endpointClose(closeGraceMs);
+    this.#wanted = false;
+    this.handle.port.endStreams();
+    await this.#endpoint.suspend(closeGraceMs);
     await this.handle.stop(true);
   }
 
@@ -166,7 +168,7 @@ export class Supervised implements ClusterMember {
   async #kill(): Promise<void> {
     this.#wanted = false;
     const crashed = this.handle.crash();
-    await this.#endpoint.close(0);
+    await this.#endpoint.suspend(0);
     await crashed;
   }
 
@@ -223,7 +225,7 @@ export class Supervised implements ClusterMember {
     this.#upSinceMs = performance.now();
     await this.#endpoint.reopen();
     // If the member was stopped while it started, its endpoint was closed before it was open.
-    if (!this.#wanted) await this.#endpoint.close(0);
+    if (!this.#wanted) await this.#endpoint.suspend(0);
   }
 
   /** The thread has died. Starts it again, after a delay that grows while it keeps dying. */
@@ -233,7 +235,7 @@ export class Supervised implements ClusterMember {
       const pauseMs = Math.min(restartPauseMs.first * 2 ** this.#deaths, restartPauseMs.last);
       this.#deaths += 1;
       this.#logger.error({ err: error, deaths: this.#deaths, pause: `${pauseMs}ms` }, 'member died; restarting it');
-      await this.#endpoint.close(0);
+      await this.#endpoint.suspend(0);
       await delay(pauseMs, undefined, { ref: false });
       if (!this.#wanted || this.removed) return;
       try {

@@ -30,6 +30,7 @@ import { openLater } from './late-call.js';
 import { listenAt } from './listening.js';
 import { MetricsListener } from './metrics-listener.js';
 import { PlainHttp } from './plain-http.js';
+import { type PortReservation, reservePort } from './ports.js';
 import { memberService } from './router.js';
 import { Sources } from './sources.js';
 
@@ -58,6 +59,8 @@ export class Endpoint {
   #view: MemberView | undefined;
   #listener: GrpcListener | undefined;
   #front: TlsFront | undefined;
+  /** Made when the endpoint is first suspended; empty once it is closed. */
+  #reservations: Promise<PortReservation | undefined>[] | undefined;
 
   private constructor(
     address: ListenAddress,
@@ -151,8 +154,23 @@ export class Endpoint {
     if (this.#listener === undefined) await this.#listen();
   }
 
-  /** Stops listening. Open calls may continue for `graceMs`, then their connections are cut. */
+  /** Like `close`, but the ports are reserved for `reopen`. */
+  async suspend(graceMs: number): Promise<void> {
+    const others = [...this.#further, ...this.#metricsListeners].map(({ address }) => address);
+    const onPorts = [this.#address, ...others].filter(({ path }) => path === undefined);
+    this.#reservations ??= onPorts.map(({ port }) => reservePort(port));
+    await this.#stopListening(graceMs);
+  }
+
+  /** Stops listening for good. Open calls may continue for `graceMs`, then their connections are cut. */
   async close(graceMs: number): Promise<void> {
+    const reservations = this.#reservations ?? [];
+    this.#reservations = [];
+    await this.#stopListening(graceMs);
+    for (const reservation of await Promise.all(reservations)) reservation?.release();
+  }
+
+  async #stopListening(graceMs: number): Promise<void> {
     const listener = this.#listener;
     this.#listener = undefined;
     this.#front?.close();
@@ -187,7 +205,7 @@ export class Endpoint {
         );
       }
     } catch (error) {
-      await this.close(0);
+      await this.#stopListening(0);
       throw error;
     }
   }

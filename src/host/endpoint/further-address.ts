@@ -20,6 +20,10 @@ export class FurtherAddress {
     this.#address = address;
   }
 
+  get address(): ListenAddress {
+    return this.#address;
+  }
+
   get isSecure(): boolean {
     return this.#address.secure;
   }

@@ -1,11 +1,7 @@
 /**
  * Listens on an address for any kind of server. It finds free ports, resolves names, removes unix sockets that were
  * left behind, and explains why an address cannot be used.
- *
- * Free ports are chosen below the range of local ports for outgoing connections. Otherwise a member that is down for a
- * while might find its port in use.
  */
-import { randomInt } from 'node:crypto';
 import dns from 'node:dns';
 import { existsSync, lstatSync, unlinkSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -14,8 +10,8 @@ import { promisify } from 'node:util';
 import { nameOf } from '../cluster-options.js';
 import { type ListenAddress, placeOf, type UrlOption } from '../listen-address.js';
 import { StartError } from '../start-error.js';
+import { randomPort, reservePort } from './ports.js';
 
-const freePorts = { from: 10_240, to: 32_768 } as const;
 const freePortAttempts = 20;
 /** How many ports above one in use are tried. */
 const nextPortsMax = 100;
@@ -38,10 +34,15 @@ export async function listenAt(address: ListenAddress, option: UrlOption, listen
 
 async function listenOnPort(host: string, { port, orNextFree }: ListenAddress, listen: Listen): Promise<void> {
   for (let attempt = 0; port === 0 && attempt < freePortAttempts; attempt += 1) {
+    const candidate = randomPort();
+    const reservation = await reservePort(candidate);
+    if (reservation === undefined) continue;
     try {
-      return await listen(host, randomInt(freePorts.from, freePorts.to));
+      return await listen(host, candidate);
     } catch {
       // The port is in use, so the next one is tried.
+    } finally {
+      reservation.release();
     }
   }
   const last = orNextFree === true && port !== 0 ? Math.min(port + nextPortsMax, 65_535) : port;

@@ -20,6 +20,10 @@ export class MetricsListener {
     this.#options = options;
   }
 
+  get address(): ListenAddress {
+    return this.#address;
+  }
+
   get url(): string {
     return urlOf(this.#address);
   }

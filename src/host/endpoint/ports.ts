@@ -1,0 +1,61 @@
+/**
+ * Chooses free ports, so that a server that is down for a while finds its port free when it returns.
+ *
+ * Two things could take the port meanwhile. Outgoing connections cannot, because ports are chosen below their range.
+ * Other clusters, such as those of parallel tests, pass over ports that are reserved. A reservation is a UDP socket of
+ * 127.0.0.1 with the same number: every process sees it, it ends with its process, and TCP clients are still refused.
+ */
+import { randomInt } from 'node:crypto';
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+
+const chosenPorts = { from: 10_240, to: 32_768 } as const;
+
+/** Does not keep the process alive. */
+export interface PortReservation {
+  release(): void;
+}
+
+/** Reserves `port`. Resolves with undefined if it is reserved already; never rejects. */
+export function reservePort(port: number): Promise<PortReservation | undefined> {
+  return new Promise(resolve => {
+    const socket = createSocket('udp4').unref();
+    const reservation = { release: () => void socket.close() };
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      // Where UDP is forbidden, ports are chosen without reservations.
+      if (error.code !== 'EADDRINUSE') return resolve(reservation);
+      reservation.release();
+      resolve(undefined);
+    });
+    socket.bind({ address: '127.0.0.1', port, exclusive: true }, () => resolve(reservation));
+  });
+}
+
+/** Any of the ports that are chosen from. It may be in use or reserved. */
+export function randomPort(): number {
+  return randomInt(chosenPorts.from, chosenPorts.to);
+}
+
+/** Free ports of 127.0.0.1, for servers that must be told where to listen. They stay reserved until the process ends. */
+export async function freePorts(count: number): Promise<number[]> {
+  const ports = new Set<number>();
+  while (ports.size < count) {
+    const port = randomPort();
+    const reservation = await reservePort(port);
+    if (reservation !== undefined && (await canListenOn(port))) ports.add(port);
+    else reservation?.release();
+  }
+  return [...ports];
+}
+
+async function canListenOn(port: number): Promise<boolean> {
+  const server = createServer().listen(port, '127.0.0.1');
+  try {
+    await once(server, 'listening');
+  } catch {
+    return false;
+  }
+  await once(server.close(), 'close');
+  return true;
+}
