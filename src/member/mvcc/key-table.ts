@@ -5,7 +5,8 @@
  * that go with it, so that to find a key is two or three fetches from memory: the hash entry, and one or two lines of
  * the block. Revisions before the newest lie elsewhere, because nearly every operation asks for the newest alone:
  *
- *     block   [ main, mark, created, version, key length, older at, older count, leaf | key bytes ]
+ *     block   [ main, created, version | mark, key length, older at, older count, leaf | key bytes ]
+ *               eight bytes each         four bytes each
  *     older   [ main, mark, main, mark, ... ]                mark = sub * 2 + (1 for a tombstone)
  *     shards  256 hash tables of (hash, slot + 1) pairs; they grow one at a time, so that no growth is long
  *
@@ -30,17 +31,19 @@ import type { BeforeImages } from './before-images.js';
 import type { Part, PartReader } from './index-parts.js';
 import { Slabs } from './slab.js';
 
+/** Places in a block that is seen as numbers of eight bytes, and as integers of four. */
 const MAIN = 0;
-const MARK = 1;
-const CREATED = 2;
-const VERSION = 3;
-const KEY_LENGTH = 4;
-const OLDER_AT = 5;
-const OLDER_COUNT = 6;
-const LEAF = 7;
-/** Elements before the key, and the bytes they take. */
-const ROW_LENGTH = 8;
-const ROW_BYTES = 64;
+const CREATED = 1;
+const VERSION = 2;
+const MARK = 6;
+const KEY_LENGTH = 7;
+const OLDER_AT = 8;
+const OLDER_COUNT = 9;
+const LEAF = 10;
+type IntegerField = typeof MARK | typeof KEY_LENGTH | typeof OLDER_AT | typeof OLDER_COUNT | typeof LEAF;
+/** The bytes before the key, and the elements that they reach into. */
+const ROW_BYTES = 44;
+const ROW_LENGTH = 6;
 
 /** Elements of a chunk: 256 KiB of keys and rows, 512 KiB of older revisions. */
 const ROW_CHUNK_SHIFT = 15;
@@ -50,9 +53,10 @@ const OLDER_OFFSET_MASK = 2 ** OLDER_CHUNK_SHIFT - 1;
 const SHARD_MASK = 255;
 const SHARD_CAPACITY_MIN = 16;
 
-/** One memory, seen as numbers and as bytes. */
+/** One memory, seen as numbers, as integers and as bytes. */
 interface RowChunk {
   readonly numbers: Float64Array;
+  readonly integers: Int32Array;
   readonly bytes: Uint8Array;
 }
 
@@ -79,12 +83,12 @@ export class KeyTable {
   /** A new slot for a key that is not in the table; `key` is copied. It has no revision yet. */
   add(key: Uint8Array): number {
     const slot = this.#rows.allocate(blockLength(key.length));
-    const { numbers, bytes } = this.#rows.chunks[slot >>> ROW_CHUNK_SHIFT]!;
+    const { numbers, integers, bytes } = this.#rows.chunks[slot >>> ROW_CHUNK_SHIFT]!;
     const at = slot & ROW_OFFSET_MASK;
     // A key that was removed meanwhile may have lain here.
     this.before?.save(numbers, at, blockLength(key.length));
     numbers.fill(0, at, at + ROW_LENGTH);
-    numbers[at + KEY_LENGTH] = key.length;
+    integers[at * 2 + KEY_LENGTH] = key.length;
     const keyAt = at * 8 + ROW_BYTES;
     for (let index = 0; index < key.length; index += 1) bytes[keyAt + index] = key[index]!;
     const hash = hashOf(key);
@@ -102,18 +106,18 @@ export class KeyTable {
 
   /** The key's bytes: a view, valid until the key is removed. */
   key(slot: number): Uint8Array {
-    const { numbers, bytes } = this.#rows.chunks[slot >>> ROW_CHUNK_SHIFT]!;
+    const { integers, bytes } = this.#rows.chunks[slot >>> ROW_CHUNK_SHIFT]!;
     const at = slot & ROW_OFFSET_MASK;
     const keyAt = at * 8 + ROW_BYTES;
-    return bytes.subarray(keyAt, keyAt + numbers[at + KEY_LENGTH]!);
+    return bytes.subarray(keyAt, keyAt + integers[at * 2 + KEY_LENGTH]!);
   }
 
   /** Byte order of the slot's key against `other`: negative, zero or positive. */
   compareKey(slot: number, other: Uint8Array): number {
-    const { numbers, bytes } = this.#rows.chunks[slot >>> ROW_CHUNK_SHIFT]!;
+    const { integers, bytes } = this.#rows.chunks[slot >>> ROW_CHUNK_SHIFT]!;
     const at = slot & ROW_OFFSET_MASK;
     const keyAt = at * 8 + ROW_BYTES;
-    const length = numbers[at + KEY_LENGTH]!;
+    const length = integers[at * 2 + KEY_LENGTH]!;
     const shorter = Math.min(length, other.length);
     for (let index = 0; index < shorter; index += 1) {
       const difference = bytes[keyAt + index]! - other[index]!;
@@ -124,14 +128,12 @@ export class KeyTable {
 
   /** Where the tree keeps the key. */
   leaf(slot: number): number {
-    return this.#row(slot)[this.#at(slot) + LEAF]!;
+    return this.#integer(slot, LEAF);
   }
 
   setLeaf(slot: number, leaf: number): void {
-    const row = this.#row(slot);
-    const at = this.#at(slot) + LEAF;
-    this.before?.save(row, at, 1);
-    row[at] = leaf;
+    this.before?.save(this.#row(slot), this.#at(slot) + (LEAF >> 1), 1);
+    this.#setInteger(slot, LEAF, leaf);
   }
 
   /** Main of the newest revision; 0 when there is none. */
@@ -140,7 +142,7 @@ export class KeyTable {
   }
 
   newestSub(slot: number): number {
-    return this.#row(slot)[this.#at(slot) + MARK]! >>> 1;
+    return this.#integer(slot, MARK) >>> 1;
   }
 
   createdMain(slot: number): number {
@@ -161,7 +163,7 @@ export class KeyTable {
   count(slot: number): number {
     const row = this.#row(slot);
     const at = this.#at(slot);
-    return row[at + MAIN] === 0 ? 0 : row[at + OLDER_COUNT]! + 1;
+    return row[at + MAIN] === 0 ? 0 : this.#integer(slot, OLDER_COUNT) + 1;
   }
 
   /** Adds a put. `version` 1 starts a generation; `createdMain` is the main of its first put. */
@@ -187,12 +189,12 @@ export class KeyTable {
   positionAt(slot: number, atMain: number): number {
     const row = this.#row(slot);
     const at = this.#at(slot);
-    const olderCount = row[at + OLDER_COUNT]!;
+    const olderCount = this.#integer(slot, OLDER_COUNT);
     const main = row[at + MAIN]!;
     if (main === 0) return -1;
     if (main <= atMain) return olderCount;
     if (olderCount === 0) return -1;
-    const address = row[at + OLDER_AT]!;
+    const address = this.#integer(slot, OLDER_AT);
     const chunk = this.#olderChunk(address);
     const base = address & OLDER_OFFSET_MASK;
     let low = 0;
@@ -206,15 +208,15 @@ export class KeyTable {
   }
 
   mainAt(slot: number, position: number): number {
-    return this.#revisionAt(slot, position, MAIN);
+    return position < this.#integer(slot, OLDER_COUNT) ? this.#olderAt(slot, position * 2) : this.newestMain(slot);
   }
 
   subAt(slot: number, position: number): number {
-    return this.#revisionAt(slot, position, MARK) >>> 1;
+    return this.#markAt(slot, position) >>> 1;
   }
 
   tombstoneAt(slot: number, position: number): boolean {
-    return (this.#revisionAt(slot, position, MARK) & 1) === 1;
+    return (this.#markAt(slot, position) & 1) === 1;
   }
 
   /** Whether the key exists at revision `atMain`. */
@@ -230,13 +232,13 @@ export class KeyTable {
   dropOldest(slot: number, positions: number): void {
     const row = this.#row(slot);
     const at = this.#at(slot);
-    const olderCount = row[at + OLDER_COUNT]!;
+    const olderCount = this.#integer(slot, OLDER_COUNT);
     assert(positions >= 0 && positions <= this.count(slot), 'drops revisions that it has', { positions });
     if (positions > 0) this.before?.save(row, at, ROW_LENGTH);
     if (positions > olderCount) {
       assert(row[at + VERSION] === 0, 'the newest revision of a key that exists is never dropped');
       row[at + MAIN] = 0;
-      row[at + MARK] = 0;
+      this.#setInteger(slot, MARK, 0);
     }
     const kept = Math.max(olderCount - positions, 0);
     if (kept < olderCount) this.#shrinkOlder(slot, olderCount, olderCount - kept, kept);
@@ -250,13 +252,13 @@ export class KeyTable {
     assert(this.before === undefined, 'nothing is taken back while an image is copied');
     const row = this.#row(slot);
     const at = this.#at(slot);
-    const olderCount = row[at + OLDER_COUNT]!;
+    const olderCount = this.#integer(slot, OLDER_COUNT);
     if (position < olderCount) {
-      const main = position < 0 ? 0 : this.#revisionAt(slot, position, MAIN);
-      const mark = position < 0 ? 0 : this.#revisionAt(slot, position, MARK);
+      const main = position < 0 ? 0 : this.mainAt(slot, position);
+      const mark = position < 0 ? 0 : this.#markAt(slot, position);
       if (olderCount > 0) this.#shrinkOlder(slot, olderCount, 0, Math.max(position, 0));
       row[at + MAIN] = main;
-      row[at + MARK] = mark;
+      this.#setInteger(slot, MARK, mark);
     }
     row[at + CREATED] = createdMain;
     row[at + VERSION] = version;
@@ -285,42 +287,53 @@ export class KeyTable {
     return slot & ROW_OFFSET_MASK;
   }
 
+  #integer(slot: number, field: IntegerField): number {
+    return this.#rows.chunks[slot >>> ROW_CHUNK_SHIFT]!.integers[(slot & ROW_OFFSET_MASK) * 2 + field]!;
+  }
+
+  #setInteger(slot: number, field: IntegerField, value: number): void {
+    this.#rows.chunks[slot >>> ROW_CHUNK_SHIFT]!.integers[(slot & ROW_OFFSET_MASK) * 2 + field] = value;
+  }
+
   /** The chunk of older revisions that an address lies in. */
   #olderChunk(address: number): Float64Array {
     return this.#older.chunks[address >>> OLDER_CHUNK_SHIFT]!;
   }
 
-  #revisionAt(slot: number, position: number, field: typeof MAIN | typeof MARK): number {
-    const row = this.#row(slot);
-    const at = this.#at(slot);
-    if (position >= row[at + OLDER_COUNT]!) return row[at + field]!;
-    const address = row[at + OLDER_AT]!;
-    return this.#olderChunk(address)[(address & OLDER_OFFSET_MASK) + position * 2 + field]!;
+  #markAt(slot: number, position: number): number {
+    const isOlder = position < this.#integer(slot, OLDER_COUNT);
+    return isOlder ? this.#olderAt(slot, position * 2 + 1) : this.#integer(slot, MARK);
+  }
+
+  /** An element of the slot's block of older revisions. */
+  #olderAt(slot: number, element: number): number {
+    const address = this.#integer(slot, OLDER_AT);
+    return this.#olderChunk(address)[(address & OLDER_OFFSET_MASK) + element]!;
   }
 
   #push(slot: number, main: number, mark: number): void {
     const row = this.#row(slot);
     const at = this.#at(slot);
     const newestMain = row[at + MAIN]!;
-    const newestMark = row[at + MARK]!;
+    const newestMark = this.#integer(slot, MARK);
     if (main < newestMain || (main === newestMain && mark >>> 1 <= newestMark >>> 1)) {
       assert(false, 'revisions of a key ascend', { main, mark, newestMain, newestMark });
     }
     this.before?.save(row, at, ROW_LENGTH);
-    if (newestMain !== 0) this.#retire(row, at, newestMain, newestMark);
+    if (newestMain !== 0) this.#retire(slot, newestMain, newestMark);
     row[at + MAIN] = main;
-    row[at + MARK] = mark;
+    this.#setInteger(slot, MARK, mark);
   }
 
   /** Puts the newest revision behind the older ones; their block doubles when it is full. */
-  #retire(row: Float64Array, at: number, main: number, mark: number): void {
-    const count = row[at + OLDER_COUNT]!;
-    let address = row[at + OLDER_AT]!;
+  #retire(slot: number, main: number, mark: number): void {
+    const count = this.#integer(slot, OLDER_COUNT);
+    let address = this.#integer(slot, OLDER_AT);
     if (count === 0 || isPowerOfTwo(count)) {
       const grown = this.#older.allocate(olderLength(count + 1));
       if (count > 0) this.#moveOlder(address, 0, grown, count);
       if (count > 0) this.#older.release(address, olderLength(count));
-      row[at + OLDER_AT] = grown;
+      this.#setInteger(slot, OLDER_AT, grown);
       address = grown;
     }
     const chunk = this.#olderChunk(address);
@@ -328,23 +341,21 @@ export class KeyTable {
     this.before?.save(chunk, offset, 2);
     chunk[offset] = main;
     chunk[offset + 1] = mark;
-    row[at + OLDER_COUNT] = count + 1;
+    this.#setInteger(slot, OLDER_COUNT, count + 1);
   }
 
   /** Of the `count` older revisions `kept` stay, from position `first` on. */
   #shrinkOlder(slot: number, count: number, first: number, kept: number): void {
-    const row = this.#row(slot);
-    const at = this.#at(slot);
-    const address = row[at + OLDER_AT]!;
-    row[at + OLDER_COUNT] = kept;
+    const address = this.#integer(slot, OLDER_AT);
+    this.#setInteger(slot, OLDER_COUNT, kept);
     if (kept === 0) {
       this.#older.release(address, olderLength(count));
-      row[at + OLDER_AT] = 0;
+      this.#setInteger(slot, OLDER_AT, 0);
       return;
     }
     const smaller = olderLength(kept) === olderLength(count) ? address : this.#older.allocate(olderLength(kept));
     this.#moveOlder(address, first, smaller, kept);
-    row[at + OLDER_AT] = smaller;
+    this.#setInteger(slot, OLDER_AT, smaller);
     if (smaller !== address) this.#older.release(address, olderLength(count));
   }
 
@@ -359,10 +370,10 @@ export class KeyTable {
   }
 
   #keyEquals(slot: number, key: Uint8Array): boolean {
-    const { numbers, bytes } = this.#rows.chunks[slot >>> ROW_CHUNK_SHIFT]!;
+    const { integers, bytes } = this.#rows.chunks[slot >>> ROW_CHUNK_SHIFT]!;
     const at = slot & ROW_OFFSET_MASK;
     const length = key.length;
-    if (numbers[at + KEY_LENGTH] !== length) return false;
+    if (integers[at * 2 + KEY_LENGTH] !== length) return false;
     const keyAt = at * 8 + ROW_BYTES;
     for (let index = 0; index < length; index += 1) {
       if (bytes[keyAt + index] !== key[index]) return false;
@@ -411,7 +422,12 @@ export class KeyTable {
 }
 
 function rowChunk(numbers: Float64Array): RowChunk {
-  return { numbers, bytes: new Uint8Array(numbers.buffer, numbers.byteOffset, numbers.byteLength) };
+  const { buffer, byteOffset, length } = numbers;
+  return {
+    numbers,
+    integers: new Int32Array(buffer, byteOffset, length * 2),
+    bytes: new Uint8Array(buffer, byteOffset, length * 8),
+  };
 }
 
 /** Signed 32-bit hash of the bytes. It decides about speed only, never about a result. */
@@ -468,5 +484,5 @@ function isPowerOfTwo(count: number): boolean {
 
 /** Elements of the block of a key. */
 function blockLength(keyLength: number): number {
-  return ROW_LENGTH + ((keyLength + 7) >>> 3);
+  return (ROW_BYTES + keyLength + 7) >>> 3;
 }

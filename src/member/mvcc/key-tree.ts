@@ -26,7 +26,7 @@
  *
  *     between "/registry/pods/a" and "/registry/pods/c":  skip = 15, "/registry/pods/bob" has the head of "bob"
  *
- * Nodes split when full, and a full rightmost node stays full (keys that come in order fill the leaves). A node that
+ * Nodes split when full: in halves, or where keys arrive in order at their place, so that they fill the leaves. A node that
  * falls below a quarter is joined with a neighbour of the same parent if both fit in three quarters.
  *
  * While an image is copied (index-image.ts), leaf blocks are saved before they change; branches were copied at once.
@@ -72,6 +72,8 @@ export class KeyTree {
   #leaves = 0;
   #root: number;
   #size = 0;
+  /** The slot that was inserted last. It only decides where leaves split. */
+  #lastInserted = -1;
 
   constructor(table: KeyTable) {
     this.#table = table;
@@ -103,6 +105,7 @@ export class KeyTree {
     block[offset + SLOTS + at] = slot;
     block[offset + COUNT] = count + 1;
     this.#table.setLeaf(slot, leaf);
+    this.#lastInserted = slot;
     this.#size += 1;
   }
 
@@ -242,9 +245,9 @@ export class KeyTree {
   #splitLeaf(leaf: number, at: number, key: Uint8Array): number {
     this.#save(leaf);
     const right = this.#newLeaf();
-    const atEdge = at === NODE_MAX && this.#isRightmost(leaf);
-    const kept = atEdge ? NODE_MAX : NODE_MAX >>> 1;
     const source = this.#block(leaf);
+    const followsLast = at > NODE_MAX >>> 1 && source[this.#offset(leaf) + SLOTS + at - 1] === this.#lastInserted;
+    const kept = followsLast || (at === NODE_MAX && this.#isRightmost(leaf)) ? at : NODE_MAX >>> 1;
     const from = this.#offset(leaf) + SLOTS + kept;
     const target = this.#block(right);
     const to = this.#offset(right) + SLOTS;
@@ -255,7 +258,7 @@ export class KeyTree {
     }
     source[this.#offset(leaf) + COUNT] = kept;
     target[this.#offset(right) + COUNT] = NODE_MAX - kept;
-    const separator = (atEdge ? key : this.#table.key(target[to]!)).slice();
+    const separator = (kept === NODE_MAX ? key : this.#table.key(target[to]!)).slice();
     this.#insertChild(leaf, separator, right);
     return compareBytes(key, separator) < 0 ? leaf : right;
   }

@@ -80,8 +80,16 @@ test('a key whose last revision is dropped leaves the index, and its slot serves
   compactKey(index, 'gone', 4);
   assert.equal(index.find(bytes('gone')), -1);
   assert.equal(index.size, 0);
-  assert.equal(index.put(bytes('other'), 5, 0), slot);
-  assert.equal(revisionsOf(index, 'other'), '5.0');
+  assert.equal(index.put(bytes('next'), 5, 0), slot);
+  assert.equal(revisionsOf(index, 'next'), '5.0');
+  index.check();
+});
+
+test('keys that come in order fill their leaves, also before a greater key', () => {
+  const index = new KeyIndex();
+  index.put(bytes('z'), 1, 0);
+  const slots = Array.from({ length: 6_400 }, (_, at) => index.put(bytes(`a${10_000 + at}`), 2 + at, 0));
+  assert.equal(new Set(slots.map(slot => index.table.leaf(slot))).size, 100);
   index.check();
 });
 
