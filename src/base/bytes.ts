@@ -43,10 +43,16 @@ export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {
   return whole;
 }
 
-/** Copies `source` to `target` at `offset`; a loop beats `set` for short arrays. */
+/** From here on a call into C++ costs less than V8's own way to copy from or to shared memory. */
+const nativeCopyBytesMin = 2048;
+
+/** Copies `source` to `target` at `offset`, in the quickest way for its length. The two must not overlap. */
 export function copyBytes(source: Uint8Array, target: Uint8Array, offset: number): void {
   const length = source.length;
-  if (length > 16) {
+  if (length >= nativeCopyBytesMin) {
+    // Filling with a pattern of the full length is one memcpy, however the two are aligned.
+    Buffer.prototype.fill.call(target, source, offset, offset + length);
+  } else if (length > 16) {
     target.set(source, offset);
   } else {
     for (let i = 0; i < length; i++) target[offset + i] = source[i] as number;

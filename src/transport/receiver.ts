@@ -14,7 +14,7 @@
  * incarnation; each lane has at most one message in assembly.
  */
 import { assert } from '../base/assert.js';
-import { memoryLike } from '../base/bytes.js';
+import { copyBytes, memoryLike } from '../base/bytes.js';
 import { Prng } from '../base/prng.js';
 import type { Doorbell } from './doorbell.js';
 import { FaultQueue } from './faults.js';
@@ -269,7 +269,7 @@ export class Receiver {
     }
     assert(assembly !== undefined && offset === assembly.filled, 'receiver: fragments are contiguous', { offset });
     assert(offset + part.length <= bytesTotal, 'receiver: a fragment lies within its message', { offset, bytesTotal });
-    assembly.bytes.set(part, offset);
+    copyBytes(part, assembly.bytes, offset);
     assembly.filled += part.length;
     const whole = assembly.filled === bytesTotal;
     if (lossless) this.#lossless = whole ? undefined : assembly;

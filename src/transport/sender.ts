@@ -13,6 +13,7 @@
  * the backlog is not empty, the lossless lane writes nothing but its front.
  */
 import { assert } from '../base/assert.js';
+import { copyBytes } from '../base/bytes.js';
 import type { Doorbell } from './doorbell.js';
 import { FLAGS_MAX } from './envelope.js';
 import {
@@ -293,7 +294,7 @@ export class Sender {
     if (to > prefixBytes) {
       const start = Math.max(0, from - prefixBytes);
       const whole = start === 0 && to === prefixBytes + payload.length;
-      bytes.set(whole ? payload : payload.subarray(start, to - prefixBytes), position);
+      copyBytes(whole ? payload : payload.subarray(start, to - prefixBytes), bytes, position);
     }
   }
 

@@ -8,7 +8,7 @@
  * and not decoded. A request id is 64 bits: 16 bits of the proposing member's id, then a 48-bit counter; both halves are
  * numbers, so that no bigint is made on the way of a write.
  */
-import { memoryLike } from '../base/bytes.js';
+import { copyBytes, memoryLike } from '../base/bytes.js';
 import { ProtoReader, ProtoWriter, WireType } from './proto.js';
 
 /** Field numbers of the requests. */
@@ -98,14 +98,14 @@ export function encodeInternalRequest(
 }
 
 const scratch = new ProtoWriter();
-/** From here on a body is placed so that it is copied quickly (memoryLike). */
+/** From here on a body gets memory of its own, of exactly its size. */
 const largeBytesMin = 16_384;
 
 /** `frame` with `body` put in at `bodyAt`. */
 function around(body: Uint8Array, frame: Uint8Array, bodyAt: number): Uint8Array {
-  const whole = memoryLike(body.byteOffset - bodyAt, frame.length + body.length);
+  const whole = memoryLike(0, frame.length + body.length);
   whole.set(frame.subarray(0, bodyAt));
-  whole.set(body, bodyAt);
+  copyBytes(body, whole, bodyAt);
   whole.set(frame.subarray(bodyAt), bodyAt + body.length);
   return whole;
 }

@@ -30,7 +30,7 @@ test('order is byte-wise, unsigned, a proper prefix first', () => {
 
 test('concatenation and copies, short and long', () => {
   assert.deepEqual(concatBytes(bytes(1), EMPTY_BYTES, bytes(2, 3)), bytes(1, 2, 3));
-  for (const length of [0, 1, 16, 17, 100]) {
+  for (const length of [0, 1, 16, 17, 100, 2_047, 2_048, 70_001]) {
     const source = Uint8Array.from({ length }, (_, i) => i + 1);
     const target = new Uint8Array(length + 4);
     copyBytes(source, target, 2);

@@ -11,7 +11,7 @@
  * whole: one that does not parse is a broken law.
  */
 import { assert, fail } from '../../base/assert.js';
-import { memoryLike } from '../../base/bytes.js';
+import { copyBytes, memoryLike } from '../../base/bytes.js';
 import { NO_ENTRIES } from './raft-log.js';
 import { type ConfState, type Entry, type EntryType, type MemberId, type Message, MessageType } from './types.js';
 
@@ -210,10 +210,11 @@ class Reader {
     // The one copy: what is left of the record.
     const rest = this.#bytes.subarray(this.#at);
     const copy = memoryLike(rest.byteOffset, rest.length);
-    copy.set(rest);
+    copyBytes(rest, copy, 0);
     this.#bytes = copy;
     this.#at = 0;
     assert(count <= copy.length, 'a message has as many entries as it says', { count, bytes: copy.length });
+    const { buffer, byteOffset } = copy;
     const entries = new Array<Entry>(count);
     for (let i = 0; i < count; i++) {
       const type = entryType(this.byte());
@@ -222,7 +223,7 @@ class Reader {
       const end = this.#at + length;
       assert(end <= copy.length, 'an entry ends inside its message', { end, bytes: copy.length });
       const index = firstIndex === undefined ? 0 : firstIndex + i;
-      entries[i] = { type, term, index, data: new Uint8Array(copy.buffer, copy.byteOffset + this.#at, length) };
+      entries[i] = { type, term, index, data: new Uint8Array(buffer, byteOffset + this.#at, length) };
       this.#at = end;
     }
     return entries;
