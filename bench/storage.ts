@@ -15,8 +15,9 @@ import { type Entry, EntryType } from '../src/member/raft/types.js';
 import type { Environment } from '../src/member/store/disk.js';
 import { lmdbDisk } from '../src/member/store/lmdb-disk.js';
 import { setKeyUint64 } from '../src/member/store/numbers.js';
+import { mapSizeFor } from '../src/member/store/sizes.js';
 import { FORMAT_VERSION } from '../src/member/store/stamp.js';
-import { mapSizeFor, StateStore } from '../src/member/store/state-store.js';
+import { StateStore } from '../src/member/store/state-store.js';
 
 const ENTRY_BYTES = 300;
 const RECORD_BYTES = 256 + 30;

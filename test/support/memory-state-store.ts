@@ -6,8 +6,9 @@
 import { Prng } from '../../src/base/prng.js';
 import type { RecordVisitor, Revision } from '../../src/member/mvcc/storage.js';
 import { ImageFile, removeOtherImages } from '../../src/member/store/image-file.js';
+import { mapSizeFor } from '../../src/member/store/sizes.js';
 import { FORMAT_VERSION } from '../../src/member/store/stamp.js';
-import { mapSizeFor, StateStore } from '../../src/member/store/state-store.js';
+import { StateStore } from '../../src/member/store/state-store.js';
 import { SimulatedDisk } from '../../src/simulator/disk/disk.js';
 
 const directory = '/state';

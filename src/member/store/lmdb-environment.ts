@@ -23,6 +23,7 @@ import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
 import type { Environment, EnvironmentOptions, View, Visitor, Writer } from './disk.js';
 import { admissibleBytes, FileRoom, makeWholeFile, refusalOf, shortageFor } from './disk-room.js';
+import { pageBytesFor } from './sizes.js';
 import { asStorageError, StorageError, StorageErrorKind } from './storage-error.js';
 
 const APPEND = { append: true };
@@ -146,10 +147,12 @@ export class LmdbEnvironment implements Environment {
     this.directory = options.directory;
     this.#mapSizeBytes = options.mapSizeBytes;
     this.#room = new FileRoom(options.directory, path.join(options.directory, 'data.mdb'));
+    const pageSize = pageBytesFor(options);
     const lmdbOptions = {
       path: options.directory,
       noSubdir: false,
       mapSize: options.mapSizeBytes,
+      ...(pageSize !== undefined && { pageSize }),
       maxDbs: 1,
       permissionsMode: 0o600,
       encoding: 'binary' as const,

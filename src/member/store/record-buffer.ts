@@ -1,28 +1,31 @@
 /**
- * The records put since the last commit, in the order of their revisions. Their sealed values are packed into a few
- * large blocks.
+ * The records put since the last commit, in the order of their revisions. Their sealed values are packed into one
+ * block, without an object for each that the garbage collector would have to move.
  *
  *   mains   [ 7 7 8 9 9 9 ]       ascending by (main, sub): a read is a binary search,
  *   subs    [ 0 1 0 0 1 2 ]       a first guess is right when every revision has one record
- *   values  [ . . . . . . ]       views of the blocks, checksum at the end; undefined: deleted again
+ *   starts  [ . . . . . . ]       where each value is in the block, checksum at the end
+ *   lengths [ . . . . . . ]       0: deleted again
  *
- * clear() reuses the last block, so views taken before are void then. A block is one ArrayBuffer, because LMDB looks up the
- * address of each.
+ * clear() reuses the block, so views taken before are void then.
  */
 import { assert } from '../../base/assert.js';
 import { EMPTY_BYTES, memoryLike } from '../../base/bytes.js';
-import { CHECKSUM_BYTES, recordSeed, seal } from './tables.js';
+import { CHECKSUM_BYTES, recordSeed, sealInto } from './tables.js';
 
-/** Each block is twice as large as the one before, until one holds what a commit takes. */
+/** The block doubles until it holds what a commit takes. One that has grown beyond the usual is not kept. */
 const BLOCK_BYTES_MIN = 16 << 10;
-const BLOCK_BYTES_MAX = 8 << 20;
+const KEPT_BYTES_MAX = 16 << 20;
 
 export class RecordBuffer {
   readonly mains: number[] = [];
   readonly subs: number[] = [];
   readonly tombstones: boolean[] = [];
-  readonly values: (Uint8Array | undefined)[] = [];
+  readonly #starts: number[] = [];
+  readonly #lengths: number[] = [];
   #block = EMPTY_BYTES;
+  /** The block's `buffer`, which is a slow getter. */
+  #memory = EMPTY_BYTES.buffer;
   #used = 0;
   #bytes = 0;
 
@@ -43,14 +46,22 @@ export class RecordBuffer {
       'records must ascend',
       { main, sub },
     );
-    const sealed = this.#allocate(value.length + CHECKSUM_BYTES);
-    sealed.set(value);
-    seal(sealed, recordSeed(main, sub));
+    const length = value.length + CHECKSUM_BYTES;
+    if (this.#used + length > this.#block.length) this.#moveTo(2 * this.#used + length);
+    sealInto(this.#block, this.#used, value, recordSeed(main, sub));
     this.mains.push(main);
     this.subs.push(sub);
     this.tombstones.push(tombstone);
-    this.values.push(sealed);
-    this.#bytes += sealed.length;
+    this.#starts.push(this.#used);
+    this.#lengths.push(length);
+    this.#used += length;
+    this.#bytes += length;
+  }
+
+  /** A view of the sealed value at a position; undefined if it was dropped. */
+  sealedAt(at: number): Uint8Array | undefined {
+    const length = this.#lengths[at]!;
+    return length === 0 ? undefined : new Uint8Array(this.#memory, this.#starts[at]!, length);
   }
 
   /** The position of the first record at or after (main, sub); `length` if there is none. */
@@ -78,38 +89,33 @@ export class RecordBuffer {
 
   /** Removes a record that was not committed yet. */
   drop(at: number): void {
-    this.#bytes -= this.values[at]?.length ?? 0;
-    this.values[at] = undefined;
+    this.#bytes -= this.#lengths[at]!;
+    this.#lengths[at] = 0;
   }
 
   /** Removes all records from revision `main` on. */
   truncate(main: number): void {
     const length = this.position(main, 0);
     for (let at = length; at < this.length; at += 1) this.drop(at);
-    this.mains.length = length;
-    this.subs.length = length;
-    this.tombstones.length = length;
-    this.values.length = length;
+    this.#keep(length);
   }
 
   clear(): void {
-    this.mains.length = 0;
-    this.subs.length = 0;
-    this.tombstones.length = 0;
-    this.values.length = 0;
+    this.#keep(0);
     this.#used = 0;
     this.#bytes = 0;
+    if (this.#block.length > KEPT_BYTES_MAX) this.#moveTo(BLOCK_BYTES_MIN);
   }
 
-  /** A view of `length` bytes. A value larger than a block gets its own memory. */
-  #allocate(length: number): Uint8Array {
-    if (length > BLOCK_BYTES_MAX) return memoryLike(0, length);
-    if (this.#used + length > this.#block.length) {
-      this.#block = memoryLike(0, Math.min(BLOCK_BYTES_MAX, Math.max(BLOCK_BYTES_MIN, 2 * this.#block.length, length)));
-      this.#used = 0;
-    }
-    const start = this.#used;
-    this.#used = start + length;
-    return this.#block.subarray(start, start + length);
+  #keep(records: number): void {
+    for (const column of [this.mains, this.subs, this.tombstones, this.#starts, this.#lengths]) column.length = records;
+  }
+
+  /** Continues in a new block of at least `bytes`. */
+  #moveTo(bytes: number): void {
+    const block = memoryLike(0, Math.max(BLOCK_BYTES_MIN, bytes));
+    block.set(this.#block.subarray(0, this.#used));
+    this.#block = block;
+    this.#memory = block.buffer;
   }
 }

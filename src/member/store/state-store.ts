@@ -102,22 +102,6 @@ const RESERVED_FOR_WRITES_BYTES = 256 * 1024;
 const WAITING_BYTES_MAX = 256 << 20;
 /** A put's key, node header and share of the pages around it. */
 const PUT_OVERHEAD_BYTES = 40;
-const GIBIBYTE = 2 ** 30;
-
-/**
- * Large enough for more data than a process can serve with its index in memory, and small compared with the 128 TiB
- * that all maps of a process may have together. A map of 64 TiB opens, commits and closes as fast as one of 12 GiB.
- */
-const MAP_SIZE_WITHOUT_QUOTA = 256 * GIBIBYTE;
-
-/**
- * The map size for a backend quota; a negative number means no quota. Deletions and compactions after the quota alarm
- * need pages, too.
- */
-export function mapSizeFor(quotaBytes: number): number {
-  if (quotaBytes < 0) return MAP_SIZE_WITHOUT_QUOTA;
-  return Math.ceil((quotaBytes * 2) / GIBIBYTE) * GIBIBYTE + 8 * GIBIBYTE;
-}
 
 export class StateStore {
   readonly #files: Files;
@@ -217,7 +201,7 @@ export class StateStore {
     const records = this.#records;
     if (records.length > 0 && main >= records.mains[0]!) {
       const at = records.find(main, sub);
-      if (at >= 0) return records.tombstones[at] ? undefined : withoutChecksum(records.values[at]);
+      if (at >= 0) return records.tombstones[at] ? undefined : withoutChecksum(records.sealedAt(at));
     }
     if (this.#deletions.size > 0 && this.#deletions.has(deletionKey(main, sub))) return undefined;
     writeRecordKey(this.#recordKey, main, sub);
@@ -264,7 +248,7 @@ export class StateStore {
     });
     const records = this.#records;
     for (let at = records.position(from.main, from.sub); going && at < records.length; at += 1) {
-      const sealed = records.values[at];
+      const sealed = records.sealedAt(at);
       const value = withoutChecksum(sealed);
       if (sealed === undefined || value === undefined) continue;
       const main = records.mains[at]!;
@@ -587,9 +571,9 @@ export class StateStore {
   }
 
   #appendRecords(writer: Writer): void {
-    const { mains, subs, tombstones, values } = this.#records;
+    const { mains, subs, tombstones } = this.#records;
     for (let at = 0; at < mains.length; at += 1) {
-      const value = values[at];
+      const value = this.#records.sealedAt(at);
       if (value !== undefined) writer.append(this.#keyOf(mains[at]!, subs[at]!, tombstones[at]!), value);
     }
   }

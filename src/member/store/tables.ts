@@ -162,6 +162,12 @@ export function seal(bytes: Uint8Array, seed: number): void {
   writeChecksum(bytes, end, crc32c(bytes.subarray(0, end), seed));
 }
 
+/** Writes `value` and its checksum to `target` at `offset`. */
+export function sealInto(target: Uint8Array, offset: number, value: Uint8Array, seed: number): void {
+  target.set(value, offset);
+  writeChecksum(target, offset + value.length, crc32c(value, seed));
+}
+
 /** Returns `stored` without its checksum, as a view. Throws StorageError `corrupt` if the checksum is wrong. */
 export function unseal(stored: Uint8Array, seed: number): Uint8Array {
   const end = stored.length - CHECKSUM_BYTES;

@@ -6,7 +6,8 @@ import * as path from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { AssertionError } from '../../../src/base/assert.js';
 import { lmdbDisk, lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
-import { mapSizeFor, StateStore, type StateStoreOptions, type Table } from '../../../src/member/store/state-store.js';
+import { mapSizeFor } from '../../../src/member/store/sizes.js';
+import { StateStore, type StateStoreOptions, type Table } from '../../../src/member/store/state-store.js';
 import { StorageError, type StorageErrorKind } from '../../../src/member/store/storage-error.js';
 import { watchedDisk } from '../../support/watched-disk.js';
 import { STAMP, temporaryDirectory } from '../log/support.js';
@@ -402,4 +403,26 @@ describe('state store', () => {
       await again.close();
     }
   });
+});
+
+test('a new state has large pages unless its quota is small, and keeps its pages under another quota', async context => {
+  const value = new Uint8Array(4_200).fill(7);
+  const sizeAfter = async (quotas: readonly number[]): Promise<number> => {
+    const directory = await temporaryDirectory(context);
+    let [main, sizeBytes] = [0, 0];
+    for (const quota of quotas) {
+      const store = openStore(directory, { mapSizeBytes: mapSizeFor(quota) });
+      assert.equal(recordsOf(store).length, main);
+      for (let put = 0; put < 300; put += 1) store.putRecord(++main, 0, false, value);
+      store.commit();
+      sizeBytes = store.sizeBytes();
+      await store.close();
+    }
+    return sizeBytes;
+  };
+  const [small, usual] = [2 ** 20, 2 ** 31];
+  const inLargePages = await sizeAfter([usual, usual]);
+  assert.ok(inLargePages < 600 * 6_000, `${inLargePages} bytes`);
+  assert.equal(await sizeAfter([usual, small]), inLargePages);
+  assert.equal(await sizeAfter([small, usual]), await sizeAfter([small, small]));
 });
