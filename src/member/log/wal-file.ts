@@ -96,7 +96,10 @@ export function createWalFile(
   files.rename(temporary, file);
 }
 
-/** Reads header and records. Throws StorageError `corrupt`, `otherMember`, `inconsistent` (no such file). */
+/**
+ * Reads header and records, whose payloads are views of the whole file's bytes. Throws StorageError `corrupt`,
+ * `otherMember`, `inconsistent` (no such file).
+ */
 export function readWalFile(files: Files, file: string, stamp: Stamp): WalContent {
   const bytes = files.read(file);
   if (bytes === undefined) throw new StorageError(StorageErrorKind.Inconsistent, `the log file ${file} is missing`);
@@ -317,6 +320,6 @@ function readRecord(bytes: Uint8Array, view: DataView, at: number, header: WalHe
   return {
     type: view.getUint32(at + 12, true),
     sequence: getUint64(view, at + 24),
-    payload: bytes.slice(at + WAL_RECORD_HEADER_BYTES, end),
+    payload: bytes.subarray(at + WAL_RECORD_HEADER_BYTES, end),
   };
 }

@@ -86,7 +86,9 @@ export function recoverWriteAheadLog(options: WriteAheadLogOptions, taken: numbe
   const contents = NAMES.map(name => readWalFile(options.files, path.join(options.directory, name), options.stamp));
   const newest = contents[0]!.header.generation > contents[1]!.header.generation ? 0 : 1;
   const inOrder = [contents[1 - newest]!, contents[newest]!];
-  const records = inOrder.flatMap(content => content.records).filter(record => record.sequence >= taken);
+  const waiting = inOrder.flatMap(content => content.records).filter(record => record.sequence >= taken);
+  // The log keeps entries for long, and a view would keep the whole file in memory.
+  const records = waiting.map(record => ({ ...record, payload: record.payload.slice() }));
   let next = taken;
   for (const record of records) {
     if (record.sequence !== next) throw missing(options.directory, next, record.sequence);

@@ -72,8 +72,11 @@ export class KeyTree {
   #leaves = 0;
   #root: number;
   #size = 0;
-  /** The slot that was inserted last. It only decides where leaves split. */
-  #lastInserted = -1;
+  /** The place behind the key that was inserted last, where the next one goes if keys arrive in order; -1: unknown. */
+  #nextLeaf = -1;
+  #nextAt = 0;
+  /** Whether the last key went to such a place. */
+  #isInOrder = false;
 
   constructor(table: KeyTable) {
     this.#table = table;
@@ -87,8 +90,10 @@ export class KeyTree {
 
   /** Adds a slot whose key is not in the tree. Its revisions count from the next `changed` on. */
   insert(slot: number, key: Uint8Array): void {
-    let leaf = this.#leafOf(key);
-    let at = this.#lowerBound(leaf, key);
+    const isNext = this.#isInOrder && this.#belongsAt(this.#nextLeaf, this.#nextAt, key);
+    let leaf = isNext ? this.#nextLeaf : this.#leafOf(key);
+    let at = isNext ? this.#nextAt : this.#lowerBound(leaf, key);
+    this.#isInOrder = leaf === this.#nextLeaf && at === this.#nextAt;
     if (this.#block(leaf)[this.#offset(leaf) + COUNT] === NODE_MAX) {
       leaf = this.#splitLeaf(leaf, at, key);
       at = this.#lowerBound(leaf, key);
@@ -105,7 +110,8 @@ export class KeyTree {
     block[offset + SLOTS + at] = slot;
     block[offset + COUNT] = count + 1;
     this.#table.setLeaf(slot, leaf);
-    this.#lastInserted = slot;
+    this.#nextLeaf = leaf;
+    this.#nextAt = at + 1;
     this.#size += 1;
   }
 
@@ -125,6 +131,8 @@ export class KeyTree {
     }
     block[offset + COUNT] = count;
     this.#size -= 1;
+    this.#nextLeaf = -1;
+    this.#isInOrder = false;
     if (count < NODE_SMALL) this.#join(leaf);
   }
 
@@ -223,6 +231,16 @@ export class KeyTree {
     return node;
   }
 
+  /** Whether `key` belongs at position `at` > 0 of a leaf. It takes two comparisons, and a search twenty. */
+  #belongsAt(leaf: number, at: number, key: Uint8Array): boolean {
+    const block = this.#block(leaf);
+    const offset = this.#offset(leaf);
+    if (this.#table.compareKey(block[offset + SLOTS + at - 1]!, key) > 0) return false;
+    if (at < block[offset + COUNT]!) return this.#table.compareKey(block[offset + SLOTS + at]!, key) > 0;
+    const upper = this.#separatorBehind(leaf);
+    return upper === undefined || compareBytes(key, upper) < 0;
+  }
+
   /** Position of the first slot of the leaf whose key is >= key. */
   #lowerBound(leaf: number, key: Uint8Array): number {
     const block = this.#block(leaf);
@@ -246,8 +264,8 @@ export class KeyTree {
     this.#save(leaf);
     const right = this.#newLeaf();
     const source = this.#block(leaf);
-    const followsLast = at > NODE_MAX >>> 1 && source[this.#offset(leaf) + SLOTS + at - 1] === this.#lastInserted;
-    const kept = followsLast || (at === NODE_MAX && this.#isRightmost(leaf)) ? at : NODE_MAX >>> 1;
+    const staysFull = (this.#isInOrder && at > NODE_MAX >>> 1) || (at === NODE_MAX && this.#isRightmost(leaf));
+    const kept = staysFull ? at : NODE_MAX >>> 1;
     const from = this.#offset(leaf) + SLOTS + kept;
     const target = this.#block(right);
     const to = this.#offset(right) + SLOTS;
@@ -378,10 +396,17 @@ export class KeyTree {
   }
 
   #isRightmost(node: number): boolean {
+    return this.#separatorBehind(node) === undefined;
+  }
+
+  /** The upper bound of a node's keys; undefined at the right edge of the tree. */
+  #separatorBehind(node: number): Uint8Array | undefined {
     for (let child = node; ; ) {
       const parent = this.#parent(child);
-      if (parent === NO_PARENT) return true;
-      if (this.#branch(parent).children.at(-1) !== child) return false;
+      if (parent === NO_PARENT) return undefined;
+      const { children, separators } = this.#branch(parent);
+      const at = children.indexOf(child);
+      if (at < separators.length) return separators[at];
       child = parent;
     }
   }

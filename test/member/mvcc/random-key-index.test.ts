@@ -93,6 +93,27 @@ test('keys that come in order fill their leaves, also before a greater key', () 
   index.check();
 });
 
+test('runs of ascending keys that cross other keys, and removals between them, keep the order', () => {
+  for (let seed = 1; seed <= fewOrMany(5, 50); seed += 1) {
+    const prng = new Prng(seed);
+    const index = new KeyIndex();
+    const model = new Set<string>();
+    for (let main = 1, number = 0, step = 1; main < 40_000; main += 2, number += step) {
+      if (prng.nextBelow(100) === 0) [number, step] = [prng.nextBelow(50_000), 1 + prng.nextBelow(20)];
+      const key = `key ${100_000 + number}`;
+      const slot = index.put(bytes(key), main, 0);
+      model.add(key);
+      if (prng.nextBelow(30) > 0) continue;
+      index.tombstone(slot, main + 1, 0);
+      compactKey(index, key, main + 2);
+      model.delete(key);
+    }
+    index.check();
+    const keys = index.slotsFrom(bytes(''), index.size).map(slot => textOf(index, slot));
+    assert.deepEqual(keys, [...model].sort(), `seed ${seed}`);
+  }
+});
+
 test('a key that is put very often keeps all its revisions, and gives the memory back', () => {
   const index = new KeyIndex();
   for (let main = 1; main <= 5_000; main += 1) index.put(bytes('hot'), main, main % 3);
