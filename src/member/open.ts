@@ -203,6 +203,7 @@ export function createImporter(open: OpenMember): StateImporter {
     generation: ++open.newestGeneration,
     stamp: open.stamp,
     mapSizeBytes: mapSizeBytes(open.boot),
+    pageBytes: open.state.store.pageBytes(),
   });
 }
 

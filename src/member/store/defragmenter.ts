@@ -86,7 +86,12 @@ export class Defragmenter {
     this.#files.remove(this.directory);
     const shortage = disk.shortageFor(options.directory, store.sizeInUseBytes());
     if (shortage !== undefined) throw new StorageError(StorageErrorKind.NoSpace, shortage);
-    this.#environment = disk.open({ what: 'state', directory: this.directory, mapSizeBytes });
+    this.#environment = disk.open({
+      what: 'state',
+      directory: this.directory,
+      mapSizeBytes,
+      pageBytes: store.pageBytes(),
+    });
     store.follow(keys => {
       for (const key of keys) this.#touched.push(key);
     });

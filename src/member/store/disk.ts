@@ -27,6 +27,8 @@ export interface EnvironmentOptions {
   readonly directory: string;
   /** The least size of the map. A file that has grown larger gets more. */
   readonly mapSizeBytes: number;
+  /** The page size of the environment that this one replaces. In other pages the same content could exceed the quota. */
+  readonly pageBytes?: number | undefined;
 }
 
 /** Returns false to stop the scan. The visitor may keep the key; the value is only valid during the call. */
@@ -80,6 +82,7 @@ export interface Environment {
   sizeBytes(): number;
   /** The size of the pages in use, which etcd calls dbSizeInUse. */
   sizeInUseBytes(): number;
+  pageBytes(): number;
   /** The number of keys. */
   entries(): number;
   /** How much clients may add before this is called again. Far less than there is room for. */

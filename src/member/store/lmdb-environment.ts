@@ -147,7 +147,7 @@ export class LmdbEnvironment implements Environment {
     this.directory = options.directory;
     this.#mapSizeBytes = options.mapSizeBytes;
     this.#room = new FileRoom(options.directory, path.join(options.directory, 'data.mdb'));
-    const pageSize = pageBytesFor(options);
+    const pageSize = options.pageBytes ?? pageBytesFor(options);
     const lmdbOptions = {
       path: options.directory,
       noSubdir: false,
@@ -267,6 +267,11 @@ export class LmdbEnvironment implements Environment {
   sizeInUseBytes(): number {
     this.#readStats();
     return this.#pagesInUse * this.#pageBytes;
+  }
+
+  pageBytes(): number {
+    this.#readStats();
+    return this.#pageBytes;
   }
 
   /** How many keys there are. */

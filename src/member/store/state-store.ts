@@ -485,6 +485,11 @@ export class StateStore {
     return this.#environment.sizeInUseBytes();
   }
 
+  /** The page size of the file. */
+  pageBytes(): number {
+    return this.#environment.pageBytes();
+  }
+
   /** The number of open views. */
   get heldViews(): number {
     return this.#environment.heldViews;

@@ -25,6 +25,8 @@ interface StateImporterOptions {
   readonly generation: number;
   readonly stamp: Stamp;
   readonly mapSizeBytes: number;
+  /** The page size of the state that is replaced. */
+  readonly pageBytes?: number;
 }
 
 const COMMIT_BYTES_MAX = 1 << 20;
@@ -53,9 +55,9 @@ export class StateImporter {
     this.generation = options.generation;
     this.#options = options;
     this.#target = stateDirectory(options.directory, options.generation);
-    const { disk, mapSizeBytes } = options;
+    const { disk, mapSizeBytes, pageBytes } = options;
     disk.files.remove(this.#target);
-    this.#environment = disk.open({ what: 'state', directory: this.#target, mapSizeBytes });
+    this.#environment = disk.open({ what: 'state', directory: this.#target, mapSizeBytes, pageBytes });
   }
 
   /**

@@ -144,6 +144,10 @@ export class SimulatedEnvironment implements Environment {
     return Math.max(this.#tree.pages, META_PAGES) * PAGE_BYTES;
   }
 
+  pageBytes(): number {
+    return PAGE_BYTES;
+  }
+
   sizeInUseBytes(): number {
     return this.#pagesInUse() * PAGE_BYTES;
   }

@@ -9,6 +9,7 @@ import { describe, test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
 import { Defragmenter, type DefragmenterOptions } from '../../../src/member/store/defragmenter.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
+import { mapSizeFor } from '../../../src/member/store/sizes.js';
 import { stateDirectory } from '../../../src/member/store/state-directory.js';
 import { StateStore, type Table } from '../../../src/member/store/state-store.js';
 import { StorageError } from '../../../src/member/store/storage-error.js';
@@ -66,6 +67,17 @@ function worn(directory: string, records: number, valueBytes = 400): StateStore 
 }
 
 describe('defragmentation', () => {
+  test('a file of small pages keeps them, for its values may need more room in large ones', async context => {
+    const directory = await temporaryDirectory(context);
+    const store = worn(directory, 500, 17_000);
+    const inUseBefore = store.sizeInUseBytes();
+    const defragmenter = defragmenterOf(store, directory, { mapSizeBytes: mapSizeFor(2 ** 31) });
+    while (defragmenter.step());
+    await store.adopt(defragmenter.finish()).close();
+    assert.ok(store.sizeInUseBytes() <= inUseBefore, `${store.sizeInUseBytes()} of ${inUseBefore} bytes`);
+    await store.close();
+  });
+
   test('the same content in the space it needs', async context => {
     const directory = await temporaryDirectory(context);
     const store = worn(directory, 20_000);
