@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 import { nameOf } from '../cluster-options.js';
 import { type ListenAddress, placeOf, type UrlOption } from '../listen-address.js';
 import { StartError } from '../start-error.js';
-import { randomPort, reservePort } from './ports.js';
+import { tryRandomPort } from './ports.js';
 
 const freePortAttempts = 20;
 /** How many ports above one in use are tried. */
@@ -34,16 +34,9 @@ export async function listenAt(address: ListenAddress, option: UrlOption, listen
 
 async function listenOnPort(host: string, { port, orNextFree }: ListenAddress, listen: Listen): Promise<void> {
   for (let attempt = 0; port === 0 && attempt < freePortAttempts; attempt += 1) {
-    const candidate = randomPort();
-    const reservation = await reservePort(candidate);
-    if (reservation === undefined) continue;
-    try {
-      return await listen(host, candidate);
-    } catch {
-      // The port is in use, so the next one is tried.
-    } finally {
-      reservation.release();
-    }
+    const reservation = await tryRandomPort(candidate => listen(host, candidate));
+    // From here on the listener holds the port.
+    if (reservation !== undefined) return reservation.release();
   }
   const last = orNextFree === true && port !== 0 ? Math.min(port + nextPortsMax, 65_535) : port;
   for (let next = port; ; next += 1) {

@@ -14,6 +14,7 @@ const chosenPorts = { from: 10_240, to: 32_768 } as const;
 
 /** Does not keep the process alive. */
 export interface PortReservation {
+  readonly port: number;
   release(): void;
 }
 
@@ -21,7 +22,7 @@ export interface PortReservation {
 export function reservePort(port: number): Promise<PortReservation | undefined> {
   return new Promise(resolve => {
     const socket = createSocket('udp4').unref();
-    const reservation = { release: () => void socket.close() };
+    const reservation = { port, release: () => void socket.close() };
     socket.on('error', (error: NodeJS.ErrnoException) => {
       // Where UDP is forbidden, ports are chosen without reservations.
       if (error.code !== 'EADDRINUSE') return resolve(reservation);
@@ -32,30 +33,34 @@ export function reservePort(port: number): Promise<PortReservation | undefined> 
   });
 }
 
-/** Any of the ports that are chosen from. It may be in use or reserved. */
-export function randomPort(): number {
-  return randomInt(chosenPorts.from, chosenPorts.to);
+/**
+ * Reserves a random port and calls `listen` with it. Resolves with the reservation, or with undefined if the port was
+ * reserved already or `listen` rejected.
+ */
+export async function tryRandomPort(listen: (port: number) => Promise<void>): Promise<PortReservation | undefined> {
+  const reservation = await reservePort(randomInt(chosenPorts.from, chosenPorts.to));
+  if (reservation === undefined) return undefined;
+  try {
+    await listen(reservation.port);
+    return reservation;
+  } catch {
+    reservation.release();
+    return undefined;
+  }
 }
 
 /** Free ports of 127.0.0.1, for servers that must be told where to listen. They stay reserved until the process ends. */
 export async function freePorts(count: number): Promise<number[]> {
   const ports = new Set<number>();
   while (ports.size < count) {
-    const port = randomPort();
-    const reservation = await reservePort(port);
-    if (reservation !== undefined && (await canListenOn(port))) ports.add(port);
-    else reservation?.release();
+    const reservation = await tryRandomPort(listenAndClose);
+    if (reservation !== undefined) ports.add(reservation.port);
   }
   return [...ports];
 }
 
-async function canListenOn(port: number): Promise<boolean> {
+async function listenAndClose(port: number): Promise<void> {
   const server = createServer().listen(port, '127.0.0.1');
-  try {
-    await once(server, 'listening');
-  } catch {
-    return false;
-  }
+  await once(server, 'listening');
   await once(server.close(), 'close');
-  return true;
 }
