@@ -147,7 +147,7 @@ export class LmdbEnvironment implements Environment {
     this.directory = options.directory;
     this.#mapSizeBytes = options.mapSizeBytes;
     this.#room = new FileRoom(options.directory, path.join(options.directory, 'data.mdb'));
-    const pageSize = options.pageBytes ?? pageBytesFor(options);
+    const pageSize = pageBytesFor(options);
     const lmdbOptions = {
       path: options.directory,
       noSubdir: false,

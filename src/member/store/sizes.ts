@@ -26,6 +26,7 @@ const LARGE_PAGE_BYTES = 16_384;
  * The page size of a new environment, or undefined for the system's; an existing one keeps its own. A value of more than
  * half a page gets whole pages to itself, so in pages of 4 KiB the usual objects of 2 to 5 KB take up to twice their size.
  */
-export function pageBytesFor({ what, mapSizeBytes }: EnvironmentOptions): number | undefined {
+export function pageBytesFor({ what, mapSizeBytes, pageBytes }: EnvironmentOptions): number | undefined {
+  if (pageBytes !== undefined) return pageBytes;
   return what === 'state' && mapSizeBytes > mapSizeFor(SMALL_QUOTA_BYTES) ? LARGE_PAGE_BYTES : undefined;
 }
