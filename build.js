@@ -41,8 +41,13 @@ const entries = [
     name => `src/testing/${name}`,
   ),
 ];
-/** What every start loads: these begin from bytecode (src/loader/code-cache.ts). */
-const cachedEntries = ['src/index', 'src/cli/main', 'workers/member'];
+/** What every start loads begins from bytecode (src/loader/code-cache.ts). A small file stands in the place of each. */
+const standIns = {
+  'src/index': 'src/loader/library-entry',
+  'src/cli/main': 'src/cli/entry',
+  'workers/member': 'src/loader/member-entry',
+};
+const cachedEntries = Object.keys(standIns);
 /**
  * comlink and jose come as ES modules only, which some test runners cannot load. lmdb and pino are some thirty files that
  * every start would have to find and compile.
@@ -133,11 +138,12 @@ async function bundle(entry, output = entry) {
 }
 
 async function bundleCached(entry) {
-  const [inputs] = await Promise.all([bundle(entry, `${entry}.bundle`), bundle('src/loader/entry', entry)]);
+  const [inputs] = await Promise.all([bundle(entry, `${entry}.bundle`), bundle(standIns[entry], entry)]);
   // One character beyond ASCII, in a comment or a pattern, makes every thread decode the whole file.
   const escaped = character => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
   const code = readFileSync(bundleOf(entry), 'utf8').replace(/[\u0080-\uffff]/g, escaped);
-  writeFileSync(bundleOf(entry), code);
+  // The code becomes the body of a function.
+  writeFileSync(bundleOf(entry), code.replace(/^#!/, '//'));
   // For an `import`, Node searches a CommonJS file for this list of its exports: in the bundle that took 0.1 s.
   const [exported = ''] = /^0 && \(module\.exports = [^;]*;\n/m.exec(code) ?? [];
   appendFileSync(join(library, `${entry}.js`), exported);

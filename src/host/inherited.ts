@@ -39,12 +39,11 @@ export interface Inherited {
 /** Node's options, and the environment without NODE_OPTIONS: for `new Worker`, piscina and `spawn`. */
 export function inherited(execArgv: readonly string[] = process.execArgv, environment = process.env): Inherited {
   const { NODE_OPTIONS: options = '', ...env } = environment;
-  const { tokens } = parseArgs({
-    args: [...wordsOf(options), ...execArgv],
-    options: { ...handedOn, ...preloads },
-    strict: false,
-    tokens: true,
-  });
+  const args = [...wordsOf(options), ...execArgv];
+  const { tokens } =
+    args.length === 0
+      ? { tokens: [] }
+      : parseArgs({ args, options: { ...handedOn, ...preloads }, strict: false, tokens: true });
   const kept = process.sourceMapsEnabled ? ['--enable-source-maps'] : [];
   for (const token of tokens) {
     if (token.kind !== 'option') continue;

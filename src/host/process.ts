@@ -9,8 +9,9 @@
  * The clusters then end as by kill -9, and what was acknowledged is on disk. The process only waits until every member
  * is between two turns (transport/store-gate.ts), and removes the directories of ephemeral clusters.
  */
-import loadLmdbAddon from '../loader/lmdb-addon.js';
-import { StoreGate } from '../transport/store-gate.js';
+import { getEnvironmentData } from 'node:worker_threads';
+import loadLmdbAddon, { lmdbAddonKey } from '../loader/lmdb-addon.js';
+import { StoreGate, storeGateKey } from '../transport/store-gate.js';
 import { StartError } from './start-error.js';
 
 /** Node's longest timer. */
@@ -50,18 +51,19 @@ const stores = StoreGate.forThreads();
 const cleanUps = new Set<() => void>();
 
 /**
- * To be called before a thread starts that will open a store: it then knows the gate, and where lmdb's addon is. Throws
- * StartError if that cannot be loaded.
+ * To be called before a thread starts that will open a store: it then knows the gate, and where lmdb's addon is. Returns
+ * these environment data, for a thread that has started already. Throws StartError if the addon cannot be loaded.
  *
  * The host never opens a store, but it holds the addon. Otherwise that would be unloaded when the last thread that uses it
  * ends, and late finalizers of a restarted member would jump into unmapped memory.
  */
-export function prepareStoreThreads(): void {
+export function prepareStoreThreads(): ReadonlyMap<string, unknown> {
   try {
     loadLmdbAddon();
   } catch (cause) {
     throw new StartError(`cannot load lmdb: ${(cause as Error).message.split('\n')[0]}`, { cause });
   }
+  return new Map([storeGateKey, lmdbAddonKey].map(key => [key, getEnvironmentData(key)]));
 }
 
 /**

@@ -11,7 +11,8 @@ import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 /** Equal to package.json's (a test compares them). */
 export const lmdbVersion = '3.5.6';
 
-const key = `kvorum: addon of lmdb ${lmdbVersion}`;
+/** The name of the addon's path in the environment data. */
+export const lmdbAddonKey = `kvorum: addon of lmdb ${lmdbVersion}`;
 
 /**
  * Loads the addon, and tells the threads that this one starts from now on where it is. Throws an error of one line if
@@ -19,8 +20,8 @@ const key = `kvorum: addon of lmdb ${lmdbVersion}`;
  */
 export default function loadLmdbAddon(): unknown {
   const load = createRequire(import.meta.url);
-  const path = (getEnvironmentData(key) as string | undefined) ?? findAddon(load.resolve('lmdb'));
-  setEnvironmentData(key, path);
+  const path = (getEnvironmentData(lmdbAddonKey) as string | undefined) ?? findAddon(load.resolve('lmdb'));
+  setEnvironmentData(lmdbAddonKey, path);
   return load(path);
 }
 

@@ -11,7 +11,7 @@
  * For a new format, raise FORMAT_VERSION (base/format.ts), add the step from the previous format to the end of the
  * list, and keep the tests of all older formats.
  */
-import * as path from 'node:path';
+import { join } from 'node:path';
 import { assert } from '../base/assert.js';
 import { currentFolder, formatFolder, type Stamp, UNFINISHED_FOLDER } from '../base/format.js';
 import type { Files } from './store/files.js';
@@ -38,8 +38,8 @@ export function migrateDirectory(
   expected: Stamp,
   steps: readonly Migration[] = migrations,
 ): string {
-  const unfinished = path.join(directory, UNFINISHED_FOLDER);
-  let current = path.join(directory, currentFolder(files.list(directory)));
+  const unfinished = join(directory, UNFINISHED_FOLDER);
+  let current = join(directory, currentFolder(files.list(directory)));
   let stamp = inspectStamp(files, current);
   if (stamp !== undefined) checkOwner(expected, stamp, current);
   removeFormer(directory, current, files);
@@ -51,7 +51,7 @@ export function migrateDirectory(
     migrate(current, unfinished, stamp);
     const made = inspectStamp(files, unfinished);
     assert(made?.formatVersion === next.formatVersion, 'a migration leaves a whole directory');
-    current = path.join(directory, formatFolder(next.formatVersion));
+    current = join(directory, formatFolder(next.formatVersion));
     files.rename(unfinished, current);
     files.syncDirectory(directory);
     removeFormer(directory, current, files);
@@ -63,7 +63,7 @@ export function migrateDirectory(
 /** Removes what a migration has left, finished or not. */
 function removeFormer(directory: string, current: string, files: Files): void {
   for (const name of files.list(directory)) {
-    const isFormer = current !== directory && path.join(directory, name) !== current;
-    if (isFormer || name === UNFINISHED_FOLDER) files.remove(path.join(directory, name));
+    const isFormer = current !== directory && join(directory, name) !== current;
+    if (isFormer || name === UNFINISHED_FOLDER) files.remove(join(directory, name));
   }
 }

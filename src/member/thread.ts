@@ -6,7 +6,6 @@
  *
  * Nothing is committed after a crash or a failure: what is durable is correct, and the rest is lost.
  */
-import { getHeapStatistics } from 'node:v8';
 import { isMainThread, parentPort } from 'node:worker_threads';
 import * as Comlink from 'comlink/dist/esm/comlink.mjs';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
@@ -36,7 +35,7 @@ export function runMemberThread(): void {
       if (failure !== undefined) throw failure;
     },
     isLight() {
-      const { total_heap_size: heapBytes, external_memory: bufferBytes } = getHeapStatistics();
+      const { heapTotal: heapBytes, external: bufferBytes } = process.memoryUsage();
       return heapBytes + bufferBytes <= keptHeapBytesMax;
     },
     end: () => process.exit(0),

@@ -15,7 +15,8 @@ import { assert } from '../base/assert.js';
 
 /** The state is how many are inside, and this bit once the gate is shut. */
 const SHUT = 1 << 30;
-const key = 'kvorum store gate';
+/** The gate's name in the environment data. */
+export const storeGateKey = 'kvorum store gate';
 
 export class StoreGate {
   /** The state, and a cell on which to wait for ever. */
@@ -28,13 +29,13 @@ export class StoreGate {
   /** A new gate for the threads that this one starts from now on. */
   static forThreads(): StoreGate {
     const memory = new SharedArrayBuffer(8);
-    setEnvironmentData(key, memory);
+    setEnvironmentData(storeGateKey, memory);
     return new StoreGate(memory);
   }
 
   /** The gate of whoever started this thread; without one a gate that is always open. */
   static ofThisThread(): StoreGate {
-    const memory = getEnvironmentData(key);
+    const memory = getEnvironmentData(storeGateKey);
     return new StoreGate(memory instanceof SharedArrayBuffer ? memory : new SharedArrayBuffer(8));
   }
 

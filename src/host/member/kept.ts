@@ -11,16 +11,15 @@
  * Invariant: what is kept is not in use. A thread is only kept if its members have closed their files and none has
  * failed, and a ring only when the members at both ends have ended.
  */
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import * as Comlink from 'comlink';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
 import { assert } from '../../base/assert.js';
 import type { RemoteMemberControl, ThreadControl } from '../../transport/control.js';
 import { clearLink, createLink, type LinkBuffers, ringBytes } from '../../transport/layout.js';
-import { bundledPath } from '../bundled.js';
-import { inherited } from '../inherited.js';
 import { prepareStoreThreads } from '../process.js';
 import { endV8Tuning } from '../v8-tuning.js';
+import { takeWorker } from './worker.js';
 
 /** The threads of the largest cluster. */
 const threadsMax = 7;
@@ -40,9 +39,14 @@ export class Thread {
   #isSpoiled = false;
 
   constructor(position: number) {
-    prepareStoreThreads();
     endV8Tuning();
-    const worker = new Worker(bundledPath('workers/member.js'), { name: `kvorum-${position + 1}`, ...inherited() });
+    const worker = takeWorker(position);
+    try {
+      worker.postMessage(prepareStoreThreads());
+    } catch (error) {
+      void worker.terminate();
+      throw error;
+    }
     this.#worker = worker;
     let failure: Error | undefined;
     worker.on('error', error => {

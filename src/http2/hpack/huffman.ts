@@ -120,8 +120,7 @@ function canonicalCodes(): Uint32Array {
   let code = 0;
   for (let bits = 1; bits <= codeBitsMax; bits += 1) {
     code *= 2;
-    for (let symbol = 0; symbol < codeBits.length; symbol += 1) {
-      if (codeBits[symbol] !== bits) continue;
+    for (let symbol = codeBits.indexOf(bits); symbol >= 0; symbol = codeBits.indexOf(bits, symbol + 1)) {
       result[symbol] = code;
       code += 1;
     }

@@ -8,7 +8,7 @@
  *
  * After a crash between these steps, the next open completes the directory.
  */
-import * as path from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Disk } from '../store/disk.js';
 import { writeFileDurably } from '../store/files.js';
 import { checkStamp, encodeStamp, inspectStamp, STAMP_FILE, type Stamp } from '../store/stamp.js';
@@ -63,7 +63,7 @@ export function openLog(options: RaftLogOptions): OpenedLog {
   if (mirror !== undefined) checkStamp(stamp, mirror, directory);
   const environment = LogEnvironment.open(disk, {
     what: 'log',
-    directory: path.join(directory, LOG_DIRECTORY),
+    directory: join(directory, LOG_DIRECTORY),
     mapSizeBytes: options.mapSizeBytes ?? MAP_SIZE_BYTES_DEFAULT,
   });
   try {
@@ -90,8 +90,8 @@ export function openLog(options: RaftLogOptions): OpenedLog {
 function completeCreation(environment: LogEnvironment, found: LogMeta | undefined, wal: WriteAheadLogOptions): void {
   if (found === undefined) {
     environment.commit(emptyMeta(wal.stamp), { remove: [], append: [] });
-    wal.files.syncDirectory(path.join(wal.directory, LOG_DIRECTORY));
-    wal.files.syncDirectory(path.dirname(wal.directory));
+    wal.files.syncDirectory(join(wal.directory, LOG_DIRECTORY));
+    wal.files.syncDirectory(dirname(wal.directory));
   }
   const names = wal.files.list(wal.directory);
   const walIsComplete = names.includes('wal-0') && names.includes('wal-1');
@@ -99,7 +99,7 @@ function completeCreation(environment: LogEnvironment, found: LogMeta | undefine
     removeWriteAheadLog(wal.files, wal.directory);
     createWriteAheadLog(wal);
   }
-  writeFileDurably(wal.files, path.join(wal.directory, STAMP_FILE), encodeStamp(wal.stamp));
+  writeFileDurably(wal.files, join(wal.directory, STAMP_FILE), encodeStamp(wal.stamp));
 }
 
 function lost(directory: string): StorageError {

@@ -11,7 +11,7 @@
  * Invariants, checked at open: the records from `taken` on have no gaps across both files, and the older file reaches
  * up to the newer one's first sequence. Anything else means that acknowledged records are damaged, and is reported.
  */
-import * as path from 'node:path';
+import { join } from 'node:path';
 import { assert } from '../../base/assert.js';
 import type { Files } from '../store/files.js';
 import type { Stamp } from '../store/stamp.js';
@@ -52,7 +52,7 @@ export function createWriteAheadLog(options: WriteAheadLogOptions): void {
   const fileBytes = Math.min(FILE_BYTES_INITIAL, fileBytesMax);
   NAMES.forEach((name, at) => {
     const header = { generation: at + 1, seed: newSeed(), firstSequence: 1 };
-    createWalFile(files, path.join(directory, name), stamp, header, fileBytes);
+    createWalFile(files, join(directory, name), stamp, header, fileBytes);
   });
   files.syncDirectory(directory);
 }
@@ -60,8 +60,8 @@ export function createWriteAheadLog(options: WriteAheadLogOptions): void {
 /** Removes both files, including unfinished ones. */
 export function removeWriteAheadLog(files: Files, directory: string): void {
   for (const name of NAMES) {
-    files.remove(path.join(directory, name));
-    files.remove(path.join(directory, `${name}.new`));
+    files.remove(join(directory, name));
+    files.remove(join(directory, `${name}.new`));
   }
 }
 
@@ -83,7 +83,7 @@ export interface Recovered {
  * acknowledged records are damaged or missing, and `inconsistent` if a file is missing.
  */
 export function recoverWriteAheadLog(options: WriteAheadLogOptions, taken: number): Recovered {
-  const contents = NAMES.map(name => readWalFile(options.files, path.join(options.directory, name), options.stamp));
+  const contents = NAMES.map(name => readWalFile(options.files, join(options.directory, name), options.stamp));
   const newest = contents[0]!.header.generation > contents[1]!.header.generation ? 0 : 1;
   const inOrder = [contents[1 - newest]!, contents[newest]!];
   const waiting = inOrder.flatMap(content => content.records).filter(record => record.sequence >= taken);
@@ -125,7 +125,7 @@ export class WriteAheadLog {
     this.#taken = taken;
     this.#fileBytesMax = options.fileBytesMax;
     this.#wals = NAMES.map((name, at) => {
-      const file = path.join(options.directory, name);
+      const file = join(options.directory, name);
       return new WalFile(options.files, file, options.stamp, recovered.files[at]!.fileBytes, options.wrote);
     });
     this.#lastSequences = recovered.files.map(file => file.lastSequence);

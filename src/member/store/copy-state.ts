@@ -2,8 +2,8 @@
  * Copies the state of a member for another member: the same content with another stamp, and with its image of the key
  * index.
  */
-import * as fs from 'node:fs';
-import * as path from 'node:path';
+import { closeSync, constants, copyFileSync, fsyncSync, mkdirSync, openSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { lmdbDisk, lmdbDiskUnsynced } from './lmdb-disk.js';
 import { encodeStamp, type Stamp } from './stamp.js';
 import { STAMP_KEY } from './tables.js';
@@ -20,11 +20,11 @@ export interface CopyStateOptions {
 
 /** On return the copy is on disk. Throws StorageError `io`, and errors of the operating system. */
 export function copyState({ from, to, stamp, mapSizeBytes, durable }: CopyStateOptions): void {
-  fs.mkdirSync(to, { recursive: true, mode: 0o700 });
-  for (const name of fs.readdirSync(from)) {
+  mkdirSync(to, { recursive: true, mode: 0o700 });
+  for (const name of readdirSync(from)) {
     if (name === 'lock.mdb') continue;
-    const target = path.join(to, name);
-    fs.copyFileSync(path.join(from, name), target, fs.constants.COPYFILE_EXCL | fs.constants.COPYFILE_FICLONE);
+    const target = join(to, name);
+    copyFileSync(join(from, name), target, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
     if (durable) syncFile(target);
   }
   const disk = durable ? lmdbDisk : lmdbDiskUnsynced;
@@ -38,10 +38,10 @@ export function copyState({ from, to, stamp, mapSizeBytes, durable }: CopyStateO
 }
 
 function syncFile(target: string): void {
-  const descriptor = fs.openSync(target, 'r');
+  const descriptor = openSync(target, 'r');
   try {
-    fs.fsyncSync(descriptor);
+    fsyncSync(descriptor);
   } finally {
-    fs.closeSync(descriptor);
+    closeSync(descriptor);
   }
 }

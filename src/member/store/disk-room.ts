@@ -14,7 +14,7 @@
  *
  * The margins cover what six environments and the write-ahead files of three members may write at the same time.
  */
-import * as fs from 'node:fs';
+import { closeSync, fstatSync, ftruncateSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
 
 const MEBIBYTE = 2 ** 20;
 const PLENTY_BYTES = 1024 * MEBIBYTE;
@@ -30,7 +30,7 @@ const NO_ROOM = new Set(['ENOSPC', 'EDQUOT']);
 /** The free bytes for this process on the disk of a directory. Infinity if the system does not report them. */
 function freeBytes(directory: string): number {
   try {
-    const { bavail, bfree, blocks, bsize } = fs.statfsSync(directory);
+    const { bavail, bfree, blocks, bsize } = statfsSync(directory);
     // Root may use the reserved blocks. If it may not after all, writing the zeros fails.
     return blocks === 0 ? Number.POSITIVE_INFINITY : (process.geteuid?.() === 0 ? bfree : bavail) * bsize;
   } catch {
@@ -88,17 +88,17 @@ export class FileRoom {
   }
 
   close(): void {
-    if (this.#handle !== undefined) fs.closeSync(this.#handle);
+    if (this.#handle !== undefined) closeSync(this.#handle);
     this.#handle = undefined;
   }
 
   #hold(endBytes: number): boolean {
     if (endBytes <= this.#heldBytes) return true;
-    this.#handle ??= fs.openSync(this.#file, 'r+');
-    const from = fs.fstatSync(this.#handle).size;
+    this.#handle ??= openSync(this.#file, 'r+');
+    const from = fstatSync(this.#handle).size;
     const to = Math.ceil(endBytes / STEP_BYTES) * STEP_BYTES;
     if (from < to && !writeZeros(this.#handle, from, to)) {
-      fs.ftruncateSync(this.#handle, from);
+      ftruncateSync(this.#handle, from);
       return false;
     }
     this.#heldBytes = Math.max(from, to);
@@ -108,13 +108,13 @@ export class FileRoom {
 
 /** Creates a file of `bytes` zeros with all its blocks. Returns false, and leaves no file, if there was no room. */
 export function makeWholeFile(file: string, bytes: number): boolean {
-  const handle = fs.openSync(file, 'w', 0o600);
+  const handle = openSync(file, 'w', 0o600);
   try {
     if (writeZeros(handle, 0, bytes)) return true;
   } finally {
-    fs.closeSync(handle);
+    closeSync(handle);
   }
-  fs.rmSync(file);
+  rmSync(file);
   return false;
 }
 
@@ -122,7 +122,7 @@ export function makeWholeFile(file: string, bytes: number): boolean {
 function writeZeros(handle: number, from: number, to: number): boolean {
   const zeros = new Uint8Array(Math.min(to - from, MEBIBYTE));
   try {
-    for (let at = from; at < to; ) at += fs.writeSync(handle, zeros, 0, Math.min(zeros.length, to - at), at);
+    for (let at = from; at < to; ) at += writeSync(handle, zeros, 0, Math.min(zeros.length, to - at), at);
     return true;
   } catch (error) {
     if (NO_ROOM.has((error as NodeJS.ErrnoException).code ?? '')) return false;

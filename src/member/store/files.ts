@@ -2,8 +2,19 @@
  * The few file operations that durability depends on. They are behind an interface so that tests can make them fail,
  * delay, tear or forget data. All are synchronous, as in disk.ts.
  */
-import * as fs from 'node:fs';
-import * as path from 'node:path';
+import {
+  closeSync,
+  fdatasyncSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeSync,
+} from 'node:fs';
+import { dirname } from 'node:path';
 
 export interface Files {
   /** Opens a file for reading and writing; `create` creates or truncates it. Returns a handle. */
@@ -27,26 +38,26 @@ export interface Files {
 
 /** The real disk. */
 export const nodeFiles: Files = {
-  open: (file, create) => fs.openSync(file, create ? 'w+' : 'r+', 0o600),
-  write: (handle, bytes, length, position) => fs.writeSync(handle, bytes, 0, length, position),
-  datasync: handle => fs.fdatasyncSync(handle),
-  close: handle => fs.closeSync(handle),
-  read: file => unlessMissing(() => plainBytes(fs.readFileSync(file)), undefined),
-  rename: (from, to) => fs.renameSync(from, to),
+  open: (file, create) => openSync(file, create ? 'w+' : 'r+', 0o600),
+  write: (handle, bytes, length, position) => writeSync(handle, bytes, 0, length, position),
+  datasync: handle => fdatasyncSync(handle),
+  close: handle => closeSync(handle),
+  read: file => unlessMissing(() => plainBytes(readFileSync(file)), undefined),
+  rename: (from, to) => renameSync(from, to),
   syncDirectory: directory => {
     if (process.platform === 'win32') return; // directories cannot be opened there; NTFS journals their changes
-    const handle = fs.openSync(directory, 'r');
+    const handle = openSync(directory, 'r');
     try {
-      fs.fsyncSync(handle);
+      fsyncSync(handle);
     } finally {
-      fs.closeSync(handle);
+      closeSync(handle);
     }
   },
   makeDirectory: directory => {
-    fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
   },
-  list: directory => unlessMissing(() => fs.readdirSync(directory), []),
-  remove: target => fs.rmSync(target, { recursive: true, force: true }),
+  list: directory => unlessMissing(() => readdirSync(directory), []),
+  remove: target => rmSync(target, { recursive: true, force: true }),
 };
 
 /** The real disk without syncs, for data that may be lost with the machine. */
@@ -64,7 +75,7 @@ export function writeFileDurably(files: Files, file: string, bytes: Uint8Array):
     files.close(handle);
   }
   files.rename(temporary, file);
-  files.syncDirectory(path.dirname(file));
+  files.syncDirectory(dirname(file));
 }
 
 /** The same memory as a plain Uint8Array. */

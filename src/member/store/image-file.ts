@@ -7,7 +7,7 @@
  * power cut, newer than the state or from another state is therefore ignored. Releases without images name none. The
  * file is not synced, because it is only a cache: without it a start reads all records.
  */
-import * as path from 'node:path';
+import { join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
 import type { Files } from './files.js';
 
@@ -34,7 +34,7 @@ export class ImageFile {
   constructor(files: Files, directory: string) {
     this.#files = files;
     this.#directory = directory;
-    this.#handle = files.open(path.join(directory, UNFINISHED), true);
+    this.#handle = files.open(join(directory, UNFINISHED), true);
   }
 
   write(piece: Uint8Array): void {
@@ -50,20 +50,20 @@ export class ImageFile {
   finish(revision: number): ImageName {
     this.#files.close(this.#handle);
     const name = { revision, bytes: this.#bytes, checksum: this.#checksum };
-    this.#files.rename(path.join(this.#directory, UNFINISHED), path.join(this.#directory, fileOf(name)));
+    this.#files.rename(join(this.#directory, UNFINISHED), join(this.#directory, fileOf(name)));
     return name;
   }
 
   abandon(): void {
     this.#files.close(this.#handle);
-    this.#files.remove(path.join(this.#directory, UNFINISHED));
+    this.#files.remove(join(this.#directory, UNFINISHED));
   }
 }
 
 /** The bytes of an image, as an array with its own memory. Undefined if the file is missing, unreadable or damaged. */
 export function readImageFile(files: Files, directory: string, name: ImageName): Uint8Array | undefined {
   try {
-    const bytes = files.read(path.join(directory, fileOf(name)));
+    const bytes = files.read(join(directory, fileOf(name)));
     return bytes?.length === name.bytes && crc32c(bytes) === name.checksum ? bytes : undefined;
   } catch {
     return undefined;
@@ -74,7 +74,7 @@ export function readImageFile(files: Files, directory: string, name: ImageName):
 export function removeOtherImages(files: Files, directory: string, name: ImageName | undefined): void {
   const kept = name === undefined ? undefined : fileOf(name);
   for (const file of files.list(directory)) {
-    if (file.startsWith(PREFIX) && file !== kept) files.remove(path.join(directory, file));
+    if (file.startsWith(PREFIX) && file !== kept) files.remove(join(directory, file));
   }
 }
 

@@ -16,8 +16,8 @@
  * of the failed one are gone. A process has one LmdbEnvironment for each file, and awaits close() before it opens the
  * file again. A thread with an open environment is never terminated from outside.
  */
-import * as fs from 'node:fs';
-import * as path from 'node:path';
+import { closeSync, existsSync, mkdirSync, openSync, readSync, rmSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { open, type RootDatabase } from 'lmdb';
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
@@ -69,21 +69,21 @@ const META_BYTES = 160;
  * transaction is removed.
  */
 function removeUnborn(directory: string): void {
-  const file = path.join(directory, 'data.mdb');
-  if (!fs.existsSync(file)) return;
+  const file = join(directory, 'data.mdb');
+  if (!existsSync(file)) return;
   const page = Buffer.alloc(META_BYTES);
-  const descriptor = fs.openSync(file, 'r');
+  const descriptor = openSync(file, 'r');
   try {
     for (const offset of META_OFFSETS) {
-      const read = fs.readSync(descriptor, page, 0, META_BYTES, offset);
+      const read = readSync(descriptor, page, 0, META_BYTES, offset);
       const isMeta = read === META_BYTES && page.readUInt32LE(META_MAGIC.at) === META_MAGIC.value;
       if (isMeta && page.readBigUInt64LE(META_TRANSACTION_AT) > 0n) return;
     }
   } finally {
-    fs.closeSync(descriptor);
+    closeSync(descriptor);
   }
-  fs.rmSync(file);
-  fs.rmSync(path.join(directory, 'lock.mdb'), { force: true });
+  rmSync(file);
+  rmSync(join(directory, 'lock.mdb'), { force: true });
 }
 
 /**
@@ -91,11 +91,11 @@ function removeUnborn(directory: string): void {
  * which ends the process on a full disk. Nobody else may have the environment open.
  */
 function makeLockFile(directory: string): boolean {
-  const file = path.join(directory, 'lock.mdb');
-  const found = fs.statSync(file, { throwIfNoEntry: false });
+  const file = join(directory, 'lock.mdb');
+  const found = statSync(file, { throwIfNoEntry: false });
   const isWhole = found !== undefined && found.size >= LOCK_FILE_BYTES && found.blocks * 512 >= found.size;
   if (isWhole) return true;
-  fs.rmSync(file, { force: true });
+  rmSync(file, { force: true });
   return makeWholeFile(file, LOCK_FILE_BYTES);
 }
 
@@ -126,8 +126,8 @@ export class LmdbEnvironment implements Environment {
     const { what, directory, mapSizeBytes } = options;
     try {
       removeUnborn(directory);
-      fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
-      const file = fs.statSync(path.join(directory, 'data.mdb'), { throwIfNoEntry: false });
+      mkdirSync(directory, { recursive: true, mode: 0o700 });
+      const file = statSync(join(directory, 'data.mdb'), { throwIfNoEntry: false });
       const shortage = file === undefined ? shortageFor(directory, NEW_ENVIRONMENT_BYTES) : undefined;
       if (shortage !== undefined) throw new StorageError(StorageErrorKind.NoSpace, shortage);
       if (!makeLockFile(directory)) {
@@ -146,7 +146,7 @@ export class LmdbEnvironment implements Environment {
     this.#what = options.what;
     this.directory = options.directory;
     this.#mapSizeBytes = options.mapSizeBytes;
-    this.#room = new FileRoom(options.directory, path.join(options.directory, 'data.mdb'));
+    this.#room = new FileRoom(options.directory, join(options.directory, 'data.mdb'));
     const pageSize = pageBytesFor(options);
     const lmdbOptions = {
       path: options.directory,
@@ -308,7 +308,7 @@ export class LmdbEnvironment implements Environment {
 
   /** Closes it for good, and removes its directory as soon as nobody holds a view. */
   discard(): void {
-    const remove = () => fs.rmSync(this.directory, { recursive: true, force: true });
+    const remove = () => rmSync(this.directory, { recursive: true, force: true });
     const closed = this.close();
     if (this.#views === 0) remove();
     else void closed.then(remove);

@@ -6,7 +6,7 @@
  *
  * Invariant: if the file `stamp` exists, the log of that directory was created completely.
  */
-import * as path from 'node:path';
+import { join } from 'node:path';
 import { decodeStamp as decode, STAMP_FILE, type Stamp, type StampFault, stampFault } from '../../base/format.js';
 import type { Files } from './files.js';
 import { StorageError, StorageErrorKind } from './storage-error.js';
@@ -18,7 +18,7 @@ export { encodeStamp, FORMAT_VERSION, STAMP_BYTES, STAMP_FILE, type Stamp } from
  * first creation did not finish. Throws StorageError `corrupt` if the file is damaged.
  */
 export function inspectStamp(files: Files, directory: string): Stamp | undefined {
-  const file = path.join(directory, STAMP_FILE);
+  const file = join(directory, STAMP_FILE);
   const bytes = files.read(file);
   return bytes === undefined ? undefined : decodeStamp(bytes, file);
 }

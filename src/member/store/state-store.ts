@@ -18,7 +18,7 @@
  * Invariants: appliedIndex increases. The revisions of records ascend. Every value that is read has passed its
  * checksum. After a failed commit the store refuses every use. A commit without room has not failed.
  */
-import * as path from 'node:path';
+import { dirname } from 'node:path';
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
 import type { RecordVisitor, Revision } from '../mvcc/storage.js';
@@ -600,7 +600,7 @@ function createState(environment: Environment, directory: string, stamp: Stamp, 
     writer.put(APPLIED_KEY, encodeApplied({ index: 0, term: 0 }));
   });
   files.syncDirectory(directory);
-  files.syncDirectory(path.dirname(directory));
+  files.syncDirectory(dirname(directory));
 }
 
 /** A table that a newer release has added would be ignored silently, with all the users in it, for example. */
