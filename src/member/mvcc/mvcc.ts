@@ -58,6 +58,7 @@ export class Mvcc {
   #finishedCompactRevision = NEVER_COMPACTED;
   /** The newest revision in the image from which the index was restored; 0 without one. */
   readonly imageRevision: number;
+  #addedRecords = 0;
   #listsRemoved = false;
   #writing = false;
   /** The number of changes in the current write. */
@@ -97,6 +98,11 @@ export class Mvcc {
     return this.#changes > 0 ? this.#currentRevision + 1 : this.#currentRevision;
   }
 
+  /** How many records were added to the index that the image had, at the start and since. Compactions do not lower it. */
+  get addedRecords(): number {
+    return this.#addedRecords;
+  }
+
   /** Number of changes so far in the write under way. */
   get changes(): number {
     return this.#changes;
@@ -115,6 +121,7 @@ export class Mvcc {
     this.#writing = false;
     if (this.#operations > 1) this.#cells.add(Scalar.txns);
     if (this.#changes > 0) this.#currentRevision += 1;
+    this.#addedRecords += this.#changes;
     this.#changes = 0;
     return this.#currentRevision;
   }
@@ -239,6 +246,7 @@ export class Mvcc {
     const slots = new Set<number>();
     this.storage.scanRecords({ main: revision + 1, sub: 0 }, (_main, _sub, _tombstone, value) => {
       slots.add(this.index.find(recordKey(value)));
+      this.#addedRecords -= 1;
       return true;
     });
     this.storage.rollBack(revision);
@@ -281,6 +289,7 @@ export class Mvcc {
     let newest = revision;
     this.storage.scanRecords({ main: revision === 0 ? 0 : revision + 1, sub: 0 }, (main, sub, tombstone, value) => {
       newest = main;
+      this.#addedRecords += 1;
       if (tombstone) {
         const slot = this.index.restoreTombstone(recordKey(value), main, sub);
         this.#attachments.attach(slot, 0n);

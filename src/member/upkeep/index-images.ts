@@ -4,8 +4,8 @@
  *   due ─> begun at the end of a turn ─> a slice each turn ─> a commit names the new image ─> the former image is removed
  *
  * An image is due when a start would have to read many records that are newer than the last image. Writing an image
- * costs about as much as reading a tenth of the records. Under load one is written every ten seconds at most; else when
- * writes have paused for a second, and when the member stops.
+ * costs about as much as reading a fiftieth of the records. Under load one is written every ten seconds, or sooner if
+ * records come fast; else when writes have paused for a second, and when the member stops.
  *
  * Only the duration of a start depends on images. Throw-away clusters write none, and none is written while disk space
  * is short.
@@ -23,10 +23,15 @@ import type { StateStore } from '../store/state-store.js';
  */
 const bytesPerTurn = 2 ** 20;
 const bytesPerPiece = 2 ** 12;
+/** A turn that has added many records copies more, so that the image is not out of date when it is complete. */
+const bytesPerRecord = 2 ** 12;
+const bytesPerTurnMax = 2 ** 22;
 /** An image is written only if this many records, and this share of all records, are newer than the last one. */
 const recordsMin = 5_000;
 const recordsShareMin = 1 / 16;
 const intervalMs = 10_000;
+/** So many records end an interval early. A start reads them in a quarter of a second. */
+const intervalRecords = 50_000;
 const pauseMs = 1_000;
 
 interface Copying {
@@ -45,8 +50,9 @@ export class IndexImages {
   #copying: Copying | undefined;
   /** When the next image may begin. */
   #dueMs: number | undefined;
-  /** The revision that was seen last, and when its pause makes an image due. */
-  #revision = 0;
+  /** Mvcc.addedRecords when the named image was begun, at the last attempt or the start, and in the last turn. */
+  #records = { named: 0, begun: 0, seen: 0 };
+  /** When the pause since the last record makes an image due. */
   #pausedMs = Number.POSITIVE_INFINITY;
 
   constructor(host: HostLink, open: OpenMember) {
@@ -59,15 +65,18 @@ export class IndexImages {
     if (!this.#open.disk.durable) return false;
     this.#follow();
     this.#dueMs ??= nowMs + intervalMs;
-    const { currentRevision } = this.#open.state.applier.mvcc;
-    if (currentRevision !== this.#revision) this.#pausedMs = nowMs + pauseMs;
-    this.#revision = currentRevision;
-    if (this.#copying === undefined && nowMs >= Math.min(this.#dueMs, this.#pausedMs) && this.#isWorthIt()) {
+    const { addedRecords } = this.#open.state.applier.mvcc;
+    const newRecords = Math.abs(addedRecords - this.#records.seen);
+    this.#records.seen = addedRecords;
+    if (newRecords > 0) this.#pausedMs = nowMs + pauseMs;
+    const isDue =
+      nowMs >= Math.min(this.#dueMs, this.#pausedMs) || addedRecords - this.#records.begun >= intervalRecords;
+    if (this.#copying === undefined && isDue && this.#isWorthIt()) {
       this.#dueMs = nowMs + intervalMs;
       this.#pausedMs = Number.POSITIVE_INFINITY;
       this.#begin();
     }
-    return this.#copy(bytesPerTurn);
+    return this.#copy(Math.min(bytesPerTurn + newRecords * bytesPerRecord, bytesPerTurnMax));
   }
 
   /** Called when the member stops and everything is committed: writes an image if it is worth it. */
@@ -102,6 +111,7 @@ export class IndexImages {
     const isRead = applier.mvcc.imageRevision > 0;
     if (store !== this.#store && !isRead) this.#sayWhatWasRead(store);
     removeOtherImages(disk.files, directory, isRead ? store.image : undefined);
+    if (store !== this.#store) this.#records = { named: 0, begun: applier.mvcc.addedRecords, seen: 0 };
     this.#store = store;
     this.#directory = directory;
     this.#generation = log.stateGeneration;
@@ -123,12 +133,13 @@ export class IndexImages {
     const { store, applier } = this.#open.state;
     if (applier.mvcc.listsRemoved) return false;
     const records = store.treeEntries();
-    const behind = store.image === undefined ? records : applier.mvcc.currentRevision - store.image.revision;
+    const behind = store.image === undefined ? records : applier.mvcc.addedRecords - this.#records.named;
     return behind >= Math.max(recordsMin, records * recordsShareMin);
   }
 
   #begin(): void {
     const { disk, state } = this.#open;
+    this.#records.begun = state.applier.mvcc.addedRecords;
     const image = state.applier.mvcc.createImage();
     try {
       if (disk.hasPlenty(this.#directory, image.bytes)) {
@@ -170,7 +181,8 @@ export class IndexImages {
     const { store } = state;
     const former = store.image;
     store.nameImage(image);
-    if (!store.commitIfRoom()) store.nameImage(former);
+    if (store.commitIfRoom()) this.#records.named = this.#records.begun;
+    else store.nameImage(former);
     removeOtherImages(disk.files, this.#directory, store.image);
   }
 

@@ -70,6 +70,14 @@ class Life {
     store.commit();
   }
 
+  /** Writes keys in one revision, and commits. */
+  putAtOnce(count: number): void {
+    this.mvcc.begin();
+    for (let number = 0; number < count; number += 1) this.mvcc.put(Buffer.from(`key ${number}`), value, 0n);
+    this.mvcc.end();
+    this.member.state.store.commit();
+  }
+
   /** The turns of an interval, until nothing is left to do; writes go on between them. */
   turns(writes = 0): void {
     this.nowMs += intervalMs;
@@ -359,5 +367,45 @@ test('an image does not wait for its interval once writes have paused for a seco
   assert.equal(namedAt(2_000), undefined);
   life.put(many, 1);
   assert.deepEqual([3_000, 3_999, 4_000].map(namedAt), [undefined, undefined, life.mvcc.currentRevision]);
+  await life.close();
+});
+
+test('records count for an image, however few transactions have written them, in this life or the last', async t => {
+  const directory = join(await temporaryDirectory(t), 'm1');
+  const life = new Life(directory);
+  life.put(0, many);
+  life.turns();
+  life.putAtOnce(many);
+  life.turns();
+  assert.equal(life.named, many + 2);
+  life.putAtOnce(many);
+  await life.close();
+  const next = new Life(directory);
+  next.images.close();
+  assert.equal(next.named, many + 3);
+  await next.close();
+});
+
+test('records that a checkpoint has taken back do not count for an image', async t => {
+  const life = new Life(join(await temporaryDirectory(t), 'm1'));
+  life.put(0, many);
+  life.turns();
+  life.putAtOnce(many);
+  life.mvcc.rollBack(many + 1, life.mvcc.compactRevision);
+  life.putAtOnce(1);
+  life.turns();
+  assert.equal(life.named, many + 1);
+  await life.close();
+});
+
+test('an image does not wait for its interval when records come fast', async t => {
+  const life = new Life(join(await temporaryDirectory(t), 'm1'));
+  const named: (number | undefined)[] = [];
+  for (let round = 0; round < 4; round += 1) {
+    life.putAtOnce(25_000);
+    while (life.images.turn(life.nowMs));
+    named.push(life.named);
+  }
+  assert.deepEqual(named, [undefined, 3, 3, 5]);
   await life.close();
 });
