@@ -47,6 +47,8 @@ for (const [name, make] of Object.entries(disks)) {
       assert.throws(() => files.open(file, false), /ENOENT/);
       const handle = files.open(file, true);
       assert.equal(files.write(handle, bytes('end...'), 3, 7), 3);
+      files.write(handle, bytes('cut'), 3, 10);
+      files.truncate(handle, 10);
       files.write(handle, bytes('begin'), 5, 0);
       files.datasync(handle);
       files.close(handle);

@@ -157,9 +157,9 @@ export class RaftLog implements LogStorage {
     for (const record of records) this.#replay(record);
     this.#confStates = confStatesFrom(this.#confStates, compaction.index);
     if (this.#hardState.commit > this.lastIndex()) throw lostEntries(this.#hardState.commit, this.lastIndex());
-    // The first move stores the hard state of the last record, which must not outlive that record's entries.
+    // Later records and moves build on the last record, and must not outlive it.
     wal.secure(recovered);
-    while (this.#tail.waiting.length > 0 || wal.waitsForMove) this.#movePiece();
+    while (wal.waitsForMove) this.#movePiece();
     wal.start();
   }
 
@@ -470,6 +470,7 @@ export class RaftLog implements LogStorage {
       while (this.#state === 'open' && (this.#tail.waiting.length > 0 || this.#hardStateIsNews)) {
         if (!this.#ifRoom(() => this.#movePiece())) break;
       }
+      if (this.#state === 'open') this.#guard(() => this.#wal.shrink());
     } finally {
       await this.abandon();
     }

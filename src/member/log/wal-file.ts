@@ -148,6 +148,15 @@ export class WalFile {
     this.#capacityBytes += bytes;
   }
 
+  /** Cuts the file to at most `bytes`. No record in it may be needed, and none may follow. Durable on return. */
+  shrink(bytes: number): void {
+    if (this.#capacityBytes <= bytes) return;
+    this.#files.truncate(this.#handle, bytes);
+    this.#files.datasync(this.#handle);
+    this.#capacityBytes = bytes;
+    this.#position = bytes;
+  }
+
   /** Writes bytes that were read from the file to their place again. Durable on return. */
   rewrite({ position, bytes }: WalSpan): void {
     writeWhole(this.#files, this.#handle, bytes, bytes.length, position);

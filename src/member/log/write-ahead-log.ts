@@ -116,8 +116,8 @@ export class WriteAheadLog {
   #taken: number;
 
   /**
-   * `taken` as for recoverWriteAheadLog(). start() must be called before the first append, when LMDB has taken all
-   * records.
+   * `taken` as for recoverWriteAheadLog(). start() must be called before the first append, when LMDB has taken the
+   * records of the older file.
    */
   constructor(options: WriteAheadLogOptions, recovered: Recovered, taken: number) {
     this.#generation = recovered.generation;
@@ -229,6 +229,15 @@ export class WriteAheadLog {
       next: this.#nextSequence,
     });
     this.#taken = sequence;
+  }
+
+  /**
+   * Before the close: gives both files their first size again, if LMDB has taken all records. A record that is cut looks
+   * torn, and is dropped. Throws the error of the disk.
+   */
+  shrink(): void {
+    if (this.#taken < this.#nextSequence) return;
+    for (const wal of this.#wals) wal.shrink(FILE_BYTES_INITIAL);
   }
 
   close(): void {

@@ -6,6 +6,7 @@ import {
   closeSync,
   fdatasyncSync,
   fsyncSync,
+  ftruncateSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -21,6 +22,8 @@ export interface Files {
   open(file: string, create: boolean): number;
   /** Writes `bytes[0, length)` at `position` in one call; returns the number of bytes written. */
   write(handle: number, bytes: Uint8Array, length: number, position: number): number;
+  /** Cuts a file to `length` bytes, which is not more than it has. */
+  truncate(handle: number, length: number): void;
   /** On return, the data and the metadata needed to read them are on disk. */
   datasync(handle: number): void;
   close(handle: number): void;
@@ -40,6 +43,7 @@ export interface Files {
 export const nodeFiles: Files = {
   open: (file, create) => openSync(file, create ? 'w+' : 'r+', 0o600),
   write: (handle, bytes, length, position) => writeSync(handle, bytes, 0, length, position),
+  truncate: (handle, length) => ftruncateSync(handle, length),
   datasync: handle => fdatasyncSync(handle),
   close: handle => closeSync(handle),
   read: file => unlessMissing(() => plainBytes(readFileSync(file)), undefined),

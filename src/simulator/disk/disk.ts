@@ -84,6 +84,11 @@ export class SimulatedDisk implements Disk {
       if (isCut) throw new PowerCut('in a write');
       return length;
     },
+    truncate: (handle, length) => {
+      const file = this.#fileOf(handle);
+      this.#call();
+      file.truncate(length);
+    },
     datasync: handle => {
       const file = this.#fileOf(handle);
       try {

@@ -46,6 +46,14 @@ export class SimulatedFile {
     this.#place(source.subarray(0, length), position);
   }
 
+  /** Until the next sync, a power cut brings the end back. */
+  truncate(length: number): void {
+    const [before, lengthBefore] = [this.#bytes.slice(length, this.#length), this.#length];
+    this.#unsynced.push({ position: length, length: lengthBefore - length, bytes: undefined, before, lengthBefore });
+    this.#bytes.fill(0, length);
+    this.#length = length;
+  }
+
   sync(): void {
     if (this.#dropped.size > 0) for (const page of this.#dirtyPages()) this.#dropped.delete(page);
     this.#unsynced = [];

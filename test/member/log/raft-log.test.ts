@@ -259,6 +259,30 @@ describe('raft log', () => {
     await again.close();
   });
 
+  test('a close gives back what the write-ahead files have grown by, and a power cut in it loses nothing', async () => {
+    for (let calls = 0, isCut = true; isCut; calls += 1) {
+      const disk = new SimulatedDisk(new Prng(calls));
+      const open = () => openLog('/m1', { disk, walFileBytes: 1 << 20 });
+      const sizes = () => ['wal-0', 'wal-1'].map(name => disk.files.read(`/m1/${name}`)?.length);
+      const log = open();
+      for (let index = 1; index <= 18; index += 1) {
+        log.append([entry(index, 1, 100_000)], hardState(1, index), true);
+        log.flushIfDue(0);
+      }
+      assert.deepEqual(sizes(), [1 << 20, 1 << 20]);
+      disk.cutAfter(calls);
+      isCut = await log.close().then(
+        () => false,
+        () => true,
+      );
+      disk.cutPower();
+      if (!isCut) assert.deepEqual(sizes(), [256 << 10, 256 << 10]);
+      open().append([entry(19, 1, 100_000)], undefined, true);
+      disk.cutPower();
+      assert.deepEqual(contentOf(open()), described(entries(1, 19, 1, 100_000)), `cut after ${calls} calls`);
+    }
+  });
+
   test('an append larger than a write-ahead file goes to LMDB in one piece', async context => {
     const directory = await temporaryDirectory(context);
     const log = openLog(directory, { walFileBytes: 64 << 10 });

@@ -35,6 +35,11 @@ export class SimulatedFiles implements Files {
     return length;
   }
 
+  truncate(handle: number, length: number): void {
+    const file = this.#fileOf(handle);
+    file.written = file.written.slice(0, length);
+  }
+
   datasync(handle: number): void {
     this.beforeSync();
     const file = this.#fileOf(handle);
