@@ -21,9 +21,10 @@ import { type Part, PartReader } from './index-parts.js';
 import type { KeyIndex } from './key-index.js';
 
 /**
- * To be raised when the content of a part changes its meaning: in key-table.ts, key-tree.ts, key-branch.ts or slab.ts.
+ * To be raised when the content of a part changes its meaning: in key-table.ts, histories.ts, key-tree.ts, key-branch.ts or
+ * slab.ts.
  */
-const LAYOUT = 3;
+const LAYOUT = 4;
 /** A machine with another byte order reads another number here. */
 const MAGIC = 0x6b76_6978 * 2 ** 16 + LAYOUT;
 const FOOTER_LENGTH = 8;

@@ -105,11 +105,13 @@ export class KeyIndex {
     const { table } = this;
     const selection: Selection = { slots: [], mains: [], subs: [] };
     this.#visit(from, to, slot => {
-      const position = table.positionAt(slot, atMain);
-      if (position < 0 || table.tombstoneAt(slot, position)) return true;
+      if (!table.liveAt(slot, atMain)) return true;
+      // The newest revision is found without a look at the key's history.
+      const isNewest = table.newestMain(slot) <= atMain;
+      const position = isNewest ? -1 : table.positionAt(slot, atMain);
       selection.slots.push(slot);
-      selection.mains.push(table.mainAt(slot, position));
-      selection.subs.push(table.subAt(slot, position));
+      selection.mains.push(isNewest ? table.newestMain(slot) : table.mainAt(slot, position));
+      selection.subs.push(isNewest ? table.newestSub(slot) : table.subAt(slot, position));
       return selection.slots.length !== limit;
     });
     return selection;

@@ -3,16 +3,16 @@
  *
  * A key is a number, its slot: the address of a block of eight-byte elements. The key lies right behind the numbers
  * that go with it, so that to find a key is two or three fetches from memory: the hash entry, and one or two lines of
- * the block. Revisions before the newest lie elsewhere, because nearly every operation asks for the newest alone:
+ * the block. Revisions before the newest lie in the key's history (histories.ts), because nearly every operation asks for
+ * the newest alone:
  *
- *     block   [ main, created, version | mark, key length, older at, older count, leaf | key bytes ]
- *               eight bytes each         four bytes each
- *     older   [ main, mark, main, mark, ... ]                mark = sub * 2 + (1 for a tombstone)
+ *     block   [ main | mark, key length, leaf, history | key bytes ]       mark = sub * 2 + (1 for a tombstone)
+ *               eight  four bytes each
  *     shards  256 hash tables of (hash, slot + 1) pairs; they grow one at a time, so that no growth is long
  *
  * A tombstone ends a generation. `created` (main of the generation's first put) and `version` (puts since) describe the
  * generation of the newest revision and are 0 when that is a tombstone. Older generations need neither: their records
- * carry both.
+ * carry both. They are part of the history, too. A key that was put once has none: its one revision tells both.
  *
  *     operation        revisions afterwards ("t" = tombstone)       created  version
  *     put at 5         5.0                                                5        1
@@ -28,28 +28,24 @@
  */
 import { assert } from '../../base/assert.js';
 import type { BeforeImages } from './before-images.js';
+import { Histories, NO_HISTORY } from './histories.js';
 import type { Part, PartReader } from './index-parts.js';
 import { Slabs } from './slab.js';
 
 /** Places in a block that is seen as numbers of eight bytes, and as integers of four. */
 const MAIN = 0;
-const CREATED = 1;
-const VERSION = 2;
-const MARK = 6;
-const KEY_LENGTH = 7;
-const OLDER_AT = 8;
-const OLDER_COUNT = 9;
-const LEAF = 10;
-type IntegerField = typeof MARK | typeof KEY_LENGTH | typeof OLDER_AT | typeof OLDER_COUNT | typeof LEAF;
-/** The bytes before the key, and the elements that they reach into. */
-const ROW_BYTES = 44;
-const ROW_LENGTH = 6;
+const MARK = 2;
+const KEY_LENGTH = 3;
+const LEAF = 4;
+const HISTORY = 5;
+type IntegerField = typeof MARK | typeof KEY_LENGTH | typeof LEAF | typeof HISTORY;
+/** The elements before the key, and their bytes. */
+const ROW_LENGTH = 3;
+const ROW_BYTES = ROW_LENGTH * 8;
 
-/** Elements of a chunk: 256 KiB of keys and rows, 512 KiB of older revisions. */
+/** Elements of a chunk: 256 KiB. */
 const ROW_CHUNK_SHIFT = 15;
 const ROW_OFFSET_MASK = 2 ** ROW_CHUNK_SHIFT - 1;
-const OLDER_CHUNK_SHIFT = 16;
-const OLDER_OFFSET_MASK = 2 ** OLDER_CHUNK_SHIFT - 1;
 const SHARD_MASK = 255;
 const SHARD_CAPACITY_MIN = 16;
 
@@ -61,12 +57,21 @@ interface RowChunk {
 }
 
 export class KeyTable {
-  /** Set while an image is copied. */
-  before: BeforeImages | undefined;
   readonly #rows = new Slabs<RowChunk>(ROW_CHUNK_SHIFT, length => rowChunk(new Float64Array(length)));
-  readonly #older = new Slabs<Float64Array>(OLDER_CHUNK_SHIFT, length => new Float64Array(length));
+  readonly #histories = new Histories();
   readonly #shards = emptyShards();
   readonly #shardSizes = new Int32Array(SHARD_MASK + 1);
+  #before: BeforeImages | undefined;
+
+  /** Set while an image is copied. */
+  get before(): BeforeImages | undefined {
+    return this.#before;
+  }
+
+  set before(before: BeforeImages | undefined) {
+    this.#before = before;
+    this.#histories.before = before;
+  }
 
   /** The slot of a key, or -1. */
   find(key: Uint8Array): number {
@@ -86,7 +91,7 @@ export class KeyTable {
     const { numbers, integers, bytes } = this.#rows.chunks[slot >>> ROW_CHUNK_SHIFT]!;
     const at = slot & ROW_OFFSET_MASK;
     // A key that was removed meanwhile may have lain here.
-    this.before?.save(numbers, at, blockLength(key.length));
+    this.#before?.save(numbers, at, blockLength(key.length));
     numbers.fill(0, at, at + ROW_LENGTH);
     integers[at * 2 + KEY_LENGTH] = key.length;
     const keyAt = at * 8 + ROW_BYTES;
@@ -132,7 +137,7 @@ export class KeyTable {
   }
 
   setLeaf(slot: number, leaf: number): void {
-    this.before?.save(this.#row(slot), this.#at(slot) + (LEAF >> 1), 1);
+    this.#before?.save(this.#row(slot), this.#at(slot) + (LEAF >> 1), 1);
     this.#setInteger(slot, LEAF, leaf);
   }
 
@@ -146,69 +151,50 @@ export class KeyTable {
   }
 
   createdMain(slot: number): number {
-    return this.#row(slot)[this.#at(slot) + CREATED]!;
+    const history = this.#integer(slot, HISTORY);
+    if (history !== NO_HISTORY) return this.#histories.createdMain(history);
+    return this.live(slot) ? this.newestMain(slot) : 0;
   }
 
   version(slot: number): number {
-    return this.#row(slot)[this.#at(slot) + VERSION]!;
+    const history = this.#integer(slot, HISTORY);
+    if (history !== NO_HISTORY) return this.#histories.version(history);
+    return this.live(slot) ? 1 : 0;
   }
 
   /** Whether the key exists at the newest revision. */
   live(slot: number): boolean {
-    // A put has a version of at least 1, a tombstone and a slot without revisions have 0.
-    return this.#row(slot)[this.#at(slot) + VERSION]! > 0;
+    const { numbers, integers } = this.#rows.chunks[slot >>> ROW_CHUNK_SHIFT]!;
+    const at = slot & ROW_OFFSET_MASK;
+    return numbers[at + MAIN] !== 0 && (integers[at * 2 + MARK]! & 1) === 0;
   }
 
   /** Number of revisions. */
   count(slot: number): number {
-    const row = this.#row(slot);
-    const at = this.#at(slot);
-    return row[at + MAIN] === 0 ? 0 : this.#integer(slot, OLDER_COUNT) + 1;
+    return this.newestMain(slot) === 0 ? 0 : this.#histories.count(this.#integer(slot, HISTORY)) + 1;
   }
 
   /** Adds a put. `version` 1 starts a generation; `createdMain` is the main of its first put. */
   put(slot: number, main: number, sub: number, createdMain: number, version: number): void {
     assert(createdMain <= main && version >= 1, 'a put lies in its generation', { main, createdMain, version });
-    this.#push(slot, main, sub * 2);
-    const row = this.#row(slot);
-    const at = this.#at(slot);
-    row[at + CREATED] = createdMain;
-    row[at + VERSION] = version;
+    this.#setHistory(slot, this.#push(slot, main, sub * 2), createdMain, version);
   }
 
   /** Adds the end of the generation. */
   tombstone(slot: number, main: number, sub: number): void {
-    this.#push(slot, main, sub * 2 + 1);
-    const row = this.#row(slot);
-    const at = this.#at(slot);
-    row[at + CREATED] = 0;
-    row[at + VERSION] = 0;
+    this.#setHistory(slot, this.#push(slot, main, sub * 2 + 1), 0, 0);
   }
 
   /** Position of the newest revision with main <= `atMain`, or -1: 0 is the oldest, count - 1 the newest. */
   positionAt(slot: number, atMain: number): number {
-    const row = this.#row(slot);
-    const at = this.#at(slot);
-    const olderCount = this.#integer(slot, OLDER_COUNT);
-    const main = row[at + MAIN]!;
-    if (main === 0) return -1;
-    if (main <= atMain) return olderCount;
-    if (olderCount === 0) return -1;
-    const address = this.#integer(slot, OLDER_AT);
-    const chunk = this.#olderChunk(address);
-    const base = address & OLDER_OFFSET_MASK;
-    let low = 0;
-    let high = olderCount;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (chunk[base + middle * 2]! <= atMain) low = middle + 1;
-      else high = middle;
-    }
-    return low - 1;
+    if (this.newestMain(slot) <= atMain) return this.count(slot) - 1;
+    return this.#histories.positionAt(this.#integer(slot, HISTORY), atMain);
   }
 
   mainAt(slot: number, position: number): number {
-    return position < this.#integer(slot, OLDER_COUNT) ? this.#olderAt(slot, position * 2) : this.newestMain(slot);
+    const history = this.#integer(slot, HISTORY);
+    const isOlder = position < this.#histories.count(history);
+    return isOlder ? this.#histories.mainAt(history, position) : this.newestMain(slot);
   }
 
   subAt(slot: number, position: number): number {
@@ -221,27 +207,23 @@ export class KeyTable {
 
   /** Whether the key exists at revision `atMain`. */
   liveAt(slot: number, atMain: number): boolean {
-    const row = this.#row(slot);
-    const at = this.#at(slot);
-    if (row[at + MAIN]! <= atMain) return row[at + VERSION]! > 0;
+    if (this.newestMain(slot) <= atMain) return this.live(slot);
     const position = this.positionAt(slot, atMain);
     return position >= 0 && !this.tombstoneAt(slot, position);
   }
 
   /** Forgets the `positions` oldest revisions, because their records are gone. */
   dropOldest(slot: number, positions: number): void {
-    const row = this.#row(slot);
-    const at = this.#at(slot);
-    const olderCount = this.#integer(slot, OLDER_COUNT);
-    assert(positions >= 0 && positions <= this.count(slot), 'drops revisions that it has', { positions });
-    if (positions > 0) this.before?.save(row, at, ROW_LENGTH);
-    if (positions > olderCount) {
-      assert(row[at + VERSION] === 0, 'the newest revision of a key that exists is never dropped');
-      row[at + MAIN] = 0;
-      this.#setInteger(slot, MARK, 0);
-    }
-    const kept = Math.max(olderCount - positions, 0);
-    if (kept < olderCount) this.#shrinkOlder(slot, olderCount, olderCount - kept, kept);
+    const count = this.count(slot);
+    assert(positions >= 0 && positions <= count, 'drops revisions that it has', { positions });
+    if (positions === 0) return;
+    assert(positions < count || !this.live(slot), 'the newest revision of a key that exists is never dropped');
+    const createdMain = this.createdMain(slot);
+    const version = this.version(slot);
+    this.#before?.save(this.#row(slot), this.#at(slot), ROW_LENGTH);
+    if (positions === count) this.#setNewest(slot, 0, 0);
+    const history = this.#histories.keep(this.#integer(slot, HISTORY), positions, Math.max(count - 1 - positions, 0));
+    this.#setHistory(slot, history, createdMain, version);
   }
 
   /**
@@ -249,32 +231,24 @@ export class KeyTable {
    * the newest then; 0 for a tombstone, or for none.
    */
   rollBack(slot: number, position: number, createdMain: number, version: number): void {
-    assert(this.before === undefined, 'nothing is taken back while an image is copied');
-    const row = this.#row(slot);
-    const at = this.#at(slot);
-    const olderCount = this.#integer(slot, OLDER_COUNT);
-    if (position < olderCount) {
-      const main = position < 0 ? 0 : this.mainAt(slot, position);
-      const mark = position < 0 ? 0 : this.#markAt(slot, position);
-      if (olderCount > 0) this.#shrinkOlder(slot, olderCount, 0, Math.max(position, 0));
-      row[at + MAIN] = main;
-      this.#setInteger(slot, MARK, mark);
-    }
-    row[at + CREATED] = createdMain;
-    row[at + VERSION] = version;
+    assert(this.#before === undefined, 'nothing is taken back while an image is copied');
+    if (position < 0) this.#setNewest(slot, 0, 0);
+    else this.#setNewest(slot, this.mainAt(slot, position), this.#markAt(slot, position));
+    const history = this.#histories.keep(this.#integer(slot, HISTORY), 0, Math.max(position, 0));
+    this.#setHistory(slot, history, createdMain, version);
   }
 
   /** Adds the table to an image. */
   capture(parts: Part[]): void {
     this.#rows.capture(parts, ({ numbers }) => numbers);
-    this.#older.capture(parts, numbers => numbers);
+    this.#histories.capture(parts);
     parts.push(this.#shardSizes.slice(), ...this.#shards);
   }
 
   /** Takes over what `capture` gave; only of a new table. */
   restore(parts: PartReader): void {
     this.#rows.restore(parts, rowChunk);
-    this.#older.restore(parts, numbers => numbers);
+    this.#histories.restore(parts);
     this.#shardSizes.set(parts.integers());
     for (let shard = 0; shard <= SHARD_MASK; shard += 1) this.#shards[shard] = parts.integers();
   }
@@ -295,78 +269,34 @@ export class KeyTable {
     this.#rows.chunks[slot >>> ROW_CHUNK_SHIFT]!.integers[(slot & ROW_OFFSET_MASK) * 2 + field] = value;
   }
 
-  /** The chunk of older revisions that an address lies in. */
-  #olderChunk(address: number): Float64Array {
-    return this.#older.chunks[address >>> OLDER_CHUNK_SHIFT]!;
-  }
-
   #markAt(slot: number, position: number): number {
-    const isOlder = position < this.#integer(slot, OLDER_COUNT);
-    return isOlder ? this.#olderAt(slot, position * 2 + 1) : this.#integer(slot, MARK);
+    const history = this.#integer(slot, HISTORY);
+    const isOlder = position < this.#histories.count(history);
+    return isOlder ? this.#histories.markAt(history, position) : this.#integer(slot, MARK);
   }
 
-  /** An element of the slot's block of older revisions. */
-  #olderAt(slot: number, element: number): number {
-    const address = this.#integer(slot, OLDER_AT);
-    return this.#olderChunk(address)[(address & OLDER_OFFSET_MASK) + element]!;
-  }
-
-  #push(slot: number, main: number, mark: number): void {
-    const row = this.#row(slot);
-    const at = this.#at(slot);
-    const newestMain = row[at + MAIN]!;
+  /** Sets a newer revision. Returns the history with the former one, for `#setHistory`. */
+  #push(slot: number, main: number, mark: number): number {
+    const newestMain = this.newestMain(slot);
     const newestMark = this.#integer(slot, MARK);
     if (main < newestMain || (main === newestMain && mark >>> 1 <= newestMark >>> 1)) {
       assert(false, 'revisions of a key ascend', { main, mark, newestMain, newestMark });
     }
-    this.before?.save(row, at, ROW_LENGTH);
-    if (newestMain !== 0) this.#retire(slot, newestMain, newestMark);
-    row[at + MAIN] = main;
+    this.#before?.save(this.#row(slot), this.#at(slot), ROW_LENGTH);
+    this.#setNewest(slot, main, mark);
+    return newestMain === 0 ? NO_HISTORY : this.#histories.push(this.#integer(slot, HISTORY), newestMain, newestMark);
+  }
+
+  #setNewest(slot: number, main: number, mark: number): void {
+    this.#row(slot)[this.#at(slot) + MAIN] = main;
     this.#setInteger(slot, MARK, mark);
   }
 
-  /** Puts the newest revision behind the older ones; their block doubles when it is full. */
-  #retire(slot: number, main: number, mark: number): void {
-    const count = this.#integer(slot, OLDER_COUNT);
-    let address = this.#integer(slot, OLDER_AT);
-    if (count === 0 || isPowerOfTwo(count)) {
-      const grown = this.#older.allocate(olderLength(count + 1));
-      if (count > 0) this.#moveOlder(address, 0, grown, count);
-      if (count > 0) this.#older.release(address, olderLength(count));
-      this.#setInteger(slot, OLDER_AT, grown);
-      address = grown;
-    }
-    const chunk = this.#olderChunk(address);
-    const offset = (address & OLDER_OFFSET_MASK) + count * 2;
-    this.before?.save(chunk, offset, 2);
-    chunk[offset] = main;
-    chunk[offset + 1] = mark;
-    this.#setInteger(slot, OLDER_COUNT, count + 1);
-  }
-
-  /** Of the `count` older revisions `kept` stay, from position `first` on. */
-  #shrinkOlder(slot: number, count: number, first: number, kept: number): void {
-    const address = this.#integer(slot, OLDER_AT);
-    this.#setInteger(slot, OLDER_COUNT, kept);
-    if (kept === 0) {
-      this.#older.release(address, olderLength(count));
-      this.#setInteger(slot, OLDER_AT, 0);
-      return;
-    }
-    const smaller = olderLength(kept) === olderLength(count) ? address : this.#older.allocate(olderLength(kept));
-    this.#moveOlder(address, first, smaller, kept);
-    this.#setInteger(slot, OLDER_AT, smaller);
-    if (smaller !== address) this.#older.release(address, olderLength(count));
-  }
-
-  #moveOlder(from: number, firstPosition: number, to: number, count: number): void {
-    const source = this.#olderChunk(from);
-    const target = this.#olderChunk(to);
-    const start = (from & OLDER_OFFSET_MASK) + firstPosition * 2;
-    const offset = to & OLDER_OFFSET_MASK;
-    this.before?.save(target, offset, count * 2);
-    // Towards lower offsets when it is the same block: front to back is safe.
-    for (let index = 0; index < count * 2; index += 1) target[offset + index] = source[start + index]!;
+  /** Gives the key its history, with the generation of the newest revision unless that revision tells it. */
+  #setHistory(slot: number, history: number, createdMain: number, version: number): void {
+    const isTold =
+      history === NO_HISTORY && (version === 0 || (version === 1 && createdMain === this.newestMain(slot)));
+    this.#setInteger(slot, HISTORY, isTold ? NO_HISTORY : this.#histories.setGeneration(history, createdMain, version));
   }
 
   #keyEquals(slot: number, key: Uint8Array): boolean {
@@ -391,7 +321,7 @@ export class KeyTable {
       this.#shards[shardNumber] = shard;
     }
     const at = placeFor(shard, hash);
-    this.before?.save(shard, at, 2);
+    this.#before?.save(shard, at, 2);
     shard[at] = hash;
     shard[at + 1] = entry;
   }
@@ -409,12 +339,12 @@ export class KeyTable {
       const home = (shard[at * 2]! >>> 8) & mask;
       // An entry may move back to the gap unless its home lies behind the gap.
       if (((at - home) & mask) < ((at - gap) & mask)) continue;
-      this.before?.save(shard, gap * 2, 2);
+      this.#before?.save(shard, gap * 2, 2);
       shard[gap * 2] = shard[at * 2]!;
       shard[gap * 2 + 1] = shard[at * 2 + 1]!;
       gap = at;
     }
-    this.before?.save(shard, gap * 2, 2);
+    this.#before?.save(shard, gap * 2, 2);
     shard[gap * 2] = 0;
     shard[gap * 2 + 1] = 0;
     this.#shardSizes[hash & SHARD_MASK]! -= 1;
@@ -471,15 +401,6 @@ function doubled(shard: Int32Array): Int32Array {
     larger[to + 1] = shard[at + 1]!;
   }
   return larger;
-}
-
-/** Elements of a block for `count` older revisions: a power of two of revisions. */
-function olderLength(count: number): number {
-  return count === 1 ? 2 : 4 * (1 << (31 - Math.clz32(count - 1)));
-}
-
-function isPowerOfTwo(count: number): boolean {
-  return (count & (count - 1)) === 0;
 }
 
 /** Elements of the block of a key. */

@@ -8,7 +8,7 @@
  * A node is a number: a leaf is >= 0 and a block of numbers in `#blocks`, of which there are many; a branch is < 0, its
  * complement the place in `#branches`, of which there are few.
  *
- *     leaf block   [ count, live, newest main, skip, parent, -, -, - | 64 heads | 64 slots ]
+ *     leaf block   [ count, live, newest main, skip, parent, -, -, - | 64 heads | 64 slots of four bytes ]
  *
  * Every node carries two numbers about the keys below it, changed along one path when a key changes:
  *
@@ -57,7 +57,7 @@ const SKIP = 3;
 const PARENT = 4;
 const HEADS = 8;
 const SLOTS = HEADS + NODE_MAX;
-const BLOCK_LENGTH = SLOTS + NODE_MAX;
+const BLOCK_LENGTH = SLOTS + NODE_MAX / 2;
 const BLOCK_SHIFT = 6;
 const BLOCK_MASK = (1 << BLOCK_SHIFT) - 1;
 
@@ -66,6 +66,8 @@ export class KeyTree {
   before: BeforeImages | undefined;
   readonly #table: KeyTable;
   readonly #blocks: Float64Array[] = [];
+  /** The same memory as `#blocks`. */
+  readonly #integers: Int32Array[] = [];
   readonly #branches: KeyBranch[] = [];
   readonly #freeLeaves: number[] = [];
   readonly #freeBranches: number[] = [];
@@ -102,12 +104,9 @@ export class KeyTree {
     const block = this.#block(leaf);
     const offset = this.#offset(leaf);
     const count = block[offset + COUNT]!;
-    for (let move = count; move > at; move -= 1) {
-      block[offset + HEADS + move] = block[offset + HEADS + move - 1]!;
-      block[offset + SLOTS + move] = block[offset + SLOTS + move - 1]!;
-    }
+    if (at < count) this.#shift(leaf, at + 1, at, count);
     block[offset + HEADS + at] = headOf(key, block[offset + SKIP]!);
-    block[offset + SLOTS + at] = slot;
+    this.#setSlot(leaf, at, slot);
     block[offset + COUNT] = count + 1;
     this.#table.setLeaf(slot, leaf);
     this.#nextLeaf = leaf;
@@ -124,11 +123,8 @@ export class KeyTree {
     const offset = this.#offset(leaf);
     const at = this.#lowerBound(leaf, this.#table.key(slot));
     const count = block[offset + COUNT]! - 1;
-    assert(at <= count && block[offset + SLOTS + at] === slot, 'the leaf holds the key', { slot, leaf, at });
-    for (let move = at; move < count; move += 1) {
-      block[offset + HEADS + move] = block[offset + HEADS + move + 1]!;
-      block[offset + SLOTS + move] = block[offset + SLOTS + move + 1]!;
-    }
+    assert(at <= count && this.#slot(leaf, at) === slot, 'the leaf holds the key', { slot, leaf, at });
+    this.#shift(leaf, at, at + 1, count + 1);
     block[offset + COUNT] = count;
     this.#size -= 1;
     this.#nextLeaf = -1;
@@ -187,7 +183,7 @@ export class KeyTree {
     this.#size = size;
     for (const leaf of parts.integers()) this.#freeLeaves.push(leaf);
     for (const branch of parts.integers()) this.#freeBranches.push(branch);
-    for (let block = 0; block < blocks; block += 1) this.#blocks[block] = parts.numbers();
+    for (let block = 0; block < blocks; block += 1) this.#setBlock(block, parts.numbers());
     for (let branch = 0; branch < branches; branch += 1) this.#branches.push(restoreBranch(parts));
   }
 
@@ -204,13 +200,35 @@ export class KeyTree {
     return (leaf & BLOCK_MASK) * BLOCK_LENGTH;
   }
 
+  #setBlock(block: number, numbers: Float64Array): void {
+    this.#blocks[block] = numbers;
+    this.#integers[block] = new Int32Array(numbers.buffer, numbers.byteOffset, numbers.length * 2);
+  }
+
+  #slot(leaf: number, at: number): number {
+    return this.#integers[leaf >>> BLOCK_SHIFT]![(this.#offset(leaf) + SLOTS) * 2 + at]!;
+  }
+
+  #setSlot(leaf: number, at: number, slot: number): void {
+    this.#integers[leaf >>> BLOCK_SHIFT]![(this.#offset(leaf) + SLOTS) * 2 + at] = slot;
+  }
+
+  /** Moves the heads and slots of a leaf at the positions [from, end) to position `to`. */
+  #shift(leaf: number, to: number, from: number, end: number): void {
+    const heads = this.#offset(leaf) + HEADS;
+    const slots = (this.#offset(leaf) + SLOTS) * 2;
+    this.#block(leaf).copyWithin(heads + to, heads + from, heads + end);
+    this.#integers[leaf >>> BLOCK_SHIFT]!.copyWithin(slots + to, slots + from, slots + end);
+  }
+
   #branch(node: number): KeyBranch {
     return this.#branches[~node]!;
   }
 
   #newLeaf(): number {
     const leaf = this.#freeLeaves.pop() ?? this.#leaves++;
-    if (leaf >>> BLOCK_SHIFT === this.#blocks.length) this.#blocks.push(new Float64Array(BLOCK_LENGTH << BLOCK_SHIFT));
+    const block = leaf >>> BLOCK_SHIFT;
+    if (block === this.#blocks.length) this.#setBlock(block, new Float64Array(BLOCK_LENGTH << BLOCK_SHIFT));
     this.#save(leaf);
     this.#block(leaf).fill(0, this.#offset(leaf), this.#offset(leaf) + HEADS);
     return leaf;
@@ -233,10 +251,8 @@ export class KeyTree {
 
   /** Whether `key` belongs at position `at` > 0 of a leaf. It takes two comparisons, and a search twenty. */
   #belongsAt(leaf: number, at: number, key: Uint8Array): boolean {
-    const block = this.#block(leaf);
-    const offset = this.#offset(leaf);
-    if (this.#table.compareKey(block[offset + SLOTS + at - 1]!, key) > 0) return false;
-    if (at < block[offset + COUNT]!) return this.#table.compareKey(block[offset + SLOTS + at]!, key) > 0;
+    if (this.#table.compareKey(this.#slot(leaf, at - 1), key) > 0) return false;
+    if (at < this.#sizeOf(leaf)) return this.#table.compareKey(this.#slot(leaf, at), key) > 0;
     const upper = this.#separatorBehind(leaf);
     return upper === undefined || compareBytes(key, upper) < 0;
   }
@@ -247,13 +263,13 @@ export class KeyTree {
     const offset = this.#offset(leaf);
     const head = headOf(key, block[offset + SKIP]!);
     const heads = offset + HEADS;
-    const slots = offset + SLOTS;
     let low = 0;
     let high = block[offset + COUNT]!;
     while (low < high) {
       const middle = (low + high) >>> 1;
       const other = block[heads + middle]!;
-      if (other < head || (other === head && this.#table.compareKey(block[slots + middle]!, key) < 0)) low = middle + 1;
+      if (other < head || (other === head && this.#table.compareKey(this.#slot(leaf, middle), key) < 0))
+        low = middle + 1;
       else high = middle;
     }
     return low;
@@ -263,22 +279,24 @@ export class KeyTree {
   #splitLeaf(leaf: number, at: number, key: Uint8Array): number {
     this.#save(leaf);
     const right = this.#newLeaf();
-    const source = this.#block(leaf);
     const staysFull = (this.#isInOrder && at > NODE_MAX >>> 1) || (at === NODE_MAX && this.#isRightmost(leaf));
     const kept = staysFull ? at : NODE_MAX >>> 1;
-    const from = this.#offset(leaf) + SLOTS + kept;
-    const target = this.#block(right);
-    const to = this.#offset(right) + SLOTS;
-    for (let index = 0; index < NODE_MAX - kept; index += 1) {
-      const slot = source[from + index]!;
-      target[to + index] = slot;
-      this.#table.setLeaf(slot, right);
-    }
-    source[this.#offset(leaf) + COUNT] = kept;
-    target[this.#offset(right) + COUNT] = NODE_MAX - kept;
-    const separator = (kept === NODE_MAX ? key : this.#table.key(target[to]!)).slice();
+    this.#handOver(leaf, kept, right);
+    const separator = (kept === NODE_MAX ? key : this.#table.key(this.#slot(right, 0))).slice();
     this.#insertChild(leaf, separator, right);
     return compareBytes(key, separator) < 0 ? leaf : right;
+  }
+
+  /** Moves the slots of a leaf from position `first` on to the end of another. Both are saved, and to be refreshed. */
+  #handOver(source: number, first: number, target: number): void {
+    let count = this.#sizeOf(target);
+    for (let at = first; at < this.#sizeOf(source); at += 1) {
+      const slot = this.#slot(source, at);
+      this.#setSlot(target, count++, slot);
+      this.#table.setLeaf(slot, target);
+    }
+    this.#block(source)[this.#offset(source) + COUNT] = first;
+    this.#block(target)[this.#offset(target) + COUNT] = count;
   }
 
   #splitBranch(node: number): void {
@@ -342,17 +360,8 @@ export class KeyTree {
 
   #absorbLeaf(left: number, right: number): void {
     this.#save(left);
-    const target = this.#block(left);
-    const to = this.#offset(left);
-    const source = this.#block(right);
-    const from = this.#offset(right);
-    const count = target[to + COUNT]!;
-    for (let index = 0; index < source[from + COUNT]!; index += 1) {
-      const slot = source[from + SLOTS + index]!;
-      target[to + SLOTS + count + index] = slot;
-      this.#table.setLeaf(slot, left);
-    }
-    target[to + COUNT] = count + source[from + COUNT]!;
+    this.#save(right);
+    this.#handOver(right, 0, left);
     this.#freeLeaves.push(right);
   }
 
@@ -437,7 +446,7 @@ export class KeyTree {
     let live = 0;
     let newestMain = 0;
     for (let index = 0; index < block[offset + COUNT]!; index += 1) {
-      const slot = block[offset + SLOTS + index]!;
+      const slot = this.#slot(leaf, index);
       if (this.#table.live(slot)) live += 1;
       newestMain = Math.max(newestMain, this.#table.newestMain(slot));
       block[offset + HEADS + index] = headOf(this.#table.key(slot), skip);
@@ -474,11 +483,9 @@ export class KeyTree {
   /** Returns false when `visit` has had enough. null bounds are open: the whole node lies inside. */
   #visit(node: number, from: Uint8Array | null, to: Uint8Array | null, visit: (slot: number) => boolean): boolean {
     if (node >= 0) {
-      const block = this.#block(node);
-      const offset = this.#offset(node);
-      const end = to === null ? block[offset + COUNT]! : this.#lowerBound(node, to);
+      const end = to === null ? this.#sizeOf(node) : this.#lowerBound(node, to);
       for (let at = from === null ? 0 : this.#lowerBound(node, from); at < end; at += 1) {
-        if (!visit(block[offset + SLOTS + at]!)) return false;
+        if (!visit(this.#slot(node, at))) return false;
       }
       return true;
     }
@@ -495,11 +502,9 @@ export class KeyTree {
     if (from === null && to === null && this.#newestMain(node) <= atMain) return this.#live(node);
     let count = 0;
     if (node >= 0) {
-      const block = this.#block(node);
-      const offset = this.#offset(node);
-      const end = to === null ? block[offset + COUNT]! : this.#lowerBound(node, to);
+      const end = to === null ? this.#sizeOf(node) : this.#lowerBound(node, to);
       for (let at = from === null ? 0 : this.#lowerBound(node, from); at < end; at += 1) {
-        if (this.#table.liveAt(block[offset + SLOTS + at]!, atMain)) count += 1;
+        if (this.#table.liveAt(this.#slot(node, at), atMain)) count += 1;
       }
       return count;
     }
@@ -520,9 +525,9 @@ export class KeyTree {
     const count = block[offset + COUNT]!;
     let live = 0;
     for (let at = 0; at < count; at += 1) {
-      const slot = block[offset + SLOTS + at]!;
+      const slot = this.#slot(node, at);
       const key = this.#table.key(slot);
-      assert(at === 0 || this.#table.compareKey(block[offset + SLOTS + at - 1]!, key) < 0, 'keys ascend');
+      assert(at === 0 || this.#table.compareKey(this.#slot(node, at - 1), key) < 0, 'keys ascend');
       assert(lower === null || compareBytes(lower, key) <= 0, 'keys lie above the separator');
       assert(upper === null || compareBytes(key, upper) < 0, 'keys lie below the separator');
       assert(block[offset + HEADS + at] === headOf(key, block[offset + SKIP]!), 'heads are those of the keys');

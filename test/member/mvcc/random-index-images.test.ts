@@ -212,7 +212,7 @@ test('a changed layout needs a new number: change LAYOUT together with this test
   mvcc.put(Buffer.from('key 1'), NO_VALUE, 0n);
   mvcc.end();
   assert.ok(first !== undefined);
-  assert.equal(crc32c(bytesOf(image), crc32c(first)).toString(16), '49efbd5f');
+  assert.equal(crc32c(bytesOf(image), crc32c(first)).toString(16), '5d8271cb');
 });
 
 test('an image with another layout is ignored', () => {

@@ -71,6 +71,32 @@ test('the example of the table: generations, versions and compactions', () => {
   }
 });
 
+test('a key knows its generation when its older revisions are gone, or were never read', () => {
+  const index = new KeyIndex();
+  const generationOf = (slot: number) => [index.table.createdMain(slot), index.table.version(slot)];
+  const compacted = index.put(bytes('compacted'), 2, 0);
+  index.put(bytes('compacted'), 3, 0);
+  compactKey(index, 'compacted', 3);
+  const restored = index.restorePut(bytes('restored'), 2 ** 50, 0, 2 ** 45, 2 ** 40);
+  assert.deepEqual([compacted, restored].map(generationOf), [
+    [2, 2],
+    [2 ** 45, 2 ** 40],
+  ]);
+  index.put(bytes('restored'), 2 ** 50 + 1, 0);
+  assert.deepEqual(generationOf(restored), [2 ** 45, 2 ** 40 + 1]);
+  index.rollBack(restored, 2 ** 50, 2 ** 45, 2 ** 40);
+  assert.deepEqual(generationOf(restored), [2 ** 45, 2 ** 40]);
+  assert.equal(revisionsOf(index, 'restored'), `${2 ** 50}.0`);
+});
+
+test('a key that was put once takes less than 60 bytes besides its own', () => {
+  const index = new KeyIndex();
+  const keys = 100_000;
+  for (let main = 1; main <= keys; main += 1) index.put(bytes(String(main).padStart(16, '0')), main, 0);
+  const indexBytes = index.capture().parts.reduce((sum, part) => sum + part.byteLength, 0);
+  assert.ok(indexBytes / keys - 16 < 60, `${indexBytes / keys} bytes a key`);
+});
+
 test('a key whose last revision is dropped leaves the index, and its slot serves another', () => {
   const index = new KeyIndex();
   const slot = index.put(bytes('gone'), 2, 0);
