@@ -29,6 +29,8 @@ const bytesPerTurnMax = 2 ** 22;
 /** An image is written only if this many records, and this share of all records, are newer than the last one. */
 const recordsMin = 5_000;
 const recordsShareMin = 1 / 16;
+/** The share when writes have paused or the member stops: no writer waits for that image. */
+const restingShareMin = 1 / 128;
 const intervalMs = 10_000;
 /** So many records end an interval early. A start reads them in a quarter of a second. */
 const intervalRecords = 50_000;
@@ -69,9 +71,9 @@ export class IndexImages {
     const newRecords = Math.abs(addedRecords - this.#records.seen);
     this.#records.seen = addedRecords;
     if (newRecords > 0) this.#pausedMs = nowMs + pauseMs;
-    const isDue =
-      nowMs >= Math.min(this.#dueMs, this.#pausedMs) || addedRecords - this.#records.begun >= intervalRecords;
-    if (this.#copying === undefined && isDue && this.#isWorthIt()) {
+    const isResting = nowMs >= this.#pausedMs;
+    const isDue = isResting || nowMs >= this.#dueMs || addedRecords - this.#records.begun >= intervalRecords;
+    if (this.#copying === undefined && isDue && this.#isWorthIt(isResting ? restingShareMin : recordsShareMin)) {
       this.#dueMs = nowMs + intervalMs;
       this.#pausedMs = Number.POSITIVE_INFINITY;
       this.#begin();
@@ -84,7 +86,7 @@ export class IndexImages {
     if (!this.#open.disk.durable) return;
     this.#follow();
     this.abandon();
-    if (!this.#isWorthIt()) return;
+    if (!this.#isWorthIt(restingShareMin)) return;
     this.#begin();
     this.#copy(Number.POSITIVE_INFINITY);
   }
@@ -128,13 +130,13 @@ export class IndexImages {
     }
   }
 
-  /** Whether reading the newer records at a start would take longer than writing an image now. */
-  #isWorthIt(): boolean {
+  /** Whether a start would have to read many records, and at least this share of all. */
+  #isWorthIt(shareMin: number): boolean {
     const { store, applier } = this.#open.state;
     if (applier.mvcc.listsRemoved) return false;
     const records = store.treeEntries();
     const behind = store.image === undefined ? records : applier.mvcc.addedRecords - this.#records.named;
-    return behind >= Math.max(recordsMin, records * recordsShareMin);
+    return behind >= Math.max(recordsMin, records * shareMin);
   }
 
   #begin(): void {

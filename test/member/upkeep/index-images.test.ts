@@ -409,3 +409,18 @@ test('an image does not wait for its interval when records come fast', async t =
   assert.deepEqual(named, [undefined, 3, 3, 5]);
   await life.close();
 });
+
+test('a pause and the stop write an image for fewer records than an interval does', async t => {
+  const life = new Life(join(await temporaryDirectory(t), 'm1'));
+  life.putAtOnce(20 * many);
+  life.turns();
+  life.putAtOnce(many);
+  life.turns();
+  assert.equal(life.named, 2);
+  life.turns();
+  assert.equal(life.named, 3);
+  life.putAtOnce(many);
+  life.images.close();
+  assert.equal(life.named, 4);
+  await life.close();
+});
