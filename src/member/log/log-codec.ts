@@ -81,6 +81,10 @@ export class Cursor {
     return this.bytes.subarray(at, at + length);
   }
 
+  skip(length: number): void {
+    this.#step(length);
+  }
+
   #step(length: number): number {
     const at = this.at;
     assert(at + length <= this.bytes.length, 'stored bytes end early', { at, length, total: this.bytes.length });

@@ -5,12 +5,13 @@
 import type { HardState, SnapshotMetadata } from '../raft/types.js';
 import { StorageError, StorageErrorKind } from '../store/storage-error.js';
 import type { LogMeta } from './log-environment.js';
-import type { Compaction, LogRecord } from './wal-record.js';
+import type { WalRecord } from './wal-file.js';
+import { type Compaction, compactionIn } from './wal-record.js';
 
 /** Either LMDB or the records that wait for it may know the later compaction. */
-export function latestCompaction(meta: LogMeta, records: readonly LogRecord[]): Compaction {
+export function latestCompaction(meta: LogMeta, records: readonly WalRecord[]): Compaction {
   let latest: Compaction = { index: meta.compactedIndex, term: meta.compactedTerm };
-  for (const { compaction } of records) {
+  for (const compaction of records.map(compactionIn)) {
     if (compaction !== undefined && compaction.index > latest.index) latest = compaction;
   }
   return latest;

@@ -75,6 +75,8 @@ const LIGHT_BYTES_MAX = 8 << 20;
 const HEAVY_ENTRY_BYTES_MIN = 4 << 10;
 /** After this time without writes, the log is moved to LMDB. */
 const IDLE_MS = 1000;
+/** After this time without writes, the write-ahead files give back what they have grown by. */
+const REST_MS = 30_000;
 /** How long the known free space of the disk is valid. */
 const ROOM_KNOWN_MS = 100;
 /** The write-ahead files only grow if this much room is left for clients, so they stay small on a small disk. */
@@ -150,11 +152,10 @@ export class RaftLog implements LogStorage {
     this.#bootstrapped = meta.bootstrapped;
     this.#presentEnd = meta.lastIndex + 1;
     this.#presentFirst = environment.presentIndexes(0, Number.MAX_SAFE_INTEGER, 1)[0] ?? this.#presentEnd;
-    const records = recovered.records.map(readLogRecord);
-    const compaction = latestCompaction(meta, records);
+    const compaction = latestCompaction(meta, recovered.records);
     this.#compactedTerm = compaction.term;
     this.#tail = new LogTail(compaction.index, meta.lastIndex, options.cacheBytesMax ?? CACHE_BYTES_DEFAULT);
-    for (const record of records) this.#replay(record);
+    for (const record of recovered.records) this.#replay(readLogRecord(record, compaction.index));
     this.#confStates = confStatesFrom(this.#confStates, compaction.index);
     if (this.#hardState.commit > this.lastIndex()) throw lostEntries(this.#hardState.commit, this.lastIndex());
     // Later records and moves build on the last record, and must not outlive it.
@@ -420,6 +421,7 @@ export class RaftLog implements LogStorage {
    *     waits is usually compacted under load and need not be moved.)
    *   - If the log was idle for a second, moves what is only in memory.
    *   - If there is much garbage in LMDB, removes some.
+   *   - If the log was idle for half a minute, moves everything and makes the write-ahead files short again.
    *   - If the current file is filling up and the other one is free but short, extends that one.
    *
    * Work for which the disk has no room waits.
@@ -440,7 +442,8 @@ export class RaftLog implements LogStorage {
       this.#activityMs = nowMs;
     }
     const garbage = this.#garbage;
-    if (this.#wal.waitsForMove) {
+    const isResting = nowMs - this.#activityMs >= REST_MS && this.#deferred.length === 0;
+    if (this.#wal.waitsForMove && !isResting) {
       if (!this.#isMoveDue) return false;
       const takesSome = this.#tail.waiting.countUpTo(this.firstIndex() - 1) > 0;
       return this.#ifRoom(() => (takesSome ? this.#move(0, 0) : this.#movePiece()));
@@ -450,7 +453,9 @@ export class RaftLog implements LogStorage {
       return this.#ifRoom(() => this.#movePiece());
     }
     if (garbage >= REMOVE_ENTRIES_MAX) return this.#ifRoom(() => this.#move(0, 0));
-    return this.#roomToGrow && this.#guard(() => this.#wal.growIfDue());
+    // On a tight disk the files are the room that the next writes count on.
+    if (!this.#roomToGrow) return false;
+    return this.#guard(() => (isResting ? this.#wal.shrink() : this.#wal.growIfDue()));
   }
 
   /**

@@ -148,9 +148,8 @@ export class WalFile {
     this.#capacityBytes += bytes;
   }
 
-  /** Cuts the file to at most `bytes`. No record in it may be needed, and none may follow. Durable on return. */
+  /** Cuts the file to `bytes`. No record in it may be needed, and it is full until its next use. Durable on return. */
   shrink(bytes: number): void {
-    if (this.#capacityBytes <= bytes) return;
     this.#files.truncate(this.#handle, bytes);
     this.#files.datasync(this.#handle);
     this.#capacityBytes = bytes;

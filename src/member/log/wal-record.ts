@@ -46,7 +46,7 @@ export interface LogWrite {
   readonly entries: readonly Entry[];
 }
 
-export interface LogRecord extends LogWrite {
+export interface LogRecord extends Omit<LogWrite, 'compaction'> {
   readonly sequence: number;
   readonly confState: IndexedConfState | undefined;
 }
@@ -94,16 +94,26 @@ export function writeConfStateRecord(target: Scratch, { index, confState }: Inde
   return HAS_CONF_STATE;
 }
 
-/** Returns the parts of a record. The data of entries are views of it. */
-export function readLogRecord({ type, payload, sequence }: WalRecord): LogRecord {
+/** The compaction that a record announces, if any. */
+export function compactionIn({ type, payload }: WalRecord): Compaction | undefined {
+  if ((type & HAS_COMPACTION) === 0) return undefined;
   const source = new Cursor(payload);
-  const compaction = (type & HAS_COMPACTION) !== 0 ? { index: source.uint64(), term: source.uint64() } : undefined;
+  return { index: source.uint64(), term: source.uint64() };
+}
+
+/**
+ * Returns the other parts of a record, without the entries up to `compactedIndex`: after a crash under load these are most.
+ * The last entry always stays, because it tells that what followed it in the log was replaced. The data of entries above
+ * `compactedIndex` are copies, for the log keeps them long; those of the others are views of the record.
+ */
+export function readLogRecord({ type, payload, sequence }: WalRecord, compactedIndex: number): LogRecord {
+  const source = new Cursor(payload, (type & HAS_COMPACTION) !== 0 ? COMPACTION_BYTES : 0);
   const hardState = (type & HAS_HARD_STATE) !== 0 ? readHardState(source) : undefined;
-  const entries = (type & HAS_ENTRIES) !== 0 ? readEntries(source) : [];
+  const entries = (type & HAS_ENTRIES) !== 0 ? readEntries(source, compactedIndex) : [];
   const confState =
     (type & HAS_CONF_STATE) !== 0 ? { index: source.uint64(), confState: readConfState(source) } : undefined;
   assert(source.at === payload.length, 'log record has unknown parts', { sequence, type });
-  return { sequence, compaction, hardState, entries, confState };
+  return { sequence, hardState, entries, confState };
 }
 
 function writeEntries(target: Scratch, entries: readonly Entry[]): void {
@@ -119,10 +129,15 @@ function writeEntries(target: Scratch, entries: readonly Entry[]): void {
   }
 }
 
-function readEntries(source: Cursor): Entry[] {
+function readEntries(source: Cursor, compactedIndex: number): Entry[] {
   const count = source.uint32();
-  const first = source.uint64();
+  let index = source.uint64();
+  const lastIndex = index + count - 1;
+  for (; index <= compactedIndex && index < lastIndex; index += 1) source.skip(source.uint32());
+  const rest = source.bytes.subarray(source.at);
+  const kept = new Cursor(index <= compactedIndex ? rest : rest.slice());
   const entries: Entry[] = [];
-  for (let i = 0; i < count; i += 1) entries.push(readEntry(source, first + i, source.uint32()));
+  for (; index <= lastIndex; index += 1) entries.push(readEntry(kept, index, kept.uint32()));
+  source.skip(kept.at);
   return entries;
 }

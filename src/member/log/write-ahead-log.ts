@@ -66,7 +66,7 @@ export function removeWriteAheadLog(files: Files, directory: string): void {
 }
 
 export interface Recovered {
-  /** The acknowledged records that LMDB does not have, oldest first. */
+  /** The acknowledged records that LMDB does not have, oldest first. Each is a view of its whole file. */
   readonly records: readonly WalRecord[];
   readonly nextSequence: number;
   readonly generation: number;
@@ -86,9 +86,7 @@ export function recoverWriteAheadLog(options: WriteAheadLogOptions, taken: numbe
   const contents = NAMES.map(name => readWalFile(options.files, join(options.directory, name), options.stamp));
   const newest = contents[0]!.header.generation > contents[1]!.header.generation ? 0 : 1;
   const inOrder = [contents[1 - newest]!, contents[newest]!];
-  const waiting = inOrder.flatMap(content => content.records).filter(record => record.sequence >= taken);
-  // The log keeps entries for long, and a view would keep the whole file in memory.
-  const records = waiting.map(record => ({ ...record, payload: record.payload.slice() }));
+  const records = inOrder.flatMap(content => content.records).filter(record => record.sequence >= taken);
   let next = taken;
   for (const record of records) {
     if (record.sequence !== next) throw missing(options.directory, next, record.sequence);
@@ -232,12 +230,14 @@ export class WriteAheadLog {
   }
 
   /**
-   * Before the close: gives both files their first size again, if LMDB has taken all records. A record that is cut looks
-   * torn, and is dropped. Throws the error of the disk.
+   * Gives both files their first size again, if LMDB has taken all records. A record that is cut looks torn, and is
+   * dropped. Returns whether a file was longer. Throws the error of the disk.
    */
-  shrink(): void {
-    if (this.#taken < this.#nextSequence) return;
-    for (const wal of this.#wals) wal.shrink(FILE_BYTES_INITIAL);
+  shrink(): boolean {
+    if (this.#taken < this.#nextSequence) return false;
+    const long = this.#wals.filter(wal => wal.capacityBytes > FILE_BYTES_INITIAL);
+    for (const wal of long) wal.shrink(FILE_BYTES_INITIAL);
+    return long.length > 0;
   }
 
   close(): void {

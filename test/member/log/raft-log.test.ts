@@ -283,6 +283,35 @@ describe('raft log', () => {
     }
   });
 
+  test('a long rest gives that room back too, and the log goes on through any power cut', () => {
+    for (let calls = 0, isCut = true; isCut; calls += 1) {
+      const disk = new SimulatedDisk(new Prng(calls));
+      const open = () => openLog('/m1', { disk, walFileBytes: 1 << 20 });
+      const sizes = () => ['wal-0', 'wal-1'].map(name => disk.files.read(`/m1/${name}`)?.length);
+      const log = open();
+      for (let index = 1; index <= 18; index += 1) {
+        log.append([entry(index, 1, 100_000)], hardState(1, index), true);
+        log.flushIfDue(0);
+      }
+      while (log.flushIfDue(29_999));
+      assert.deepEqual(sizes(), [1 << 20, 1 << 20]);
+      disk.cutAfter(calls);
+      let acknowledged = 18;
+      try {
+        while (log.flushIfDue(30_000));
+        assert.deepEqual(sizes(), [256 << 10, 256 << 10]);
+        for (; acknowledged < 22; acknowledged += 1) log.append([entry(acknowledged + 1, 1, 100_000)], undefined, true);
+        isCut = false;
+      } catch (error) {
+        assert.ok(fails('io')(error), String(error));
+      }
+      disk.cutPower();
+      const found = open();
+      assert.ok(found.lastIndex() >= acknowledged, `cut after ${calls} calls`);
+      assert.deepEqual(contentOf(found), described(entries(1, found.lastIndex(), 1, 100_000)));
+    }
+  });
+
   test('an append larger than a write-ahead file goes to LMDB in one piece', async context => {
     const directory = await temporaryDirectory(context);
     const log = openLog(directory, { walFileBytes: 64 << 10 });
