@@ -56,6 +56,50 @@ export function crc32cBehind(previous: number, checksum: number, formerPrevious:
   return (checksum ^ difference) >>> 0;
 }
 
+/** Bytes with their crc32c, and their place in others. */
+export interface SummedPart {
+  readonly at: number;
+  readonly data: Uint8Array;
+  readonly checksum: number;
+}
+
+/** crc32c(bytes.subarray(from, to), previous), without a look at the places of `parts`, which ascend within that range. */
+export function crc32cAround(
+  bytes: Uint8Array,
+  from: number,
+  to: number,
+  parts: readonly SummedPart[],
+  previous: number,
+): number {
+  let crc = previous;
+  let next = from;
+  for (const { at, data, checksum } of parts) {
+    crc = crc32cBehind(crc32c(bytes.subarray(next, at), crc), checksum, 0, data.length);
+    next = at + data.length;
+  }
+  return crc32c(bytes.subarray(next, to), crc);
+}
+
+/** crc32c(bytes.subarray(from, to)), from `checksum`, which is crc32c(bytes), and the bytes outside of that range. */
+export function crc32cWithin(bytes: Uint8Array, from: number, to: number, checksum: number): number {
+  rowOfTop ??= buildRowOfTop();
+  let register = ~checksum;
+  for (let at = bytes.length - 1; at >= to; at -= 1) {
+    const row = rowOfTop[register >>> 24]!;
+    register = ((register ^ table[row]!) << 8) | (row ^ bytes[at]!);
+  }
+  return crc32cBehind(0, ~register, crc32c(bytes.subarray(0, from)), to - from);
+}
+
+/** No two rows of the first table have the same top byte, so a step can be taken back. Made when first used. */
+let rowOfTop: Uint8Array | undefined;
+
+function buildRowOfTop(): Uint8Array {
+  const rows = new Uint8Array(256);
+  for (let row = 0; row < 256; row += 1) rows[table[row]! >>> 24] = row;
+  return rows;
+}
+
 /** x^(8 · byte · 256^level) at [level * 256 + byte]; made when first used. */
 let powers: Int32Array | undefined;
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { crc32c, crc32cBehind } from '../../src/base/crc32c.js';
+import { crc32c, crc32cAround, crc32cBehind, crc32cWithin } from '../../src/base/crc32c.js';
 import { WINDOW_BYTES } from '../../src/base/crc32c-module.js';
 
 /** The definition, one bit at a time. */
@@ -93,6 +93,19 @@ test('a checksum behind something else is known without the bytes', () => {
       for (const former of [0, 0xffffffff, 0x9e3779b1]) {
         assert.equal(crc32cBehind(previous, crc32c(part, former), former, length), crc32c(part, previous));
       }
+    }
+  }
+});
+
+test('the checksum of a part is known from that of the whole, and the other way round', () => {
+  const bytes = pseudoRandomBytes(3_000);
+  const places = [0, 1, 7, 300, 2_700, 2_999, 3_000];
+  for (const from of places) {
+    for (const to of places.filter(place => place >= from)) {
+      const data = bytes.subarray(from, to);
+      assert.equal(crc32cWithin(bytes, from, to, crc32c(bytes)), reference(data), `${from} to ${to}`);
+      const parts = [{ at: from, data, checksum: crc32c(data) }];
+      assert.equal(crc32cAround(bytes.slice().fill(0, from, to), 0, 3_000, parts, 9), crc32c(bytes, 9));
     }
   }
 });

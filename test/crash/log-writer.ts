@@ -6,6 +6,7 @@
  * Before each operation it prints what it is about to do, after it that it is done: two lines of JSON.
  */
 import { writeSync } from 'node:fs';
+import { crc32c } from '../../src/base/crc32c.js';
 import { Prng } from '../../src/base/prng.js';
 import { RaftLog } from '../../src/member/log/raft-log.js';
 import { type ConfState, type Entry, EntryType, type HardState } from '../../src/member/raft/types.js';
@@ -36,7 +37,8 @@ export function entryOf(index: number, term: number): Entry {
   const prng = new Prng(index * 1_000 + term);
   const choice = prng.nextBelow(100);
   const bytes = choice < 90 ? prng.nextBelow(300) : prng.nextBelow(choice < 99 ? 6_000 : 100_000);
-  return { type: EntryType.Normal, term, index, data: Buffer.alloc(bytes, `${index}/${term};`) };
+  const data = Buffer.alloc(bytes, `${index}/${term};`);
+  return { type: EntryType.Normal, term, index, data, ...(choice >= 95 && { checksum: crc32c(data) }) };
 }
 
 export function hardStateOf(term: number, commit: number): HardState {

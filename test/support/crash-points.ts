@@ -15,7 +15,7 @@ import { lmdbDisk, lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js'
 
 class Crash extends Error {}
 
-const fileChanges = ['write', 'datasync', 'rename', 'syncDirectory', 'makeDirectory', 'remove'] as const;
+const fileChanges = ['write', 'writePieces', 'datasync', 'rename', 'syncDirectory', 'makeDirectory', 'remove'] as const;
 
 export class CrashPoints {
   readonly #environments = new Set<Environment>();

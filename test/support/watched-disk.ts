@@ -13,6 +13,10 @@ export function watchedDisk(disk: Disk, beforeWrite: BeforeWrite): Disk {
         beforeWrite('files');
         return disk.files.write(handle, bytes, length, position);
       },
+      writePieces: (handle, pieces, position) => {
+        beforeWrite('files');
+        return disk.files.writePieces(handle, pieces, position);
+      },
     },
     open: options => {
       const environment = disk.open(options);

@@ -230,6 +230,7 @@ export class Applier {
    */
   apply(entry: Entry, request: InternalRequest, raftTerm: number, wanted: boolean): Reply | undefined {
     let reply: Reply | undefined;
+    this.mvcc.source = entry.checksum === undefined ? undefined : entry;
     try {
       reply = this.#dispatch(entry.data, request, { raftTerm, wanted, index: entry.index, identity: request });
     } catch (error) {

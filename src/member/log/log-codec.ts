@@ -9,7 +9,7 @@
  * All numbers are little-endian. No field is optional, and there is no padding.
  */
 import { assert } from '../../base/assert.js';
-import { crc32c } from '../../base/crc32c.js';
+import { crc32c, type SummedPart } from '../../base/crc32c.js';
 import type { ConfState, Entry, EntryType, HardState, MemberId } from '../raft/types.js';
 import { getUint64, setUint64, viewOf } from '../store/numbers.js';
 import { StorageError, StorageErrorKind } from '../store/storage-error.js';
@@ -23,6 +23,8 @@ export class Scratch {
   bytes: Uint8Array;
   view: DataView;
   length = 0;
+  /** Places below `length` that were left out, with what belongs there. */
+  gaps: SummedPart[] = [];
 
   constructor(capacityBytes: number) {
     this.bytes = new Uint8Array(capacityBytes);
@@ -138,14 +140,15 @@ function readIds(source: Cursor): MemberId[] {
   return ids;
 }
 
-/** Writes the entry without its index. */
-export function writeEntry(target: Scratch, entry: Entry): void {
+/** Writes the entry without its index. With `checksum`, the crc32c of its data, these are not copied but leave a gap. */
+export function writeEntry(target: Scratch, entry: Entry, checksum?: number): void {
   const size = ENTRY_HEADER_BYTES + entry.data.length;
   target.reserve(size);
   const { bytes, view, length } = target;
   bytes[length] = entry.type;
   setUint64(view, length + 1, entry.term);
-  bytes.set(entry.data, length + ENTRY_HEADER_BYTES);
+  if (checksum === undefined) bytes.set(entry.data, length + ENTRY_HEADER_BYTES);
+  else target.gaps.push({ at: length + ENTRY_HEADER_BYTES, data: entry.data, checksum });
   target.length = length + size;
 }
 

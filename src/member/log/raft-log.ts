@@ -547,6 +547,7 @@ export class RaftLog implements LogStorage {
   #beginRecord(): Scratch {
     this.#scratch.shrinkTo(SCRATCH_KEEP_BYTES);
     this.#scratch.length = WAL_RECORD_HEADER_BYTES;
+    if (this.#scratch.gaps.length > 0) this.#scratch.gaps = [];
     return this.#scratch;
   }
 

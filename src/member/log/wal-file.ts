@@ -23,7 +23,7 @@
  * A flipped bit in the last record looks like a torn write, because no later record confirms it.
  */
 import { assert, fail } from '../../base/assert.js';
-import { crc32c } from '../../base/crc32c.js';
+import { crc32c, crc32cAround } from '../../base/crc32c.js';
 import type { Files } from '../store/files.js';
 import { getUint64, setUint64, viewOf } from '../store/numbers.js';
 import { checkStamp, decodeStamp, encodeStamp, STAMP_BYTES, type Stamp } from '../store/stamp.js';
@@ -182,7 +182,7 @@ export class WalFile {
     const total = walRecordBytes(payloadBytes);
     assert(payloadBytes > 0 && total <= this.roomBytes, 'record does not fit', { total, room: this.roomBytes });
     scratch.reserve(total - scratch.length);
-    const { bytes, view } = scratch;
+    const { bytes, view, gaps } = scratch;
     bytes.fill(0, scratch.length, total);
     view.setUint32(4, payloadBytes, true);
     view.setUint32(8, this.#previousCrc, true);
@@ -190,10 +190,11 @@ export class WalFile {
     view.setUint32(16, this.#generation, true);
     view.setUint32(20, 0, true);
     setUint64(view, 24, sequence);
-    const crc = crc32c(bytes.subarray(4, scratch.length), this.#seed);
+    const crc = crc32cAround(bytes, 4, scratch.length, gaps, this.#seed);
     view.setUint32(0, crc, true);
     const beganMs = performance.now();
-    writeWhole(this.#files, this.#handle, bytes, total, this.#position);
+    if (gaps.length === 0) writeWhole(this.#files, this.#handle, bytes, total, this.#position);
+    else checkWhole(this.#files.writePieces(this.#handle, piecesOf(scratch, total), this.#position), total);
     const writtenMs = performance.now();
     this.#files.datasync(this.#handle);
     this.#wrote?.(total, writtenMs - beganMs, performance.now() - writtenMs);
@@ -214,8 +215,22 @@ function fillWithZeros(files: Files, handle: number, start: number, length: numb
 }
 
 function writeWhole(files: Files, handle: number, bytes: Uint8Array, length: number, position: number): void {
-  const written = files.write(handle, bytes, length, position);
+  checkWhole(files.write(handle, bytes, length, position), length);
+}
+
+function checkWhole(written: number, length: number): void {
   if (written !== length) throw new Error(`short write: ${written} of ${length} bytes`);
+}
+
+/** The first `length` bytes of `scratch`, with the data that belong into its gaps. */
+function piecesOf({ bytes, gaps }: Scratch, length: number): Uint8Array[] {
+  const pieces: Uint8Array[] = [];
+  let next = 0;
+  for (const { at, data } of gaps) {
+    pieces.push(bytes.subarray(next, at), data);
+    next = at + data.length;
+  }
+  return next < length ? [...pieces, bytes.subarray(next, length)] : pieces;
 }
 
 /** The first two blocks of the file. */

@@ -125,7 +125,7 @@ function writeEntries(target: Scratch, entries: readonly Entry[]): void {
     target.reserve(4);
     target.view.setUint32(target.length, ENTRY_HEADER_BYTES + entry.data.length, true);
     target.length += 4;
-    writeEntry(target, entry);
+    writeEntry(target, entry, entry.checksum);
   }
 }
 

@@ -107,7 +107,7 @@ export class Histories {
     return this.#blocks.chunks[(history - 1) >>> CHUNK_SHIFT]!;
   }
 
-  /** Moves `count` revisions from position `first` on to the front of a block with room for `room`, which may be the same. */
+  /** Moves `count` revisions from position `first` on to the front of a block for `room` revisions, maybe the same. */
   #move(history: number, first: number, count: number, room: number): number {
     const formerLength = history === NO_HISTORY ? 0 : blockLength(this.count(history));
     const moved = blockLength(room) === formerLength ? history : this.#blocks.allocate(blockLength(room)) + 1;

@@ -18,7 +18,7 @@ import { MetricCells, Scalar } from '../../transport/metric-cells.js';
 import { decodeKeyValue, viewKeyValue } from '../../wire/kv.js';
 import { type Attached, IndexImage, StoredImage } from './index-image.js';
 import { KeyIndex, type RangeEnd } from './key-index.js';
-import { copyRecord, recordKey, tombstoneRecord } from './record.js';
+import { copyRecord, recordKey, type Source, summedValue, tombstoneRecord } from './record.js';
 import {
   FINISHED_COMPACT_KEY,
   type MvccStorage,
@@ -53,6 +53,8 @@ export class Mvcc {
   readonly #attachments: LeaseAttachments;
   readonly #cells: MetricCells;
   listener: ChangeListener | undefined;
+  /** The request that is being applied, if its checksum is known. */
+  source: Source | undefined;
   #currentRevision = FIRST_REVISION;
   #compactRevision = NEVER_COMPACTED;
   #finishedCompactRevision = NEVER_COMPACTED;
@@ -139,7 +141,7 @@ export class Mvcc {
     const createRevision = this.index.table.createdMain(slot);
     const version = this.index.table.version(slot);
     const record = viewKeyValue({ key, createRevision, modRevision: main, version, value, lease });
-    this.storage.putRecord(main, sub, false, record);
+    this.storage.putRecord(main, sub, false, record, this.source && summedValue(record, value, this.source));
     this.#attachments.attach(slot, lease);
     this.listener?.changed(main, sub, false, slot, record);
     return main;

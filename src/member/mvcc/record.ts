@@ -4,6 +4,7 @@
  *   0a len key  [10 create] [18 mod] [20 version] [2a len value] [30 lease]
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
+import { crc32cWithin, type SummedPart } from '../../base/crc32c.js';
 import { decodeKeyValue, encodeKeyValue } from '../../wire/kv.js';
 import { ProtoWriter } from '../../wire/proto.js';
 
@@ -17,6 +18,25 @@ export function recordKey(record: Uint8Array): Uint8Array {
   const length = record[1];
   if (record[0] === KEY_TAG && length !== undefined && length < 0x80) return record.subarray(2, 2 + length);
   return record.length === 0 ? EMPTY_BYTES : decodeKeyValue(record).key;
+}
+
+/** The bytes of a request, and their crc32c if it is known. */
+export interface Source {
+  readonly data: Uint8Array;
+  readonly checksum?: number;
+}
+
+/**
+ * The value in a record with its checksum, which is made from that of the request. Undefined unless `value` is a view of
+ * nearly all of the request, because its other bytes have to be looked at one by one.
+ */
+export function summedValue(record: Uint8Array, value: Uint8Array, { data, checksum }: Source): SummedPart | undefined {
+  if (checksum === undefined || value.length < data.length * (15 / 16) || value.buffer !== data.buffer)
+    return undefined;
+  const from = value.byteOffset - data.byteOffset;
+  if (from < 0 || from + value.length > data.length) return undefined;
+  const at = decodeKeyValue(record).value.byteOffset - record.byteOffset;
+  return { at, data: value, checksum: crc32cWithin(data, from, from + value.length, checksum) };
 }
 
 /** The record of a deletion. */

@@ -14,12 +14,16 @@
  * is over.
  */
 import { assert } from '../../base/assert.js';
+import { crc32c } from '../../base/crc32c.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { Raft } from '../raft/raft.js';
 import { EntryType, entryBytes, type Proposal as RaftProposal } from '../raft/types.js';
 import { proposedPerTurn } from '../turn-limits.js';
 import type { WriteProbe } from '../write-probe.js';
 import type { CallHandler, OpenCall } from './open-calls.js';
+
+/** From this size on, one checksum for all members costs less than their own (raft/types.ts). */
+const summedBytesMin = 16 * 1024;
 
 class Proposal implements CallHandler {
   readonly counter: number;
@@ -31,6 +35,7 @@ class Proposal implements CallHandler {
   readonly bytes: number;
   /** The encoded entry; undefined once Raft has accepted it or the proposal was withdrawn. */
   data: Uint8Array | undefined;
+  readonly checksum: number | undefined;
   readonly #proposals: Proposals;
 
   constructor(
@@ -45,6 +50,7 @@ class Proposal implements CallHandler {
     this.counter = counter;
     this.data = data;
     this.bytes = data.length;
+    this.checksum = data.length < summedBytesMin ? undefined : crc32c(data);
     this.startedMs = startedMs;
     this.call = call;
     this.authRevision = authRevision;
@@ -126,7 +132,7 @@ export class Proposals {
     let sentBytes = this.#sentBytes;
     for (let bytes = 0; end < this.#unsent.length && bytes < proposedPerTurn; end += 1) {
       const proposal = this.#unsent[end] as Proposal;
-      const { data } = proposal;
+      const { data, checksum } = proposal;
       if (data === undefined) continue;
       if (data.length > sentBytesMax) {
         this.withdraw(proposal);
@@ -136,7 +142,8 @@ export class Proposals {
       isFull = sentBytes + data.length > sentBytesMax;
       if (isFull) break;
       sentBytes += data.length;
-      const entry = { type: EntryType.Normal, data };
+      const entry =
+        checksum === undefined ? { type: EntryType.Normal, data } : { type: EntryType.Normal, data, checksum };
       entries.push(entry);
       bytes += entryBytes(entry);
     }

@@ -3,7 +3,7 @@
  *
  *     type u8 | flags u8 | to u64 | from u64
  *     varints: term logTerm index commit rejectHint context entryCount
- *     per entry: type u8 | term varint | length varint | data        (index: see below)
+ *     per entry: type u8 | term varint | length varint | with HAS_CHECKSUM in the type: checksum varint | data
  *     with HAS_SNAPSHOT: index, term varints | autoLeave u8 | four lists of ids: count varint, each u64
  *
  * Indexes of entries are not written: in MsgApp they follow message.index, in forwarded proposals they are 0. Numbers
@@ -20,11 +20,13 @@ const FLAG_CAMPAIGN_TRANSFER = 2;
 const FLAG_SNAPSHOT = 4;
 const FLAG_ENTRIES_PLACED = 8;
 
+const HAS_CHECKSUM = 0x80;
+
 const FIXED_BYTES = 18;
 /** A safe integer needs at most this many bytes as a varint. */
 const VARINT_BYTES_MAX = 8;
 const HEAD_BYTES_MAX = FIXED_BYTES + 7 * VARINT_BYTES_MAX;
-const ENTRY_HEAD_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
+const ENTRY_HEAD_BYTES_MAX = 1 + 3 * VARINT_BYTES_MAX;
 const TWO_TO_28 = 2 ** 28;
 
 /** Encodes into a scratch buffer that it keeps and grows. */
@@ -66,11 +68,12 @@ export class MessageEncoder {
 
   #entry(entry: Entry, index: number): void {
     assert(entry.index === index, 'entries of a message are consecutive', { index: entry.index, expected: index });
-    const { data } = entry;
+    const { type, data, checksum } = entry;
     this.#reserve(ENTRY_HEAD_BYTES_MAX + data.length);
-    this.#byte(entry.type);
+    this.#byte(checksum === undefined ? type : type | HAS_CHECKSUM);
     this.#varint(entry.term);
     this.#varint(data.length);
+    if (checksum !== undefined) this.#varint(checksum);
     this.#bytes.set(data, this.#at);
     this.#at += data.length;
   }
@@ -217,13 +220,16 @@ class Reader {
     const { buffer, byteOffset } = copy;
     const entries = new Array<Entry>(count);
     for (let i = 0; i < count; i++) {
-      const type = entryType(this.byte());
+      const first = this.byte();
+      const type = entryType(first & ~HAS_CHECKSUM);
       const term = this.varint();
       const length = this.varint();
+      const checksum = (first & HAS_CHECKSUM) === 0 ? undefined : this.varint();
       const end = this.#at + length;
       assert(end <= copy.length, 'an entry ends inside its message', { end, bytes: copy.length });
       const index = firstIndex === undefined ? 0 : firstIndex + i;
-      entries[i] = { type, term, index, data: new Uint8Array(buffer, byteOffset + this.#at, length) };
+      const data = new Uint8Array(buffer, byteOffset + this.#at, length);
+      entries[i] = checksum === undefined ? { type, term, index, data } : { type, term, index, data, checksum };
       this.#at = end;
     }
     return entries;

@@ -3,7 +3,7 @@
  */
 import { assert } from '../../base/assert.js';
 import type { RaftCore } from './core.js';
-import { type Message, MessageType, NO_MEMBER, type Proposal, type SnapshotMetadata } from './types.js';
+import { entryOf, type Message, MessageType, NO_MEMBER, type Proposal, type SnapshotMetadata } from './types.js';
 
 /**
  * Handles what only the leader of this term sends. Two leaders in one term would break Raft's guarantees, so the member
@@ -67,7 +67,7 @@ export function handleSnapshot(core: RaftCore, message: Message): void {
 /** Passes proposals to the leader as they are; they get their place in the log there. */
 export function forwardProposals(core: RaftCore, proposals: readonly Proposal[]): void {
   const message = core.draft(MessageType.Prop, core.leader);
-  message.entries = proposals.map(({ type, data }) => ({ type, term: 0, index: 0, data }));
+  message.entries = proposals.map(proposal => entryOf(proposal, 0, 0));
   core.outbox.put(message);
 }
 

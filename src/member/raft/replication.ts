@@ -11,7 +11,15 @@ import { type Progress, ProgressState } from './progress.js';
 import { NO_ENTRIES } from './raft-log.js';
 import { confirmReads, releasePendingReads } from './reads.js';
 import { transferWhenCaughtUp } from './transfer.js';
-import { type Entry, type Message, MessageType, type Proposal, type SnapshotMetadata, weigh } from './types.js';
+import {
+  type Entry,
+  entryOf,
+  type Message,
+  MessageType,
+  type Proposal,
+  type SnapshotMetadata,
+  weigh,
+} from './types.js';
 
 /**
  * Appends to the leader's own log. False when the disk has no room, or when the uncommitted entries would weigh more than
@@ -28,8 +36,7 @@ export function appendAsLeader(core: RaftCore, proposals: readonly Proposal[]): 
   const first = core.log.lastIndex() + 1;
   const entries = new Array<Entry>(proposals.length);
   for (let i = 0; i < proposals.length; i++) {
-    const { type, data } = proposals[i]!;
-    entries[i] = { type, term: core.term, index: first + i, data };
+    entries[i] = entryOf(proposals[i]!, core.term, first + i);
   }
   core.log.append(entries);
   core.replicationDue = true;

@@ -31,17 +31,25 @@ export type EntryType = (typeof EntryType)[keyof typeof EntryType];
  * One log entry. `data` of length 0 is a no-op (a Normal entry) or the leaving of a joint configuration
  * (ConfChangeV2).
  */
-export interface Entry {
-  readonly type: EntryType;
+export interface Entry extends Proposal {
   readonly term: number;
   readonly index: number;
-  readonly data: Uint8Array;
 }
 
 /** What a caller proposes: an entry that has no place in the log yet. */
 export interface Proposal {
   readonly type: EntryType;
   readonly data: Uint8Array;
+  /**
+   * The crc32c of large data. The member that proposes them sums them up for all: every log and every state makes its own
+   * checksum from this one. Raft only passes it on, and an entry that was read from a disk has none.
+   */
+  readonly checksum?: number;
+}
+
+/** The entry that a proposal is at this place. */
+export function entryOf({ type, data, checksum }: Proposal, term: number, index: number): Entry {
+  return checksum === undefined ? { type, term, index, data } : { type, term, index, data, checksum };
 }
 
 /**

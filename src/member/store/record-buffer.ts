@@ -11,6 +11,7 @@
  */
 import { assert } from '../../base/assert.js';
 import { EMPTY_BYTES, memoryLike } from '../../base/bytes.js';
+import type { SummedPart } from '../../base/crc32c.js';
 import { CHECKSUM_BYTES, recordSeed, sealInto } from './tables.js';
 
 /** The block doubles until it holds what a commit takes. One that has grown beyond the usual is not kept. */
@@ -38,8 +39,8 @@ export class RecordBuffer {
     return this.#bytes;
   }
 
-  /** Copies the value. The record must be greater than all others. */
-  push(main: number, sub: number, tombstone: boolean, value: Uint8Array): void {
+  /** Copies the value, of which `summed` is a part. The record must be greater than all others. */
+  push(main: number, sub: number, tombstone: boolean, value: Uint8Array, summed?: SummedPart): void {
     const last = this.mains.length - 1;
     assert(
       last < 0 || main > this.mains[last]! || (main === this.mains[last]! && sub > this.subs[last]!),
@@ -48,7 +49,7 @@ export class RecordBuffer {
     );
     const length = value.length + CHECKSUM_BYTES;
     if (this.#used + length > this.#block.length) this.#moveTo(2 * this.#used + length);
-    sealInto(this.#block, this.#used, value, recordSeed(main, sub));
+    sealInto(this.#block, this.#used, value, recordSeed(main, sub), summed);
     this.mains.push(main);
     this.subs.push(sub);
     this.tombstones.push(tombstone);

@@ -21,6 +21,7 @@
 import { dirname } from 'node:path';
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
+import type { SummedPart } from '../../base/crc32c.js';
 import type { RecordVisitor, Revision } from '../mvcc/storage.js';
 import { decodeApplied, encodeApplied } from './applied.js';
 import type { Disk, Environment, View, Visitor, Writer } from './disk.js';
@@ -181,14 +182,14 @@ export class StateStore {
 
   // Records.
 
-  /** Buffers a record, copying its value. Revisions must ascend. */
-  putRecord(main: number, sub: number, tombstone: boolean, value: Uint8Array): void {
+  /** Buffers a record, copying its value. Revisions must ascend. `summed` is a part of the value. */
+  putRecord(main: number, sub: number, tombstone: boolean, value: Uint8Array, summed?: SummedPart): void {
     assert(main > this.#lastMain || (main === this.#lastMain && sub > this.#lastSub), 'records must ascend', {
       main,
       sub,
       lastMain: this.#lastMain,
     });
-    this.#records.push(main, sub, tombstone, value);
+    this.#records.push(main, sub, tombstone, value, summed);
     this.#lastMain = main;
     this.#lastSub = sub;
   }

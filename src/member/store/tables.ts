@@ -16,7 +16,7 @@
  * Every value ends with a crc32c (u32, little-endian) of the rest. Its seed is the place of the value: the revision of
  * a record, or the first byte of any other key. Reads return values without it.
  */
-import { crc32c } from '../../base/crc32c.js';
+import { crc32c, crc32cAround, type SummedPart } from '../../base/crc32c.js';
 import { getKeyUint64, setKeyUint64, viewOf } from './numbers.js';
 import { StorageError, StorageErrorKind } from './storage-error.js';
 
@@ -162,10 +162,17 @@ export function seal(bytes: Uint8Array, seed: number): void {
   writeChecksum(bytes, end, crc32c(bytes.subarray(0, end), seed));
 }
 
-/** Writes `value` and its checksum to `target` at `offset`. */
-export function sealInto(target: Uint8Array, offset: number, value: Uint8Array, seed: number): void {
+/** Writes `value` and its checksum to `target` at `offset`. `summed` is a part of the value. */
+export function sealInto(
+  target: Uint8Array,
+  offset: number,
+  value: Uint8Array,
+  seed: number,
+  summed?: SummedPart,
+): void {
   target.set(value, offset);
-  writeChecksum(target, offset + value.length, crc32c(value, seed));
+  const checksum = summed === undefined ? crc32c(value, seed) : crc32cAround(value, 0, value.length, [summed], seed);
+  writeChecksum(target, offset + value.length, checksum);
 }
 
 /** Returns `stored` without its checksum, as a view. Throws StorageError `corrupt` if the checksum is wrong. */

@@ -9,6 +9,7 @@
  * the room is used up; a bit that was written changes.
  */
 import * as path from 'node:path';
+import { concatBytes } from '../../base/bytes.js';
 import type { Prng } from '../../base/prng.js';
 import type { Disk, Environment, EnvironmentOptions } from '../../member/store/disk.js';
 import type { Files } from '../../member/store/files.js';
@@ -83,6 +84,10 @@ export class SimulatedDisk implements Disk {
       file.write(bytes, length, position);
       if (isCut) throw new PowerCut('in a write');
       return length;
+    },
+    writePieces: (handle, pieces, position) => {
+      const bytes = concatBytes(...pieces);
+      return this.files.write(handle, bytes, bytes.length, position);
     },
     truncate: (handle, length) => {
       const file = this.#fileOf(handle);

@@ -8,6 +8,7 @@ import assert from 'node:assert/strict';
 import * as fs from 'node:fs/promises';
 import * as path from 'node:path';
 import { test } from 'node:test';
+import { crc32c } from '../../../src/base/crc32c.js';
 import { Prng } from '../../../src/base/prng.js';
 import { RaftLog } from '../../../src/member/log/raft-log.js';
 import type { Entry, HardState } from '../../../src/member/raft/types.js';
@@ -158,10 +159,15 @@ function perform(log: RaftLog, before: Model, after: Model, prng: Prng): void {
     log.setConfState(confStateOf(after.voters), before.hardState.commit);
   } else if (after !== before) {
     const common = after.entries.findIndex((entry, at) => entry !== before.entries[at]);
-    log.append(common < 0 ? [] : after.entries.slice(common), after.hardState, true);
+    log.append(common < 0 ? [] : after.entries.slice(common).map(oftenSummed), after.hardState, true);
   }
   const nowMs = prng.nextBelow(3) === 0 ? prng.nextBelow(100_000_000) : 0;
   log.flushIfDue(nowMs);
+}
+
+/** Entries with a checksum take another way into a record. */
+function oftenSummed(entry: Entry): Entry {
+  return entry.index % 3 === 0 ? entry : { ...entry, checksum: crc32c(entry.data) };
 }
 
 /** The first candidate that the log agrees with; fails when there is none. */

@@ -35,6 +35,11 @@ export class SimulatedFiles implements Files {
     return length;
   }
 
+  writePieces(handle: number, pieces: readonly Uint8Array[], position: number): number {
+    const bytes = Buffer.concat(pieces);
+    return this.write(handle, bytes, bytes.length, position);
+  }
+
   truncate(handle: number, length: number): void {
     const file = this.#fileOf(handle);
     file.written = file.written.slice(0, length);

@@ -27,7 +27,8 @@ function drawEntries(prng: Prng, firstIndex: number | undefined): Entry[] {
       () => prng.nextBelow(256),
     );
     const type = prng.nextBelow(3) as EntryType;
-    return { type, term: drawNumber(prng), index: firstIndex === undefined ? 0 : firstIndex + i, data };
+    const entry = { type, term: drawNumber(prng), index: firstIndex === undefined ? 0 : firstIndex + i, data };
+    return prng.nextBelow(4) === 0 ? { ...entry, checksum: prng.nextBelow(2) * prng.nextUint32() } : entry;
   });
 }
 
