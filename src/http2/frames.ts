@@ -5,6 +5,7 @@
  *
  * Everything is big-endian. Readers take the place of the payload and have been promised enough bytes by the caller.
  */
+import { copyBytes } from '../base/bytes.js';
 import type { OutputBuffer } from './output.js';
 
 export const frameHeaderBytes = 9;
@@ -176,5 +177,5 @@ export function copyInto(target: Uint8Array, at: number, source: Uint8Array, fro
     for (let index = 0; index < length; index += 1) target[at + index] = source[from + index]!;
     return;
   }
-  target.set(from === 0 && to === source.length ? source : source.subarray(from, to), at);
+  copyBytes(from === 0 && to === source.length ? source : source.subarray(from, to), target, at);
 }
