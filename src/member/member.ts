@@ -9,8 +9,8 @@
  * of the next turn. A turn is limited (turn-limits.ts), and the next one continues at once with what it has left. Only
  * loop.ts sleeps.
  *
- * Most turns only write keys. They leave out the chores: leases, membership, compactions, transfers and the like.
- * Chores are done at every tick, after anything else has arrived or was applied, and as long as they have more to do.
+ * Most turns only read and write keys. They leave out the chores: leases, membership, compactions, transfers and the
+ * like. Chores are done at every tick, after anything else has arrived or was applied, and as long as they have more to do.
  *
  * Invariants: nothing that depends on an entry leaves this thread before the entry is durable here (acknowledgements)
  * or on a quorum (replies). applied <= committed, and the state on disk is never ahead of the log on disk. Any error of
@@ -139,6 +139,8 @@ export class Member implements Turning {
   #nowMs = 0;
   /** How many turns, beginning with this one, do the chores. */
   #choreTurns = choreTurns;
+  /** A message of this turn is one that a read waits for. */
+  #confirmsReads = false;
   /** The weight of the entries that this turn has applied. */
   #appliedBytes = 0;
   #leaderElectedMs = Number.NEGATIVE_INFINITY;
@@ -353,6 +355,7 @@ export class Member implements Turning {
 
   turn(nowMs: number, ticked: boolean): number {
     this.#nowMs = nowMs;
+    this.#confirmsReads = false;
     const { raft } = this.#open;
     const { keyReads } = this.#unaryCalls;
     this.#advanceClocks();
@@ -369,7 +372,7 @@ export class Member implements Turning {
     }
     this.#reads.ask(raft, nowMs);
     this.#appliedBytes = 0;
-    const gatherMs = this.#choreTurns > 0 ? 0 : this.#gathering.waitMs(raft, nowMs);
+    const gatherMs = this.#onlyWrites ? this.#gathering.waitMs(raft, nowMs) : 0;
     while (gatherMs === 0 && this.#appliedBytes < weightPerTurn && raft.hasReady()) {
       const ready = raft.ready();
       this.#process(ready);
@@ -396,6 +399,11 @@ export class Member implements Turning {
     if (more) return 0;
     const dueInMs = Math.max(0, Math.min(this.#peers.dueMs, this.#spare.dueMs) - nowMs);
     return Math.min(gatherMs > 0 ? gatherMs : dozeMs, dueInMs);
+  }
+
+  /** Whether this turn has to do with writes alone, which may wait for each other. */
+  get #onlyWrites(): boolean {
+    return this.#choreTurns === 0 && !this.#confirmsReads;
   }
 
   #wantChores(): void {
@@ -442,7 +450,8 @@ export class Member implements Turning {
   raft(message: Message, isSpare: boolean): void {
     const { raft } = this.#open;
     if (message.type === MessageType.App) this.#isSpare = isSpare;
-    if (!isOfWrites(message)) this.#wantChores();
+    if (isOfReads(message)) this.#confirmsReads = true;
+    else if (!isOfWrites(message)) this.#wantChores();
     if (this.#isRefused(message)) return;
     raft.step(message);
     if (message.from === raft.leader) this.#knownLeader.heard(this.#nowMs);
@@ -581,7 +590,7 @@ export class Member implements Turning {
     if (message.type !== MessageType.App) return this.#peers.send(message);
     const isSpare = this.#open.raft.isSpare(message.to);
     // A follower that dozes may go on if the append only brings the commit index, or a quorum does without it.
-    const canWait = this.#choreTurns === 0 && (isSpare || message.entries.length === 0);
+    const canWait = this.#onlyWrites && (isSpare || message.entries.length === 0);
     return this.#peers.send(message, canWait, isSpare);
   }
 
@@ -829,4 +838,10 @@ export class Member implements Turning {
 /** Whether the message is one of those that every write causes. */
 function isOfWrites({ type }: Message): boolean {
   return type === MessageType.App || type === MessageType.AppResp || type === MessageType.Prop;
+}
+
+/** Whether the message is one of those that every linearizable read causes. */
+function isOfReads({ type }: Message): boolean {
+  const { Heartbeat, HeartbeatResp, ReadIndex, ReadIndexResp } = MessageType;
+  return type === Heartbeat || type === HeartbeatResp || type === ReadIndex || type === ReadIndexResp;
 }

@@ -36,8 +36,8 @@ interface ReadKind<Request> {
    * cannot change in between.
    */
   begin(call: OpenCall, request: Request, bytesMax: number): Reply | ReadPiece;
-  /** Counts a finished read in the metrics. `tookMs` is the time since its first piece. */
-  count(call: OpenCall, isFailed: boolean, tookMs: number): void;
+  /** Counts a read in the metrics that began its first piece at `beganMs`, and is finished at `nowMs`. */
+  count(call: OpenCall, isFailed: boolean, nowMs: number, beganMs: number): void;
 }
 
 interface WaitingRead extends Read, FairRead {
@@ -58,6 +58,10 @@ class KeyRead<Request> implements WaitingRead, CallHandler {
     this.#request = request;
     this.requestBytes = requestBytes;
     this.#kind = kind;
+  }
+
+  get isOfKeys(): boolean {
+    return true;
   }
 
   get over(): boolean {
@@ -180,7 +184,7 @@ class LongRead<Request> implements FairRead, CallHandler {
 
 /** Answers a read that started at `beganMs`. Returns the size of the answer in bytes. */
 function answerRead<Request>(kind: ReadKind<Request>, call: OpenCall, reply: Reply, beganMs: number): number {
-  kind.count(call, 'error' in reply, performance.now() - beganMs);
+  kind.count(call, 'error' in reply, performance.now(), beganMs);
   return answer(call, reply);
 }
 
@@ -296,10 +300,10 @@ export class KeyReads {
         : undefined;
       return error === undefined ? open.state.applier.beginRange(request, open.raft.term, bytesMax) : { error };
     },
-    count: (call, isFailed, tookMs) => {
+    count: (call, isFailed, nowMs, beganMs) => {
       const { cells } = this.#context.open;
-      cells.observe(isFailed ? Histogram.rangeFailed : Histogram.rangeOk, tookMs / 1_000);
-      cells.answered(InternalField.Range, !isFailed, (performance.now() - call.startedMs) / 1_000);
+      cells.observe(isFailed ? Histogram.rangeFailed : Histogram.rangeOk, (nowMs - beganMs) / 1_000);
+      cells.answered(InternalField.Range, !isFailed, (nowMs - call.startedMs) / 1_000);
     },
   };
 
@@ -315,8 +319,8 @@ export class KeyReads {
         : undefined;
       return error === undefined ? open.state.applier.beginTxn(request, open.raft.term, bytesMax) : { error };
     },
-    count: (call, isFailed) => {
-      this.#context.open.cells.answered(undefined, !isFailed, (performance.now() - call.startedMs) / 1_000);
+    count: (call, isFailed, nowMs) => {
+      this.#context.open.cells.answered(undefined, !isFailed, (nowMs - call.startedMs) / 1_000);
     },
   };
 }

@@ -20,6 +20,8 @@ import type { Waiter } from './open-calls.js';
 export interface Read {
   /** True if the read's call has ended: the read is then skipped. */
   readonly over: boolean;
+  /** True for a range or a transaction, which leaves nothing for the member's chores to do. */
+  readonly isOfKeys?: boolean;
   /** This member has applied everything that was committed when the read arrived. */
   confirmed(): void;
   /** The leader did not confirm in time that this member is up to date. */
@@ -112,16 +114,20 @@ export class Reads {
     this.#confirmed.push(batch);
   }
 
-  /** Confirms the reads that waited for `appliedIndex` or less, and tells whether any did. */
+  /** Confirms the reads that waited for `appliedIndex` or less, and tells whether any of them is not of keys. */
   applied(appliedIndex: number): boolean {
     if (this.#confirmed.length === 0) return false;
     const batches = this.#confirmed;
     this.#confirmed = batches.filter(({ index }) => index > appliedIndex);
+    let hasOther = false;
     for (const { index, reads } of batches) {
       if (index > appliedIndex) continue;
-      for (const read of reads) if (!read.over) read.confirmed();
+      for (const read of reads) {
+        hasOther ||= read.isOfKeys !== true;
+        if (!read.over) read.confirmed();
+      }
     }
-    return this.#confirmed.length < batches.length;
+    return hasOther;
   }
 
   /** The leader has changed: the former leader will not confirm what was requested from it. */

@@ -56,6 +56,23 @@ test('reads of one turn share a question and wait for its index', () => {
   assert.equal(reads.size, 0);
 });
 
+test('the member hears of every confirmed read but those of keys', () => {
+  const reads = new Reads(1);
+  const outcomes = new Outcomes();
+  const { raft, contexts } = fakeRaft(() => 'accepted');
+  const confirm = (...batch: Read[]): boolean => {
+    for (const read of batch) reads.add(read);
+    reads.ask(raft, 0);
+    reads.confirm(contexts.at(-1) as number, 7);
+    assert.equal(reads.applied(6), false);
+    return reads.applied(7);
+  };
+  const ofKeys = (id: number): Read => ({ ...outcomes.read(id), isOfKeys: true });
+  assert.equal(confirm(ofKeys(1), ofKeys(2)), false);
+  assert.equal(confirm(outcomes.read(3), ofKeys(4)), true);
+  assert.deepEqual(outcomes.heard(), ['1', '2', '3', '4']);
+});
+
 test('a retry has a context of its own, and an answer to the old one counts for nothing', () => {
   const reads = new Reads(1);
   const outcomes = new Outcomes();
