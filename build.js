@@ -12,7 +12,7 @@
  * A bundled module keeps the place that it has as a file of its own, less the folder: `import.meta.url` in
  * src/host/x.ts is dist/lib/src/host/x.js, so what it looks for beside itself is the bundled neighbour.
  */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import {
   appendFileSync,
   chmodSync,
@@ -21,6 +21,7 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { dirname, join, posix, relative, sep } from 'node:path';
@@ -30,7 +31,7 @@ import { build } from 'esbuild';
 const root = dirname(fileURLToPath(import.meta.url));
 const library = join(root, 'dist', 'lib');
 const types = join(root, 'dist', 'types');
-/** Written last: a build that was broken off is made again. */
+/** Gets its time last: a build that was broken off is made again. */
 const stamp = join(library, 'package.json');
 
 const entries = [
@@ -48,6 +49,7 @@ const standIns = {
   'workers/member': 'src/loader/member-entry',
 };
 const cachedEntries = Object.keys(standIns);
+const rehearsalMsMax = 120_000;
 /**
  * comlink and jose come as ES modules only, which some test runners cannot load. lmdb and pino are some thirty files that
  * every start would have to find and compile.
@@ -107,8 +109,20 @@ const lightLmdb = {
   },
 };
 
+/**
+ * For the rehearsal: the small entries record bytecode instead of reading it.
+ * @type {import('esbuild').Plugin}
+ */
+const recording = {
+  name: 'recording',
+  setup(builder) {
+    const path = join(root, 'src/loader/recording.ts');
+    builder.onResolve({ filter: /\/code-cache\.js$/ }, ({ importer }) => (importer === path ? undefined : { path }));
+  },
+};
+
 /** @returns {Promise<string[]>} the paths of all files that went into the bundle */
-async function bundle(entry, output = entry) {
+async function bundle(entry, output = entry, morePlugins = []) {
   const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const up = posix.relative(posix.dirname(output), '.');
   // These globals are getters. Nobody replaces them in a member's thread, as fake timers do elsewhere.
@@ -124,7 +138,7 @@ async function bundle(entry, output = entry) {
     // import() of CommonJS code fails in test runners with a module system of their own.
     supported: { 'dynamic-import': false },
     external: [...Object.keys(dependencies).filter(name => !bundledPackages.includes(name)), './main.js', ...theirs],
-    plugins: [modulePlaces, oneLibrary, lightLmdb],
+    plugins: [modulePlaces, oneLibrary, lightLmdb, ...morePlugins],
     banner: {
       js: `'use strict'; ${fixedGlobals}const moduleUrl = place => require('node:url').pathToFileURL(require('node:path').join(__dirname, '${up}', place)).href;`,
     },
@@ -138,27 +152,36 @@ async function bundle(entry, output = entry) {
 }
 
 async function bundleCached(entry) {
-  const [inputs] = await Promise.all([bundle(entry, `${entry}.bundle`), bundle(standIns[entry], entry)]);
+  const inputs = await bundle(entry, `${entry}.bundle`);
   // One character beyond ASCII, in a comment or a pattern, makes every thread decode the whole file.
   const escaped = character => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
   const code = readFileSync(bundleOf(entry), 'utf8').replace(/[\u0080-\uffff]/g, escaped);
   // The code becomes the body of a function.
   writeFileSync(bundleOf(entry), code.replace(/^#!/, '//'));
-  // For an `import`, Node searches a CommonJS file for this list of its exports: in the bundle that took 0.1 s.
-  const [exported = ''] = /^0 && \(module\.exports = [^;]*;\n/m.exec(code) ?? [];
-  appendFileSync(join(library, `${entry}.js`), exported);
   return inputs;
+}
+
+async function bundleStandIn(entry) {
+  await bundle(standIns[entry], entry);
+  // For an `import`, Node searches a CommonJS file for this list of its exports: in the bundle that took 0.1 s.
+  const [exported = ''] = /^0 && \(module\.exports = [^;]*;\n/m.exec(readFileSync(bundleOf(entry), 'utf8')) ?? [];
+  appendFileSync(join(library, `${entry}.js`), exported);
 }
 
 function bundleOf(entry) {
   return join(library, `${entry}.bundle.js`);
 }
 
-async function writeCodeCaches() {
-  const entryPoints = [join(root, 'src/loader/code-cache.ts')];
-  const { outputFiles } = await build({ entryPoints, format: 'esm', write: false });
-  const { writeCodeCache } = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
-  for (const entry of cachedEntries) await writeCodeCache(bundleOf(entry));
+/** Runs a cluster for a second, which leaves the bytecode behind. A machine on which none starts gets a package without. */
+async function rehearse() {
+  const program = 'src/loader/rehearsal';
+  await Promise.all([bundle(program), ...cachedEntries.map(entry => bundle(standIns[entry], entry, [recording]))]);
+  // Settings of Node and of etcd would change what runs, or how.
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(NODE|ETCD|KVORUM)_/.test(name)));
+  const options = { env, encoding: 'utf8', timeout: rehearsalMsMax };
+  const { status, stderr } = spawnSync(process.execPath, [join(library, `${program}.js`)], options);
+  if (status !== 0) console.warn(`no cluster ran during the build, so starts may take longer:\n${stderr}`);
+  rmSync(join(library, dirname(program)), { recursive: true });
 }
 
 /** vitest cannot be required. */
@@ -232,11 +255,13 @@ if (!isCurrent()) {
   }
   const inputs = await Promise.all([...entries.map(entry => bundle(entry)), ...cachedEntries.map(bundleCached)]);
   writeLicences(library, inputs.flat());
-  await Promise.all([bundleForVitest(), bundlePage(), writeCodeCaches()]);
+  const commonJs = `${JSON.stringify({ type: 'commonjs' })}\n`;
+  for (const folder of [library, types]) writeFileSync(join(folder, 'package.json'), commonJs);
+  utimesSync(stamp, 0, 0);
+  await rehearse();
+  await Promise.all([bundleForVitest(), bundlePage(), ...cachedEntries.map(bundleStandIn)]);
   // Links lead to them.
   const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   for (const file of Object.values(bin)) chmodSync(join(root, file), 0o755);
-  const commonJs = `${JSON.stringify({ type: 'commonjs' })}\n`;
-  writeFileSync(join(types, 'package.json'), commonJs);
-  writeFileSync(stamp, commonJs);
+  utimesSync(stamp, new Date(), new Date());
 }

@@ -13,6 +13,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { bundleOf, cacheOf, compile } from '../src/loader/code-cache.js';
 
 /** Besides those that build.js bundles. */
 const expected = { main: ['koffi'], member: [] } as const;
@@ -50,5 +51,14 @@ test('a plain start loads no package that it does not need', async context => {
       scripts.some(url => url.includes(`/node_modules/${name}/`)),
     );
     assert.deepEqual(loaded, expected[thread], thread);
+  }
+});
+
+test('the build has left bytecode that V8 takes, and entries that read it', () => {
+  for (const name of ['src/index.js', 'src/cli/main.js', 'workers/member.js']) {
+    const entry = fileURLToPath(new URL(`../lib/${name}`, import.meta.url));
+    const bundle = bundleOf(entry);
+    assert.equal(compile(bundle, readFileSync(cacheOf(bundle))).cachedDataRejected, false, name);
+    assert.doesNotMatch(readFileSync(entry, 'utf8'), /createCachedData/, name);
   }
 });

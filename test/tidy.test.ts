@@ -170,6 +170,8 @@ test('every source file is reachable from an entry', () => {
         'src/cli/entry.ts',
         'src/loader/library-entry.ts',
         'src/loader/member-entry.ts',
+        'src/loader/recording.ts',
+        'src/loader/rehearsal.ts',
       ].includes(path) || /^(workers|bench)\/|^src\/testing\/(index|vitest|playwright|jest-[a-z]+)\.ts$/.test(path),
   );
   const reached = new Set<string>();
@@ -186,7 +188,6 @@ test('every source file is reachable from an entry', () => {
 test('what a file exports is used by another one, and not by tests alone', () => {
   /** What the product only reads and tests write, and names that they print. */
   const forTests = ['encodeConfChangeV2', 'LEAVE_JOINT', 'etcdErrorName', 'issueRevocationList'];
-  const forBuild = ['writeCodeCache'];
   const wordsOf = ({ lines }: SourceFile): string[] =>
     lines.filter(line => !isComment(line)).flatMap(line => line.match(/[\w$]+/g) ?? []);
   const users = new Map<string, Set<string>>();
@@ -198,7 +199,7 @@ test('what a file exports is used by another one, and not by tests alone', () =>
     const words = wordsOf(file);
     for (const line of file.lines) {
       const name = /^export (?:abstract |async )*(?:const|class|function\*?) ([\w$]+)/.exec(line)?.[1];
-      if (name === undefined || [...forTests, ...forBuild].includes(name)) continue;
+      if (name === undefined || forTests.includes(name)) continue;
       const others = [...(users.get(name) as Set<string>)].filter(path => path !== file.path);
       if (others.length === 0) found.push(`${file.path}: no other file uses ${name}, so it needs no export`);
       const isInUse = words.filter(word => word === name).length > 1;
