@@ -1,6 +1,8 @@
 /** The comparison's output: medians of each side, and the median and range of the pairs' own ratios. */
+
 import type { Family } from '../test/support/differential.js';
 import type { MemoryMeasurement } from './memory.js';
+import { median } from './samples.js';
 import type { Measurement } from './scenarios.js';
 
 /** Everything measured of one side in one pair, by scenario name. */
@@ -90,12 +92,6 @@ function table<M>(
   function measured(side: Family, name: string): M[] {
     return (rounds.get(side) ?? []).flatMap(round => measuredIn(round).get(name) ?? []);
   }
-}
-
-function median(values: readonly number[]): number {
-  const sorted = [...values].sort((a, b) => a - b);
-  const middle = sorted.length >> 1;
-  return sorted.length % 2 === 1 ? sorted[middle]! : (sorted[middle - 1]! + sorted[middle]!) / 2;
 }
 
 function alignColumns(rows: readonly (readonly string[])[]): string {

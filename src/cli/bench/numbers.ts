@@ -10,7 +10,8 @@ export function milliseconds(value: number): string {
   return `${value >= 100 ? value.toFixed(0) : value >= 10 ? value.toFixed(1) : value.toFixed(2)} ms`;
 }
 
-/** The middle one; of an even number the greater of the two. NaN without values. */
+/** The middle one; of an even number the mean of the two. NaN without values. */
 export function median(values: readonly number[]): number {
-  return values.toSorted((left, right) => left - right)[values.length >> 1] ?? Number.NaN;
+  const sorted = values.toSorted((left, right) => left - right);
+  return ((sorted[(values.length - 1) >> 1] ?? Number.NaN) + (sorted[values.length >> 1] ?? Number.NaN)) / 2;
 }
