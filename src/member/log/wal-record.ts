@@ -133,11 +133,13 @@ function readEntries(source: Cursor, compactedIndex: number): Entry[] {
   const count = source.uint32();
   let index = source.uint64();
   const lastIndex = index + count - 1;
+  // A compacted entry is passed over by its length, without an object for it.
   for (; index <= compactedIndex && index < lastIndex; index += 1) source.skip(source.uint32());
   const rest = source.bytes.subarray(source.at);
   const kept = new Cursor(index <= compactedIndex ? rest : rest.slice());
   const entries: Entry[] = [];
   for (; index <= lastIndex; index += 1) entries.push(readEntry(kept, index, kept.uint32()));
+  // The record's next part follows what `kept` has read.
   source.skip(kept.at);
   return entries;
 }

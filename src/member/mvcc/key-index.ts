@@ -105,13 +105,18 @@ export class KeyIndex {
     const { table } = this;
     const selection: Selection = { slots: [], mains: [], subs: [] };
     this.#visit(from, to, slot => {
-      if (!table.liveAt(slot, atMain)) return true;
       // The newest revision is found without a look at the key's history.
-      const isNewest = table.newestMain(slot) <= atMain;
-      const position = isNewest ? -1 : table.positionAt(slot, atMain);
+      if (table.newestMain(slot) <= atMain) {
+        if (!table.live(slot)) return true;
+        selection.mains.push(table.newestMain(slot));
+        selection.subs.push(table.newestSub(slot));
+      } else {
+        const position = table.positionAt(slot, atMain);
+        if (position < 0 || table.tombstoneAt(slot, position)) return true;
+        selection.mains.push(table.mainAt(slot, position));
+        selection.subs.push(table.subAt(slot, position));
+      }
       selection.slots.push(slot);
-      selection.mains.push(isNewest ? table.newestMain(slot) : table.mainAt(slot, position));
-      selection.subs.push(isNewest ? table.newestSub(slot) : table.subAt(slot, position));
       return selection.slots.length !== limit;
     });
     return selection;

@@ -23,7 +23,7 @@ export function recordKey(record: Uint8Array): Uint8Array {
 /** The bytes of a request, and their crc32c if it is known. */
 export interface Source {
   readonly data: Uint8Array;
-  readonly checksum?: number;
+  readonly checksum?: number | undefined;
 }
 
 /**

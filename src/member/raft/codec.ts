@@ -13,7 +13,15 @@
 import { assert, fail } from '../../base/assert.js';
 import { copyBytes, memoryLike } from '../../base/bytes.js';
 import { NO_ENTRIES } from './raft-log.js';
-import { type ConfState, type Entry, type EntryType, type MemberId, type Message, MessageType } from './types.js';
+import {
+  type ConfState,
+  type Entry,
+  type EntryType,
+  entryOf,
+  type MemberId,
+  type Message,
+  MessageType,
+} from './types.js';
 
 const FLAG_REJECT = 1;
 const FLAG_CAMPAIGN_TRANSFER = 2;
@@ -229,7 +237,7 @@ class Reader {
       assert(end <= copy.length, 'an entry ends inside its message', { end, bytes: copy.length });
       const index = firstIndex === undefined ? 0 : firstIndex + i;
       const data = new Uint8Array(buffer, byteOffset + this.#at, length);
-      entries[i] = checksum === undefined ? { type, term, index, data } : { type, term, index, data, checksum };
+      entries[i] = entryOf({ type, data, checksum }, term, index);
       this.#at = end;
     }
     return entries;

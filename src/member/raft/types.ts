@@ -44,7 +44,7 @@ export interface Proposal {
    * The crc32c of large data. The member that proposes them sums them up for all: every log and every state makes its own
    * checksum from this one. Raft only passes it on, and an entry that was read from a disk has none.
    */
-  readonly checksum?: number;
+  readonly checksum?: number | undefined;
 }
 
 /** The entry that a proposal is at this place. */

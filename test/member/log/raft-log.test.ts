@@ -261,14 +261,7 @@ describe('raft log', () => {
 
   test('a close gives back what the write-ahead files have grown by, and a power cut in it loses nothing', async () => {
     for (let calls = 0, isCut = true; isCut; calls += 1) {
-      const disk = new SimulatedDisk(new Prng(calls));
-      const open = () => openLog('/m1', { disk, walFileBytes: 1 << 20 });
-      const sizes = () => ['wal-0', 'wal-1'].map(name => disk.files.read(`/m1/${name}`)?.length);
-      const log = open();
-      for (let index = 1; index <= 18; index += 1) {
-        log.append([entry(index, 1, 100_000)], hardState(1, index), true);
-        log.flushIfDue(0);
-      }
+      const { disk, open, sizes, log } = grownLog(calls);
       assert.deepEqual(sizes(), [1 << 20, 1 << 20]);
       disk.cutAfter(calls);
       isCut = await log.close().then(
@@ -285,14 +278,7 @@ describe('raft log', () => {
 
   test('a long rest gives that room back too, and the log goes on through any power cut', () => {
     for (let calls = 0, isCut = true; isCut; calls += 1) {
-      const disk = new SimulatedDisk(new Prng(calls));
-      const open = () => openLog('/m1', { disk, walFileBytes: 1 << 20 });
-      const sizes = () => ['wal-0', 'wal-1'].map(name => disk.files.read(`/m1/${name}`)?.length);
-      const log = open();
-      for (let index = 1; index <= 18; index += 1) {
-        log.append([entry(index, 1, 100_000)], hardState(1, index), true);
-        log.flushIfDue(0);
-      }
+      const { disk, open, sizes, log } = grownLog(calls);
       while (log.flushIfDue(29_999));
       assert.deepEqual(sizes(), [1 << 20, 1 << 20]);
       disk.cutAfter(calls);
@@ -550,3 +536,16 @@ describe('raft log', () => {
     await log.close();
   });
 });
+
+/** A log on a disk in memory, whose 18 entries have made both write-ahead files grow. */
+function grownLog(seed: number) {
+  const disk = new SimulatedDisk(new Prng(seed));
+  const open = () => openLog('/m1', { disk, walFileBytes: 1 << 20 });
+  const sizes = () => ['wal-0', 'wal-1'].map(name => disk.files.read(`/m1/${name}`)?.length);
+  const log = open();
+  for (let index = 1; index <= 18; index += 1) {
+    log.append([entry(index, 1, 100_000)], hardState(1, index), true);
+    log.flushIfDue(0);
+  }
+  return { disk, open, sizes, log };
+}
