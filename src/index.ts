@@ -24,6 +24,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   return await Cluster.start(options, threads);
 }
 
+export { KvorumError, type KvorumErrorCode } from './base/errors.js';
 export type { Channel, ClientStream, StreamListener, StreamOptions } from './client/channel.js';
 export {
   type Auth,

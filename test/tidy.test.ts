@@ -25,23 +25,33 @@ const byPath = new Map(files.map(file => [file.path, file]));
 /** Folder -> what it may import, nearest folder first. A file's rule is the longest folder that contains it. */
 const walls: Record<string, readonly string[]> = {
   'src/base': ['src/base'],
+  'src/runtime': ['src/runtime', 'src/base'],
   'src/wire': ['src/wire', 'src/base'],
-  'src/transport': ['src/transport', 'src/wire', 'src/base'],
+  'src/transport': ['src/transport', 'src/wire', 'src/runtime', 'src/base'],
   'src/member/raft': ['src/member/raft', 'src/base'],
   'src/member': ['src/member', 'src/transport', 'src/wire', 'src/base'],
-  'src/http2': ['src/http2', 'src/base'],
-  'src/host/grpc': ['src/host/grpc', 'src/http2', 'src/wire', 'src/base'],
-  'src/host': ['src/host', 'src/loader', 'src/client', 'src/http2', 'src/transport', 'src/wire', 'src/base'],
+  'src/http2': ['src/http2', 'src/runtime', 'src/base'],
+  'src/host/grpc': ['src/host/grpc', 'src/http2', 'src/wire', 'src/runtime', 'src/base'],
+  'src/host': [
+    'src/host',
+    'src/loader',
+    'src/client',
+    'src/http2',
+    'src/transport',
+    'src/wire',
+    'src/runtime',
+    'src/base',
+  ],
   'src/tasks': ['src/tasks', 'src/snapshot', 'src/member', 'src/transport', 'src/wire', 'src/base'],
-  'src/client': ['src/client', 'src/wire', 'src/base'],
+  'src/client': ['src/client', 'src/wire', 'src/runtime', 'src/base'],
   'src/snapshot/bbolt': ['src/snapshot/bbolt', 'src/base'],
   'src/snapshot': ['src/snapshot', 'src/wire', 'src/base'],
   'src/load': ['src/load', 'src/http2', 'src/wire', 'src/base'],
-  'src/lab': ['src/lab', 'src/host', 'src/client', 'src/transport', 'src/wire', 'src/base'],
+  'src/lab': ['src/lab', 'src/host', 'src/client', 'src/transport', 'src/wire', 'src/runtime', 'src/base'],
   // What the lab can do stands in tables that browsers load, too.
   'src/console': ['src/console', 'src/lab/verbs.ts', 'src/lab/queries.ts', 'src/lab/fields.ts'],
   'src/loader': ['src/loader'],
-  'src/testing': ['src/testing'],
+  'src/testing': ['src/testing', 'src/runtime', 'src/base'],
   'src/cli': [
     'src/cli',
     'src/loader',
@@ -50,11 +60,21 @@ const walls: Record<string, readonly string[]> = {
     'src/client',
     'src/snapshot',
     'src/load',
+    'src/runtime',
     'src/wire',
     'src/base',
   ],
-  src: ['src/host', 'src/client', 'src/wire'],
-  'src/simulator': ['src/simulator', 'src/member', 'src/host', 'src/client', 'src/transport', 'src/wire', 'src/base'],
+  src: ['src/host', 'src/client', 'src/wire', 'src/base'],
+  'src/simulator': [
+    'src/simulator',
+    'src/member',
+    'src/host',
+    'src/client',
+    'src/transport',
+    'src/wire',
+    'src/runtime',
+    'src/base',
+  ],
   workers: ['src/member', 'src/tasks', 'src/transport', 'src/base'],
 };
 
@@ -130,7 +150,10 @@ test('only members open LMDB, only the socket rim opens sockets', () => {
     assert.ok(!file.imports.includes('lmdb') || inStore, `${file.path} imports lmdb`);
     const socket = file.imports.some(name => ['node:net', 'node:http2', 'node:tls'].includes(name));
     assert.ok(
-      !socket || ['src/http2/', 'src/host/', 'src/client/', 'src/load/'].some(folder => file.path.startsWith(folder)),
+      !socket ||
+        ['src/http2/', 'src/host/', 'src/client/', 'src/load/', 'src/runtime/'].some(folder =>
+          file.path.startsWith(folder),
+        ),
       `${file.path} imports sockets`,
     );
   }

@@ -5,8 +5,11 @@
  * that the caller handles. A broken law is an AssertionError: nobody catches it to continue, the thread that broke it
  * dies, the host reports it and restarts the member. A wrong answer never leaves the process.
  */
+import type { KvorumErrorCode } from './errors.js';
+
 export class AssertionError extends Error {
   override readonly name = 'AssertionError';
+  readonly code: KvorumErrorCode = 'KVORUM_ASSERTION_FAILED';
 }
 
 /** Throws AssertionError with `message` and the numbers in `details` unless `condition` holds. Keep it O(1). */

@@ -1,6 +1,7 @@
 /**
  * What the client needs of whatever carries its calls: rings in this process, or a connection to an etcd server.
  */
+import type { Clock } from '../runtime/clock.js';
 import { Method } from '../wire/methods.js';
 
 /** Ends of a call other than its answer. Without them the server's own request timeout is the only one. */
@@ -58,6 +59,12 @@ export interface StreamOptions {
 }
 
 export interface Channel {
+  /**
+   * The clock of the client's deadlines, retries and lease renewals. It is the real clock unless a simulation sets it.
+   *
+   * @internal
+   */
+  readonly clock?: Clock;
   /**
    * Sends one encoded request and resolves with the encoded response, which the caller may keep. Rejects with
    * EtcdError, or with the signal's reason. The channel copies `request` before it returns.

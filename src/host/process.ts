@@ -11,23 +11,23 @@
  */
 import { getEnvironmentData } from 'node:worker_threads';
 import loadLmdbAddon, { lmdbAddonKey } from '../loader/lmdb-addon.js';
+import { TIMER_MS_MAX, type Timer } from '../runtime/clock.js';
+import { realClock } from '../runtime/real-clock.js';
 import { StoreGate, storeGateKey } from '../transport/store-gate.js';
 import { StartError } from './start-error.js';
 
-/** Node's longest timer. */
-const timerMsMax = 2 ** 31 - 1;
 /** A member's turn takes milliseconds. One that takes this long waits for a disk that does not answer. */
 const patienceMs = 10_000;
 const cleanUpsMax = 10;
 
 let waiting = 0;
-let handle: NodeJS.Timeout | undefined;
+let handle: Timer | undefined;
 
 /** Keeps the process alive until `releaseProcess` was called as often. */
 export function holdProcess(): void {
   waiting += 1;
   if (waiting > 1) return;
-  handle ??= setInterval(() => {}, timerMsMax);
+  handle ??= realClock.setInterval(() => {}, TIMER_MS_MAX);
   handle.ref();
 }
 

@@ -1,6 +1,22 @@
+import { KvorumError, type KvorumErrorCode } from '../base/errors.js';
+
 /**
- * A problem at the start that the operator can fix. Its message is one line that says how.
+ * An error of a cluster, at its start or later, that the caller can fix. `code` identifies the cause, and the message
+ * is one line with the remedy.
  */
-export class StartError extends Error {
+export class StartError extends KvorumError {
   override readonly name = 'StartError';
+
+  /**
+   * @param code - The stable identifier of the cause.
+   * @param message - The cause and the remedy.
+   * @param options - The underlying error, if there is one.
+   */
+  constructor(code: KvorumErrorCode, message: string, options?: ErrorOptions);
+  /** @deprecated Pass a code first. Without one, the code is `KVORUM_START_FAILED`. */
+  constructor(message?: string, options?: ErrorOptions);
+  constructor(first = '', second?: string | ErrorOptions, options?: ErrorOptions) {
+    if (typeof second === 'string') super(first as KvorumErrorCode, second, options);
+    else super('KVORUM_START_FAILED', first, second);
+  }
 }

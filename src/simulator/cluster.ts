@@ -220,6 +220,7 @@ export class SimulatedCluster {
         members: () => {},
         serving: () => {},
       },
+      this.time.clock,
     );
     for (const other of this.members) {
       for (const [from, to] of [

@@ -2,6 +2,7 @@
 import { Prng } from '../base/prng.js';
 import { MemberPort, type PortEvents } from '../host/member/port.js';
 import type { Member } from '../member/member.js';
+import type { Clock } from '../runtime/clock.js';
 import { type MemberIdentity, StatusCells } from '../transport/control.js';
 import { createDoorbell, type DoorbellBuffer } from '../transport/doorbell.js';
 import { MetricCells } from '../transport/metric-cells.js';
@@ -37,13 +38,20 @@ export class SimulatedMember {
   /** What a call of its disk takes, at most. */
   diskCallMs = 1;
 
-  constructor(position: number, identity: MemberIdentity, joins: boolean, seed: number, events: PortEvents) {
+  constructor(
+    position: number,
+    identity: MemberIdentity,
+    joins: boolean,
+    seed: number,
+    events: PortEvents,
+    clock: Clock,
+  ) {
     this.position = position;
     this.identity = identity;
     this.joins = joins;
     this.directory = `/${identity.name}`;
     this.disk = new SimulatedDisk(new Prng(seed));
-    this.port = new MemberPort(events, this.directory, 1_572_864);
+    this.port = new MemberPort(events, this.directory, 1_572_864, clock);
   }
 
   get isUp(): boolean {

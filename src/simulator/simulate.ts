@@ -80,7 +80,7 @@ function worldOf(cluster: SimulatedCluster, seed: number): World {
     get nowMs() {
       return time.nowMs;
     },
-    client: () => inProcessClient(port, { context: serverContext, auth }),
+    client: () => inProcessClient(port, { context: serverContext, auth, clock: time.clock }),
     sleep: ms => new Promise(resolve => void time.after(ms, resolve)),
     random: () => prng.nextFloat(),
   };

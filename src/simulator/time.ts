@@ -7,6 +7,7 @@
  * clock without knowing it, and nothing of them asks the machine.
  */
 import { Prng } from '../base/prng.js';
+import type { Clock } from '../runtime/clock.js';
 
 /** What `Date.now()` says at the beginning. */
 const EPOCH_MS = 1_700_000_000_000;
@@ -36,6 +37,22 @@ export class VirtualTime {
   #order = 0;
   /** An action has run. */
   onAction: () => void = () => {};
+
+  /** The virtual clock of the ports and the clients. */
+  readonly clock: Clock = {
+    nowMs: () => this.nowMs,
+    wallMs: () => EPOCH_MS + Math.floor(this.nowMs + this.wallErrorMs),
+    random: () => this.#prng.nextFloat(),
+    setTimeout: (callback, delayMs) => new Timer(this, delayMs, callback),
+    setInterval: (callback, intervalMs) => {
+      const timer: Timer = new Timer(this, intervalMs, () => {
+        timer.refresh();
+        callback();
+      });
+      return timer;
+    },
+    setImmediate: callback => void this.after(0, callback),
+  };
 
   constructor(seed: number) {
     this.#prng = new Prng(seed);
@@ -117,6 +134,10 @@ class Timer {
   }
 
   cancel(): void {
+    this.#cancel();
+  }
+
+  close(): void {
     this.#cancel();
   }
 

@@ -53,6 +53,7 @@ import { forkedDescription, forkedOptions } from './fork.js';
 import { type Advanced, type AdvanceOptions, type Checkpoint, Lab } from './lab.js';
 import { Mesh } from './mesh.js';
 import { type Faults, Partitions } from './partitions.js';
+import { ResourceScope } from './resource-scope.js';
 import { type AddMemberOptions, Roster } from './roster.js';
 import { type ClusterMember, closeGraceMs, Supervised } from './supervised.js';
 
@@ -81,6 +82,7 @@ export class Cluster {
   readonly #mesh: Mesh;
   readonly #lab: Lab;
   readonly #log: Log;
+  #scope: ResourceScope | undefined;
   #closed: () => void;
   #backups: Backups | undefined;
   #closing: Promise<void> | undefined;
@@ -95,7 +97,7 @@ export class Cluster {
     const seat = (identity: MemberIdentity, endpoint: Endpoint): Supervised =>
       seatMember({ directory, resolved, founding, mesh, hostDoorbell, logger, roster, threads }, identity, endpoint);
     const roster = new Roster(
-      { directory, resolved, auth, mesh, logger, tls, client: this.client(), seat },
+      { directory, resolved, auth, mesh, logger, tls, client: this.#clientWith(serverContext), seat },
       founding.description,
     );
     this.#options = options;
@@ -198,6 +200,11 @@ export class Cluster {
     return this.members.map(member => member.endpoint);
   }
 
+  /** Whether {@link Cluster.close} was called. */
+  get closed(): boolean {
+    return this.#closing !== undefined;
+  }
+
   /** A warning about members that other machines reach without TLS; undefined if there are none. */
   get exposure(): string | undefined {
     return exposureWarning(this.#supervised.filter(member => member.isExposed).map(({ endpoint }) => endpoint));
@@ -240,7 +247,7 @@ export class Cluster {
   /** Transfers leadership to another member, which first catches up. Rejects with EtcdError. */
   async moveLeader(to: ClusterMember): Promise<void> {
     const request = encode('etcdserverpb.MoveLeaderRequest', { targetID: BigInt(`0x${to.id}`) });
-    await this.client().channel.unary(Method.MoveLeader, request);
+    await this.#clientWith(serverContext).channel.unary(Method.MoveLeader, request);
   }
 
   /**
@@ -269,12 +276,16 @@ export class Cluster {
    * Keeps the present state: keys with their revisions, leases, users and roles, alarms. The result's `restore` brings
    * it back within milliseconds, whatever its size. Rejects with StartError.
    */
-  checkpoint(): Promise<Checkpoint> {
-    return this.#lab.checkpoint();
+  async checkpoint(): Promise<Checkpoint> {
+    const scope = this.#openScope;
+    const checkpoint = await this.#lab.checkpoint();
+    scope?.add(() => checkpoint.release());
+    return checkpoint;
   }
 
   /** Starts a second cluster from the state of this one, with its own ports and data. Rejects with StartError. */
-  fork(): Promise<Cluster> {
+  async fork(): Promise<Cluster> {
+    const scope = this.#openScope;
     const begin = async (directory: DataDirectory): Promise<void> => {
       const description = forkedDescription(this.#roster.description);
       directory.record(description);
@@ -283,9 +294,10 @@ export class Cluster {
       });
       await this.#lab.fork(members);
     };
-    return awaited(
-      Cluster.#start(forkedOptions(this.#options, this.#resolved), new MemberThreads(this.#options), begin),
-    );
+    const options = forkedOptions(this.#options, this.#resolved);
+    const fork = await awaited(Cluster.#start(options, new MemberThreads(this.#options), begin));
+    scope?.add(() => fork.close());
+    return fork;
   }
 
   /**
@@ -302,7 +314,23 @@ export class Cluster {
    * it has all permissions, because the program that runs the cluster is its administrator.
    */
   client(): EtcdClient {
-    return this.#clientWith(serverContext);
+    const client = this.#clientWith(serverContext);
+    this.#openScope?.add(() => client.close());
+    return client;
+  }
+
+  /**
+   * Opens the scope of one test. Until it is closed, it owns the results of `client`, `checkpoint` and `fork`.
+   *
+   * @internal
+   */
+  openScope(): ResourceScope {
+    this.#scope = new ResourceScope();
+    return this.#scope;
+  }
+
+  get #openScope(): ResourceScope | undefined {
+    return this.#scope?.isClosed === false ? this.#scope : undefined;
   }
 
   /**
@@ -325,7 +353,7 @@ export class Cluster {
    * @internal
    */
   async hashes(): Promise<ReadonlyMap<string, number>> {
-    const { revision } = await this.client().getAll('\0', { countOnly: true });
+    const { revision } = await this.#clientWith(serverContext).getAll('\0', { countOnly: true });
     const asked = this.#supervised.filter(({ running, paused }) => running && !paused);
     const hashes = asked.map(async ({ name, handle }) => {
       await this.#confirmApplied(handle.port);

@@ -12,6 +12,8 @@ import {
   type StreamListener,
 } from '../../client/channel.js';
 import { ClosedError, createClient, type EtcdClient } from '../../client/client.js';
+import { type Clock, defer } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { CreditReturn } from '../../transport/stream-credit.js';
 import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
@@ -31,6 +33,8 @@ export interface InProcessSettings {
   readonly auth: HostAuth;
   /** Whether the cluster is closed. By default it never is. */
   readonly isClosed?: () => boolean;
+  /** The clock of the ports. By default the real one. */
+  readonly clock?: Clock;
 }
 
 /** Streams that the host answers, not the member. */
@@ -44,10 +48,11 @@ const answeredByHost = new Map<Method, typeof openRangeStream>([
  * calls fail, and streams that end are not opened again.
  */
 export function inProcessClient(port: () => MemberPort, settings: InProcessSettings): EtcdClient {
-  const { context, auth, isClosed = () => false } = settings;
+  const { context, auth, isClosed = () => false, clock = realClock } = settings;
   let closed = false;
   const streams = new Set<OpenStream>();
   const channel: Channel = {
+    clock,
     stream: (method, listener, { requireLeader = false } = {}) => {
       if (closed || isClosed()) return closedStream(listener);
       const open = answeredByHost.get(method);
@@ -66,19 +71,19 @@ export function inProcessClient(port: () => MemberPort, settings: InProcessSetti
       for (const stream of streams) stream.close();
     },
   };
-  return createClient(settings.isClosed === undefined ? channel : untilClosed(readingAgain(channel), isClosed));
+  return createClient(settings.isClosed === undefined ? channel : untilClosed(readingAgain(channel, clock), isClosed));
 }
 
 /** How often a read is tried. Each election can make one attempt fail. */
 const readAttemptsMax = 5;
 
 /** Repeats reads that fail because their member stops or the leader changes, as a remote client does. */
-function readingAgain(channel: Channel): Channel {
+function readingAgain(channel: Channel, clock: Clock): Channel {
   const unary = async (method: Method, request: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> => {
-    const beganMs = performance.now();
+    const beganMs = clock.nowMs();
     for (let attempt = 1; ; attempt++) {
       const { timeoutMs } = options;
-      const leftMs = timeoutMs === undefined ? undefined : Math.max(timeoutMs - (performance.now() - beganMs), 0);
+      const leftMs = timeoutMs === undefined ? undefined : Math.max(timeoutMs - (clock.nowMs() - beganMs), 0);
       try {
         return await channel.unary(method, request, leftMs === undefined ? options : { ...options, timeoutMs: leftMs });
       } catch (error) {
@@ -113,7 +118,7 @@ function untilClosed(channel: Channel, isClosed: () => boolean): Channel {
 
 /** A stream of a closed client. */
 function closedStream(listener: StreamListener): ClientStream {
-  queueMicrotask(() => listener.end(new ClosedError()));
+  defer(() => listener.end(new ClosedError()));
   return { send() {}, halfClose() {}, cancel() {}, pause() {}, resume() {} };
 }
 
@@ -202,7 +207,7 @@ class InProcessStream implements ClientStream, StreamWaiter {
   /** Deferred, so that the caller of the constructor has the stream first. */
   #end(error: EtcdError | undefined): void {
     this.#siblings.delete(this);
-    queueMicrotask(() => {
+    defer(() => {
       if (this.#cancelled) return;
       this.#cancelled = true;
       this.#listener.end(error);

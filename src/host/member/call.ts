@@ -2,8 +2,9 @@
  * Sends one unary request of the host to a member and returns a promise: for health checks, logins and membership
  * changes.
  */
-import { setMaxListeners } from 'node:events';
 import { type CallOptions, EtcdError } from '../../client/channel.js';
+import { TIMER_MS_MAX, type Timer } from '../../runtime/clock.js';
+import { allowManyListeners } from '../../runtime/signals.js';
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import type { Method } from '../../wire/methods.js';
 import { holdProcess, releaseProcess } from '../process.js';
@@ -22,7 +23,7 @@ export interface CallContext {
 }
 
 /** The part of a member's port that requests need. */
-export type AskedPort = Pick<MemberPort, 'open' | 'cancel' | 'leaving'>;
+export type AskedPort = Pick<MemberPort, 'open' | 'cancel' | 'leaving' | 'clock'>;
 
 /** For requests of the server itself. */
 export const serverContext: CallContext = { ofServer: true };
@@ -45,7 +46,7 @@ class MemberCall implements Waiter {
   readonly #reject: (error: Error) => void;
   readonly #port: AskedPort;
   readonly #requestId: number;
-  readonly #timer: NodeJS.Timeout | undefined;
+  readonly #timer: Timer | undefined;
   readonly #signal: AbortSignal | undefined;
 
   constructor(
@@ -67,12 +68,12 @@ class MemberCall implements Waiter {
       return;
     }
     holdProcess();
-    if (options.timeoutMs !== undefined) {
-      this.#timer = setTimeout(() => this.#giveUp(failure(EtcdErrorCode.ContextDeadlineExceeded)), options.timeoutMs);
+    if (options.timeoutMs !== undefined && options.timeoutMs <= TIMER_MS_MAX) {
+      const expire = (): void => this.#giveUp(failure(EtcdErrorCode.ContextDeadlineExceeded));
+      this.#timer = port.clock.setTimeout(expire, options.timeoutMs);
     }
     if (options.signal !== undefined) {
-      // The default would warn about a leak, but one signal may belong to any number of calls.
-      setMaxListeners(0, options.signal);
+      allowManyListeners(options.signal);
       options.signal.addEventListener('abort', this.#onAbort, { once: true });
     }
     this.#requestId = port.open(method, request, requireLeader, this, principal, ofServer);
@@ -98,7 +99,7 @@ class MemberCall implements Waiter {
 
   #settle(): void {
     releaseProcess();
-    if (this.#timer !== undefined) clearTimeout(this.#timer);
+    this.#timer?.close();
     this.#signal?.removeEventListener('abort', this.#onAbort);
   }
 }

@@ -16,6 +16,8 @@
  * is full, requests wait in memory, and new ones are refused once more than `backlogBytesMax` wait.
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
+import type { Clock } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { sharedClockMs } from '../../transport/clock.js';
 import type { Doorbell } from '../../transport/doorbell.js';
 import {
@@ -90,6 +92,8 @@ export class MemberPort {
   readonly directory: string;
   /** --max-request-bytes of the member. */
   readonly maxRequestBytes: number;
+  /** The clock of everything that waits for this member. */
+  readonly clock: Clock;
   readonly #pending = new PendingTable<Waiter | StreamWaiter>();
   /** The parts of large answers that have arrived, by call. */
   readonly #parts = new Map<number, Uint8Array[]>();
@@ -102,7 +106,8 @@ export class MemberPort {
   /** When the oldest request arrived that the next flush publishes. */
   #oldestMs = 0;
 
-  constructor(events: PortEvents, directory: string, maxRequestBytes: number) {
+  constructor(events: PortEvents, directory: string, maxRequestBytes: number, clock = realClock) {
+    this.clock = clock;
     this.#events = events;
     this.directory = directory;
     this.maxRequestBytes = maxRequestBytes;
@@ -332,7 +337,7 @@ export class MemberPort {
     if (this.#flushScheduled) return;
     this.#flushScheduled = true;
     this.#oldestMs = sharedClockMs();
-    setImmediate(this.#flushNow);
+    this.clock.setImmediate(this.#flushNow);
   }
 
   readonly #flushNow = (): void => {

@@ -11,6 +11,7 @@ import { isPasswordMethod, passwordCall } from '../../../src/host/auth/password-
 import { comparePassword } from '../../../src/host/auth/passwords.js';
 import type { AskedPort } from '../../../src/host/member/call.js';
 import type { Waiter } from '../../../src/host/member/port.js';
+import { realClock } from '../../../src/runtime/real-clock.js';
 import {
   encodePasswordFacts,
   type PasswordFacts,
@@ -37,6 +38,7 @@ interface Asked {
 
 /** A member that gives one answer after the other and remembers what it was asked. */
 class ScriptedPort implements AskedPort {
+  readonly clock = realClock;
   readonly asked: Asked[] = [];
   leaving = false;
   readonly #answers: (Uint8Array | EtcdErrorCode)[];

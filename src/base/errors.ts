@@ -1,0 +1,71 @@
+/**
+ * The codes of the errors that kvorum itself raises. A code is stable across releases; a message is not.
+ * docs/errors.md describes each one.
+ */
+
+/** Identifies the cause of an error that kvorum raises. Errors of the etcd API have a gRPC status code instead. */
+export type KvorumErrorCode =
+  // Arguments
+  | 'KVORUM_INVALID_ARGUMENT'
+  | 'KVORUM_INVALID_OPTION'
+  // Startup
+  | 'KVORUM_ADDRESS_IN_USE'
+  | 'KVORUM_LISTEN_FAILED'
+  | 'KVORUM_DATA_DIR_IN_USE'
+  | 'KVORUM_DATA_DIR_MISMATCH'
+  | 'KVORUM_DATA_DIR_CORRUPT'
+  | 'KVORUM_FILE_ACCESS'
+  | 'KVORUM_NO_SPACE'
+  | 'KVORUM_INVALID_CERTIFICATE'
+  | 'KVORUM_UNSUPPORTED_ENVIRONMENT'
+  | 'KVORUM_START_FAILED'
+  // A running cluster
+  | 'KVORUM_UNKNOWN_MEMBER'
+  | 'KVORUM_MEMBER_EXISTS'
+  | 'KVORUM_MEMBER_REMOVED'
+  | 'KVORUM_MEMBER_NOT_RUNNING'
+  | 'KVORUM_MEMBER_UNRESPONSIVE'
+  | 'KVORUM_NO_LEADER'
+  | 'KVORUM_CLUSTER_CLOSED'
+  | 'KVORUM_CHECKPOINT_RELEASED'
+  | 'KVORUM_MEMBERSHIP_CHANGED'
+  | 'KVORUM_FORK_FAILED'
+  | 'KVORUM_SNAPSHOT_FAILED'
+  // Fixtures
+  | 'KVORUM_FIXTURE_UNAVAILABLE'
+  | 'KVORUM_UNSUPPORTED_RUNNER'
+  | 'KVORUM_MEMBERS_DIVERGED'
+  // The simulator
+  | 'KVORUM_SIMULATION_IN_PROGRESS'
+  | 'KVORUM_SIMULATION_TIMEOUT'
+  | 'KVORUM_SIMULATION_REAL_IO'
+  | 'KVORUM_SIMULATION_FAILED'
+  // Commands
+  | 'KVORUM_COMMAND_FAILED'
+  // A bug in kvorum
+  | 'KVORUM_ASSERTION_FAILED';
+
+/** An error that kvorum itself raises. The message is one line with the cause and the remedy. */
+export class KvorumError extends Error {
+  override readonly name: string = 'KvorumError';
+  /** The stable identifier of the cause. */
+  readonly code: KvorumErrorCode;
+
+  /**
+   * @param code - The stable identifier of the cause.
+   * @param message - The cause and the remedy.
+   * @param options - The underlying error, if there is one.
+   */
+  constructor(code: KvorumErrorCode, message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.code = code;
+  }
+}
+
+/** Returns a TypeError with a code, as Node.js throws for an invalid argument. */
+export function argumentError(
+  code: 'KVORUM_INVALID_ARGUMENT' | 'KVORUM_INVALID_OPTION',
+  message: string,
+): TypeError & { readonly code: KvorumErrorCode } {
+  return Object.assign(new TypeError(message), { code });
+}

@@ -1,0 +1,11 @@
+/** AbortSignals of any realm. Under jsdom and happy-dom, the global class is not Node's. */
+import { setMaxListeners } from 'node:events';
+
+/** Suppresses Node's leak warning for a signal that any number of calls may share. */
+export function allowManyListeners(signal: AbortSignal): void {
+  try {
+    setMaxListeners(0, signal);
+  } catch {
+    // The signal is not Node's, so it has no such warning.
+  }
+}
