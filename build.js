@@ -138,6 +138,7 @@ async function bundle(entry, output = entry, morePlugins = []) {
     // import() of CommonJS code fails in test runners with a module system of their own.
     supported: { 'dynamic-import': false },
     external: [...Object.keys(dependencies).filter(name => !bundledPackages.includes(name)), './main.js', ...theirs],
+    inject: entry === 'src/index' ? ['src/runtime/bundle-globals.ts'] : [],
     plugins: [modulePlaces, oneLibrary, lightLmdb, ...morePlugins],
     banner: {
       js: `'use strict'; ${fixedGlobals}const moduleUrl = place => require('node:url').pathToFileURL(require('node:path').join(__dirname, '${up}', place)).href;`,

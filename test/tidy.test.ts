@@ -195,6 +195,7 @@ test('every source file is reachable from an entry', () => {
         'src/loader/member-entry.ts',
         'src/loader/recording.ts',
         'src/loader/rehearsal.ts',
+        'src/runtime/bundle-globals.ts',
       ].includes(path) || /^(workers|bench)\/|^src\/testing\/(index|vitest|playwright|jest-[a-z]+)\.ts$/.test(path),
   );
   const reached = new Set<string>();

@@ -160,3 +160,8 @@ function readUint32BE(source: Uint8Array, offset: number): number {
   const high = ((source[offset] as number) << 24) | ((source[offset + 1] as number) << 16);
   return (high | ((source[offset + 2] as number) << 8) | (source[offset + 3] as number)) >>> 0;
 }
+
+/** Returns whether a field of a message holds bytes. `instanceof` would miss a Buffer in a test runner's sandbox. */
+export function isByteArray(value: unknown): value is Uint8Array {
+  return ArrayBuffer.isView(value);
+}

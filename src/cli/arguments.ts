@@ -3,7 +3,7 @@
  */
 import { parseArgs } from 'node:util';
 import { didYouMean } from '../base/nearest.js';
-import { StartError } from '../host/start-error.js';
+import { invalidOption } from '../host/start-error.js';
 import type { FlagTable } from './help.js';
 
 /** Standard output and standard error. */
@@ -33,7 +33,7 @@ export function readArgs<Options extends FlagTable>(
     const message = (error as Error).message.split(/\.\s/)[0] as string;
     const [, unknown] = /^Unknown option '(-[^']+)'/.exec(message) ?? [];
     const names = Object.keys(options).map(name => `--${name}`);
-    throw new StartError(unknown === undefined ? message : `unknown flag ${unknown}${didYouMean(unknown, names)}`);
+    throw invalidOption(unknown === undefined ? message : `unknown flag ${unknown}${didYouMean(unknown, names)}`);
   }
 }
 
@@ -42,14 +42,14 @@ export function oneOf<Name extends string>(verb: string, names: readonly Name[],
   const found = names.find(name => name === given);
   if (found !== undefined) return found;
   const all = `there are ${names.join(', ')}; see kvorum ${verb} --help`;
-  if (given === undefined) throw new StartError(`${verb} what? ${all}`);
-  throw new StartError(`unknown command ${verb} ${given}${didYouMean(given, names) || `; ${all}`}`);
+  if (given === undefined) throw invalidOption(`${verb} what? ${all}`);
+  throw invalidOption(`unknown command ${verb} ${given}${didYouMean(given, names) || `; ${all}`}`);
 }
 
 /** The one file a verb takes; throws StartError. */
 export function oneFile(verb: string, positionals: readonly string[]): string {
   const [file, ...others] = positionals;
-  if (file === undefined || others.length > 0) throw new StartError(`snapshot ${verb} takes one file`);
+  if (file === undefined || others.length > 0) throw invalidOption(`snapshot ${verb} takes one file`);
   return file;
 }
 

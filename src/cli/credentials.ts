@@ -2,7 +2,7 @@
  * `--user NAME[:PASSWORD]` and `--password`, as etcdctl reads them: from the command line, from ETCDCTL_USER and
  * ETCDCTL_PASSWORD, or by asking: at a terminal, where what is typed is not shown, or else the first line of the input.
  */
-import { StartError } from '../host/start-error.js';
+import { invalidOption, type StartError } from '../host/start-error.js';
 import type { FlagTable } from './help.js';
 
 export const credentialFlags = {
@@ -30,7 +30,7 @@ export async function readCredentials(
   const user = given.user ?? environment.ETCDCTL_USER ?? '';
   const password = given.password ?? environment.ETCDCTL_PASSWORD;
   if (user === '') {
-    if (given.password !== undefined) throw new StartError('--password needs a --user');
+    if (given.password !== undefined) throw invalidOption('--password needs a --user');
     return undefined;
   }
   // With a password of its own the whole text is the name.
@@ -38,7 +38,7 @@ export async function readCredentials(
   const colon = user.indexOf(':');
   if (colon !== -1) return { username: user.slice(0, colon), password: user.slice(colon + 1) };
   if (ask === undefined)
-    throw new StartError(`no password for ${user}: add --password, or write --user ${user}:PASSWORD`);
+    throw invalidOption(`no password for ${user}: add --password, or write --user ${user}:PASSWORD`);
   return { username: user, password: await ask('Password: ') };
 }
 
@@ -94,5 +94,5 @@ function askHidden(question: string): Promise<string> {
 }
 
 function notGiven(): StartError {
-  return new StartError('no password was given');
+  return invalidOption('no password was given');
 }

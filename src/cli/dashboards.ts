@@ -15,7 +15,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { EtcdError, GrpcCode, type Member } from '../client/client.js';
 import { makeDirectories } from '../host/data/directory.js';
-import { StartError } from '../host/start-error.js';
+import { invalidOption, StartError } from '../host/start-error.js';
 import { defaultEndpoints, type Printer, readArgs } from './arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';
 import { accessFlags, connectTo, endpointsFlag, type Server, serverOf } from './server.js';
@@ -56,8 +56,8 @@ export async function dashboardsCommand(args: readonly string[], print: Printer)
     print.out(asked);
     return 0;
   }
-  if (values.out === undefined) throw new StartError('dashboards needs a directory: kvorum dashboards --out DIR');
-  if (positionals.length > 0) throw new StartError(`dashboards takes nothing but flags, not ${positionals[0]}`);
+  if (values.out === undefined) throw invalidOption('dashboards needs a directory: kvorum dashboards --out DIR');
+  if (positionals.length > 0) throw invalidOption(`dashboards takes nothing but flags, not ${positionals[0]}`);
   const server = await serverOf(values, process.env, defaultEndpoints);
   const targets = await targetsAt(server, print);
   try {
@@ -65,7 +65,10 @@ export async function dashboardsCommand(args: readonly string[], print: Printer)
     for (const part of parts) cpSync(join(packageFolder, part), join(values.out, part), { recursive: true });
     writeFileSync(join(values.out, 'prometheus', 'targets.json'), targetsFile(targets));
   } catch (error) {
-    throw new StartError(`cannot write ${values.out}: ${(error as Error).message}; choose another with --out`);
+    throw new StartError(
+      'KVORUM_FILE_ACCESS',
+      `cannot write ${values.out}: ${(error as Error).message}; choose another with --out`,
+    );
   }
   print.out(summary(values.out, targets));
   return 0;
@@ -87,7 +90,10 @@ async function targetsAt(server: Server, print: Printer): Promise<string[]> {
   if (members?.status === 'fulfilled' && members.value !== undefined) return hostsOf(members.value, print);
   const failed = answers.find(answer => answer.status === 'rejected');
   if (failed !== undefined) {
-    throw new StartError(`no cluster says who its members are (${(failed.reason as Error).message}); try again later`);
+    throw new StartError(
+      'KVORUM_COMMAND_FAILED',
+      `no cluster says who its members are (${(failed.reason as Error).message}); try again later`,
+    );
   }
   print.error(`no cluster says who its members are (nobody listens there); taking ${own.join(', ')}\n`);
   return own;
@@ -105,7 +111,7 @@ async function membersAt(server: Server): Promise<Member[] | undefined> {
         const members = await client.memberList({ serializable: true, timeoutMs: answerTimeoutMs });
         if (isLate() || members.every(({ clientUrls }) => clientUrls.length > 0)) return members;
       } catch (error) {
-        if (!(error instanceof EtcdError)) throw new StartError((error as Error).message);
+        if (!(error instanceof EtcdError)) throw new StartError('KVORUM_COMMAND_FAILED', (error as Error).message);
         if (/ECONNREFUSED|ENOTFOUND|EAI_AGAIN/.test(error.message)) return undefined;
         if (isLate() || error.code !== GrpcCode.Unavailable) throw error;
       }
@@ -128,7 +134,7 @@ function hostsOf(members: readonly Member[], print: Printer): string[] {
 /** An endpoint as Prometheus names a target: `http://127.0.0.1:2379` and `127.0.0.1:2379` are the same. Throws StartError. */
 function hostOf(endpoint: string): string {
   const host = endpoint.replace(/^https?:\/\//, '').replace(/\/$/, '');
-  if (!/^[^/\s]+:\d+$/.test(host)) throw new StartError(`${endpoint} is not HOST:PORT`);
+  if (!/^[^/\s]+:\d+$/.test(host)) throw invalidOption(`${endpoint} is not HOST:PORT`);
   return host;
 }
 

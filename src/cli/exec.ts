@@ -13,7 +13,7 @@ import { constants } from 'node:os';
 import { Cluster } from '../host/cluster/cluster.js';
 import { temporaryStem } from '../host/data/temporary.js';
 import { membersMax } from '../host/options.js';
-import { StartError } from '../host/start-error.js';
+import { invalidOption } from '../host/start-error.js';
 import type { LabServer } from '../lab/server.js';
 import type { Printer } from './arguments.js';
 import { booleanOf, clusterOptions, readFlags } from './flags.js';
@@ -83,7 +83,7 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
     print.out(asked);
     return 0;
   }
-  if (command === undefined) throw new StartError('no command to run; write it behind --: kvorum exec -- COMMAND');
+  if (command === undefined) throw invalidOption('no command to run; write it behind --: kvorum exec -- COMMAND');
   if (!values.has('data-dir')) values.set('ephemeral', 'true');
   if (!values.has('log-level')) values.set('log-level', 'warn');
   const guard = startGuard();

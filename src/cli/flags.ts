@@ -16,7 +16,7 @@ import {
 import { foundingMembers } from '../host/data/directory.js';
 import { parseDurationMs } from '../host/duration.js';
 import { isForAll, membersMax } from '../host/options.js';
-import { StartError } from '../host/start-error.js';
+import { invalidOption } from '../host/start-error.js';
 import { settingIn } from './arguments.js';
 import { findFlag } from './etcd/flags.js';
 
@@ -359,16 +359,16 @@ export function readFlags(args: readonly string[], environment: NodeJS.ProcessEn
   for (let at = 0; at < args.length; at++) {
     const argument = args[at] as string;
     const match = /^--?([a-z][a-z0-9-]*)(?:=(.*))?$/s.exec(argument);
-    if (match === null) throw new StartError(`unexpected argument ${argument}; see kvorum --help`);
+    if (match === null) throw invalidOption(`unexpected argument ${argument}; see kvorum --help`);
     const flag = flags.find(candidate => candidate.name === match[1]);
     if (flag === undefined)
-      throw new StartError(`unknown flag --${match[1]}${suggestion(match[1] as string)}; see kvorum --help`);
+      throw invalidOption(`unknown flag --${match[1]}${suggestion(match[1] as string)}; see kvorum --help`);
     let value = match[2];
     if (value === undefined && flag.kind === 'boolean') value = 'true';
     if (value === undefined) {
       at += 1;
       value = args[at];
-      if (value === undefined) throw new StartError(`--${flag.name} needs a value: --${flag.name} ${flag.placeholder}`);
+      if (value === undefined) throw invalidOption(`--${flag.name} needs a value: --${flag.name} ${flag.placeholder}`);
     }
     values.set(flag.name, value);
   }
@@ -377,7 +377,7 @@ export function readFlags(args: readonly string[], environment: NodeJS.ProcessEn
     const value = settingIn(environment, variable);
     if (value === undefined || onlyFlags.includes(flag.name)) continue;
     if (values.has(flag.name)) {
-      throw new StartError(
+      throw invalidOption(
         `conflicting environment variable is shadowed by corresponding command-line flag: unset ${variable} or drop --${flag.name}`,
       );
     }
@@ -398,7 +398,7 @@ export function clusterOptions(values: FlagValues, defaultPorts: readonly number
   const urls = values.get('listen-client-urls')?.split(',');
   const port = numberOf(values, 'port');
   if (port !== undefined && urls !== undefined) {
-    throw new StartError('--port and --listen-client-urls exclude each other; drop one of them');
+    throw invalidOption('--port and --listen-client-urls exclude each other; drop one of them');
   }
   const dataDir = values.get('data-dir') ?? (ephemeral ? undefined : 'kvorum.data');
   const named = urls === undefined || isForAll(urls) ? undefined : urls.length;
@@ -467,13 +467,13 @@ export function booleanOf(values: FlagValues, name: string): boolean {
   const text = values.get(name) ?? 'false';
   if (['true', '1', 't', 'T', 'TRUE', 'True'].includes(text)) return true;
   if (['false', '0', 'f', 'F', 'FALSE', 'False'].includes(text)) return false;
-  throw new StartError(`--${name} is true or false, not ${text}`);
+  throw invalidOption(`--${name} is true or false, not ${text}`);
 }
 
 function numberOf(values: FlagValues, name: string): number | undefined {
   const text = values.get(name);
   if (text === undefined) return undefined;
-  if (!/^-?\d+$/.test(text)) throw new StartError(`--${name} is a whole number, not ${text}`);
+  if (!/^-?\d+$/.test(text)) throw invalidOption(`--${name} is a whole number, not ${text}`);
   return Number(text);
 }
 
@@ -481,7 +481,7 @@ function choiceOf<Choice extends string>(values: FlagValues, name: string, choic
   const text = values.get(name);
   if (text === undefined) return undefined;
   const choice = choices.find(other => other === text);
-  if (choice === undefined) throw new StartError(`--${name} ${text} is not one of ${choices.join(', ')}`);
+  if (choice === undefined) throw invalidOption(`--${name} ${text} is not one of ${choices.join(', ')}`);
   return choice;
 }
 
@@ -491,7 +491,7 @@ function durationOf(values: FlagValues, name: string): number | undefined {
   if (text === undefined) return undefined;
   const durationMs = parseDurationMs(text);
   if (durationMs === undefined) {
-    throw new StartError(`--${name} is a duration like 500ms, 10s or 1m30s, not ${text}`);
+    throw invalidOption(`--${name} is a duration like 500ms, 10s or 1m30s, not ${text}`);
   }
   return durationMs;
 }
@@ -527,9 +527,9 @@ function gateOf(values: FlagValues, gate: string): boolean | undefined {
   let all: boolean | undefined;
   for (const item of (values.get('feature-gates') ?? '').split(',').filter(part => part !== '')) {
     const [name = '', value = ''] = item.split('=');
-    if (!gateNames.includes(name)) throw new StartError(`--feature-gates: unrecognized feature gate: ${name}`);
+    if (!gateNames.includes(name)) throw invalidOption(`--feature-gates: unrecognized feature gate: ${name}`);
     if (value !== 'true' && value !== 'false') {
-      throw new StartError(`--feature-gates: ${name} is true or false, not ${value || 'empty'}`);
+      throw invalidOption(`--feature-gates: ${name} is true or false, not ${value || 'empty'}`);
     }
     if (name === gate) open = value === 'true';
     if (name === 'AllAlpha') all = value === 'true';

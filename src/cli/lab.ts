@@ -7,7 +7,7 @@
  * Which words a verb takes stands in the lab's own tables (lab/verbs.ts, lab/queries.ts).
  */
 import { didYouMean } from '../base/nearest.js';
-import { StartError } from '../host/start-error.js';
+import { invalidOption, StartError } from '../host/start-error.js';
 import { type AnyBody, type Fields, kinds } from '../lab/fields.js';
 import { queries } from '../lab/queries.js';
 import { verbs } from '../lab/verbs.js';
@@ -81,7 +81,7 @@ export async function labCommand(args: readonly string[], print: Printer): Promi
   const entry = Object.hasOwn(all, name) ? all[name] : undefined;
   if (entry === undefined) {
     const names = Object.keys(all);
-    throw new StartError(
+    throw invalidOption(
       `lab ${name}${didYouMean(name, names) || `; there are ${names.join(', ')}, see kvorum lab --help`}`,
     );
   }
@@ -113,10 +113,10 @@ function bodyOf(
   values: Readonly<Record<string, unknown>>,
 ): AnyBody {
   const body: Record<string, unknown> = {};
-  const usage = new StartError(`usage: kvorum lab ${usageOf(name, entry)}`);
+  const usage = invalidOption(`usage: kvorum lab ${usageOf(name, entry)}`);
   const known = ['lab', ...Object.values(entry.fields).map(({ flag }) => flag)];
   const strange = Object.keys(values).find(flag => !known.includes(flag));
-  if (strange !== undefined) throw new StartError(`kvorum lab ${name} has no flag --${strange}; see kvorum lab --help`);
+  if (strange !== undefined) throw invalidOption(`kvorum lab ${name} has no flag --${strange}; see kvorum lab --help`);
   const rest = [...words];
   for (const [field, { kind, flag, isOptional }] of Object.entries(entry.fields)) {
     if (flag !== undefined && values[flag] === undefined) continue;
@@ -124,7 +124,7 @@ function bodyOf(
     if (given.length === 0 && isOptional === true) continue;
     const value = given.length === 0 ? undefined : kinds[kind].read(given);
     if (value === undefined && flag !== undefined) {
-      throw new StartError(`--${flag} is ${kinds[kind].about}, not ${given[0]}`);
+      throw invalidOption(`--${flag} is ${kinds[kind].about}, not ${given[0]}`);
     }
     if (value === undefined) throw usage;
     body[field] = value;
@@ -141,12 +141,12 @@ interface Place {
 /** Where the lab is, from either form of its URL; throws StartError. */
 function placeOf(text: string | undefined): Place {
   if (text === undefined) {
-    throw new StartError('which lab? Start one with kvorum start --lab, and set KVORUM_LAB as it says');
+    throw invalidOption('which lab? Start one with kvorum start --lab, and set KVORUM_LAB as it says');
   }
   const url = URL.canParse(text) ? new URL(text) : undefined;
   const token = url?.password || url?.hash.slice(1) || '';
   if (url?.protocol === 'http:' && token !== '') return { url: url.origin, token };
-  throw new StartError('that is no URL of a lab; they look like http://127.0.0.1:PORT/#TOKEN');
+  throw invalidOption('that is no URL of a lab; they look like http://127.0.0.1:PORT/#TOKEN');
 }
 
 /** What came of a verb, as a line. */
@@ -166,11 +166,17 @@ async function read(lab: Place, name: string, query: AnyBody): Promise<string> {
 async function ask({ url, token }: Place, path: string, request: RequestInit): Promise<unknown> {
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
   const response = await fetch(`${url}/lab/${path}`, { ...request, headers }).catch((error: Error) => {
-    throw new StartError(`no lab answers at ${url}: ${(error.cause as Error | undefined)?.message ?? error.message}`);
+    throw new StartError(
+      'KVORUM_COMMAND_FAILED',
+      `no lab answers at ${url}: ${(error.cause as Error | undefined)?.message ?? error.message}`,
+    );
   });
   const answer = (await response.json().catch(() => {
-    throw new StartError(`what answers at ${url} is no lab; set KVORUM_LAB as kvorum start --lab says`);
+    throw new StartError(
+      'KVORUM_COMMAND_FAILED',
+      `what answers at ${url} is no lab; set KVORUM_LAB as kvorum start --lab says`,
+    );
   })) as { readonly error?: { readonly message: string } };
-  if (answer.error !== undefined) throw new StartError(answer.error.message);
+  if (answer.error !== undefined) throw new StartError('KVORUM_COMMAND_FAILED', answer.error.message);
   return answer;
 }

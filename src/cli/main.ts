@@ -12,7 +12,7 @@ import { etcdVersion, kvorumVersion } from '../base/version.js';
 import { speakOfFlags } from '../host/cluster-options.js';
 import { MemberThreads } from '../host/member/thread.js';
 import { defaultClientPorts, membersMax } from '../host/options.js';
-import { StartError } from '../host/start-error.js';
+import { invalidOption, StartError } from '../host/start-error.js';
 import type { Printer } from './arguments.js';
 import { argumentsForEtcd, etcdCommand } from './etcd/command.js';
 import { booleanOf, clusterOptions, readFlags } from './flags.js';
@@ -54,7 +54,7 @@ async function main(args: string[]): Promise<void> {
   if (verb !== 'start') {
     const verbs = ['start', ...Object.keys(commands)];
     const hint = didYouMean(verb, verbs) || `; there are ${verbs.join(', ')}, see kvorum --help`;
-    throw new StartError(`unknown command ${verb}${hint}`);
+    throw invalidOption(`unknown command ${verb}${hint}`);
   }
   const values = readFlags(
     rest.map(argument => (argument === '-h' ? '--help' : argument)),

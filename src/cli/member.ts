@@ -9,7 +9,7 @@
  */
 import { type EtcdClient, EtcdError, type Member } from '../client/client.js';
 import { freePeerUrl } from '../host/options.js';
-import { StartError } from '../host/start-error.js';
+import { invalidOption, StartError } from '../host/start-error.js';
 import { defaultEndpoints, oneOf, type Printer, readArgs } from './arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';
 import { accessFlags, connectTo, endpointsFlag, serverOf } from './server.js';
@@ -47,7 +47,7 @@ export async function memberCommand(args: readonly string[], print: Printer): Pr
   const verb = oneOf('member', verbs, name);
   const takesId = verb === 'remove' || verb === 'promote';
   if (ids.length !== (takesId ? 1 : 0)) {
-    throw new StartError(`member ${verb} takes ${takesId ? 'one ID; see kvorum member list' : 'nothing but flags'}`);
+    throw invalidOption(`member ${verb} takes ${takesId ? 'one ID; see kvorum member list' : 'nothing but flags'}`);
   }
   const server = await serverOf(values, process.env, defaultEndpoints);
   const client = connectTo(server);
@@ -57,7 +57,8 @@ export async function memberCommand(args: readonly string[], print: Printer): Pr
     else await change(client, verb, idOf(ids[0] as string), print);
     return 0;
   } catch (error) {
-    if (error instanceof EtcdError || error instanceof TypeError) throw new StartError(error.message);
+    if (error instanceof EtcdError || error instanceof TypeError)
+      throw new StartError('KVORUM_COMMAND_FAILED', error.message);
     throw error;
   } finally {
     client.close();
@@ -78,6 +79,7 @@ async function add(
     await new Promise(resolve => setTimeout(resolve, lookEveryMs));
   }
   throw new StartError(
+    'KVORUM_MEMBER_NOT_RUNNING',
     `member ${id.toString(16)} is added, but nobody has started it; is the cluster a kvorum with --start-added-members?`,
   );
 }
@@ -89,7 +91,7 @@ async function change(client: EtcdClient, verb: 'remove' | 'promote', id: bigint
 }
 
 function idOf(text: string): bigint {
-  if (!/^[0-9a-f]{1,16}$/i.test(text)) throw new StartError(`${text} is not a member id; see kvorum member list`);
+  if (!/^[0-9a-f]{1,16}$/i.test(text)) throw invalidOption(`${text} is not a member id; see kvorum member list`);
   return BigInt(`0x${text}`);
 }
 

@@ -4,7 +4,7 @@
  */
 import type { EtcdClient } from '../client/client.js';
 import { type ConnectOptions, connect } from '../client/connect.js';
-import { StartError } from '../host/start-error.js';
+import { invalidOption } from '../host/start-error.js';
 import { settingIn } from './arguments.js';
 import { askAtTerminal, credentialFlags, readCredentials } from './credentials.js';
 import type { FlagTable } from './help.js';
@@ -45,7 +45,7 @@ export function connectTo(server: ConnectOptions): EtcdClient {
   try {
     return connect(server);
   } catch (error) {
-    if (error instanceof TypeError) throw new StartError(error.message.replace(/^connect: /, ''));
+    if (error instanceof TypeError) throw invalidOption(error.message.replace(/^connect: /, ''));
     throw error;
   }
 }

@@ -9,7 +9,7 @@ import { resolve } from 'node:path';
 import { inShell } from '../host/data/directory.js';
 import { type RestoreOptions, restoreSnapshot } from '../host/data/restore.js';
 import { memberName, membersMax, peerUrl } from '../host/options.js';
-import { StartError } from '../host/start-error.js';
+import { invalidOption, type StartError } from '../host/start-error.js';
 import { oneFile, type Printer, ProgressLine, readArgs } from './arguments.js';
 import type { FlagTable } from './help.js';
 
@@ -78,14 +78,14 @@ function membersOf(flags: MemberFlags): Members {
   const wanted = count === undefined ? 3 : Number(count);
   const named = map === undefined ? undefined : clusterOf(map);
   if (named !== undefined && count !== undefined && named.length !== wanted) {
-    throw new StartError(`--initial-cluster names ${named.length} members, --members says ${count}; drop one of them`);
+    throw invalidOption(`--initial-cluster names ${named.length} members, --members says ${count}; drop one of them`);
   }
   const members =
     named ?? Array.from({ length: wanted }, (_, at) => ({ name: memberName(at), peerUrls: [peerUrl(at)] }));
   if (members.length > membersMax) throw wrongCount(members.length);
   const own = name === undefined ? undefined : members.find(member => member.name === name);
   if (name !== undefined && own === undefined) {
-    throw new StartError(`couldn't find local name "${name}" in the initial cluster configuration`);
+    throw invalidOption(`couldn't find local name "${name}" in the initial cluster configuration`);
   }
   const urls = flags['initial-advertise-peer-urls'];
   if (urls !== undefined) checkAdvertised(urls.split(','), own ?? members);
@@ -93,7 +93,7 @@ function membersOf(flags: MemberFlags): Members {
 }
 
 function wrongCount(count: string | number): StartError {
-  return new StartError(`--members must be a whole number from 1 to ${membersMax}, not ${count}; use 3`);
+  return invalidOption(`--members must be a whole number from 1 to ${membersMax}, not ${count}; use 3`);
 }
 
 /** `m1=http://host:2380,m2=…`; a name may come several times, with a URL each. Throws StartError. */
@@ -102,44 +102,44 @@ function clusterOf(text: string): Members {
   for (const part of text.split(',')) {
     const [, name = '', url = ''] = /^([^=]+)=(.*)$/.exec(part.trim()) ?? [];
     if (!/^[A-Za-z0-9][A-Za-z0-9._-]*$/.test(name) || !/^https?:\/\/[^/\s]+:\d+$/.test(url)) {
-      throw new StartError(`--initial-cluster: "${part}" is not NAME=URL; write m1=http://127.0.0.1:2380,m2=…`);
+      throw invalidOption(`--initial-cluster: "${part}" is not NAME=URL; write m1=http://127.0.0.1:2380,m2=…`);
     }
     if (['lock', 'cluster.json', 'tls'].includes(name)) {
-      throw new StartError(`--initial-cluster: no member can be ${name}`);
+      throw invalidOption(`--initial-cluster: no member can be ${name}`);
     }
     urlsByName.set(name, [...(urlsByName.get(name) ?? []), url]);
   }
   const all = [...urlsByName.values()].flat();
   const twice = all.find((url, at) => all.indexOf(url) !== at);
-  if (twice !== undefined) throw new StartError(`--initial-cluster has ${twice} twice; peer URLs must differ`);
+  if (twice !== undefined) throw invalidOption(`--initial-cluster has ${twice} twice; peer URLs must differ`);
   return [...urlsByName].map(([name, peerUrls]) => ({ name, peerUrls }));
 }
 
 function checkAdvertised(urls: readonly string[], own: Members[number] | Members): void {
   if (!('name' in own)) {
-    throw new StartError('--initial-advertise-peer-urls are those of one member; say which with --name');
+    throw invalidOption('--initial-advertise-peer-urls are those of one member; say which with --name');
   }
   const missing = own.peerUrls.find(url => !urls.includes(url));
   if (missing !== undefined) {
-    throw new StartError(
+    throw invalidOption(
       `--initial-cluster has ${own.name}=${missing} but missing from --initial-advertise-peer-urls=${urls.join(',')}`,
     );
   }
   const further = urls.find(url => !own.peerUrls.includes(url));
   if (further !== undefined) {
-    throw new StartError(`--initial-advertise-peer-urls has ${further} but missing from --initial-cluster`);
+    throw invalidOption(`--initial-advertise-peer-urls has ${further} but missing from --initial-cluster`);
   }
 }
 
 /** etcd wants both flags or none. Throws StartError. */
 function bumpOf(bump: string, markCompacted: boolean): number {
   const revisions = /^\d{1,15}$/.test(bump) ? Number(bump) : undefined;
-  if (revisions === undefined) throw new StartError(`--bump-revision is a whole number, not ${bump}`);
+  if (revisions === undefined) throw invalidOption(`--bump-revision is a whole number, not ${bump}`);
   if (revisions > 0 && !markCompacted) {
-    throw new StartError(
+    throw invalidOption(
       '--mark-compacted required if --bump-revision is set: watchers must see that revisions are missing',
     );
   }
-  if (revisions === 0 && markCompacted) throw new StartError('--mark-compacted needs --bump-revision');
+  if (revisions === 0 && markCompacted) throw invalidOption('--mark-compacted needs --bump-revision');
   return revisions;
 }

@@ -3,7 +3,7 @@
  */
 import { EtcdError } from '../client/client.js';
 import { type ConnectOptions, connect } from '../client/connect.js';
-import { StartError } from '../host/start-error.js';
+import { invalidOption, StartError } from '../host/start-error.js';
 import { SnapshotError } from '../snapshot/buckets.js';
 import { NewFile, SnapshotFile } from '../snapshot/file.js';
 import { megabytes, oneFile, type Printer, ProgressLine, readArgs } from './arguments.js';
@@ -19,7 +19,7 @@ export async function saveCommand(args: readonly string[], print: Printer): Prom
   // Those of the variable are one cluster's, for every verb: whoever answers first is asked.
   if (values.endpoints !== undefined && server.endpoints.length !== 1) {
     const named = server.endpoints.join(' ');
-    throw new StartError(
+    throw invalidOption(
       `snapshot must be requested to one selected node, not multiple [${named}]; name one with --endpoints`,
     );
   }
@@ -52,7 +52,8 @@ export async function saveSnapshot(path: string, server: ConnectOptions, print: 
   } catch (error) {
     file.abandon();
     const isExpected = error instanceof EtcdError || error instanceof SnapshotError || error instanceof TypeError;
-    if (isExpected || isSystemError(error)) throw new StartError(`cannot save ${path}: ${(error as Error).message}`);
+    if (isExpected || isSystemError(error))
+      throw new StartError('KVORUM_SNAPSHOT_FAILED', `cannot save ${path}: ${(error as Error).message}`);
     throw error;
   }
 }
@@ -71,7 +72,7 @@ function newFile(path: string): NewFile {
   try {
     return new NewFile(path);
   } catch (error) {
-    throw new StartError(`cannot write ${path}: ${(error as NodeJS.ErrnoException).code}`);
+    throw new StartError('KVORUM_FILE_ACCESS', `cannot write ${path}: ${(error as NodeJS.ErrnoException).code}`);
   }
 }
 

@@ -6,7 +6,7 @@
  *   check    every page, every record, the digest; one line for each problem and exit code 1, or one line that all is well
  *   status   hash, revision, keys and size as etcdctl prints them; -w simple, json, fields, table
  */
-import { StartError } from '../host/start-error.js';
+import { invalidOption, StartError } from '../host/start-error.js';
 import { BboltError } from '../snapshot/bbolt/format.js';
 import { SnapshotError } from '../snapshot/buckets.js';
 import { SnapshotFile } from '../snapshot/file.js';
@@ -57,8 +57,8 @@ export async function snapshotCommand(args: readonly string[], print: Printer): 
   try {
     return verb === 'check' ? check(file, print) : status(file, format, print);
   } catch (error) {
-    if (error instanceof SnapshotError) throw new StartError(error.message);
-    if (error instanceof BboltError) throw new StartError(`${file}: ${error.message}`);
+    if (error instanceof SnapshotError) throw new StartError('KVORUM_SNAPSHOT_FAILED', error.message);
+    if (error instanceof BboltError) throw new StartError('KVORUM_SNAPSHOT_FAILED', `${file}: ${error.message}`);
     throw error;
   }
 }
@@ -66,7 +66,7 @@ export async function snapshotCommand(args: readonly string[], print: Printer): 
 function formatOf(wanted = 'simple'): StatusFormat {
   const format = statusFormats.find(name => name === wanted);
   if (format !== undefined) return format;
-  throw new StartError(`${wanted} is not an output format of snapshot status; use one of ${statusFormats.join(', ')}`);
+  throw invalidOption(`${wanted} is not an output format of snapshot status; use one of ${statusFormats.join(', ')}`);
 }
 
 function check(path: string, print: Printer): number {

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import type { TlsOptions } from '../client/connect.js';
-import { StartError } from '../host/start-error.js';
+import { invalidOption, StartError } from '../host/start-error.js';
 import { settingIn } from './arguments.js';
 import type { FlagTable } from './help.js';
 
@@ -24,7 +24,7 @@ export function tlsOptionsOf(given: Given, environment: NodeJS.ProcessEnv): TlsO
     return path === undefined ? undefined : readPem(name, String(path));
   });
   if ((cert === undefined) !== (key === undefined)) {
-    throw new StartError(`--cert and --key go together; add --${cert === undefined ? 'cert' : 'key'}`);
+    throw invalidOption(`--cert and --key go together; add --${cert === undefined ? 'cert' : 'key'}`);
   }
   const skips = String(settingOf('insecure-skip-tls-verify', given, environment) ?? false) === 'true';
   if (ca === undefined && cert === undefined && !skips) return undefined;
@@ -40,16 +40,19 @@ function settingOf(name: keyof Given, given: Given, environment: NodeJS.ProcessE
   const value = settingIn(environment, variable);
   if (value === undefined) return given[name];
   if (given[name] === undefined) return value;
-  throw new StartError(
+  throw invalidOption(
     `conflicting environment variable is shadowed by corresponding command-line flag: unset ${variable} or drop --${name}`,
   );
 }
 
 function readPem(name: string, path: string): string {
-  if (path === '') throw new StartError(`empty string is passed to --${name} option`);
+  if (path === '') throw invalidOption(`empty string is passed to --${name} option`);
   try {
     return readFileSync(path, 'utf8');
   } catch (error) {
-    throw new StartError(`--${name}: cannot read ${path}: ${(error as NodeJS.ErrnoException).code}`);
+    throw new StartError(
+      'KVORUM_FILE_ACCESS',
+      `--${name}: cannot read ${path}: ${(error as NodeJS.ErrnoException).code}`,
+    );
   }
 }

@@ -6,7 +6,7 @@
  */
 import { didYouMean } from '../base/nearest.js';
 import type { ConnectOptions } from '../client/connect.js';
-import { StartError } from './start-error.js';
+import { invalidOption } from './start-error.js';
 
 export const logLevels = ['debug', 'info', 'warn', 'error', 'panic', 'fatal', 'silent'] as const;
 export type LogLevel = (typeof logLevels)[number];
@@ -310,6 +310,6 @@ export function refuseUnknown(options: object, names: readonly string[], place =
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || names.includes(name)) continue;
     const hint = didYouMean(name, names) || `; there are ${names.join(', ')}`;
-    throw new StartError(`there is no option ${place}${name}${hint}`);
+    throw invalidOption(`there is no option ${place}${name}${hint}`);
   }
 }

@@ -12,7 +12,7 @@ import { BlockList } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { type Http2Limits, http2LimitsDefault } from '../http2/limits.js';
 import { type EdgeOptions, nameOf } from './cluster-options.js';
-import { StartError } from './start-error.js';
+import { invalidOption, StartError } from './start-error.js';
 
 const uint32Max = 4_294_967_295;
 const keepaliveMinTimeMsDefault = 5_000;
@@ -30,7 +30,7 @@ export function edgeLimits(options: EdgeOptions, members: number, listeners: num
   const { maxConcurrentStreams = uint32Max, grpcKeepaliveMinTimeMs = keepaliveMinTimeMsDefault } = options;
   const { keepaliveIntervalMs, keepaliveTimeoutMs, connectionsMax } = http2LimitsDefault;
   if (!Number.isInteger(maxConcurrentStreams) || maxConcurrentStreams < 0 || maxConcurrentStreams > uint32Max) {
-    throw new StartError(
+    throw invalidOption(
       `${nameOf('maxConcurrentStreams')} must be a whole number from 0 to ${uint32Max}, not ${maxConcurrentStreams}`,
     );
   }
@@ -40,7 +40,7 @@ export function edgeLimits(options: EdgeOptions, members: number, listeners: num
     [nameOf('grpcKeepaliveTimeoutMs'), options.grpcKeepaliveTimeoutMs],
   ] as const) {
     if (durationMs !== undefined && !(durationMs >= 0 && Number.isFinite(durationMs))) {
-      throw new StartError(`${name} must be a time of 0ms or more, not ${durationMs}ms`);
+      throw invalidOption(`${name} must be a time of 0ms or more, not ${durationMs}ms`);
     }
   }
   return {
@@ -61,6 +61,7 @@ export function connectionsOf(filesMax: number, members: number, listeners: numb
   const connections = Math.floor((filesMax - reserved) / listeners);
   if (connections >= 1) return connections;
   throw new StartError(
+    'KVORUM_UNSUPPORTED_ENVIRONMENT',
     `file descriptor limit of this process is too low; please set higher: it is ${filesMax} (ulimit -n), and the ` +
       `members need ${reserved} of them beside clients`,
   );

@@ -5,7 +5,7 @@
 import { canonicalPeerUrls } from '../wire/peer-urls.js';
 import { type Founder, nameOf, refuseUnknown } from './cluster-options.js';
 import { type ListenAddress, parseClientUrl, parseMetricsUrl } from './listen-address.js';
-import { StartError } from './start-error.js';
+import { invalidOption } from './start-error.js';
 
 const founderOptions = [
   'name',
@@ -39,14 +39,14 @@ export function namedFounders(founders: readonly Founder[]): FoundingMember[] {
     const { name, listenClientUrls: listen, advertiseClientUrls: advertise, startsLater = false } = founder;
     const peerUrls = canonicalPeerUrls(founder.peerUrls);
     if (peerUrls === undefined) {
-      throw new StartError(`${founder.peerUrls.join(',')} are no peer URLs of ${name}; write http://127.0.0.1:2380`);
+      throw invalidOption(`${founder.peerUrls.join(',')} are no peer URLs of ${name}; write http://127.0.0.1:2380`);
     }
     if (name === '' || names.has(name) || peerUrls.some(url => urls.has(url))) {
-      throw new StartError(`member ${name || 'without a name'}: each needs a name and peer URLs of its own`);
+      throw invalidOption(`member ${name || 'without a name'}: each needs a name and peer URLs of its own`);
     }
     names.add(name);
     for (const url of peerUrls) urls.add(url);
-    if (listen.length === 0) throw new StartError(`${nameOf('listenClientUrls')} of member ${name} is empty`);
+    if (listen.length === 0) throw invalidOption(`${nameOf('listenClientUrls')} of member ${name} is empty`);
     for (const url of advertise ?? []) parseClientUrl(url, 'advertiseClientUrls');
     const further = listen.slice(1).map(url => parseClientUrl(url));
     return {

@@ -4,7 +4,7 @@
  *     http://127.0.0.1:2379   https://[::1]:2379   unix:///run/etcd.sock   unixs:///run/etcd.sock (with TLS)
  */
 import { nameOf } from './cluster-options.js';
-import { StartError } from './start-error.js';
+import { invalidOption } from './start-error.js';
 
 export interface ListenAddress {
   /** For a unix socket `localhost`, which its clients expect as the server's name. */
@@ -32,7 +32,7 @@ export function parseClientUrl(text: string, option: UrlOption = 'listenClientUr
   if (socket !== null) return socketAddress(socket[2] as string, socket[1] !== '', text, option);
   const match = /^http(s?):\/\/(\[[0-9a-fA-F:.]+\]|[^:/?#[\]]+):(\d+)\/?$/i.exec(url);
   if (match === null) {
-    throw new StartError(`${nameOf(option)}: ${text} is not a client URL; write http://127.0.0.1:2379`);
+    throw invalidOption(`${nameOf(option)}: ${text} is not a client URL; write http://127.0.0.1:2379`);
   }
   const host = (match[2] as string).replace(/^\[|\]$/g, '');
   return checkedPort({ host, port: Number(match[3]), secure: match[1] !== '' }, text, option);
@@ -42,14 +42,14 @@ export function parseClientUrl(text: string, option: UrlOption = 'listenClientUr
 export function parseMetricsUrl(text: string): ListenAddress {
   const address = parseClientUrl(text, 'listenMetricsUrls');
   if (!address.secure) return address;
-  throw new StartError(`${nameOf('listenMetricsUrls')} are http URLs; what they show is no secret`);
+  throw invalidOption(`${nameOf('listenMetricsUrls')} are http URLs; what they show is no secret`);
 }
 
 /** Throws StartError if the port is invalid. `text` is what the user wrote. */
 export function checkedPort(address: ListenAddress, text: string, option: UrlOption | 'ports'): ListenAddress {
   const { port } = address;
   if (!Number.isInteger(port) || port < 0 || port > 65_535) {
-    throw new StartError(`${nameOf(option)}: ${text} has no valid port; use 0 (any free port) to 65535`);
+    throw invalidOption(`${nameOf(option)}: ${text} has no valid port; use 0 (any free port) to 65535`);
   }
   return address;
 }
@@ -61,7 +61,7 @@ export function refuseTwice(addresses: readonly ListenAddress[], option: UrlOpti
     const place = placeOf(address);
     const isOne = address.path !== undefined || address.port !== 0;
     if (isOne && seen.has(place)) {
-      throw new StartError(`${nameOf(option)} names ${place} twice; each member needs an address of its own`);
+      throw invalidOption(`${nameOf(option)} names ${place} twice; each member needs an address of its own`);
     }
     seen.add(place);
   }
@@ -86,7 +86,7 @@ function socketAddress(escaped: string, secure: boolean, text: string, option: U
     // A `%` in the name that is not an escape.
   }
   if (Buffer.byteLength(path) > pathBytesMax) {
-    throw new StartError(
+    throw invalidOption(
       `${nameOf(option)}: ${text} is too long for a unix socket; choose a path of ${pathBytesMax} bytes`,
     );
   }

@@ -10,10 +10,13 @@
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { isatty } from 'node:tty';
+import { isNativeError } from 'node:util/types';
 import pino, { type Logger } from 'pino';
 import { EMPTY_BYTES } from '../base/bytes.js';
+import type { Timer } from '../runtime/clock.js';
+import { realClock } from '../runtime/real-clock.js';
 import { type LogFormat, type LogLevel, nameOf } from './cluster-options.js';
-import { StartError } from './start-error.js';
+import { invalidOption, StartError } from './start-error.js';
 
 export interface LogSettings {
   readonly level: LogLevel;
@@ -42,7 +45,7 @@ const waitingBytesMax = 4 * 1024 * 1024;
 /** Throws StartError if an output cannot be opened. */
 export function openLog({ level, format, outputs }: LogSettings): Log {
   if (outputs.length > 1 && outputs.includes('default')) {
-    throw new StartError('multi logoutput for "default" is not supported yet; name stderr instead');
+    throw invalidOption('multi logoutput for "default" is not supported yet; name stderr instead');
   }
   const targets: Target[] = [];
   try {
@@ -69,11 +72,11 @@ export function logMemberRecord(logger: Logger, payload: Uint8Array): void {
 /** etcd's keys: `level` by name, `ts`, `msg`, `error` and `stacktrace`. */
 const shape: pino.LoggerOptions = {
   base: null,
-  timestamp: () => `,"ts":"${new Date().toISOString()}"`,
+  timestamp: () => `,"ts":"${new Date(realClock.wallMs()).toISOString()}"`,
   formatters: {
     level: label => ({ level: label }),
     log: ({ err, ...fields }) =>
-      err instanceof Error ? { ...fields, error: err.message, stacktrace: err.stack } : fields,
+      isNativeError(err) ? { ...fields, error: err.message, stacktrace: err.stack } : fields,
   },
 };
 
@@ -95,7 +98,7 @@ class Target {
   #begun: Uint8Array = EMPTY_BYTES;
   #waiting: string[] = [];
   #waitingBytes = 0;
-  #again: NodeJS.Timeout | undefined;
+  #again: Timer | undefined;
   #dropped = 0;
 
   constructor(output: string, format: LogFormat | undefined) {
@@ -131,7 +134,7 @@ class Target {
       left = leftNow;
       Atomics.wait(bell, 0, 0, againMs);
     }
-    clearTimeout(this.#again);
+    this.#again?.close();
   }
 
   close(): void {
@@ -155,7 +158,7 @@ class Target {
       }
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'EAGAIN') {
-        this.#again = setTimeout(() => this.#write(), againMs).unref();
+        this.#again = realClock.setTimeout(() => this.#write(), againMs).unref();
         return false;
       }
       this.#begun = EMPTY_BYTES;
@@ -167,7 +170,12 @@ class Target {
   /** Returns everything that waits, with a record about those that were dropped. */
   #take(): Uint8Array {
     if (this.#dropped > 0) {
-      const notice = { level: 'warn', ts: new Date(), msg: 'log records were dropped', dropped: this.#dropped };
+      const notice = {
+        level: 'warn',
+        ts: new Date(realClock.wallMs()),
+        msg: 'log records were dropped',
+        dropped: this.#dropped,
+      };
       this.#waiting.push(this.#format(`${JSON.stringify(notice)}\n`));
     }
     const text = this.#waiting.join('');
@@ -209,14 +217,15 @@ const standardOutputs: Readonly<Record<string, number>> = { default: 2, stderr: 
 
 function openFile(path: string): number {
   if (path === 'systemd/journal') {
-    throw new StartError(
-      `${nameOf('logOutputs')} systemd/journal is not supported; journald keeps what goes to stderr`,
-    );
+    throw invalidOption(`${nameOf('logOutputs')} systemd/journal is not supported; journald keeps what goes to stderr`);
   }
   try {
     return openSync(path, 'a');
   } catch (error) {
-    throw new StartError(`cannot open the log output ${path}: ${(error as NodeJS.ErrnoException).code}`);
+    throw new StartError(
+      'KVORUM_FILE_ACCESS',
+      `cannot open the log output ${path}: ${(error as NodeJS.ErrnoException).code}`,
+    );
   }
 }
 

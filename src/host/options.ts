@@ -28,7 +28,7 @@ import {
   urlOf,
 } from './listen-address.js';
 import type { LogSettings } from './logger.js';
-import { StartError } from './start-error.js';
+import { invalidOption } from './start-error.js';
 
 /** What an endpoint serves over plain HTTP, for whom, and the limits for clients. */
 export interface HttpSettings extends AccessRules {
@@ -101,13 +101,13 @@ export function resolveOptions(options: ClusterOptions): ResolvedOptions {
   const named = options.founders === undefined ? undefined : namedFounders(options.founders);
   const members = named?.length ?? options.members ?? options.listenClientUrls?.length ?? options.ports?.length ?? 3;
   if (!Number.isInteger(members) || members < 1 || members > membersMax) {
-    throw new StartError(`${nameOf('members')} must be a whole number from 1 to ${membersMax}, not ${members}; use 3`);
+    throw invalidOption(`${nameOf('members')} must be a whole number from 1 to ${membersMax}, not ${members}; use 3`);
   }
   if (options.threads !== undefined && !threadChoices.includes(options.threads)) {
-    throw new StartError(`${nameOf('threads')} is ${threadChoices.join(' or ')}, not ${options.threads}`);
+    throw invalidOption(`${nameOf('threads')} is ${threadChoices.join(' or ')}, not ${options.threads}`);
   }
   if (options.ephemeral === true && options.dataDir !== undefined) {
-    throw new StartError(`${nameOf('ephemeral')} and ${nameOf('dataDir')} exclude each other; drop one of them`);
+    throw invalidOption(`${nameOf('ephemeral')} and ${nameOf('dataDir')} exclude each other; drop one of them`);
   }
   const tls = tlsOptions(options);
   const listen = listenAddresses(options, members, tls !== undefined);
@@ -116,7 +116,7 @@ export function resolveOptions(options: ClusterOptions): ResolvedOptions {
   refuseTwice([...listen, ...further], 'listenClientUrls');
   const open = [...listen, ...further].find(({ secure }) => secure);
   if (open !== undefined && tls === undefined) {
-    throw new StartError(
+    throw invalidOption(
       `TLS key/cert (${nameOf('certFile')}, ${nameOf('keyFile')}) must be provided for client url ${urlOf(open)} with HTTPS scheme`,
     );
   }
@@ -183,7 +183,7 @@ function numberedFounders(members: number, advertised: readonly string[] | undef
 
 function advertisedUrls({ advertiseClientUrls: urls }: ClusterOptions, members: number): readonly string[] | undefined {
   if (urls !== undefined && urls.length !== members) {
-    throw new StartError(
+    throw invalidOption(
       `${nameOf('advertiseClientUrls')} names ${urls.length} URLs for ${members} members; give one per member`,
     );
   }
@@ -194,25 +194,23 @@ function advertisedUrls({ advertiseClientUrls: urls }: ClusterOptions, members: 
 /** Checks the cost for bcrypt at the start. etcd uses its default for an invalid cost, with a warning. */
 function bcryptCostOf(cost = 10): number {
   if (Number.isInteger(cost) && cost >= 4 && cost <= 31) return cost;
-  throw new StartError(`${nameOf('bcryptCost')} must be a whole number from 4 to 31, not ${cost}; use 10`);
+  throw invalidOption(`${nameOf('bcryptCost')} must be a whole number from 4 to 31, not ${cost}; use 10`);
 }
 
 function backupSettings(options: ClusterOptions): BackupSettings | undefined {
   const { backupDir, backupIntervalMs = 3_600_000, backupRetention = 24 } = options;
   if (backupDir === undefined) {
     if (options.backupIntervalMs === undefined && options.backupRetention === undefined) return undefined;
-    throw new StartError(
-      `${nameOf('backupIntervalMs')} and ${nameOf('backupRetention')} need a ${nameOf('backupDir')}`,
-    );
+    throw invalidOption(`${nameOf('backupIntervalMs')} and ${nameOf('backupRetention')} need a ${nameOf('backupDir')}`);
   }
-  if (backupDir === '') throw new StartError(`${nameOf('backupDir')} is empty; name a directory`);
+  if (backupDir === '') throw invalidOption(`${nameOf('backupDir')} is empty; name a directory`);
   if (!Number.isSafeInteger(backupIntervalMs) || backupIntervalMs < 1_000) {
-    throw new StartError(
+    throw invalidOption(
       `${nameOf('backupIntervalMs')} must be at least 1s, not ${backupIntervalMs}ms; an hour is usual`,
     );
   }
   if (!Number.isSafeInteger(backupRetention) || backupRetention < 1) {
-    throw new StartError(
+    throw invalidOption(
       `${nameOf('backupRetention')} must be a whole number of files, at least 1, not ${backupRetention}`,
     );
   }
@@ -252,21 +250,21 @@ function memberSettings(options: ClusterOptions, tokens: TokenOptions): MemberSe
   ] as const) {
     const value = settings[name];
     if (!Number.isSafeInteger(value) || value < min) {
-      throw new StartError(`${nameOf(name)} must be a whole number of at least ${min}, not ${value}`);
+      throw invalidOption(`${nameOf(name)} must be a whole number of at least ${min}, not ${value}`);
     }
   }
   if (!Number.isSafeInteger(settings.quotaBackendBytes)) {
-    throw new StartError(`${nameOf('quotaBackendBytes')} must be a whole number, not ${settings.quotaBackendBytes}`);
+    throw invalidOption(`${nameOf('quotaBackendBytes')} must be a whole number, not ${settings.quotaBackendBytes}`);
   }
   const { electionTimeoutMs, heartbeatIntervalMs } = settings;
   if (electionTimeoutMs < 5 * heartbeatIntervalMs) {
-    throw new StartError(
+    throw invalidOption(
       `${nameOf('electionTimeoutMs')}[${electionTimeoutMs}ms] should be at least as 5 times as ` +
         `${nameOf('heartbeatIntervalMs')}[${heartbeatIntervalMs}ms]`,
     );
   }
   if (electionTimeoutMs > 50_000) {
-    throw new StartError(
+    throw invalidOption(
       `${nameOf('electionTimeoutMs')}[${electionTimeoutMs}ms] is too long, and should be set less than 50000ms`,
     );
   }
@@ -276,7 +274,7 @@ function memberSettings(options: ClusterOptions, tokens: TokenOptions): MemberSe
 /** 0 if the gate is closed. Throws StartError, as etcd does even then. */
 function compactHashCheckInterval({ compactHashCheck = false, compactHashCheckIntervalMs = 60_000 }: ClusterOptions) {
   if (!Number.isSafeInteger(compactHashCheckIntervalMs) || compactHashCheckIntervalMs <= 0) {
-    throw new StartError(`${nameOf('compactHashCheckIntervalMs')} must be >0 (set to ${compactHashCheckIntervalMs}ms)`);
+    throw invalidOption(`${nameOf('compactHashCheckIntervalMs')} must be >0 (set to ${compactHashCheckIntervalMs}ms)`);
   }
   return compactHashCheck ? compactHashCheckIntervalMs : 0;
 }
@@ -284,13 +282,13 @@ function compactHashCheckInterval({ compactHashCheck = false, compactHashCheckIn
 /** Combines the two flags. As in etcd, a plain number means hours in one mode and revisions in the other. */
 function autoCompaction(mode: string, text: string): MemberSettings['autoCompaction'] {
   if (mode !== 'periodic' && mode !== 'revision') {
-    throw new StartError(`unknown ${nameOf('autoCompactionMode').replace('--', '')} "${mode}"`);
+    throw invalidOption(`unknown ${nameOf('autoCompactionMode').replace('--', '')} "${mode}"`);
   }
   const number = /^\d+$/.test(text) ? Number(text) : undefined;
   const retention = mode === 'revision' ? number : number === undefined ? parseDurationMs(text) : number * 3_600_000;
   if (retention === undefined || !Number.isSafeInteger(Math.round(retention))) {
     const wanted = mode === 'revision' ? 'a number of revisions' : 'a number of hours or a duration like 30m';
-    throw new StartError(`${nameOf('autoCompactionRetention')} is ${wanted} in mode ${mode}, not ${text}`);
+    throw invalidOption(`${nameOf('autoCompactionRetention')} is ${wanted} in mode ${mode}, not ${text}`);
   }
   return { mode, retention };
 }
@@ -301,7 +299,7 @@ function listenAddresses(options: ClusterOptions, members: number, secure: boole
   if (given !== undefined) {
     const urls = firsts === undefined && isForAll(given) ? new Array<string>(members).fill(given[0] as string) : given;
     if (urls.length !== members) {
-      throw new StartError(
+      throw invalidOption(
         `${nameOf('listenClientUrls')} names ${urls.length} URLs for ${members} members; give one per member`,
       );
     }
@@ -311,7 +309,7 @@ function listenAddresses(options: ClusterOptions, members: number, secure: boole
   }
   const ports = options.ports ?? new Array<number>(members).fill(0);
   if (ports.length !== members) {
-    throw new StartError(`ports names ${ports.length} ports for ${members} members; give one per member`);
+    throw invalidOption(`ports names ${ports.length} ports for ${members} members; give one per member`);
   }
   const { nextFreePorts: orNextFree = false } = options;
   const addresses = ports.map(port =>
@@ -329,12 +327,12 @@ export function isForAll(urls: readonly string[]): boolean {
 /** Throws StartError. */
 function metricsLevel(level: string): 'basic' | 'extensive' {
   if (level === 'basic' || level === 'extensive') return level;
-  throw new StartError(`${nameOf('metrics')} is basic or extensive, not ${level}`);
+  throw invalidOption(`${nameOf('metrics')} is basic or extensive, not ${level}`);
 }
 
 function metricsAddresses({ listenMetricsUrls: urls = [] }: ClusterOptions, members: number): ListenAddress[] {
   if (urls.length > 0 && urls.length !== members) {
-    throw new StartError(
+    throw invalidOption(
       `${nameOf('listenMetricsUrls')} names ${urls.length} URLs for ${members} members; give one per member`,
     );
   }

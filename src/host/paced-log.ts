@@ -6,6 +6,7 @@
  * A client that causes a thousand records a second thus cannot fill the log.
  */
 import type { Logger } from 'pino';
+import { realClock } from '../runtime/real-clock.js';
 
 const pauseMs = 1_000;
 
@@ -16,7 +17,7 @@ export class PacedLog {
   #unlogged = 0;
 
   /** `nowMs` is a monotonic clock. */
-  constructor(logger: Logger, nowMs: () => number = () => performance.now()) {
+  constructor(logger: Logger, nowMs: () => number = () => realClock.nowMs()) {
     this.#logger = logger;
     this.#nowMs = nowMs;
   }

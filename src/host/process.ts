@@ -12,6 +12,7 @@
 import { getEnvironmentData } from 'node:worker_threads';
 import loadLmdbAddon, { lmdbAddonKey } from '../loader/lmdb-addon.js';
 import { TIMER_MS_MAX, type Timer } from '../runtime/clock.js';
+import { keepNodeTicksRunning } from '../runtime/next-tick.js';
 import { realClock } from '../runtime/real-clock.js';
 import { StoreGate, storeGateKey } from '../transport/store-gate.js';
 import { StartError } from './start-error.js';
@@ -25,6 +26,7 @@ let handle: Timer | undefined;
 
 /** Keeps the process alive until `releaseProcess` was called as often. */
 export function holdProcess(): void {
+  keepNodeTicksRunning();
   waiting += 1;
   if (waiting > 1) return;
   handle ??= realClock.setInterval(() => {}, TIMER_MS_MAX);
@@ -61,7 +63,11 @@ export function prepareStoreThreads(): ReadonlyMap<string, unknown> {
   try {
     loadLmdbAddon();
   } catch (cause) {
-    throw new StartError(`cannot load lmdb: ${(cause as Error).message.split('\n')[0]}`, { cause });
+    throw new StartError(
+      'KVORUM_UNSUPPORTED_ENVIRONMENT',
+      `cannot load lmdb: ${(cause as Error).message.split('\n')[0]}`,
+      { cause },
+    );
   }
   return new Map([storeGateKey, lmdbAddonKey].map(key => [key, getEnvironmentData(key)]));
 }

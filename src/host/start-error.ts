@@ -20,3 +20,8 @@ export class StartError extends KvorumError {
     else super('KVORUM_START_FAILED', first, second);
   }
 }
+
+/** Returns the error for an option or flag that is unknown or has an invalid value. */
+export function invalidOption(message: string): StartError {
+  return new StartError('KVORUM_INVALID_OPTION', message);
+}

@@ -39,7 +39,7 @@ export async function runTask<Name extends keyof Tasks>(name: Name, task: Tasks[
   pool ??= taskPool(threadsMax, idleMs);
   const transferList = 'port' in task ? [task.port] : [];
   const outcome: TaskOutcome<Tasks[Name][1]> = await (await pool).run(task, { name, transferList });
-  if ('problem' in outcome) throw new StartError(outcome.problem);
+  if ('problem' in outcome) throw new StartError('KVORUM_SNAPSHOT_FAILED', outcome.problem);
   return outcome.value;
 }
 

@@ -6,6 +6,8 @@
  * has given to node is left alone.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import type { Timer } from '../runtime/clock.js';
+import { realClock } from '../runtime/real-clock.js';
 
 const keptMs = 10_000;
 
@@ -13,7 +15,7 @@ class PassingFlag {
   readonly #name: string;
   readonly #usual: number;
   #value: number;
-  #expiry: NodeJS.Timeout | undefined;
+  #expiry: Timer | undefined;
 
   constructor(name: string, usual: number) {
     this.#name = name;
@@ -25,12 +27,12 @@ class PassingFlag {
   set(value: number): void {
     if (`${process.execArgv}`.replaceAll('_', '-').includes(this.#name)) return;
     this.#change(value);
-    this.#expiry ??= setTimeout(() => this.takeBack(), keptMs).unref();
+    this.#expiry ??= realClock.setTimeout(() => this.takeBack(), keptMs).unref();
     this.#expiry.refresh();
   }
 
   takeBack(): void {
-    clearTimeout(this.#expiry);
+    this.#expiry?.close();
     this.#expiry = undefined;
     this.#change(this.#usual);
   }
@@ -60,7 +62,7 @@ const heavyBytesPerSecond = 8 * 2 ** 20;
 /** Watches the load of a cluster and sets the flags. */
 export class V8Tuning {
   readonly #ringBytes: () => number;
-  #last = { atMs: performance.now(), bytes: 0 };
+  #last = { atMs: realClock.nowMs(), bytes: 0 };
   #rounds = 0;
   #isWarm = !process.version.startsWith('v20.');
 

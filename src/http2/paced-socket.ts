@@ -17,6 +17,8 @@
  */
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
+import type { Timer } from '../runtime/clock.js';
+import { realClock } from '../runtime/real-clock.js';
 import { HeadRoom } from './head-room.js';
 import { LoopShare } from './loop-share.js';
 
@@ -66,7 +68,7 @@ export class PacedSocket extends Duplex {
   #deaf = false;
   /** How long the client has to read what was written. */
   #lingerMs = 0;
-  #lingering: NodeJS.Timeout | undefined = undefined;
+  #lingering: Timer | undefined = undefined;
   readonly #onData = (chunk: Buffer): void => {
     this.#waiting = this.#waiting === undefined ? chunk : Buffer.concat([this.#waiting, chunk]);
     this.socket.pause();
@@ -134,7 +136,7 @@ export class PacedSocket extends Duplex {
    */
   destroySoon(): void {
     if (this.writable) this.end();
-    if (this.#deaf) this.#lingering ??= setTimeout(() => this.destroy(), this.#lingerMs);
+    if (this.#deaf) this.#lingering ??= realClock.setTimeout(() => this.destroy(), this.#lingerMs);
     else if (this.writableFinished) this.destroy();
     else this.once('finish', () => this.destroy());
   }
@@ -181,7 +183,7 @@ export class PacedSocket extends Duplex {
   }
 
   override _destroy(error: Error | null, done: (error?: Error | null) => void): void {
-    clearTimeout(this.#lingering);
+    this.#lingering?.close();
     this.#countHeads(0);
     this.socket.destroy();
     done(error);
@@ -200,18 +202,18 @@ export class PacedSocket extends Duplex {
     if (!this.#inBody && !this.#takeHead(waiting.subarray(0, bytes))) return this.#refuseHead();
     this.#isWanted = false;
     this.#yields = true;
-    const beganMs = performance.now();
+    const beganMs = realClock.nowMs();
     const unanswered = this.#unanswered;
     this.#pushFirst(waiting, bytes);
     // A body that arrived together with its head does not wait for the next round.
     const body = this.#waiting;
     if (body !== undefined && this.#inBody) this.#pushFirst(body, this.#pieceBytes(body));
     if (this.#waiting === undefined) return this.#goOn();
-    const endedMs = performance.now();
+    const endedMs = realClock.nowMs();
     const workMsMax = this.#unanswered === unanswered && !this.#inBody ? headWorkMsMax : Number.POSITIVE_INFINITY;
     const restMs = this.#share.rest(Math.max(beganMs, endedMs - workMsMax), endedMs);
-    if (restMs > 0) setTimeout(() => this.#goOn(), restMs);
-    else setImmediate(() => this.#goOn());
+    if (restMs > 0) realClock.setTimeout(() => this.#goOn(), restMs);
+    else realClock.setImmediate(() => this.#goOn());
   }
 
   /**

@@ -17,7 +17,9 @@
  */
 import type { Server as HttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
-import { performance } from 'node:perf_hooks';
+import { defer, type Timer } from '../runtime/clock.js';
+import { keepNodeTicksRunning } from '../runtime/next-tick.js';
+import { realClock } from '../runtime/real-clock.js';
 import { Connection, Phase } from './connection.js';
 import { type Http2Limits, tcpKeepAlive, unwantedBytesMax } from './limits.js';
 import { LoopShare } from './loop-share.js';
@@ -69,7 +71,7 @@ export class Http2Listener {
   readonly #sockets = new Set<Socket>();
   readonly #pumps = new Set<SocketPump>();
   #dirty: SocketPump[] = [];
-  #ticking: NodeJS.Timeout | undefined = undefined;
+  #ticking: Timer | undefined = undefined;
   #closing = false;
   /** Resolves the promise of `close` when its last socket is closed. */
   #lastClosed = ignore;
@@ -79,7 +81,10 @@ export class Http2Listener {
     this.#server = createServer(tcpKeepAlive, options.encrypt ?? (socket => this.attach(socket, undefined)));
     this.#server.maxConnections = options.limits.connectionsMax;
     // Neither the server nor connections from other processes keep this process alive.
-    this.#server.unref().prependListener('connection', socket => socket.unref());
+    this.#server.unref().prependListener('connection', socket => {
+      keepNodeTicksRunning();
+      socket.unref();
+    });
   }
 
   /** The number of open HTTP/2 connections. */
@@ -104,7 +109,7 @@ export class Http2Listener {
       const place = port === undefined ? { path: host } : { host, port };
       this.#server.listen({ ...place, backlog: 4_096 }, () => {
         this.#server.off('error', reject);
-        this.#ticking = setInterval(() => this.#tick(), tickMs);
+        this.#ticking = realClock.setInterval(() => this.#tick(), tickMs);
         this.#ticking.unref();
         // node:http's server never listens itself, but only this event starts its timeouts and its list of connections.
         this.#options.httpServer?.emit('listening');
@@ -154,18 +159,18 @@ export class Http2Listener {
     // end.
     if (graceMs === 0) for (const socket of this.#sockets) socket.destroy();
     for (const pump of this.#pumps) pump.connection.shutdown();
-    const cut = setTimeout(() => {
+    const cut = realClock.setTimeout(() => {
       for (const socket of this.#sockets) socket.destroy();
     }, graceMs);
     await Promise.all([stopped, closed]);
-    clearTimeout(cut);
-    clearInterval(this.#ticking);
+    cut.close();
+    this.#ticking?.close();
   }
 
   /** A pump has something to write. All pumps are served after the current callback. */
   wake(pump: SocketPump): void {
     this.#dirty.push(pump);
-    if (this.#dirty.length === 1) queueMicrotask(() => this.#flush());
+    if (this.#dirty.length === 1) defer(() => this.#flush());
   }
 
   #flush(): void {
@@ -175,21 +180,21 @@ export class Http2Listener {
   }
 
   #tick(): void {
-    const nowMs = performance.now();
+    const nowMs = realClock.nowMs();
     for (const pump of this.#pumps) pump.tick(nowMs);
   }
 
   /** Waits until the client's protocol is known. */
   #sniff(socket: Socket): void {
     let seen: Buffer = Buffer.alloc(0);
-    const timeout = setTimeout(() => socket.destroy(), this.#options.limits.prefaceTimeoutMs);
+    const timeout = realClock.setTimeout(() => socket.destroy(), this.#options.limits.prefaceTimeoutMs);
     timeout.unref();
-    const onClose = () => clearTimeout(timeout);
+    const onClose = () => timeout.close();
     const onData = (chunk: Buffer) => {
       seen = seen.length === 0 ? chunk : Buffer.concat([seen, chunk]);
       const protocol = spokenProtocol(seen);
       if (protocol === undefined) return;
-      clearTimeout(timeout);
+      timeout.close();
       socket.off('data', onData);
       socket.off('close', onClose);
       if (protocol === 'http/2') this.#open(socket, seen);
@@ -245,7 +250,7 @@ class SocketPump {
     // If too much is unsent, 'drain' follows.
     if (this.connection.wantsInput || this.connection.phase === Phase.Finished) this.#resume();
   };
-  #settling: NodeJS.Timeout | undefined = undefined;
+  #settling: Timer | undefined = undefined;
   readonly #settle = () => {
     this.#settling = undefined;
     this.connection.settleEarly();
@@ -257,7 +262,7 @@ class SocketPump {
     this.#limits = options.limits;
     this.connection = new Connection({
       limits: options.limits,
-      clock: () => performance.now(),
+      clock: () => realClock.nowMs(),
       pool,
       shared,
       crowded: isCrowded => options.crowded?.(socket, isCrowded),
@@ -280,7 +285,7 @@ class SocketPump {
 
   /** The socket was closed. */
   close(): void {
-    clearTimeout(this.#settling);
+    this.#settling?.close();
     this.connection.abort();
   }
 
@@ -295,7 +300,8 @@ class SocketPump {
     }
     if (several) this.#socket.uncork();
     if (this.connection.phase === Phase.Finished) return this.#end();
-    if (this.connection.hasEndedEarly()) this.#settling ??= setTimeout(this.#settle, this.#limits.earlyEndTimeoutMs);
+    if (this.connection.hasEndedEarly())
+      this.#settling ??= realClock.setTimeout(this.#settle, this.#limits.earlyEndTimeoutMs);
     const backlogBytes = this.#socket.writableLength;
     if (backlogBytes > 0) {
       this.connection.setBacklog(backlogBytes);
@@ -304,10 +310,11 @@ class SocketPump {
   }
 
   #read(chunk: Buffer): void {
+    keepNodeTicksRunning();
     const { connection } = this;
     if (connection.phase === Phase.Finished) return this.#drop(chunk.length);
     if (chunk.length < bulkChunkBytes || this.#yields) return connection.receive(chunk);
-    const beganMs = performance.now();
+    const beganMs = realClock.nowMs();
     const { frames, requests, dearWorkMs } = connection;
     connection.receive(chunk);
     const dearMs = connection.dearWorkMs - dearWorkMs;
@@ -316,11 +323,11 @@ class SocketPump {
     if (!isBulk && chunk.length < chunkBytes) return;
     this.#yields = true;
     this.#socket.pause();
-    const endedMs = performance.now();
+    const endedMs = realClock.nowMs();
     const workMsMax = Math.max(bulkWorkMsMax, dearMs);
     const restMs = isBulk ? this.#share.rest(Math.max(beganMs, endedMs - workMsMax), endedMs) : 0;
-    if (restMs > 0) setTimeout(this.#yielded, restMs);
-    else setImmediate(this.#yielded);
+    if (restMs > 0) realClock.setTimeout(this.#yielded, restMs);
+    else realClock.setImmediate(this.#yielded);
   }
 
   #drained(): void {
@@ -349,7 +356,7 @@ class SocketPump {
     if (this.#socket.destroyed) return; // no peer is left to read the reason
     this.#socket.resume();
     this.#socket.end();
-    const timeout = setTimeout(() => this.#socket.destroy(), this.#limits.lingerTimeoutMs);
-    this.#socket.once('close', () => clearTimeout(timeout));
+    const timeout = realClock.setTimeout(() => this.#socket.destroy(), this.#limits.lingerTimeoutMs);
+    this.#socket.once('close', () => timeout.close());
   }
 }

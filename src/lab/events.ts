@@ -8,6 +8,8 @@
  *     writes   once a second, while somebody leads
  */
 import { isDeepStrictEqual } from 'node:util';
+import type { Timer } from '../runtime/clock.js';
+import { realClock } from '../runtime/real-clock.js';
 import type { ClusterState, MemberState } from './state.js';
 import type { Writes } from './writes.js';
 
@@ -22,7 +24,7 @@ export class Events {
   readonly #state: () => ClusterState;
   readonly #writes: () => Writes | undefined;
   readonly #listeners = new Set<Send>();
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
   #told: ClusterState | undefined;
   #toldMs = 0;
   #writesMs = 0;
@@ -50,7 +52,7 @@ export class Events {
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    this.#timer?.close();
     this.#timer = undefined;
   }
 
@@ -58,15 +60,15 @@ export class Events {
     this.#told = state;
     // The first figures need a second to compare with.
     this.#writes();
-    this.#writesMs = performance.now();
+    this.#writesMs = realClock.nowMs();
     this.#members = new Map(state.members.map(member => [member.name, member]));
-    this.#timer ??= setInterval(() => this.#look(), lookMs).unref();
+    this.#timer ??= realClock.setInterval(() => this.#look(), lookMs).unref();
   }
 
   #look(): void {
     const state = this.#state();
     const isUrgent = this.#tellRaft(state);
-    const nowMs = performance.now();
+    const nowMs = realClock.nowMs();
     if (nowMs - this.#writesMs >= writesMs) {
       this.#writesMs = nowMs;
       const writes = this.#writes();
@@ -84,7 +86,7 @@ export class Events {
     let changed = false;
     const tell = (data: object): void => {
       changed = true;
-      this.tell('raft', { at: Date.now(), ...data });
+      this.tell('raft', { at: realClock.wallMs(), ...data });
     };
     for (const member of members) {
       const { name, role, state, term, vote, voteTerm } = member;

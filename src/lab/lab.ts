@@ -5,6 +5,7 @@
 import type { EtcdClient, Watch } from '../client/client.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import { StartError } from '../host/start-error.js';
+import { realClock } from '../runtime/real-clock.js';
 import { Cell } from '../transport/control.js';
 import { acts } from './acts.js';
 import { Checkpoints } from './checkpoints.js';
@@ -95,12 +96,12 @@ export class Lab {
     const body = withMembers(verbs[name].fields, given, member => seatOf(this.cluster, member).name);
     this.#steps += 1;
     const step = { id: this.#steps, verb: name, body };
-    const said = { at: Date.now(), cli: commandOf(name, body), ts: typeScriptOf(name, body) };
+    const said = { at: realClock.wallMs(), cli: commandOf(name, body), ts: typeScriptOf(name, body) };
     this.#events.tell('lab', { ...step, phase: 'begun', ...said });
-    const fromMs = performance.now();
+    const fromMs = realClock.nowMs();
     try {
       const outcome = await this.#act(name, body);
-      const done = { ...step, tookMs: Math.round((performance.now() - fromMs) * 10) / 10, ...outcome };
+      const done = { ...step, tookMs: Math.round((realClock.nowMs() - fromMs) * 10) / 10, ...outcome };
       this.#events.tell('lab', { ...done, phase: 'done' });
       return done;
     } catch (error) {

@@ -1,9 +1,10 @@
 /**
  * Waiting for a leader, so that no test has to ask again and again.
  */
-import { setTimeout as delay } from 'node:timers/promises';
 import type { Cluster } from '../host/cluster/cluster.js';
 import type { Supervised } from '../host/cluster/supervised.js';
+import { sleep } from '../runtime/clock.js';
+import { realClock } from '../runtime/real-clock.js';
 import { Cell } from '../transport/control.js';
 import { LinkFaults } from '../transport/faults.js';
 import { LabError } from './error.js';
@@ -30,7 +31,7 @@ export async function nextLeader(
   { after = 0, not, timeoutMs = waitMsDefault }: Asked<'leader'>,
   signal?: AbortSignal,
 ): Promise<Leader> {
-  const untilMs = performance.now() + Math.min(timeoutMs, waitMsMax);
+  const untilMs = realClock.nowMs() + Math.min(timeoutMs, waitMsMax);
   const other = not === undefined ? undefined : seatOf(cluster, not);
   for (;;) {
     const leader = leadingSeat(cluster);
@@ -38,14 +39,14 @@ export async function nextLeader(
     if (leader !== undefined && term > after && leader !== other && isFollowed(leader, seatsOf(cluster))) {
       return { leader: leader.name, term, endpoint: leader.endpoint };
     }
-    if (performance.now() >= untilMs) {
+    if (realClock.nowMs() >= untilMs) {
       throw new LabError(
         504,
         'timeout',
         `no leader ${not === undefined ? `of a term after ${after}` : `but ${not}`} within ${timeoutMs} ms`,
       );
     }
-    await delay(lookMs, undefined, signal === undefined ? {} : { signal });
+    await sleep(realClock, lookMs, signal === undefined ? {} : { signal });
   }
 }
 

@@ -1,6 +1,8 @@
 /**
  * What was observed in the last second, out of histograms that only ever grow.
  */
+
+import { realClock } from '../runtime/real-clock.js';
 import type { HistogramValue } from '../transport/metric-cells.js';
 
 /** A shorter while holds too little to say anything. */
@@ -24,7 +26,7 @@ export class Recent {
 
   /** What came into the histogram of this name since the last look; when nothing did, the same as then. */
   since(name: string, value: HistogramValue): Observed | undefined {
-    const atMs = performance.now();
+    const atMs = realClock.nowMs();
     const before = this.#seen.get(name);
     if (before !== undefined && atMs - before.atMs < whileMs) return before.observed;
     const observed = observedIn(value, before?.value) ?? before?.observed;

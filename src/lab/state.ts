@@ -2,9 +2,10 @@
  * The whole cluster as `GET /lab/state` tells it, read from shared memory: no member is asked, so there is an answer also
  * when none can give one.
  */
-import { setTimeout as delay } from 'node:timers/promises';
 import type { Cluster } from '../host/cluster/cluster.js';
 import { Supervised } from '../host/cluster/supervised.js';
+import { sleep } from '../runtime/clock.js';
+import { realClock } from '../runtime/real-clock.js';
 import { Cell, type RemoteMemberControl, Role } from '../transport/control.js';
 import { LinkFaults } from '../transport/faults.js';
 import { readOutline } from '../transport/log-outline.js';
@@ -112,7 +113,7 @@ export function answerOf<Answer>(
   { handle }: Supervised,
   question: (control: RemoteMemberControl) => Promise<Answer>,
 ): Promise<Answer | undefined> {
-  return Promise.race([handle.ask(question), delay(answerMs, undefined, { ref: false })]);
+  return Promise.race([handle.ask(question), sleep(realClock, answerMs, { ref: false })]);
 }
 
 export function readState({ cluster, checkpoints, advancedSeconds }: Experiment, recent: Recent): ClusterState {
@@ -151,7 +152,7 @@ function memberState(seat: Supervised, seats: readonly Supervised[]): MemberStat
   };
   const { lastIndex, runs, replaced } = readOutline(cells, Cell.logOutline);
   const role = isLearner(seat) ? 'learner' : roles.get(cells.get(Cell.role));
-  const since = Date.now() - discardedMs;
+  const since = realClock.wallMs() - discardedMs;
   const discarded = replaced
     .filter(({ atMs }) => atMs > since)
     .flatMap(({ firstIndex, lastIndex: last, term }) =>

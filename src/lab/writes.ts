@@ -2,6 +2,7 @@
  * How fast the cluster writes, and where a write's time goes: once a second, from the leader's own figures.
  */
 import type { Cluster } from '../host/cluster/cluster.js';
+import { realClock } from '../runtime/real-clock.js';
 import { Histogram, Scalar } from '../transport/metric-cells.js';
 import type { Observed, Recent } from './recent.js';
 import { leadingSeat } from './state.js';
@@ -54,7 +55,7 @@ export class WriteFigures {
     const source = `${seat.name} ${starts}`;
     const now = {
       source,
-      atMs: performance.now(),
+      atMs: realClock.nowMs(),
       puts: metrics.get(Scalar.puts),
       failed: metrics.get(Scalar.proposalsFailed),
     };
@@ -71,7 +72,7 @@ export class WriteFigures {
       this.#recent.since(`${source} ${name}`, metrics.read(place))?.meanMs ?? 0,
     ]);
     return {
-      at: Date.now(),
+      at: realClock.wallMs(),
       puts,
       failed: before === undefined ? null : now.failed - before.failed,
       p50Ms: isQuiet ? null : whole.p50Ms,

@@ -12,6 +12,8 @@ export interface Timer {
   ref(): this;
   /** Lets the process exit while the timer is pending. */
   unref(): this;
+  /** Restarts the delay from now. */
+  refresh(): this;
   /** Cancels the timer. */
   close(): void;
 }
@@ -40,7 +42,7 @@ export interface SleepOptions {
 }
 
 /** Resolves after `durationMs` on `clock`. */
-export function sleep(clock: Clock, durationMs: number, { signal, ref = true }: SleepOptions = {}): Promise<void> {
+export function sleep(clock: Clock, durationMs: number, { signal, ref = true }: SleepOptions = {}): Promise<undefined> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted === true) return reject(signal.reason as Error);
     const onAbort = (): void => {
@@ -49,12 +51,17 @@ export function sleep(clock: Clock, durationMs: number, { signal, ref = true }: 
     };
     const onTimeout = (): void => {
       signal?.removeEventListener('abort', onAbort);
-      resolve();
+      resolve(undefined);
     };
     const timer = clock.setTimeout(onTimeout, Math.min(Math.max(durationMs, 0), TIMER_MS_MAX));
     if (!ref) timer.unref();
     signal?.addEventListener('abort', onAbort, { once: true });
   });
+}
+
+/** Resolves in the next round of the event loop, after pending I/O. */
+export function nextRound(clock: Clock): Promise<void> {
+  return new Promise(resolve => clock.setImmediate(resolve));
 }
 
 const resolved = Promise.resolve();

@@ -30,7 +30,7 @@ export const realClock: Clock = {
   // A spy on `performance.now` is an own property, which leaves the prototype as it is.
   nowMs: (Object.getPrototypeOf(performance) as typeof performance).now.bind(performance),
   wallMs: builtIn(Date.now, 'Date.now'),
-  random: builtIn(Math.random, 'Math.random'),
+  random: builtIn(globalThis.Math.random, 'Math.random'),
   ...(areNodeTimersIntact() ? savedTimers() : rebuiltTimers()),
 };
 
@@ -40,7 +40,8 @@ function builtIn(current: () => number, path: string): () => number {
   return isNative ? current : (load('node:vm') as typeof import('node:vm')).runInNewContext(path);
 }
 
-function areNodeTimersIntact(): boolean {
+/** Returns false while fake timers have replaced the exports of node:timers. */
+export function areNodeTimersIntact(): boolean {
   const names = ['setTimeout', 'setInterval', 'setImmediate'] as const;
   return names.every(name => timers[name].name === name && !('clock' in timers[name]));
 }

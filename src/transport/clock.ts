@@ -1,8 +1,8 @@
 /**
- * One clock for all threads of the process: performance.now() counts from the start of each thread, the system's
- * monotonic clock from one moment. Threads that hand each other a time use this one.
+ * One clock for all threads of the process: performance.now() counts from the start of each thread, the process's
+ * uptime from one moment. Threads that hand each other a time use this one.
  */
-import { hrtime } from 'node:process';
+import { realClock } from '../runtime/real-clock.js';
 
 /**
  * Time that passes between the two readings makes the difference too small, so the largest of several is the most
@@ -14,11 +14,12 @@ const samples = 8;
 export const sharedClockOffsetMs = Math.max(...Array.from({ length: samples }, differenceMs));
 
 function differenceMs(): number {
-  const systemMs = Number(hrtime.bigint()) / 1e6;
-  return systemMs - performance.now();
+  // Not process.hrtime, which fake timers replace.
+  const processMs = process.uptime() * 1_000;
+  return processMs - realClock.nowMs();
 }
 
 /** Monotonic milliseconds, the same in every thread of this process. */
 export function sharedClockMs(): number {
-  return sharedClockOffsetMs + performance.now();
+  return sharedClockOffsetMs + realClock.nowMs();
 }

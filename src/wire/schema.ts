@@ -7,7 +7,7 @@
  * keeps its last member (and that one unmerged), scalars may be packed or not. Malformed input throws ProtoError.
  */
 import { assert } from '../base/assert.js';
-import { EMPTY_BYTES, utf8Encode } from '../base/bytes.js';
+import { EMPTY_BYTES, isByteArray, utf8Encode } from '../base/bytes.js';
 import { ProtoReader, ProtoWriter, WireType } from './proto.js';
 import { type FieldSpec, type Message, type MessageInput, type MessageName, schema } from './schema/messages.js';
 
@@ -224,7 +224,7 @@ function writeVarint(writer: ProtoWriter, value: Value): void {
 
 /** Whether proto3 leaves the value out. An embedded message is never zero: present and empty is not absent. */
 function isZero(value: Value): boolean {
-  if (value instanceof Uint8Array) return value.length === 0;
+  if (isByteArray(value)) return value.length === 0;
   return value === 0 || value === 0n || value === '' || value === false;
 }
 

@@ -30,6 +30,10 @@ function timerOf(handle: NodeJS.Timeout, clear: (handle: NodeJS.Timeout) => void
       handle.unref();
       return timer;
     },
+    refresh: () => {
+      handle.refresh();
+      return timer;
+    },
     close: () => clear(handle),
   };
   return timer;

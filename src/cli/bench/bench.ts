@@ -33,7 +33,9 @@ export async function benchCommand(args: readonly string[], print: Printer): Pro
       ? await runMatrix(values, positionals, print)
       : await run(values, positionals, print);
   } catch (error) {
-    throw error instanceof StartError ? error : new StartError(`the run failed: ${(error as Error).message}`);
+    throw error instanceof StartError
+      ? error
+      : new StartError('KVORUM_COMMAND_FAILED', `the run failed: ${(error as Error).message}`);
   }
 }
 
@@ -105,6 +107,6 @@ function writeTo(file: string | undefined, text: string, print: Printer): void {
   try {
     writeFileSync(file, text);
   } catch (error) {
-    throw new StartError(`cannot write ${file}: ${(error as NodeJS.ErrnoException).code}`);
+    throw new StartError('KVORUM_FILE_ACCESS', `cannot write ${file}: ${(error as NodeJS.ErrnoException).code}`);
   }
 }

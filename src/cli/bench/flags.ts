@@ -1,7 +1,7 @@
 /**
  * The flags of `kvorum bench`, and the plan they make.
  */
-import { StartError } from '../../host/start-error.js';
+import { invalidOption } from '../../host/start-error.js';
 import { keyBytesDefault } from '../../load/request-templates.js';
 import { oneOf } from '../arguments.js';
 import { type FlagTable, type HelpText, helpFlags } from '../help.js';
@@ -135,12 +135,12 @@ const operationBytes = 64;
 export function planOf(values: Values, positionals: readonly string[]): BenchPlan {
   const [name, key, rangeEnd, ...rest] = positionals;
   const operation = oneOf('bench', [...benchOperations, 'matrix'], name);
-  if (operation === 'matrix') throw new StartError('bench matrix has a plan of its own');
+  if (operation === 'matrix') throw invalidOption('bench matrix has a plan of its own');
   if (rest.length > 0 || (key !== undefined && operation !== 'range')) {
     const wanted = operation === 'range' ? 'KEY and RANGE_END at most' : 'nothing but flags';
-    throw new StartError(`bench ${operation} takes ${wanted}; see kvorum bench --help`);
+    throw invalidOption(`bench ${operation} takes ${wanted}; see kvorum bench --help`);
   }
-  if (values.consistency !== 'l' && values.consistency !== 's') throw new StartError('--consistency is l or s');
+  if (values.consistency !== 'l' && values.consistency !== 's') throw invalidOption('--consistency is l or s');
   const number = (flag: keyof Values, least: number): number => numberOf(flag, values[flag], least);
   const optional = (flag: keyof Values, least = 1): number | undefined =>
     values[flag] === undefined ? undefined : numberOf(flag, values[flag], least);
@@ -176,18 +176,16 @@ export function planOf(values: Values, positionals: readonly string[]): BenchPla
     svg: values.svg as string | undefined,
   };
   if (plan.txnOps > plan.keySpace)
-    throw new StartError('--txn-ops: a transaction puts a key once; enlarge --key-space-size');
+    throw invalidOption('--txn-ops: a transaction puts a key once; enlarge --key-space-size');
   if (plan.txnOps * (plan.keyBytes + plan.valueBytes + operationBytes) > requestBytesMax) {
-    throw new StartError(
-      `--val-size: requests of up to ${requestBytesMax} bytes are sent, keys and --txn-ops included`,
-    );
+    throw invalidOption(`--val-size: requests of up to ${requestBytesMax} bytes are sent, keys and --txn-ops included`);
   }
   const startsAll = [plan.target, plan.vs ?? plan.target].every(isStartedHere);
   if (isCold && !(coldOperations.includes(operation) && startsAll)) {
-    throw new StartError(`--cold is for ${coldOperations.join(', ')} on clusters that are started for the run`);
+    throw invalidOption(`--cold is for ${coldOperations.join(', ')} on clusters that are started for the run`);
   }
   if ((plan.streams * plan.watchersPerStream) % plan.watchedKeys !== 0) {
-    throw new StartError('--watched-key-total must divide the number of watchers (--streams times --watch-per-stream)');
+    throw invalidOption('--watched-key-total must divide the number of watchers (--streams times --watch-per-stream)');
   }
   return plan;
 }
@@ -199,7 +197,7 @@ function clientsOf(values: Values, operation: BenchOperation): number[] {
     .split(',')
     .map(part => numberOf('clients', part, 1));
   if (clients.some(count => !Number.isInteger(count) || count > clientsMax)) {
-    throw new StartError(`--clients are whole numbers up to ${clientsMax}`);
+    throw invalidOption(`--clients are whole numbers up to ${clientsMax}`);
   }
   return clients;
 }
@@ -207,7 +205,7 @@ function clientsOf(values: Values, operation: BenchOperation): number[] {
 function numberOf(flag: string, text: unknown, least: number): number {
   const value = Number(text);
   if (text === '' || !Number.isFinite(value) || value < least) {
-    throw new StartError(`--${flag} is a number from ${least} on, not ${text}`);
+    throw invalidOption(`--${flag} is a number from ${least} on, not ${text}`);
   }
   return value;
 }

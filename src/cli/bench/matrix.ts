@@ -8,7 +8,7 @@
 import { cpus, loadavg } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { kvorumVersion } from '../../base/version.js';
-import { StartError } from '../../host/start-error.js';
+import { invalidOption } from '../../host/start-error.js';
 import { cpuMicros, elapsed } from '../../load/processes.js';
 import { type BenchPlan, planOf, type Values } from './flags.js';
 import { measure, type Outcome } from './measure.js';
@@ -73,16 +73,16 @@ export interface MatrixReport {
 
 /** Throws StartError for what makes no sense. */
 export function matrixPlanOf(values: Values, positionals: readonly string[]): MatrixPlan {
-  if (positionals.length > 1) throw new StartError('bench matrix takes nothing but flags; see kvorum bench --help');
+  if (positionals.length > 1) throw invalidOption('bench matrix takes nothing but flags; see kvorum bench --help');
   const { target, vs, json } = values;
   if (vs === undefined)
-    throw new StartError('bench matrix compares: name an etcd program by --vs, like --vs /usr/bin/etcd');
+    throw invalidOption('bench matrix compares: name an etcd program by --vs, like --vs /usr/bin/etcd');
   const sides = [String(target), String(vs)] as const;
   if (!sides.every(isStartedHere)) {
-    throw new StartError('bench matrix starts both clusters, again and again: --vs takes a program, no endpoints');
+    throw invalidOption('bench matrix starts both clusters, again and again: --vs takes a program, no endpoints');
   }
   const pairs = Number(values.pairs);
-  if (!Number.isInteger(pairs) || pairs < 1) throw new StartError('--pairs is a whole number from 1 on');
+  if (!Number.isInteger(pairs) || pairs < 1) throw invalidOption('--pairs is a whole number from 1 on');
   const cells = rows.flatMap(({ name, valueBytes, clients, isCold = false }) =>
     clients.map(calls => {
       const shape = {

@@ -11,7 +11,7 @@ import { DataDirectory } from '../../host/data/directory.js';
 import { temporaryPath } from '../../host/data/temporary.js';
 import { freePorts } from '../../host/endpoint/ports.js';
 import { inherited } from '../../host/inherited.js';
-import { StartError } from '../../host/start-error.js';
+import { invalidOption, StartError } from '../../host/start-error.js';
 import { Server } from './server.js';
 
 export interface Target {
@@ -44,7 +44,7 @@ async function openTarget(name: string): Promise<Target> {
   const endpoints = name.split(',').map(url => {
     const address = url.replace(/^http:\/\//, '').replace(/\/$/, '');
     if (!/^(https:\/\/)?[^:/]+:\d+$/.test(address))
-      throw new StartError(`${url} is not an endpoint; name them like http://127.0.0.1:2379`);
+      throw invalidOption(`${url} is not an endpoint; name them like http://127.0.0.1:2379`);
     return address;
   });
   return { name, endpoints, pids: [], close: async () => undefined };
@@ -114,7 +114,7 @@ async function versionOf(program: string): Promise<string> {
   const printed = await promisify(execFile)(program, ['--version']).catch(() => ({ stdout: '' }));
   const version = /^etcd Version: (\S+)/.exec(printed.stdout)?.[1];
   if (version !== undefined) return version;
-  throw new StartError(`${program} is neither an endpoint, like http://127.0.0.1:2379, nor an etcd program`);
+  throw invalidOption(`${program} is neither an endpoint, like http://127.0.0.1:2379, nor an etcd program`);
 }
 
 interface Started {
@@ -140,6 +140,6 @@ async function inDirectory(
     return { name, endpoints: await leaderFirst(await started.endpoints), pids: servers.map(({ pid }) => pid), close };
   } catch (error) {
     await close();
-    throw new StartError(`${name} did not start: ${(error as Error).message}`);
+    throw new StartError('KVORUM_START_FAILED', `${name} did not start: ${(error as Error).message}`);
   }
 }

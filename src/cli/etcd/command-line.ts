@@ -6,7 +6,7 @@
  */
 
 import { parseDurationMs } from '../../host/duration.js';
-import { StartError } from '../../host/start-error.js';
+import { invalidOption } from '../../host/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { settingIn } from '../arguments.js';
 import { type FlagValues, flags as kvorumFlags, variableOf } from '../flags.js';
@@ -40,7 +40,7 @@ export function readArguments(args: readonly string[]): FlagValues {
     if (argument === '--' && at + 1 === args.length) break;
     if (!argument.startsWith('-') || argument === '-' || argument === '--') {
       const [stray] = argument === '--' ? args.slice(at + 1) : [argument];
-      throw new StartError(`'${stray}' is not a valid flag`);
+      throw invalidOption(`'${stray}' is not a valid flag`);
     }
     const match = /^--?([^-=][^=]*)(?:=(.*))?$/s.exec(argument);
     if (match === null) throw new UsageError(`bad flag syntax: ${argument}`);
@@ -81,13 +81,13 @@ export function addVariables(values: FlagValues, environment: NodeJS.ProcessEnv)
       continue;
     }
     if (given.has(flag.name)) {
-      throw new StartError(
+      throw invalidOption(
         `conflicting environment variable "${variable}" is shadowed by corresponding command-line flag "--${name}" ` +
           '(either unset environment variable or disable flag)',
       );
     }
     const fault = faultOf(flag, value);
-    if (fault !== undefined) throw new StartError(`invalid value "${value}" for ${variable}: ${fault}`);
+    if (fault !== undefined) throw invalidOption(`invalid value "${value}" for ${variable}: ${fault}`);
     take(values, name, value);
   }
   return unknown;

@@ -4,7 +4,7 @@
 import { writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { MemberThreads } from '../../host/member/thread.js';
-import { StartError } from '../../host/start-error.js';
+import { invalidOption, StartError } from '../../host/start-error.js';
 import { settingIn } from '../arguments.js';
 import { type FlagValues, variableOf } from '../flags.js';
 import { addVariables, hostVerb, isTrue, readArguments, UsageError } from './command-line.js';
@@ -76,7 +76,7 @@ async function settingsFrom(values: FlagValues): Promise<Settings> {
   }
   const unknown = addVariables(values, process.env);
   if (values.has('listen-client-urls') && !values.has('advertise-client-urls')) {
-    throw new StartError('--advertise-client-urls is required when --listen-client-urls is set explicitly');
+    throw invalidOption('--advertise-client-urls is required when --listen-client-urls is set explicitly');
   }
   const { warnings, ...settings } = settingsOf(values);
   return { ...settings, warnings: [...warnings, ...unknown.map(name => `unrecognized environment variable ${name}`)] };

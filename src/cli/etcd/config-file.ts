@@ -11,7 +11,7 @@
 import { readFileSync } from 'node:fs';
 import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument, type YAMLMap } from 'yaml';
 import { nearest } from '../../base/nearest.js';
-import { StartError } from '../../host/start-error.js';
+import { invalidOption, StartError } from '../../host/start-error.js';
 import type { FlagValues } from '../flags.js';
 import { faultOf, take } from './command-line.js';
 import { currentFlags, findFlag } from './flags.js';
@@ -49,7 +49,10 @@ export function readConfigFile(path: string): ConfigFile {
     text = readFileSync(path, 'utf8');
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
-    throw new StartError(`open ${path}: ${isMissing ? 'no such file or directory' : (error as Error).message}`);
+    throw new StartError(
+      'KVORUM_FILE_ACCESS',
+      `open ${path}: ${isMissing ? 'no such file or directory' : (error as Error).message}`,
+    );
   }
   return parseConfig(text, path);
 }
@@ -61,7 +64,7 @@ export function parseConfig(text: string, name: string): ConfigFile {
   const document = parseDocument(blanks, { lineCounter: lines, prettyErrors: false, uniqueKeys: false });
   const [error] = document.errors;
   const placeOf = (offset = 0) => `${name}:${lines.linePos(offset).line}`;
-  if (error !== undefined) throw new StartError(`${placeOf(error.pos[0])}: ${error.message}`);
+  if (error !== undefined) throw invalidOption(`${placeOf(error.pos[0])}: ${error.message}`);
   const values: FlagValues = new Map();
   const warnings: string[] = [];
   const read = (map: YAMLMap, path: string, prefix: string): void => {
@@ -87,14 +90,14 @@ export function parseConfig(text: string, name: string): ConfigFile {
       const isNanoseconds = flag.kind === 'duration' && /^\d+$/.test(given);
       const setting = isNanoseconds ? `${given}ns` : given;
       const fault = faultOf(flag, setting);
-      if (fault !== undefined) throw new StartError(`${place}: invalid value "${given}" for ${written}: ${fault}`);
+      if (fault !== undefined) throw invalidOption(`${place}: invalid value "${given}" for ${written}: ${fault}`);
       if (values.has(flag.name)) warnings.push(`${place}: "${written}" for the second time; the last one counts`);
       take(values, flagName, setting);
     }
   };
   if (isMap(document.contents)) read(document.contents, '', '');
   else if (textOf(document.contents) !== '') {
-    throw new StartError(`${placeOf()}: expected lines like "name: infra0"`);
+    throw invalidOption(`${placeOf()}: expected lines like "name: infra0"`);
   }
   return { values, warnings };
 }

@@ -55,7 +55,7 @@ export async function serveInCompany({ options, warnings, company = [] }: Settin
       logger.warn('the member has been permanently removed from the cluster');
       process.exit(0);
     }
-    throw new StartError('the process that hosts the members has ended');
+    throw new StartError('KVORUM_START_FAILED', 'the process that hosts the members has ended');
   } catch (error) {
     if (!(error instanceof StartError)) throw error;
     refuse('failed to start etcd', error, options);

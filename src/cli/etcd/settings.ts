@@ -5,7 +5,7 @@
 import type { ClusterOptions } from '../../host/cluster-options.js';
 import { clusterIn, refuseEtcds } from '../../host/data/directory.js';
 import { defaultClientPorts } from '../../host/options.js';
-import { StartError } from '../../host/start-error.js';
+import { invalidOption } from '../../host/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { clusterOptions, type FlagValues, flags as kvorumFlags } from '../flags.js';
 import { isTrue } from './command-line.js';
@@ -28,7 +28,7 @@ interface NamedMember {
 export function settingsOf(values: FlagValues): Settings {
   const of = (flag: string) => values.get(flag) || findFlag(flag)?.initial || '';
   refuseFlags(values);
-  if (of('logger') !== 'zap') throw new StartError(`unknown logger option "${of('logger')}"`);
+  if (of('logger') !== 'zap') throw invalidOption(`unknown logger option "${of('logger')}"`);
   const warnings = ignoredFlags(values);
   const name = of('name');
   const own = kvorumValues(values);
@@ -84,7 +84,7 @@ function refuseFlags(values: FlagValues): void {
   for (const { name, does, initial } of currentFlags) {
     const value = values.get(name) ?? '';
     const isAsked = value !== '' && value !== initial && (initial !== 'false' || isTrue(value));
-    if (typeof does === 'object' && isAsked) throw new StartError(does.refuse);
+    if (typeof does === 'object' && isAsked) throw invalidOption(does.refuse);
   }
 }
 
@@ -103,18 +103,18 @@ function foundingMembers(values: FlagValues, name: string, own: string): readonl
   const advertised = urlsOf(own);
   const members = initialCluster(values.get('initial-cluster') ?? '');
   if (values.get('initial-cluster-state') === 'existing') {
-    throw new StartError(
+    throw invalidOption(
       "--initial-cluster-state existing: members join with 'kvorum member add', not from another process",
     );
   }
   if (members.size === 0) return [{ name, peerUrls: advertised }];
   const named = members.get(name);
   if (named === undefined) {
-    throw new StartError(`couldn't find local name "${name}" in the initial cluster configuration`);
+    throw invalidOption(`couldn't find local name "${name}" in the initial cluster configuration`);
   }
   const missing = named.filter(url => !sameUrls(advertised).includes(sameUrls([url])[0]));
   if (missing.length > 0) {
-    throw new StartError(
+    throw invalidOption(
       `--initial-cluster has ${missing.map(url => `${name}=${url}`).join(',')} but missing from ` +
         `--initial-advertise-peer-urls=${advertised.join(',')}`,
     );
@@ -128,7 +128,7 @@ export function initialCluster(text: string): Map<string, string[]> {
   for (const item of text.split(',').filter(part => part.trim() !== '')) {
     const [, name = item, url = ''] = /^([^=]*)=(.*)$/s.exec(item.trim()) ?? [];
     if (canonicalPeerUrls([url]) === undefined) {
-      throw new StartError(`error setting up initial cluster: URL scheme must be http, https, unix, or unixs: ${url}`);
+      throw invalidOption(`error setting up initial cluster: URL scheme must be http, https, unix, or unixs: ${url}`);
     }
     members.set(name, [...(members.get(name) ?? []), url]);
   }

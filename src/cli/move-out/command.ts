@@ -6,7 +6,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { etcdVersion } from '../../base/version.js';
-import { StartError } from '../../host/start-error.js';
+import { invalidOption } from '../../host/start-error.js';
 import { defaultEndpoints, type Printer, readArgs } from '../arguments.js';
 import { evenSizeWarning } from '../flags.js';
 import { askedHelp, type FlagTable, helpFlags } from '../help.js';
@@ -87,11 +87,11 @@ export async function moveOutCommand(args: readonly string[], print: Printer): P
     print.out(asked);
     return 0;
   }
-  if (positionals.length > 0) throw new StartError(`move-out takes nothing but flags, not ${positionals[0]}`);
+  if (positionals.length > 0) throw invalidOption(`move-out takes nothing but flags, not ${positionals[0]}`);
   if (values.live === true || values.to !== undefined) return await live(values, print);
   const { hosts, out } = values;
-  if (hosts === undefined) throw new StartError('move-out needs the new hosts: --hosts m1=10.0.0.1,m2=10.0.0.2,…');
-  if (out === undefined) throw new StartError('move-out needs a directory for its files: --out DIR');
+  if (hosts === undefined) throw invalidOption('move-out needs the new hosts: --hosts m1=10.0.0.1,m2=10.0.0.2,…');
+  if (out === undefined) throw invalidOption('move-out needs a directory for its files: --out DIR');
   const plan = planOf({
     hosts,
     token: values['initial-cluster-token'] ?? `moved-${randomBytes(4).toString('hex')}`,
@@ -115,10 +115,10 @@ export async function moveOutCommand(args: readonly string[], print: Printer): P
 }
 
 async function live(values: Values, print: Printer): Promise<number> {
-  if (values.live !== true) throw new StartError('--to goes with --live: kvorum move-out --live --to URL,…');
-  if (values.to === undefined) throw new StartError('--live needs the client URLs of the new etcd: --to URL,…');
+  if (values.live !== true) throw invalidOption('--to goes with --live: kvorum move-out --live --to URL,…');
+  if (values.to === undefined) throw invalidOption('--live needs the client URLs of the new etcd: --to URL,…');
   if (values.out !== undefined || values.hosts !== undefined) {
-    throw new StartError('--live writes to a running etcd, --hosts and --out write files; one after the other');
+    throw invalidOption('--live writes to a running etcd, --hosts and --out write files; one after the other');
   }
   const from = await serverOf(values, process.env, defaultEndpoints);
   const given = targetAccess.flatMap(name => {
@@ -138,12 +138,12 @@ function portOf(flag: string, text: string): number {
   const port = /^\d{1,5}$/.test(text) ? Number(text) : 0;
   // The port behind the last one is that of the health check.
   if (port >= 1 && port < 65_535) return port;
-  throw new StartError(`--${flag} is a port from 1 to 65534, not ${text}`);
+  throw invalidOption(`--${flag} is a port from 1 to 65534, not ${text}`);
 }
 
 function imageOf(image = `gcr.io/etcd-development/etcd:v${etcdVersion}`): string {
   if (/^[\w./:@-]+$/.test(image)) return image;
-  throw new StartError(`--image: "${image}" is not the name of an image`);
+  throw invalidOption(`--image: "${image}" is not the name of an image`);
 }
 
 /** Undefined: no TLS. Throws StartError for a set that is not whole. */
@@ -160,10 +160,10 @@ function certificatesOf(values: Values, prefix: '' | 'peer-'): CertificateFiles 
   }
   if (cert === undefined && key === undefined && ca === undefined && !clientAuth) return undefined;
   if (cert === undefined || key === undefined) {
-    throw new StartError(
+    throw invalidOption(
       `--${prefix}cert-file and --${prefix}key-file go together, and the other flags of TLS with them`,
     );
   }
-  if (clientAuth && ca === undefined) throw new StartError(`--${authFlag} needs --${prefix}trusted-ca-file`);
+  if (clientAuth && ca === undefined) throw invalidOption(`--${authFlag} needs --${prefix}trusted-ca-file`);
   return { cert, key, ca, clientAuth };
 }

@@ -4,7 +4,7 @@
  * Every text in it goes into a shell script, a systemd unit and YAML as it stands: what would have to be quoted there is
  * refused here.
  */
-import { StartError } from '../../host/start-error.js';
+import { invalidOption } from '../../host/start-error.js';
 
 export interface PlannedMember {
   readonly name: string;
@@ -54,10 +54,10 @@ export interface PlanSettings {
 export function planOf(settings: PlanSettings): Plan {
   const { token, dataDir, clientPort, peerPort, clientTls, peerTls } = settings;
   if (!/^[\w.-]+$/.test(token)) {
-    throw new StartError(`--initial-cluster-token is letters, digits, dots and dashes, not "${token}"`);
+    throw invalidOption(`--initial-cluster-token is letters, digits, dots and dashes, not "${token}"`);
   }
   checkPath('data-dir', dataDir);
-  if (clientPort === peerPort) throw new StartError('--client-port and --peer-port must differ');
+  if (clientPort === peerPort) throw invalidOption('--client-port and --peer-port must differ');
   const members = hostsOf(settings.hosts).map(({ name, host }) => {
     const urlOf = (tls: unknown, port: number, at = host): string => `${tls ? 'https' : 'http'}://${at}:${port}`;
     const address = isAddress(host) ? host : '0.0.0.0';
@@ -104,7 +104,7 @@ function tlsFlags(prefix: string, clientAuthFlag: string, tls: CertificateFiles 
 /** Throws StartError for a path that is not absolute, or would have to be quoted somewhere. */
 export function checkPath(flag: string, path: string): void {
   if (/^\/[\w./+@-]*$/.test(path)) return;
-  throw new StartError(`--${flag} is a path on the hosts, from / on and without blanks or signs, not "${path}"`);
+  throw invalidOption(`--${flag} is a path on the hosts, from / on and without blanks or signs, not "${path}"`);
 }
 
 /** Throws StartError. */
@@ -113,12 +113,12 @@ function hostsOf(text: string): { name: string; host: string }[] {
     const [, name, host] =
       /^([A-Za-z0-9][\w.-]*)=(\[[\da-fA-F:]+\]|[A-Za-z0-9][A-Za-z0-9.-]*)$/.exec(part.trim()) ?? [];
     if (name !== undefined && host !== undefined) return { name, host };
-    throw new StartError(`--hosts: "${part}" is not NAME=ADDRESS; write m1=10.0.0.1,m2=10.0.0.2,m3=10.0.0.3`);
+    throw invalidOption(`--hosts: "${part}" is not NAME=ADDRESS; write m1=10.0.0.1,m2=10.0.0.2,m3=10.0.0.3`);
   });
   for (const part of ['name', 'host'] as const) {
     const all = hosts.map(each => each[part]);
     const twice = all.find((each, at) => all.indexOf(each) !== at);
-    if (twice !== undefined) throw new StartError(`--hosts has ${twice} twice; each member has a host of its own`);
+    if (twice !== undefined) throw invalidOption(`--hosts has ${twice} twice; each member has a host of its own`);
   }
   return hosts;
 }

@@ -4,7 +4,7 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { makeDirectories } from '../../host/data/directory.js';
-import { StartError } from '../../host/start-error.js';
+import { invalidOption, StartError } from '../../host/start-error.js';
 import type { Printer } from '../arguments.js';
 import type { Server } from '../server.js';
 import { checkFile } from '../snapshot-check.js';
@@ -34,7 +34,10 @@ export async function writeFolder(
     const { problems, revision } = checkFile(snapshot);
     if (problems.length > 0) {
       rmSync(snapshot);
-      throw new StartError(`what the server sent is damaged: ${problems[0]}; try another member with --endpoints`);
+      throw new StartError(
+        'KVORUM_SNAPSHOT_FAILED',
+        `what the server sent is damaged: ${problems[0]}; try another member with --endpoints`,
+      );
     }
     for (const { path, text, isProgram } of filesOf(plan, { endpoints: server.endpoints, revision, image })) {
       mkdirSync(dirname(join(folder, path)), { recursive: true });
@@ -43,7 +46,10 @@ export async function writeFolder(
     return revision;
   } catch (error) {
     if (typeof (error as NodeJS.ErrnoException).syscall !== 'string') throw error;
-    throw new StartError(`cannot write ${folder}: ${(error as Error).message}; choose another with --out`);
+    throw new StartError(
+      'KVORUM_FILE_ACCESS',
+      `cannot write ${folder}: ${(error as Error).message}; choose another with --out`,
+    );
   }
 }
 
@@ -56,5 +62,5 @@ function refuseFull(folder: string): void {
     // A file, or nobody may look.
   }
   if (names.length > 0)
-    throw new StartError(`${folder} is not empty; choose another --out, or write over it with --overwrite`);
+    throw invalidOption(`${folder} is not empty; choose another --out, or write over it with --overwrite`);
 }

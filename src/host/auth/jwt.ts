@@ -11,6 +11,7 @@
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { jwtVerify, SignJWT } from 'jose';
+import { realClock } from '../../runtime/real-clock.js';
 import type { StartError } from '../start-error.js';
 import { type JwtOptions, refusal, type SignMethod, signMethods } from './token-options.js';
 
@@ -64,7 +65,7 @@ export class JwtTokens {
 
   /** Creates a token for a user who has just logged in. */
   sign(userName: string, revision: number): Promise<string> {
-    const expiresSeconds = Math.floor((Date.now() + this.#ttlMs) / 1_000);
+    const expiresSeconds = Math.floor((realClock.wallMs() + this.#ttlMs) / 1_000);
     return new SignJWT({ username: userName, revision })
       .setProtectedHeader({ alg: this.#method, typ: 'JWT' })
       .setExpirationTime(expiresSeconds)

@@ -9,6 +9,7 @@
  * completed.
  */
 import { availableParallelism } from 'node:os';
+import { performance } from 'node:perf_hooks';
 import type { Piscina } from 'piscina';
 import { tableError } from '../../client/errors.js';
 import type { ComparePasswordTask, HashPasswordTask } from '../../transport/tasks.js';

@@ -8,6 +8,8 @@
  *
  * A token that is not a valid signed one is passed to the member, which knows or refuses it. Nothing is decided here.
  */
+
+import { realClock } from '../../runtime/real-clock.js';
 import { encodeClaimsPrincipal, encodeCommonNamePrincipal, encodeTokenPrincipal } from '../../transport/principal.js';
 import type { Call, Metadata } from '../grpc/call.js';
 import type { HostAuth } from './host-auth.js';
@@ -112,7 +114,7 @@ export class Principals {
 
 /** The clock is only read for tokens that expire. */
 function isValid({ validUntilMs }: Known): boolean {
-  return validUntilMs === forEver || Date.now() < validUntilMs;
+  return validUntilMs === forEver || realClock.wallMs() < validUntilMs;
 }
 
 /** The token of a call. An empty one counts. */

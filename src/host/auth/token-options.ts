@@ -9,7 +9,7 @@
 
 import { nameOf } from '../cluster-options.js';
 import { parseDurationMs } from '../duration.js';
-import { StartError } from '../start-error.js';
+import { invalidOption, type StartError } from '../start-error.js';
 
 /** The signature methods for JWTs, by their names in RFC 7518, with the kind of key for each. */
 export const signMethods = {
@@ -70,7 +70,7 @@ export function parseTokenOptions(text: string): TokenOptions {
 
 /** A StartError about --auth-token. */
 export function refusal(text: string): StartError {
-  return new StartError(`${nameOf('authToken')}: ${text}`);
+  return invalidOption(`${nameOf('authToken')}: ${text}`);
 }
 
 function methodOf(name: string | undefined): SignMethod {

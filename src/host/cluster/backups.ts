@@ -9,8 +9,9 @@
  */
 import { accessSync, constants, readdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { Logger } from 'pino';
+import { sleep } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { nameOf } from '../cluster-options.js';
 import { makeDirectories } from '../data/directory.js';
 import type { SavedSnapshot } from '../member/snapshots.js';
@@ -20,8 +21,6 @@ import { StartError } from '../start-error.js';
 
 /** The delay after a failed backup, unless the interval is shorter. */
 const retryMs = 60_000;
-/** Node's timers fire at once if their delay is longer. */
-const timerMsMax = 2 ** 31 - 1;
 
 /** Creates the directory. Throws StartError if that fails or the directory is not writable. */
 export function prepareBackups({ directory }: BackupSettings): void {
@@ -30,7 +29,10 @@ export function prepareBackups({ directory }: BackupSettings): void {
     accessSync(directory, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    throw new StartError(`cannot write backups to ${directory}: ${code}; choose another ${nameOf('backupDir')}`);
+    throw new StartError(
+      'KVORUM_FILE_ACCESS',
+      `cannot write backups to ${directory}: ${code}; choose another ${nameOf('backupDir')}`,
+    );
   }
 }
 
@@ -67,28 +69,28 @@ export class Backups {
     const { signal } = this.#stopping;
     const { intervalMs } = this.#settings;
     // The wall clock only matters for the first backup. If it was set back, that is delayed by an interval at most.
-    const ageMs = Date.now() - timeOf(this.#names('.db').at(-1) ?? '', this.#prefix);
-    let dueMs = performance.now() + Math.min(Math.max(0, intervalMs - ageMs), intervalMs);
+    const ageMs = realClock.wallMs() - timeOf(this.#names('.db').at(-1) ?? '', this.#prefix);
+    let dueMs = realClock.nowMs() + Math.min(Math.max(0, intervalMs - ageMs), intervalMs);
     while (!signal.aborted) {
-      const pauseMs = dueMs - performance.now();
+      const pauseMs = dueMs - realClock.nowMs();
       if (pauseMs > 0) {
-        await delay(Math.min(pauseMs, timerMsMax), undefined, { signal, ref: false }).catch(() => {});
+        await sleep(realClock, pauseMs, { signal, ref: false }).catch(() => {});
         continue;
       }
-      dueMs = performance.now() + ((await this.#backUp()) ? intervalMs : Math.min(intervalMs, retryMs));
+      dueMs = realClock.nowMs() + ((await this.#backUp()) ? intervalMs : Math.min(intervalMs, retryMs));
     }
   }
 
   async #backUp(): Promise<boolean> {
-    const startedMs = performance.now();
-    const name = `${this.#prefix}${new Date().toISOString().replace(/[-:]/g, '')}.db`;
+    const startedMs = realClock.nowMs();
+    const name = `${this.#prefix}${new Date(realClock.wallMs()).toISOString().replace(/[-:]/g, '')}.db`;
     const path = join(this.#settings.directory, name);
     try {
       const { bytes, revision } = await this.#save(path, this.#stopping.signal);
       this.#counts.saved += 1;
-      this.#counts.lastSavedSeconds = Date.now() / 1_000;
+      this.#counts.lastSavedSeconds = realClock.wallMs() / 1_000;
       this.#counts.lastBytes = bytes;
-      const took = `${Math.round(performance.now() - startedMs)}ms`;
+      const took = `${Math.round(realClock.nowMs() - startedMs)}ms`;
       this.#logger.info({ path, bytes, revision, took }, 'backup saved');
       this.#prune();
       return true;

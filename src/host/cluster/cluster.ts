@@ -12,10 +12,12 @@
  * Endpoints are bound before anything is written, so that a port in use leaves no half-founded cluster behind.
  */
 import { rmSync } from 'node:fs';
-import { setTimeout as delay, setImmediate as nextRound } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import type { CallOptions } from '../../client/channel.js';
 import type { EtcdClient } from '../../client/client.js';
+import { nextRound, sleep } from '../../runtime/clock.js';
+import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { Cell, type MemberIdentity, type MemberReport, Role } from '../../transport/control.js';
 import { createDoorbell, Doorbell, type DoorbellBuffer } from '../../transport/doorbell.js';
 import { bootstrapIds } from '../../wire/ids.js';
@@ -44,7 +46,7 @@ import {
   unusedTlsWarnings,
 } from '../options.js';
 import { awaited, clusterOpened, holdProcess, releaseProcess } from '../process.js';
-import { StartError } from '../start-error.js';
+import { invalidOption, StartError } from '../start-error.js';
 import type { ClientCredentials } from '../tls/auto.js';
 import type { OpenTls } from '../tls/open.js';
 import { V8Tuning } from '../v8-tuning.js';
@@ -190,7 +192,10 @@ export class Cluster {
       if (isRestored && endpoints.length < resolved.listen.length) rmSync(path, { recursive: true, force: true });
       const isFull = (error as NodeJS.ErrnoException).code === 'ENOSPC';
       throw isFull
-        ? new StartError(`no space left on the disk of ${path}; make room there, or keep the data elsewhere`)
+        ? new StartError(
+            'KVORUM_NO_SPACE',
+            `no space left on the disk of ${path}; make room there, or keep the data elsewhere`,
+          )
         : error;
     }
   }
@@ -407,16 +412,20 @@ export class Cluster {
       // A member that was removed just before the last stop learns of it now, and is not waited for.
       const ready = Promise.all(this.#supervised.map(({ handle, retired }) => Promise.race([handle.ready, retired])));
       const timeout = new AbortController();
-      const late = delay(readyTimeoutMs, 'late', { signal: timeout.signal }).catch(() => 'aborted');
+      const late = sleep(realClock, readyTimeoutMs, { signal: timeout.signal }).then(
+        () => 'late',
+        () => 'aborted',
+      );
       if ((await Promise.race([ready, late])) === 'late') {
         throw new StartError(
+          'KVORUM_NO_LEADER',
           `no leader after ${readyTimeoutMs / 1000} s; run with ${nameOf('logLevel')} debug to see why`,
         );
       }
       timeout.abort();
     } catch (error) {
       await this.#stopMembers();
-      throw error instanceof StartError ? error : new StartError((error as Error).message);
+      throw error instanceof StartError ? error : new StartError('KVORUM_START_FAILED', (error as Error).message);
     }
   }
 
@@ -452,15 +461,16 @@ export class Cluster {
   async #drainLoop(): Promise<void> {
     const tuning = new V8Tuning(() => this.#ringBytes());
     while (this.#closing === undefined || this.#supervised.some(member => member.handle.running)) {
+      keepNodeTicksRunning();
       let more = false;
       for (const { handle } of this.#supervised) {
         more = handle.port.drain() || more;
         handle.port.flush();
       }
-      const nowMs = performance.now();
+      const nowMs = realClock.nowMs();
       tuning.round(nowMs);
       // With a doorbell that rings all the time there is no sleep, so the event loop gets a round for the sockets.
-      await ((more ? undefined : this.#doorbell.wait(idleWaitMs, nowMs)) ?? nextRound());
+      await ((more ? undefined : this.#doorbell.wait(idleWaitMs, nowMs)) ?? nextRound(realClock));
     }
   }
 
@@ -542,7 +552,7 @@ async function tlsFor(
  */
 async function beginWith({ fromSnapshot, from }: ClusterOptions, resolved: ResolvedOptions, dataDir: string) {
   if (fromSnapshot !== undefined && from !== undefined) {
-    throw new StartError('a cluster begins from a snapshot file or from a server; drop one of fromSnapshot and from');
+    throw invalidOption('a cluster begins from a snapshot file or from a server; drop one of fromSnapshot and from');
   }
   if (fromSnapshot !== undefined) await restoreFor(resolved, fromSnapshot, dataDir);
   else if (from === undefined || clusterIn(dataDir) !== undefined) return false;
@@ -639,11 +649,13 @@ function foundOrReopen(directory: DataDirectory, resolved: ResolvedOptions, endp
   } else if (known.members.length !== resolved.members) {
     const found = known.members.length;
     throw new StartError(
+      'KVORUM_DATA_DIR_MISMATCH',
       `data directory ${directory.path} holds a cluster of ${found} members, not ${resolved.members}; ` +
         `start it with ${nameOf('members')} ${found} or choose another ${nameOf('dataDir')}`,
     );
   } else if (known.clusterId !== ids.clusterId.toString(16)) {
     throw new StartError(
+      'KVORUM_DATA_DIR_MISMATCH',
       `data directory ${directory.path} belongs to cluster ${known.clusterId} (token ${known.token}), ` +
         `not ${ids.clusterId.toString(16)} (token ${resolved.token}); choose another ${nameOf('dataDir')}`,
     );
@@ -660,7 +672,7 @@ function foundOrReopen(directory: DataDirectory, resolved: ResolvedOptions, endp
       return { identity: { id, name, peerUrls, clientUrls }, endpoint };
     },
   );
-  const session = BigInt(Math.floor(Math.random() * 2 ** 53));
+  const session = BigInt(Math.floor(realClock.random() * 2 ** 53));
   return { clusterId: ids.clusterId, session, identities, seats, description };
 }
 

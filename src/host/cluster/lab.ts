@@ -7,9 +7,10 @@
  * Requests are sent one after the other. If the leader dies before it answers, the request is repeated, and its number
  * tells the members that it is the same one.
  */
-import { setTimeout as delay } from 'node:timers/promises';
 import { type CallOptions, EtcdError } from '../../client/channel.js';
 import { ClosedError } from '../../client/client.js';
+import { sleep } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode, type Message, type MessageInput } from '../../wire/schema.js';
 import { refuseUnknown } from '../cluster-options.js';
@@ -17,7 +18,7 @@ import { askMember, serverContext } from '../member/call.js';
 import type { MemberHandle } from '../member/handle.js';
 import type { MemberPort } from '../member/port.js';
 import { awaited } from '../process.js';
-import { StartError } from '../start-error.js';
+import { invalidOption, StartError } from '../start-error.js';
 import type { Mesh } from './mesh.js';
 import type { Supervised } from './supervised.js';
 
@@ -95,7 +96,7 @@ export class Lab {
     return this.#inTurn(async () => {
       refuseUnknown(rest, ['seconds']);
       if (typeof seconds !== 'number' || !(seconds > 0 && seconds <= secondsMax)) {
-        throw new StartError(`seconds must be a number above 0, at most ${secondsMax}, not ${seconds}`);
+        throw invalidOption(`seconds must be a number above 0, at most ${secondsMax}, not ${seconds}`);
       }
       const expired: bigint[] = [];
       let leftMs = Math.ceil(seconds * 1_000);
@@ -103,7 +104,7 @@ export class Lab {
       while (leftMs > 0) {
         const held = await this.#passElsewhere(passedMs);
         const answer = await this.#tell({ pass: { milliseconds: leftMs, leads: true, held } });
-        if (answer.wait_ms > 0n) await delay(Number(answer.wait_ms));
+        if (answer.wait_ms > 0n) await sleep(realClock, Number(answer.wait_ms));
         passedMs = Number(answer.passed_ms);
         leftMs -= passedMs;
         expired.push(...answer.expired);
@@ -137,7 +138,7 @@ export class Lab {
       const request = encode('kvorumpb.LabRequest', { fork: { members } });
       const answer = await askMember(handle.port, Method.Lab, request, {}, serverContext);
       const { refusal } = decode('kvorumpb.LabResponse', answer);
-      if (refusal !== '') throw new StartError(refusal);
+      if (refusal !== '') throw new StartError('KVORUM_FORK_FAILED', refusal);
     });
   }
 
@@ -163,7 +164,10 @@ export class Lab {
         await work(handle);
       } catch (error) {
         if (handle.state !== 'up') return;
-        throw new StartError(`member ${name} has not followed: ${(error as Error).message}`);
+        throw new StartError(
+          'KVORUM_MEMBER_UNRESPONSIVE',
+          `member ${name} has not followed: ${(error as Error).message}`,
+        );
       }
     });
     await Promise.all(works);
@@ -196,19 +200,20 @@ export class Lab {
   async #tell(message: MessageInput<'kvorumpb.LabRequest'>): Promise<Message<'kvorumpb.LabResponse'>> {
     const { electionTimeoutMs, spokesman, isClosed } = this.#context;
     const request = encode('kvorumpb.LabRequest', message);
-    const deadlineMs = performance.now() + patienceMs;
+    const deadlineMs = realClock.nowMs() + patienceMs;
     for (;;) {
       if (isClosed()) throw new ClosedError();
       try {
         const options = { timeoutMs: 2 * electionTimeoutMs };
         const answer = await askMember(spokesman().handle.port, Method.Lab, request, options, serverContext);
         const response = decode('kvorumpb.LabResponse', answer);
-        if (response.refusal !== '') throw new StartError(response.refusal);
+        if (response.refusal !== '') throw new StartError('KVORUM_CHECKPOINT_RELEASED', response.refusal);
         return response;
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
-        if (performance.now() >= deadlineMs) throw new StartError(`the cluster does not answer: ${error.message}`);
-        await delay(retryMs);
+        if (realClock.nowMs() >= deadlineMs)
+          throw new StartError('KVORUM_NO_LEADER', `the cluster does not answer: ${error.message}`);
+        await sleep(realClock, retryMs);
       }
     }
   }

@@ -16,9 +16,10 @@
  * than the last one, so that a member that replays its log cannot restore an old configuration.
  */
 import { existsSync } from 'node:fs';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import type { EtcdClient, Member } from '../../client/client.js';
+import { sleep } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 import type { MemberIdentity } from '../../transport/control.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { decode } from '../../wire/schema.js';
@@ -149,7 +150,7 @@ export class Roster {
 
   /** Removes a member from the cluster. Resolves when its thread has ended. Rejects with EtcdError or StartError. */
   async remove(nameOrId: string, timeoutMs = addTimeoutMs): Promise<void> {
-    const deadlineMs = performance.now() + timeoutMs;
+    const deadlineMs = realClock.nowMs() + timeoutMs;
     const id = this.#idOf(nameOrId);
     const seated = this.members.find(member => member.id === id.toString(16));
     await whenHealthy(deadlineMs, this.#closed.signal, restMs =>
@@ -160,7 +161,7 @@ export class Roster {
 
   /** Promotes a learner to a voter, after waiting a while until it is in sync. Rejects with EtcdError or StartError. */
   async promote(nameOrId: string, timeoutMs = addTimeoutMs): Promise<void> {
-    const deadlineMs = performance.now() + timeoutMs;
+    const deadlineMs = realClock.nowMs() + timeoutMs;
     const id = this.#idOf(nameOrId);
     await whenHealthy(deadlineMs, this.#closed.signal, restMs =>
       this.#context.client.memberPromote(id, { timeoutMs: restMs }),
@@ -181,9 +182,10 @@ export class Roster {
     ...options
   }: AddMemberOptions): Promise<Supervised> {
     refuseUnknown(options, addMemberOptions);
-    const deadlineMs = performance.now() + timeoutMs;
+    const deadlineMs = realClock.nowMs() + timeoutMs;
     const name = options.name ?? this.#freeName();
-    if (!this.#isFree(name)) throw new StartError(`a member or directory ${name} exists already; choose another name`);
+    if (!this.#isFree(name))
+      throw new StartError('KVORUM_MEMBER_EXISTS', `a member or directory ${name} exists already; choose another name`);
     const given = options.peerUrls ?? [freePeerUrl(this.#usedPeerUrls())];
     // In the form in which the members list them. They refuse invalid URLs.
     const peerUrls = canonicalPeerUrls(given) ?? given;
@@ -196,7 +198,8 @@ export class Roster {
       );
       const late = this.#late(deadlineMs);
       const member = await Promise.race([reservation.started.promise, late]);
-      if (member === undefined) throw new StartError(`${name} was added, but has not started; see the log`);
+      if (member === undefined)
+        throw new StartError('KVORUM_MEMBER_UNRESPONSIVE', `${name} was added, but has not started; see the log`);
       await Promise.race([member.handle.ready, member.retired, late]);
       return member;
     } finally {
@@ -270,7 +273,7 @@ export class Roster {
       added: (this.#description.added ?? []).filter(other => other.id !== id),
       membersIndex: this.#membersIndex,
     });
-    await delay(removedStopMs, undefined, { signal: this.#closed.signal }).catch(() => undefined);
+    await sleep(realClock, removedStopMs, { signal: this.#closed.signal }).catch(() => undefined);
     await member.endpointClose(0);
     await member.retire();
     this.members.splice(this.members.indexOf(member), 1);
@@ -284,7 +287,7 @@ export class Roster {
   /** Resolves at the deadline, or when the cluster is closed. */
   #late(deadlineMs: number): Promise<undefined> {
     const options = { ref: false, signal: this.#closed.signal };
-    return delay(deadlineMs - performance.now(), undefined, options).catch(() => undefined);
+    return sleep(realClock, deadlineMs - realClock.nowMs(), options).catch(() => undefined);
   }
 
   #idOf(nameOrId: string): bigint {
@@ -292,7 +295,10 @@ export class Roster {
     const listed = this.#listed.find(({ id }) => id.toString(16) === nameOrId);
     if (seated !== undefined) return BigInt(`0x${seated.id}`);
     if (listed !== undefined) return listed.id;
-    throw new StartError(`there is no member ${nameOrId}; name one by its name or hexadecimal id`);
+    throw new StartError(
+      'KVORUM_UNKNOWN_MEMBER',
+      `there is no member ${nameOrId}; name one by its name or hexadecimal id`,
+    );
   }
 
   #bind(address: ListenAddress): Promise<Endpoint> {

@@ -7,8 +7,9 @@
  *
  * Invariant: a member that was removed from the cluster is never started again.
  */
-import { setTimeout as delay } from 'node:timers/promises';
 import type { Logger } from 'pino';
+import { sleep } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 import type { MemberIdentity, MemberReport } from '../../transport/control.js';
 import { type DiskFaults, NO_DISK_FAULTS } from '../../transport/disk-faults.js';
 import { refuseUnknown } from '../cluster-options.js';
@@ -17,7 +18,7 @@ import type { GatewayContext } from '../gateway/gateway.js';
 import { logMemberRecord } from '../logger.js';
 import type { HandleCallbacks, MemberHandle } from '../member/handle.js';
 import { awaited } from '../process.js';
-import { StartError } from '../start-error.js';
+import { invalidOption, StartError } from '../start-error.js';
 
 /** The delays before a member that keeps dying is restarted. They double from the first to the last. */
 const restartPauseMs = { first: 100, last: 5_000 } as const;
@@ -132,7 +133,7 @@ export class Supervised implements ClusterMember {
   async boot(): Promise<MemberReport> {
     this.#wanted = true;
     const report = await this.handle.start();
-    this.#upSinceMs = performance.now();
+    this.#upSinceMs = realClock.nowMs();
     return report;
   }
 
@@ -141,13 +142,14 @@ export class Supervised implements ClusterMember {
   }
 
   async #start(): Promise<void> {
-    if (this.removed) throw new StartError(`member ${this.name} was removed from the cluster; add a new one`);
+    if (this.removed)
+      throw new StartError('KVORUM_MEMBER_REMOVED', `member ${this.name} was removed from the cluster; add a new one`);
     if (this.#wanted && this.running) return;
     this.#wanted = true;
     this.#deaths = 0;
     await this.#up();
     // A member usually learns of the leader within a heartbeat. Without a quorum there is none to wait for.
-    await Promise.race([this.handle.ready, delay(startedReadyMs, undefined, { ref: false })]);
+    await Promise.race([this.handle.ready, sleep(realClock, startedReadyMs, { ref: false })]);
   }
 
   stop(): Promise<void> {
@@ -181,7 +183,11 @@ export class Supervised implements ClusterMember {
   }
 
   async #pause(): Promise<void> {
-    if (!this.running) throw new StartError(`member ${this.name} is not running; start it before it is paused`);
+    if (!this.running)
+      throw new StartError(
+        'KVORUM_MEMBER_NOT_RUNNING',
+        `member ${this.name} is not running; start it before it is paused`,
+      );
     await this.handle.pause();
     this.#logger.info('member paused');
   }
@@ -196,10 +202,10 @@ export class Supervised implements ClusterMember {
     refuseUnknown(faults, Object.keys(NO_DISK_FAULTS));
     const { delayMs, failNextSync, full } = { ...NO_DISK_FAULTS, ...faults };
     if (!Number.isInteger(delayMs) || delayMs < 0 || delayMs > delayMsMax) {
-      throw new StartError(`delayMs is a whole number from 0 to ${delayMsMax}, not ${delayMs}`);
+      throw invalidOption(`delayMs is a whole number from 0 to ${delayMsMax}, not ${delayMs}`);
     }
     if (typeof failNextSync !== 'boolean' || typeof full !== 'boolean') {
-      throw new StartError(`failNextSync and full are true or false, not ${failNextSync} and ${full}`);
+      throw invalidOption(`failNextSync and full are true or false, not ${failNextSync} and ${full}`);
     }
     this.handle.diskFaults.set({ delayMs, failNextSync, full });
     this.#logger.info({ delayMs, failNextSync, full }, 'set disk faults');
@@ -222,7 +228,7 @@ export class Supervised implements ClusterMember {
 
   async #up(): Promise<void> {
     await this.handle.start();
-    this.#upSinceMs = performance.now();
+    this.#upSinceMs = realClock.nowMs();
     await this.#endpoint.reopen();
     // If the member was stopped while it started, its endpoint was closed before it was open.
     if (!this.#wanted) await this.#endpoint.suspend(0);
@@ -230,13 +236,13 @@ export class Supervised implements ClusterMember {
 
   /** The thread has died. Starts it again, after a delay that grows while it keeps dying. */
   async #restart(error: Error): Promise<void> {
-    if (performance.now() - this.#upSinceMs > forgivenAfterMs) this.#deaths = 0;
+    if (realClock.nowMs() - this.#upSinceMs > forgivenAfterMs) this.#deaths = 0;
     for (;;) {
       const pauseMs = Math.min(restartPauseMs.first * 2 ** this.#deaths, restartPauseMs.last);
       this.#deaths += 1;
       this.#logger.error({ err: error, deaths: this.#deaths, pause: `${pauseMs}ms` }, 'member died; restarting it');
       await this.#endpoint.suspend(0);
-      await delay(pauseMs, undefined, { ref: false });
+      await sleep(realClock, pauseMs, { ref: false });
       if (!this.#wanted || this.removed) return;
       try {
         await this.#up();

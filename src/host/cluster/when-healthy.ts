@@ -2,8 +2,9 @@
  * Repeats a membership change while etcd's checks refuse it for reasons that pass: the members must have been connected
  * for five seconds, and a learner must be in sync.
  */
-import { setTimeout as delay } from 'node:timers/promises';
 import { EtcdError } from '../../client/client.js';
+import { sleep } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 
 const retryMs = 100;
@@ -20,16 +21,16 @@ export async function whenHealthy<T>(
   let refusal: EtcdError | undefined;
   for (;;) {
     try {
-      return await change(Math.max(1, deadlineMs - performance.now()));
+      return await change(Math.max(1, deadlineMs - realClock.nowMs()));
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       if (refusal !== undefined && error.code === GrpcCode.DeadlineExceeded) {
         // The last attempt has hardly any time. It may still take effect, so the code stays that of a timeout.
         throw new EtcdError(error.code, `${error.message}; until then: ${refusal.message}`, { cause: error });
       }
-      if (!isPassing(error) || performance.now() + retryMs >= deadlineMs) throw error;
+      if (!isPassing(error) || realClock.nowMs() + retryMs >= deadlineMs) throw error;
       refusal = error;
-      await delay(retryMs, undefined, { signal });
+      await sleep(realClock, retryMs, { signal });
     }
   }
 }

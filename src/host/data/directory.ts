@@ -93,6 +93,7 @@ export class DataDirectory {
       makeDirectories(path);
     } catch (error) {
       throw new StartError(
+        'KVORUM_FILE_ACCESS',
         `cannot create data directory ${path}: ${reason(error)}; choose another with ${nameOf('dataDir')}`,
       );
     }
@@ -102,11 +103,13 @@ export class DataDirectory {
     } catch (error) {
       if (ephemeral) rmSync(path, { recursive: true, force: true });
       throw new StartError(
+        'KVORUM_FILE_ACCESS',
         `data directory ${path} is not writable: ${reason(error)}; choose another with ${nameOf('dataDir')}`,
       );
     }
     if (typeof lock === 'string') {
       throw new StartError(
+        'KVORUM_DATA_DIR_IN_USE',
         `data directory ${path} is in use by ${lock}; stop that kvorum or choose another with ${nameOf('dataDir')}`,
       );
     }
@@ -156,11 +159,17 @@ export class DataDirectory {
     try {
       description = JSON.parse(readFileSync(path, 'utf8')) as ClusterDescription;
     } catch (error) {
-      throw new StartError(`${path} is not readable as a cluster description: ${reason(error)}; restore or remove it`);
+      throw new StartError(
+        'KVORUM_DATA_DIR_CORRUPT',
+        `${path} is not readable as a cluster description: ${reason(error)}; restore or remove it`,
+      );
     }
     if (description.formatVersion > FORMAT_VERSION) {
       const versions = `format ${description.formatVersion}, this kvorum knows up to ${FORMAT_VERSION}`;
-      throw new StartError(`data directory ${this.path} was written by a newer kvorum (${versions}); upgrade kvorum`);
+      throw new StartError(
+        'KVORUM_DATA_DIR_MISMATCH',
+        `data directory ${this.path} was written by a newer kvorum (${versions}); upgrade kvorum`,
+      );
     }
     this.#checkMembers(description);
     return description;
@@ -191,11 +200,11 @@ export class DataDirectory {
       const found = memberStamp(directory);
       if (found === undefined) continue;
       const fault = 'fault' in found ? found : stampFault(expected, found, directory);
-      if (fault !== undefined) throw new StartError(fault.text);
+      if (fault !== undefined) throw new StartError('KVORUM_DATA_DIR_MISMATCH', fault.text);
       if ('formatVersion' in found && found.formatVersion < FORMAT_VERSION) older.push(directory);
     }
     const shortage = migrationShortage(this.path, older);
-    if (shortage !== undefined) throw new StartError(shortage);
+    if (shortage !== undefined) throw new StartError('KVORUM_NO_SPACE', shortage);
   }
 
   /** Removes everything except the lock. */
@@ -259,7 +268,10 @@ export function refuseEtcds(path: string, members?: number): void {
     ? // A database that is being written has no state that could be read.
       [' that runs', `kvorum snapshot save etcd.db --endpoints HOST:PORT && ${restore('etcd.db')}`]
     : ['', `${restore(inShell(database))} --skip-hash-check`];
-  throw new StartError(`${path} belongs to an etcd${state}; to take its data over: ${commands}`);
+  throw new StartError(
+    'KVORUM_DATA_DIR_MISMATCH',
+    `${path} belongs to an etcd${state}; to take its data over: ${commands}`,
+  );
 }
 
 /** Quotes a word for a shell, if necessary. */

@@ -23,7 +23,10 @@ export async function restoreFromServer(
   } catch (error) {
     // A TypeError is about the given endpoints.
     if (!(error instanceof EtcdError || error instanceof TypeError)) throw error;
-    throw new StartError(`cannot begin from ${[options.endpoints].flat().join(',')}: ${error.message}`);
+    throw new StartError(
+      'KVORUM_SNAPSHOT_FAILED',
+      `cannot begin from ${[options.endpoints].flat().join(',')}: ${error.message}`,
+    );
   } finally {
     rmSync(file, { force: true });
   }

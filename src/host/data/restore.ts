@@ -97,7 +97,7 @@ function publish(directory: DataDirectory, dataDir: string): void {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOTEMPTY' || code === 'EEXIST' || code === 'ENOTDIR') refuseExisting(dataDir);
-    throw new StartError(`cannot rename ${from} to ${dataDir}: ${code}`);
+    throw new StartError('KVORUM_FILE_ACCESS', `cannot rename ${from} to ${dataDir}: ${code}`);
   }
 }
 
@@ -110,5 +110,8 @@ function refuseExisting(dataDir: string): void {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
   }
   if (names?.length === 0) return;
-  throw new StartError(`data-dir "${dataDir}" not empty or could not be read; a restore makes a new one`);
+  throw new StartError(
+    'KVORUM_DATA_DIR_MISMATCH',
+    `data-dir "${dataDir}" not empty or could not be read; a restore makes a new one`,
+  );
 }

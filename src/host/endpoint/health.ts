@@ -9,6 +9,8 @@
  * Checks with a read ask the member and wait for it as long as etcd does; after that, it counts as unhealthy. Alarms
  * and the leader are known to the host and cost the member nothing.
  */
+
+import { realClock } from '../../runtime/real-clock.js';
 import { alarmBit, Cell, type MemberSettings, requestTimeoutMs, type StatusCells } from '../../transport/control.js';
 import { type MetricCells, Scalar } from '../../transport/metric-cells.js';
 import { type EtcdErrorCode, etcdError } from '../../wire/errors.js';
@@ -120,14 +122,14 @@ function read({ port, recipe }: HealthMember, serializable: boolean): Promise<st
   return new Promise(resolve => {
     const range = encode('etcdserverpb.RangeRequest', { key: new Uint8Array(1), limit: 1n, serializable });
     const finish = (failure: string | undefined): void => {
-      clearTimeout(timer);
+      timer.close();
       resolve(failure);
     };
     const waiter = {
       reply: () => finish(undefined),
       end: (code: EtcdErrorCode, detail: string) => finish(etcdError(code, detail).message),
     };
-    const timer = setTimeout(() => {
+    const timer = realClock.setTimeout(() => {
       port.cancel(requestId);
       finish('etcdserver: request timed out');
     }, requestTimeoutMs(recipe.settings)); // as long as etcd's health checks wait

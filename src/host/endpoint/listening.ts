@@ -28,7 +28,9 @@ export async function listenAt(address: ListenAddress, option: UrlOption, listen
     if (address.path === undefined) await listenOnPort(await ipAddressOf(address.host), address, listen);
     else await listenOnSocket(address.path, listen);
   } catch (error) {
-    throw new StartError(refusalOf(address, option, error as NodeJS.ErrnoException), { cause: error });
+    const cause = error as NodeJS.ErrnoException;
+    const code = cause.code === 'EADDRINUSE' ? 'KVORUM_ADDRESS_IN_USE' : 'KVORUM_LISTEN_FAILED';
+    throw new StartError(code, refusalOf(address, option, cause), { cause });
   }
 }
 

@@ -7,6 +7,8 @@
  *
  * The body is kept until `read`. `release` tells that the work for the request has stopped.
  */
+
+import { realClock } from '../../runtime/real-clock.js';
 import type { CancelReason, Peer } from '../grpc/call.js';
 
 /** A header of an answer, spelled as in HTTP/1. The names of request headers are lower-case. */
@@ -86,12 +88,12 @@ export function discardBody(exchange: Exchange): void {
     exchange.release();
     return;
   }
-  const timer = setTimeout(() => {
+  const timer = realClock.setTimeout(() => {
     exchange.abort();
     exchange.release();
   }, bodyTimeoutMs);
   const over = (): void => {
-    clearTimeout(timer);
+    timer.close();
     exchange.release();
   };
   exchange.read({ onData() {}, onEnd: over, onGone: over, onDrain() {}, heldBytes: 0 });

@@ -18,6 +18,8 @@
  * of every object that has begun. Between two objects a stream may be silent forever.
  */
 import { concatBytes, EMPTY_BYTES } from '../../base/bytes.js';
+import { TIMER_MS_MAX, type Timer } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { type MethodInfo, MethodKind } from '../../wire/methods.js';
 import type { Call, CallListener, CancelReason, Metadata, Peer, Service } from '../grpc/call.js';
@@ -46,8 +48,6 @@ export const jsonExpansionMax = 2;
 
 /** Larger messages are answered in pieces. */
 const largeBytes = 256 * 1024;
-
-const timerMsMax = 2 ** 31 - 1;
 
 const CallState = { Running: 0, Cancelled: 1, Ended: 2 } as const;
 type CallState = (typeof CallState)[keyof typeof CallState];
@@ -87,8 +87,8 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
   #onlyMessage: Uint8Array | undefined = undefined;
   /** The rest of a large answer; undefined if there is none or the client has disconnected. */
   #pieces: Generator<string> | undefined = undefined;
-  #deadline: NodeJS.Timeout | undefined = undefined;
-  #patience: NodeJS.Timeout | undefined = undefined;
+  #deadline: Timer | undefined = undefined;
+  #patience: Timer | undefined = undefined;
 
   constructor(
     context: GatewayContext,
@@ -111,7 +111,9 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
   /** Starts reading the request. */
   start(): void {
     if (this.deadlineMs !== undefined) {
-      this.#deadline = setTimeout(() => this.#deadlinePassed(), Math.min(this.deadlineMs, timerMsMax)).unref();
+      this.#deadline = realClock
+        .setTimeout(() => this.#deadlinePassed(), Math.min(this.deadlineMs, TIMER_MS_MAX))
+        .unref();
     }
     this.#awaitBody();
     if (this.#info.kind === MethodKind.Bidirectional) this.#open();
@@ -286,7 +288,7 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
     const { value, done } = this.#pieces.next();
     if (done !== true) {
       this.#exchange.write(value);
-      setImmediate(() => this.#writePiece());
+      realClock.setImmediate(() => this.#writePiece());
       return;
     }
     this.#pieces = undefined;
@@ -320,17 +322,17 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
 
   /** The call is over. The rest of the body may still arrive, for a limited time. */
   #settle(): void {
-    clearTimeout(this.#deadline);
+    this.#deadline?.close();
     if (!this.#bodyEnded && !this.#exchange.bodyComplete) this.#awaitBody();
     else this.#stopWaiting();
   }
 
   #awaitBody(): void {
-    this.#patience ??= setTimeout(() => this.#outOfPatience(), bodyTimeoutMs);
+    this.#patience ??= realClock.setTimeout(() => this.#outOfPatience(), bodyTimeoutMs);
   }
 
   #stopWaiting(): void {
-    clearTimeout(this.#patience);
+    this.#patience?.close();
     this.#patience = undefined;
   }
 

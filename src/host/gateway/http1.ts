@@ -15,6 +15,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { requestHeadBytesMax, unwantedBytesMax } from '../../http2/limits.js';
 import { PacedSocket } from '../../http2/paced-socket.js';
+import { realClock } from '../../runtime/real-clock.js';
 import type { Peer } from '../grpc/call.js';
 import { peerCommonName } from '../tls/peer-certificate.js';
 import { BodyGate } from './body-gate.js';
@@ -89,8 +90,8 @@ function refuse(code: string, socket: Socket): void {
   }
   const status = refusals.get(code) ?? '400 Bad Request';
   socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`);
-  const timeout = setTimeout(() => socket.destroy(), lingerTimeoutMs);
-  socket.once('close', () => clearTimeout(timeout));
+  const timeout = realClock.setTimeout(() => socket.destroy(), lingerTimeoutMs);
+  socket.once('close', () => timeout.close());
 }
 
 /** The headers of the request, with names in lower case. */

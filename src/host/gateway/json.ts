@@ -7,7 +7,7 @@
  *
  * A field given twice, two members of a oneof, a wrong type and bad syntax throw JsonError.
  */
-import { concatBytes, utf8Decode } from '../../base/bytes.js';
+import { concatBytes, isByteArray, utf8Decode } from '../../base/bytes.js';
 import { ProtoReader, WireType } from '../../wire/proto.js';
 import {
   decode,
@@ -109,14 +109,14 @@ function membersText(table: Pick<MessageTable, 'fields'>, fields: Fields): strin
 }
 
 function isZero(value: Value): boolean {
-  if (value instanceof Uint8Array || Array.isArray(value)) return value.length === 0;
+  if (isByteArray(value) || Array.isArray(value)) return value.length === 0;
   return value === 0 || value === 0n || value === '' || value === false;
 }
 
 function valueText(field: FieldTable, value: Value): string {
   if (Array.isArray(value)) return `[${value.map(element => valueText(field, element)).join(',')}]`;
   if (typeof value === 'bigint') return `"${value}"`;
-  if (value instanceof Uint8Array) {
+  if (isByteArray(value)) {
     return `"${Buffer.from(value.buffer, value.byteOffset, value.length).toString('base64')}"`;
   }
   if (typeof value === 'object') return objectText(messageTable(field.typeName), value);

@@ -6,6 +6,8 @@
  * As in etcd, calls of unknown methods are not counted. Durations are only measured if they are shown (--metrics
  * extensive), because each call then reads the clock twice.
  */
+
+import { realClock } from '../../runtime/real-clock.js';
 import { Method, type MethodInfo, MethodKind, methodByPath, methods } from '../../wire/methods.js';
 
 const slots = methods.reduce((most, { method }) => Math.max(most, method + 1), 0);
@@ -75,7 +77,7 @@ export class GrpcCounts {
     this.started[slot] = (this.started[slot] as number) + 1;
     const requests = this.requests.get(version) ?? this.#addVersion(version);
     requests[isStream ? 1 : 0] += 1;
-    return this.durations === undefined ? 0 : performance.now();
+    return this.durations === undefined ? 0 : realClock.nowMs();
   }
 
   messageReceived(slot: number, bytes: number): void {
@@ -94,7 +96,7 @@ export class GrpcCounts {
     const at = slot * codesCount + (code >= 0 && code < codesCount ? code : 2);
     this.handled[at] = (this.handled[at] as number) + 1;
     if (this.durations === undefined) return;
-    const seconds = (performance.now() - begunMs) / 1_000;
+    const seconds = (realClock.nowMs() - begunMs) / 1_000;
     let durations = this.durations.get(slot);
     if (durations === undefined) {
       durations = { official: noDurations(handlingSeconds), fine: noDurations(fineHandlingSeconds) };

@@ -14,6 +14,8 @@
  * it.
  */
 import { memoryLike } from '../../base/bytes.js';
+import type { Timer } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 
 const mib = 1024 * 1024;
 
@@ -34,7 +36,7 @@ let processBytes = 0;
 
 const spares = new Map<number, Uint8Array[]>();
 let spareBytes = 0;
-let emptying: NodeJS.Timeout | undefined;
+let emptying: Timer | undefined;
 
 /** The buffers of one connection, which count towards its limits. */
 export class MessageBuffers {
@@ -98,7 +100,7 @@ function keepSpare(buffer: Uint8Array): void {
   if (alike === undefined) spares.set(size, [buffer]);
   else alike.push(buffer);
   spareBytes += size;
-  emptying ??= setTimeout(emptySpares, spareMs);
+  emptying ??= realClock.setTimeout(emptySpares, spareMs);
   emptying.refresh().unref();
 }
 

@@ -9,7 +9,7 @@
  * Invariants: the listener gets `cancel` at most once, and nothing after it or after the end of the call. The client
  * gets either a response or RST_STREAM.
  */
-import { concatBytes, copyBytes, EMPTY_BYTES } from '../../base/bytes.js';
+import { concatBytes, copyBytes, EMPTY_BYTES, isByteArray } from '../../base/bytes.js';
 import { HeaderSet } from '../../http2/hpack/encoder.js';
 import type { HeaderField } from '../../http2/hpack/field.js';
 import type { RequestHead } from '../../http2/request-head.js';
@@ -287,7 +287,7 @@ class ServerCall implements Call, StreamReceiver, MessageSink, DeadlineEntry {
       const text = `grpc: received message after decompression larger than max ${max}`;
       return this.#refuse(GrpcCode.ResourceExhausted, text);
     }
-    if (unpacked instanceof Uint8Array) this.#received(unpacked);
+    if (isByteArray(unpacked)) this.#received(unpacked);
     else this.#refuse(GrpcCode.Internal, `grpc: failed to decompress the received message: ${unpacked.error}`);
   }
 }

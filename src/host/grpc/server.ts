@@ -3,9 +3,10 @@
  */
 import type { Server as HttpServer } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import { performance } from 'node:perf_hooks';
 import { type Http2Limits, http2LimitsDefault } from '../../http2/limits.js';
 import { Http2Listener } from '../../http2/socket.js';
+import type { Timer } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 import type { Service } from './call.js';
 import { GrpcCounts } from './counts.js';
 import { Deadlines } from './deadlines.js';
@@ -69,7 +70,7 @@ const deadlineTickMs = 10;
 
 /** Creates a server, which does nothing before `listen` or `attach`. */
 export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
-  const clock = () => performance.now();
+  const clock = () => realClock.nowMs();
   const deadlines = new DeadlineTimer(clock);
   const receiveBytesMax = options.receiveBytesMax ?? receiveBytesMaxDefault;
   const context: ServingContext = {
@@ -122,7 +123,7 @@ export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
 class DeadlineTimer {
   readonly wheel: Deadlines;
   readonly #clock: () => number;
-  #timer: NodeJS.Timeout | undefined = undefined;
+  #timer: Timer | undefined = undefined;
 
   constructor(clock: () => number) {
     this.#clock = clock;
@@ -131,13 +132,13 @@ class DeadlineTimer {
 
   /** To be called after entries may have been added. */
   run(): void {
-    if (this.wheel.size > 0) this.#timer ??= setInterval(() => this.#advance(), deadlineTickMs).unref();
+    if (this.wheel.size > 0) this.#timer ??= realClock.setInterval(() => this.#advance(), deadlineTickMs).unref();
   }
 
   #advance(): void {
     this.wheel.advance(this.#clock());
     if (this.wheel.size > 0) return;
-    clearInterval(this.#timer);
+    this.#timer?.close();
     this.#timer = undefined;
   }
 }

@@ -1,3 +1,6 @@
+import type { Timer } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
+
 /**
  * Decides whether a member's clients are served.
  *
@@ -10,7 +13,7 @@
 export class Door {
   #opened: Promise<void> | undefined;
   #open: () => void = () => undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer | undefined;
 
   constructor() {
     this.close();
@@ -23,20 +26,20 @@ export class Door {
 
   /** Calls that are already waiting continue to wait. */
   close(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.close();
     this.#opened ??= new Promise(resolve => {
       this.#open = resolve;
     });
   }
 
   open(): void {
-    clearTimeout(this.#timer);
+    this.#timer?.close();
     this.#opened = undefined;
     this.#open();
   }
 
   /** Opens the door after `delayMs`, unless it is opened or closed before. */
   openLater(delayMs: number): void {
-    if (this.#opened !== undefined) this.#timer = setTimeout(() => this.open(), delayMs).unref();
+    if (this.#opened !== undefined) this.#timer = realClock.setTimeout(() => this.open(), delayMs).unref();
   }
 }

@@ -8,6 +8,7 @@
  * crash between two turns (member/run.ts). A running member can be paused and resumed; stop and crash end a pause.
  */
 import { assert } from '../../base/assert.js';
+import { realClock } from '../../runtime/real-clock.js';
 import {
   type MemberBoot,
   type MemberReport,
@@ -150,8 +151,8 @@ export class MemberHandle {
       mayFound: this.recipe.mayFound && !this.#opened,
       peers: this.recipe.peers(),
       incarnation: this.#incarnation,
-      startTimeMs: Date.now(),
-      seed: (Math.random() * 2 ** 32) >>> 0,
+      startTimeMs: realClock.wallMs(),
+      seed: (realClock.random() * 2 ** 32) >>> 0,
       cells: this.cells.buffer,
       diskFaults: this.diskFaults.buffer,
       metrics: this.#metrics.buffer,

@@ -15,6 +15,8 @@ import type { Worker } from 'node:worker_threads';
 import * as Comlink from 'comlink';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
 import { assert } from '../../base/assert.js';
+import type { Timer } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 import type { RemoteMemberControl, ThreadControl } from '../../transport/control.js';
 import { clearLink, createLink, type LinkBuffers, ringBytes } from '../../transport/layout.js';
 import { prepareStoreThreads } from '../process.js';
@@ -102,7 +104,7 @@ export class Thread {
 const threads: Thread[] = [];
 const rings: LinkBuffers[] = [];
 let keptRingBytes = 0;
-let expiry: NodeJS.Timeout | undefined;
+let expiry: Timer | undefined;
 
 /** Returns the kept thread that was used last, or a new one. */
 export function takeThread(position: number): Thread {
@@ -136,7 +138,7 @@ export function keepLink(link: LinkBuffers): void {
 }
 
 function keepForAWhile(): void {
-  expiry ??= setTimeout(() => {
+  expiry ??= realClock.setTimeout(() => {
     expiry = undefined;
     rings.length = 0;
     keptRingBytes = 0;

@@ -5,6 +5,8 @@
  * That entry is a bundle of its own with its own copy of this module, so the worker is handed over in a global.
  */
 import { Worker } from 'node:worker_threads';
+import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { bundledPath } from '../bundled.js';
 import { inherited } from '../inherited.js';
 
@@ -25,7 +27,7 @@ export function startWorkerAhead(): void {
   };
   // The worker that is started in its place meets the same error, and reports it.
   worker.on('error', drop).unref();
-  setTimeout(drop, unclaimedMs).unref();
+  realClock.setTimeout(drop, unclaimedMs).unref();
 }
 
 /** A worker for the member at `position`. It waits for its first message (loader/member-entry.ts). */
@@ -37,5 +39,6 @@ export function takeWorker(position: number): Worker {
 }
 
 function startWorker(position: number): Worker {
+  keepNodeTicksRunning();
   return new Worker(bundledPath('workers/member.js'), { name: `kvorum-${position + 1}`, ...inherited() });
 }

@@ -3,6 +3,8 @@
  * process as a whole.
  */
 import { performance } from 'node:perf_hooks';
+import type { Timer } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { Histogram } from '../../transport/metric-cells.js';
 
 const everyMs = 50;
@@ -11,7 +13,7 @@ const { bounds } = Histogram.loopLag;
 const counts = new Float64Array(bounds.length + 1);
 let sum = 0;
 let expectedMs = 0;
-let timer: NodeJS.Timeout | undefined;
+let timer: Timer | undefined;
 
 /** How long the event loop was busy since the process started, in seconds. */
 export function mainBusySeconds(): number {
@@ -21,14 +23,14 @@ export function mainBusySeconds(): number {
 /** A histogram of the delays of the main thread's timers, in seconds. */
 export function loopLag(): { readonly bounds: readonly number[]; readonly counts: Float64Array; readonly sum: number } {
   if (timer === undefined) {
-    expectedMs = performance.now() + everyMs;
-    timer = setInterval(observe, everyMs).unref();
+    expectedMs = realClock.nowMs() + everyMs;
+    timer = realClock.setInterval(observe, everyMs).unref();
   }
   return { bounds, counts, sum };
 }
 
 function observe(): void {
-  const nowMs = performance.now();
+  const nowMs = realClock.nowMs();
   // Timers have a resolution of a millisecond and may fire slightly early.
   const seconds = Math.max(0, nowMs - expectedMs) / 1_000;
   expectedMs = nowMs + everyMs;

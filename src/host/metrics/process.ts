@@ -9,6 +9,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import prometheus from 'prom-client';
+import { realClock } from '../../runtime/real-clock.js';
 import { allBackupCounts } from './backup-counts.js';
 import { type Family, scalarFamily } from './text.js';
 
@@ -26,7 +27,7 @@ let textMs = 0;
 
 /** The text of the process's metric families, ending with a line break. */
 export function processText(): Promise<string> {
-  const nowMs = performance.now();
+  const nowMs = realClock.nowMs();
   if (text !== undefined && nowMs - textMs < goodForMs) return text;
   textMs = nowMs;
   text = registry.metrics().then(own => `${own.trimEnd()}\n${families.map(family => family.text()).join('\n')}\n`);
@@ -93,7 +94,7 @@ let filesKnown = { used: 0, limit: 0 };
 let filesMs = Number.NEGATIVE_INFINITY;
 
 function files(): { readonly used: number; readonly limit: number } {
-  const nowMs = performance.now();
+  const nowMs = realClock.nowMs();
   if (nowMs - filesMs < filesGoodForMs) return filesKnown;
   filesMs = nowMs;
   filesKnown = { used: openFiles(), limit: limitOf('Max open files') };

@@ -8,6 +8,7 @@
  * families must not have the same name.
  */
 import { assert } from '../../base/assert.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { endpointFamilies } from './endpoint-families.js';
 import { grpcFamilies } from './grpc-families.js';
 import { healthFamilies } from './health-families.js';
@@ -44,9 +45,9 @@ export class EndpointRegistry {
 
   async scrape(): Promise<Scrape> {
     const ofProcess = await processText();
-    const beganMs = performance.now();
+    const beganMs = realClock.nowMs();
     const own = this.#families.map(family => family.text()).join('\n');
-    this.#lastSeconds = (performance.now() - beganMs) / 1_000;
+    this.#lastSeconds = (realClock.nowMs() - beganMs) / 1_000;
     return { contentType, text: `${own}\n${ofProcess}` };
   }
 }

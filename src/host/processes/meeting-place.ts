@@ -13,7 +13,8 @@ import { closeSync, lstatSync, mkdirSync, openSync, readFileSync } from 'node:fs
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
+import { sleep } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { DirectoryLock } from '../data/lock.js';
 import { inherited } from '../inherited.js';
 import { StartError } from '../start-error.js';
@@ -31,7 +32,10 @@ function makePlace(clusterId: string): string {
   mkdirSync(place, { recursive: true, mode: 0o700 });
   const { uid, mode } = lstatSync(own);
   if (uid !== user || (mode & 0o077) !== 0) {
-    throw new StartError(`${own} is open to other users; remove it, or set TMPDIR to a directory of your own`);
+    throw new StartError(
+      'KVORUM_FILE_ACCESS',
+      `${own} is open to other users; remove it, or set TMPDIR to a directory of your own`,
+    );
   }
   return place;
 }
@@ -52,10 +56,13 @@ export async function reachHost(clusterId: string, program: string, args: readon
       // The host does not listen yet, or no longer.
     }
     if (started?.exitCode || started?.signalCode) {
-      throw new StartError(`the process that hosts the members has ended: ${lastLine(hostLog(place))}`);
+      throw new StartError(
+        'KVORUM_START_FAILED',
+        `the process that hosts the members has ended: ${lastLine(hostLog(place))}`,
+      );
     }
     started = startHost(place, program, args) ?? started;
-    await delay(againMs);
+    await sleep(realClock, againMs);
   }
 }
 

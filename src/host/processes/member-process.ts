@@ -114,7 +114,7 @@ export class MemberProcess {
           else if (message === 'stopped') channel.close();
           else if ('log' in message) standing.log(message.log);
           else if ('started' in message) resolve(message.started);
-          else resolve(new StartError(message.refused));
+          else resolve(new StartError('KVORUM_START_FAILED', message.refused));
         });
         this.#channel = channel;
         void channel.closed.then(() => resolve(undefined));

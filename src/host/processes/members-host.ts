@@ -26,7 +26,8 @@ import {
 } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
+import { sleep } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { Cluster } from '../cluster/cluster.js';
 import type { Supervised } from '../cluster/supervised.js';
 import type { Founder } from '../cluster-options.js';
@@ -96,10 +97,10 @@ class MembersHost {
     server.listen(hostSocket(this.#place));
     await once(server, 'listening');
     const log = watch(hostLog(this.#place), () => this.#passOnLog());
-    const alone = setTimeout(() => this.#seats.size === 0 && this.#empty(), patienceMs);
+    const alone = realClock.setTimeout(() => this.#seats.size === 0 && this.#empty(), patienceMs);
     await this.#left;
     this.#isOver = true;
-    clearTimeout(alone);
+    alone.close();
     log.close();
     server.close();
     await (await this.#cluster?.catch(() => undefined))?.close();
@@ -108,7 +109,7 @@ class MembersHost {
 
   async #join(channel: Seat['channel'], wish: Join): Promise<void> {
     const { name } = wish;
-    await Promise.race([this.#seats.get(name)?.over, delay(formerMs, undefined, { ref: false })]);
+    await Promise.race([this.#seats.get(name)?.over, sleep(realClock, formerMs, { ref: false })]);
     // Without an answer the process looks for another host. If it has ended by now, nothing would end its member.
     if (this.#isOver || channel.isClosed) return channel.close();
     const other = this.#seats.get(name);
@@ -129,7 +130,8 @@ class MembersHost {
       }
       const cluster = await this.#begun;
       const member = cluster.members.find(each => each.name === name) as Supervised | undefined;
-      if (member === undefined) throw new StartError(`member ${name} was removed from the cluster`);
+      if (member === undefined)
+        throw new StartError('KVORUM_MEMBER_REMOVED', `member ${name} was removed from the cluster`);
       if (seat.isLeaving) return;
       if (!member.running) {
         this.#link(wish);

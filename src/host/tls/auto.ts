@@ -13,9 +13,10 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { realClock } from '../../runtime/real-clock.js';
 import type { CredentialsPem } from '../../transport/tasks.js';
 import { nameOf } from '../cluster-options.js';
-import { StartError } from '../start-error.js';
+import { invalidOption, StartError } from '../start-error.js';
 import { runTask } from '../tasks.js';
 import { isFor } from './peer-certificate.js';
 
@@ -42,12 +43,12 @@ const localHosts = ['localhost', '127.0.0.1', '::1'];
 /** The certificates in `directory`, made or renewed if necessary. Rejects with StartError. */
 export async function autoTls(directory: string, listenHosts: readonly string[], years: number): Promise<AutoTls> {
   if (!Number.isInteger(years) || years < 1) {
-    throw new StartError('selfSignedCertValidity is invalid,it should be greater than 0');
+    throw invalidOption('selfSignedCertValidity is invalid,it should be greater than 0');
   }
   // Absolute, because the paths are printed for programs that run elsewhere.
   const folder = resolve(directory, 'tls');
   const hosts = [...new Set([...listenHosts, ...localHosts])];
-  const now = Date.now();
+  const now = realClock.wallMs();
   const authority = usable(folder, 'ca', now);
   const server = authority && usable(folder, 'server', now, authority);
   const client = authority && usable(folder, 'client', now, authority);
@@ -112,6 +113,9 @@ function keep(folder: string, parts: Readonly<Record<Part, CredentialsPem>>): vo
       }
     }
   } catch (error) {
-    throw new StartError(`${nameOf('autoTls')}: cannot write ${folder}: ${(error as NodeJS.ErrnoException).code}`);
+    throw new StartError(
+      'KVORUM_FILE_ACCESS',
+      `${nameOf('autoTls')}: cannot write ${folder}: ${(error as NodeJS.ErrnoException).code}`,
+    );
   }
 }

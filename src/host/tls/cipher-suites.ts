@@ -6,7 +6,7 @@
  */
 
 import { nameOf } from '../cluster-options.js';
-import { StartError } from '../start-error.js';
+import { invalidOption } from '../start-error.js';
 
 const tls13 = ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256'];
 
@@ -52,10 +52,10 @@ const suites: Readonly<Record<string, string | undefined>> = {
 /** OpenSSL's cipher list for `--cipher-suites`; empty means the default. Throws StartError with etcd's text. */
 export function cipherList(names: readonly string[]): string {
   const chosen = names.map(name => {
-    if (!Object.hasOwn(suites, name)) throw new StartError(`unexpected TLS cipher suite ${JSON.stringify(name)}`);
+    if (!Object.hasOwn(suites, name)) throw invalidOption(`unexpected TLS cipher suite ${JSON.stringify(name)}`);
     const suite = suites[name];
     if (suite === undefined) {
-      throw new StartError(
+      throw invalidOption(
         `${nameOf('cipherSuites')}: ${name} is too weak and no longer available; use ECDHE with AES-GCM`,
       );
     }

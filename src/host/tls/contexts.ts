@@ -17,6 +17,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import type { Logger } from 'pino';
+import { realClock } from '../../runtime/real-clock.js';
 import { nameOf } from '../cluster-options.js';
 import { StartError } from '../start-error.js';
 import type { ClientRules } from './peer-certificate.js';
@@ -105,7 +106,10 @@ function load(files: TlsFiles, protocol: ProtocolSettings): TlsContext {
   try {
     createSecureContext(options);
   } catch (error) {
-    throw new StartError(`TLS with ${certFile} and ${keyFile} does not work: ${(error as Error).message}`);
+    throw new StartError(
+      'KVORUM_INVALID_CERTIFICATE',
+      `TLS with ${certFile} and ${keyFile} does not work: ${(error as Error).message}`,
+    );
   }
   const authorities = ca && fingerprintsOf(ca);
   return { options, rules: { revoked: revokedOf(clientCrlFile), authorities, allowedHostnames } };
@@ -130,7 +134,7 @@ function read(flag: string, path: string): Buffer {
     return readFileSync(path);
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException;
-    throw new StartError(`${flag}: open ${path}: ${errorTexts[code] ?? code}`);
+    throw new StartError('KVORUM_FILE_ACCESS', `${flag}: open ${path}: ${errorTexts[code] ?? code}`);
   }
 }
 
@@ -140,7 +144,7 @@ function certificateOf(flag: string, path: string, pem: Buffer): X509Certificate
   } catch {
     // The caller reports this.
   }
-  throw new StartError(`${flag}: ${path} has no certificate in PEM form`);
+  throw new StartError('KVORUM_INVALID_CERTIFICATE', `${flag}: ${path} has no certificate in PEM form`);
 }
 
 function keyOf(path: string, pem: Buffer): KeyObject {
@@ -149,20 +153,29 @@ function keyOf(path: string, pem: Buffer): KeyObject {
   } catch (error) {
     const isEncrypted = (error as NodeJS.ErrnoException).code === 'ERR_MISSING_PASSPHRASE';
     const problem = isEncrypted ? 'is encrypted with a passphrase; decrypt it' : 'has no private key in PEM form';
-    throw new StartError(`${nameOf('keyFile')}: ${path} ${problem}`);
+    throw new StartError('KVORUM_INVALID_CERTIFICATE', `${nameOf('keyFile')}: ${path} ${problem}`);
   }
 }
 
 function checkPair(certificate: X509Certificate, key: KeyObject, { certFile, keyFile }: TlsFiles): void {
   if (!certificate.checkPrivateKey(key)) {
-    throw new StartError(`tls: private key does not match public key: ${keyFile} is not the key of ${certFile}`);
+    throw new StartError(
+      'KVORUM_INVALID_CERTIFICATE',
+      `tls: private key does not match public key: ${keyFile} is not the key of ${certFile}`,
+    );
   }
-  const now = Date.now();
+  const now = realClock.wallMs();
   if (Date.parse(certificate.validTo) < now) {
-    throw new StartError(`${nameOf('certFile')}: ${certFile} has expired on ${certificate.validTo}; renew it`);
+    throw new StartError(
+      'KVORUM_INVALID_CERTIFICATE',
+      `${nameOf('certFile')}: ${certFile} has expired on ${certificate.validTo}; renew it`,
+    );
   }
   if (Date.parse(certificate.validFrom) > now) {
-    throw new StartError(`${nameOf('certFile')}: ${certFile} is not valid before ${certificate.validFrom}`);
+    throw new StartError(
+      'KVORUM_INVALID_CERTIFICATE',
+      `${nameOf('certFile')}: ${certFile} is not valid before ${certificate.validFrom}`,
+    );
   }
 }
 
@@ -172,6 +185,9 @@ function revokedOf(path: string | undefined): ReadonlySet<string> | undefined {
   try {
     return revokedSerials(file);
   } catch (error) {
-    throw new StartError(`${nameOf('clientCrlFile')}: ${path}: ${(error as Error).message}`);
+    throw new StartError(
+      'KVORUM_INVALID_CERTIFICATE',
+      `${nameOf('clientCrlFile')}: ${path}: ${(error as Error).message}`,
+    );
   }
 }

@@ -13,6 +13,7 @@
 import type { Socket } from 'node:net';
 import { createServer, type SecureContext, type Server, type TLSSocket } from 'node:tls';
 import type { Logger } from 'pino';
+import { realClock } from '../../runtime/real-clock.js';
 import { PacedLog } from '../paced-log.js';
 import type { TlsContext, TlsContexts } from './contexts.js';
 import { clientGone, handshakeProblem } from './handshake-problems.js';
@@ -79,7 +80,7 @@ export class TlsFront {
       if (this.#handshakes.get(name) !== socket) return;
       this.#handshakes.delete(name);
       this.#gone.push(name);
-      setImmediate(() => {
+      realClock.setImmediate(() => {
         if (this.#giveReason(name)) this.#refused(name, clientGone, '');
       });
     });
@@ -102,7 +103,7 @@ export class TlsFront {
     const name = nameOf(socket);
     if (name !== undefined) this.#handshakes.delete(name);
     socket.on('error', ignore); // 'close' follows
-    const refusal = refusalOf(socket, this.#applied.rules, Date.now());
+    const refusal = refusalOf(socket, this.#applied.rules, realClock.wallMs());
     if (refusal !== undefined) {
       this.#refused(name ?? '', refusal, socket.servername, namesOf(socket));
       socket.destroy();

@@ -3,7 +3,7 @@
  */
 import type { Logger } from 'pino';
 import type { ClusterTlsOptions } from '../cluster-options.js';
-import { StartError } from '../start-error.js';
+import { invalidOption } from '../start-error.js';
 import { autoTls, type ClientCredentials } from './auto.js';
 import { TlsContexts, type TlsFiles } from './contexts.js';
 import { type Ready, TlsFront } from './front.js';
@@ -27,7 +27,7 @@ export async function openTls(
   const { certFile = '', keyFile = '', trustedCaFile, clientCrlFile, clientCertAllowedHostname = [] } = options;
   const isGiven = certFile !== '' || keyFile !== '';
   if (isGiven && (certFile === '' || keyFile === '')) {
-    throw new StartError(`KeyFile and CertFile must both be present[key: ${keyFile}, cert: ${certFile}]`);
+    throw invalidOption(`KeyFile and CertFile must both be present[key: ${keyFile}, cert: ${certFile}]`);
   }
   if (isGiven && options.autoTls === true) logger.warn('ignoring client auto TLS since certs given');
   const made = isGiven ? undefined : await autoTls(directory, hosts, options.selfSignedCertValidity ?? 1);

@@ -2,7 +2,7 @@
  * The TLS settings of the client endpoints: etcd's flags as options, with the checks that need no file.
  */
 import type { ClusterTlsOptions } from '../cluster-options.js';
-import { StartError } from '../start-error.js';
+import { invalidOption } from '../start-error.js';
 import { cipherList } from './cipher-suites.js';
 
 /** The settings besides the files, ready for node:tls. */
@@ -20,10 +20,10 @@ export function protocolSettings(options: ClusterTlsOptions): ProtocolSettings {
   const minVersion = versionOf(tlsMinVersion) ?? 'TLSv1.2';
   const maxVersion = versionOf(tlsMaxVersion) ?? 'TLSv1.3';
   if (minVersion > maxVersion) {
-    throw new StartError(`min version (${tlsMinVersion}) is greater than max version (${tlsMaxVersion})`);
+    throw invalidOption(`min version (${tlsMinVersion}) is greater than max version (${tlsMaxVersion})`);
   }
   if (minVersion === 'TLSv1.3' && cipherSuites.length > 0) {
-    throw new StartError('cipher suites cannot be configured when only TLS1.3 is enabled');
+    throw invalidOption('cipher suites cannot be configured when only TLS1.3 is enabled');
   }
   return { ciphers: cipherList(cipherSuites), minVersion, maxVersion };
 }
@@ -31,5 +31,5 @@ export function protocolSettings(options: ClusterTlsOptions): ProtocolSettings {
 function versionOf(text: string): 'TLSv1.2' | 'TLSv1.3' | undefined {
   if (text === '') return undefined;
   if (text === 'TLS1.2' || text === 'TLS1.3') return versions[text];
-  throw new StartError(`unexpected TLS version ${JSON.stringify(text)} (must be one of: TLS1.2, TLS1.3)`);
+  throw invalidOption(`unexpected TLS version ${JSON.stringify(text)} (must be one of: TLS1.2, TLS1.3)`);
 }

@@ -25,7 +25,7 @@ export async function keepUpToDate(from: Server, to: Server, mayOverwrite: boole
     const revision = await mirror({ source, target, ending: ending.signal, mayOverwrite, tell });
     print.out(`${to.endpoints.join(',')} has everything up to revision ${revision}; let the clients begin there\n`);
   } catch (error) {
-    if (error instanceof EtcdError) throw new StartError(`move-out --live: ${error.message}`);
+    if (error instanceof EtcdError) throw new StartError('KVORUM_COMMAND_FAILED', `move-out --live: ${error.message}`);
     throw error;
   } finally {
     for (const signal of signals) process.off(signal, onSignal);

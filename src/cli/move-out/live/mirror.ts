@@ -9,7 +9,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { CompactedError, type EtcdClient, EtcdError, GrpcCode, type WatchBatch } from '../../../client/client.js';
-import { StartError } from '../../../host/start-error.js';
+import { invalidOption, StartError } from '../../../host/start-error.js';
 import { type Change, differences } from './comparison.js';
 import { LeaseEnded, MirroredLeases } from './leases.js';
 import { isPassing, patiently } from './passing.js';
@@ -34,7 +34,7 @@ export async function mirror(options: MirrorOptions): Promise<number> {
   const { source, target, tell } = options;
   const { clusterId } = await source.status();
   if ((await target.status()).clusterId === clusterId)
-    throw new StartError('--to is the cluster that --endpoints names');
+    throw invalidOption('--to is the cluster that --endpoints names');
   const run = new Run(options, clusterId);
   try {
     for (;;) {
@@ -153,7 +153,8 @@ class Run {
   }
 
   async #apply({ events, header }: WatchBatch): Promise<void> {
-    if (header.clusterId !== this.#sourceId) throw new StartError('another cluster answers at --endpoints');
+    if (header.clusterId !== this.#sourceId)
+      throw new StartError('KVORUM_COMMAND_FAILED', 'another cluster answers at --endpoints');
     const changes = new Map<string, Change>();
     for (const { type, kv } of events) {
       const key = Buffer.from(kv.keyBytes).toString('latin1');

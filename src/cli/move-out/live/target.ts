@@ -113,7 +113,8 @@ export class Target {
       const found = await this.client.get(bookmarkKey);
       // It was done, and the answer was lost.
       if (found?.value === bookmark) return await this.#written(found.modRevision);
-      if ((found?.modRevision ?? 0) !== this.#bookmark) throw new StartError('another move-out --live writes to --to');
+      if ((found?.modRevision ?? 0) !== this.#bookmark)
+        throw new StartError('KVORUM_COMMAND_FAILED', 'another move-out --live writes to --to');
       throw othersWrote();
     }, this.#tell);
   }
@@ -153,7 +154,10 @@ export class Target {
   #checkBookmark(bookmark: KeyValue, newest: KeyValue | undefined): void {
     const { cluster } = JSON.parse(bookmark.value) as { cluster: string };
     if (cluster !== this.#sourceId) {
-      throw new StartError(`--to is kept up to date from another cluster, ${cluster}; ${wayOut}`);
+      throw new StartError(
+        'KVORUM_COMMAND_FAILED',
+        `--to is kept up to date from another cluster, ${cluster}; ${wayOut}`,
+      );
     }
     if (newest !== undefined && newest.modRevision > bookmark.modRevision) throw othersWrote();
   }
@@ -168,7 +172,8 @@ export class Target {
       here.modRevision === there.modRevision &&
       here.version === there.version &&
       Buffer.compare(here.valueBytes, there.valueBytes) === 0;
-    if (!isSame) throw new StartError(`--to has data that do not come from this cluster; ${wayOut}`);
+    if (!isSame)
+      throw new StartError('KVORUM_COMMAND_FAILED', `--to has data that do not come from this cluster; ${wayOut}`);
   }
 }
 
@@ -184,7 +189,10 @@ async function atRevision(source: EtcdClient, key: Uint8Array, revision: number)
 }
 
 function othersWrote(): StartError {
-  return new StartError(`somebody else writes to --to: clients have moved, and nothing of theirs is undone; ${wayOut}`);
+  return new StartError(
+    'KVORUM_COMMAND_FAILED',
+    `somebody else writes to --to: clients have moved, and nothing of theirs is undone; ${wayOut}`,
+  );
 }
 
 function operationOf(change: Change): Operation {

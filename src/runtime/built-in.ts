@@ -1,0 +1,37 @@
+/**
+ * Loads Node's own modules on demand, independently of fake timers.
+ *
+ * A module such as node:http2 saves the exports of node:timers when it is first loaded. sinon and node:test replace
+ * those exports, so the module would keep the fakes for the life of the process.
+ */
+import { createRequire } from 'node:module';
+import timers from 'node:timers';
+import type { Timer } from './clock.js';
+import { areNodeTimersIntact, realClock } from './real-clock.js';
+
+type Callback = (...args: unknown[]) => void;
+
+const load = createRequire(import.meta.url);
+
+/** The functions of node:timers that Node's modules use, on the real clock. */
+const REAL_TIMERS = {
+  setTimeout: (callback: Callback, delayMs: number, ...args: unknown[]) =>
+    realClock.setTimeout(() => callback(...args), delayMs),
+  setInterval: (callback: Callback, intervalMs: number, ...args: unknown[]) =>
+    realClock.setInterval(() => callback(...args), intervalMs),
+  setImmediate: (callback: Callback, ...args: unknown[]) => realClock.setImmediate(() => callback(...args)),
+  clearTimeout: (timer: Timer | null | undefined) => timer?.close(),
+  clearInterval: (timer: Timer | null | undefined) => timer?.close(),
+};
+
+/** Returns the built-in module `name`, such as `node:http2`. If this call loads it, it gets the real timers. */
+export function loadBuiltIn<Module>(name: `node:${string}`): Module {
+  if (areNodeTimersIntact()) return load(name);
+  const fakes = Object.fromEntries(Object.keys(REAL_TIMERS).map(key => [key, Reflect.get(timers, key)]));
+  Object.assign(timers, REAL_TIMERS);
+  try {
+    return load(name);
+  } finally {
+    Object.assign(timers, fakes);
+  }
+}
