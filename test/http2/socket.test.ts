@@ -13,6 +13,7 @@ import { promisify } from 'node:util';
 import { ErrorCode } from '../../src/http2/error-codes.js';
 import { clientPreface } from '../../src/http2/frames.js';
 import { http2LimitsDefault } from '../../src/http2/limits.js';
+import { followGlobalTimers } from '../support/mock-clock.js';
 import { requirePeer } from '../support/peers.js';
 import { Fixture } from './listener-fixture.js';
 import {
@@ -261,6 +262,7 @@ describe('a peer that sends without end', () => {
   it('gets its share of the loop for what it uploads, and no more', async t => {
     const fixture = await Fixture.start(t);
     const uploader = await fixture.open(t);
+    followGlobalTimers(t);
     t.mock.timers.enable({ apis: ['setTimeout'] }); // a rest that has begun does not end by itself
     let nowMs = performance.now();
     t.mock.method(performance, 'now', () => {
@@ -282,6 +284,7 @@ describe('a peer that sends without end', () => {
   it('is not held up when what it sends are calls', async t => {
     const fixture = await Fixture.start(t);
     const caller = await fixture.open(t);
+    followGlobalTimers(t);
     t.mock.timers.enable({ apis: ['setTimeout'] });
     const calls = Array.from({ length: 10_000 }, (_, at) => [
       headersFrame(2 * at + 1, false),

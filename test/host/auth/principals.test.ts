@@ -10,6 +10,7 @@ import { JwtTokens } from '../../../src/host/auth/jwt.js';
 import { Principals, principalsMax } from '../../../src/host/auth/principals.js';
 import type { Call } from '../../../src/host/grpc/call.js';
 import { decodePrincipal, type Principal } from '../../../src/transport/principal.js';
+import { followGlobalTimers } from '../../support/mock-clock.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'kvorum-callers-'));
 after(() => rmSync(directory, { recursive: true, force: true }));
@@ -94,6 +95,7 @@ test('what is remembered is bounded; the oldest goes first, what is used stays',
 });
 
 test('a signed token is verified once and counts as its claims until its time is over', async t => {
+  followGlobalTimers(t);
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
   const verify = t.mock.method(tokens, 'verify');
   const principals = new Principals({ tokens, commonNames: true });

@@ -12,6 +12,7 @@ import { alarmBit, Cell, requestTimeoutMs, StatusCells } from '../../../src/tran
 import { MetricCells, Scalar } from '../../../src/transport/metric-cells.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import { decode } from '../../../src/wire/schema.js';
+import { followGlobalTimers } from '../../support/mock-clock.js';
 
 type Reads = 'served' | 'refused' | 'never';
 
@@ -132,6 +133,7 @@ test('a learner is alive but not ready', async () => {
 });
 
 test('a member whose thread stands still is unwell when the time is up, and its reads are withdrawn', async t => {
+  followGlobalTimers(t);
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const stand = new Stand();
   stand.local = 'never';

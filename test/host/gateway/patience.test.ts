@@ -2,16 +2,18 @@
  * How long a call waits for its body: a made-up exchange and a made-up clock.
  */
 import assert from 'node:assert/strict';
-import { afterEach, beforeEach, it, mock } from 'node:test';
+import { afterEach, beforeEach, it, mock, type TestContext } from 'node:test';
 import { bodyTimeoutMs, discardBody } from '../../../src/host/gateway/exchange.js';
 import { serveGateway } from '../../../src/host/gateway/gateway.js';
 import type { Call, CallListener } from '../../../src/host/grpc/call.js';
 import { encode } from '../../../src/wire/schema.js';
+import { followGlobalTimers } from '../../support/mock-clock.js';
 import { FakeExchange } from './fake-exchange.js';
 
 let heard: string[] = [];
 let call: Call | undefined;
-beforeEach(() => {
+beforeEach(t => {
+  followGlobalTimers(t as TestContext);
   heard = [];
   call = undefined;
   mock.timers.enable({ apis: ['setTimeout'] });
