@@ -2,6 +2,7 @@
  * What the client needs of whatever carries its calls: rings in this process, or a connection to an etcd server.
  */
 import type { Clock } from '../runtime/clock.js';
+import { realClock } from '../runtime/real-clock.js';
 import { Method } from '../wire/methods.js';
 
 /** Ends of a call other than its answer. Without them the server's own request timeout is the only one. */
@@ -84,6 +85,11 @@ export interface Channel {
   awaited?<Value>(work: Promise<Value>): Promise<Value>;
   /** Ends every call and stream with ClosedError, and all later ones; absent where the owner closes it otherwise. */
   close?(): void;
+}
+
+/** Returns the clock for everything that the client schedules on `channel`. */
+export function clockOf(channel: Channel): Clock {
+  return channel.clock ?? realClock;
 }
 
 /** A call that failed: etcd's own text, and the gRPC status code it came with. */

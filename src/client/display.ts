@@ -8,6 +8,7 @@
  *     JSON.stringify(await client.get('a'))               {"key":"a","value":"b","createRevision":5,…,"lease":"0"}
  *     JSON.stringify(…)  of the bytes ff 00               {"base64":"/wA="}
  */
+import { TextDecoder } from 'node:util';
 import { isUint8Array } from 'node:util/types';
 import { utf8Decode } from '../base/bytes.js';
 
@@ -15,6 +16,14 @@ import { utf8Decode } from '../base/bytes.js';
 export const inspectCustom: unique symbol = Symbol.for('nodejs.util.inspect.custom') as never;
 
 type Inspect = (value: unknown, options: object) => string;
+
+/** Not the global class, which jest-environment-jsdom lacks. */
+const LENIENT_DECODER = new TextDecoder('utf-8', { ignoreBOM: true });
+
+/** Decodes UTF-8. Invalid bytes become U+FFFD. */
+export function decodeText(bytes: Uint8Array): string {
+  return LENIENT_DECODER.decode(bytes);
+}
 
 /** What `console.log` shows of an object of a class: its name and these properties. */
 export function inspected(name: string, shown: object, options: object, inspect: Inspect): string {

@@ -15,7 +15,7 @@
 import { GrpcCode } from '../wire/errors.js';
 import { callOptionNames, checkOptions } from './arguments.js';
 import { atCaller, traced } from './call.js';
-import { type CallOptions, EtcdError } from './channel.js';
+import { type CallOptions, clockOf, EtcdError } from './channel.js';
 import { Held, type HoldOptions, hold } from './holding.js';
 import { campaign, type Place, prefixOf, proclaim, type QueueClient, readOwner, type WireHeader } from './queue.js';
 import { type Bytes, toBytes } from './ranges.js';
@@ -52,7 +52,7 @@ export class Election {
   /** The present leader, then every new one and every new value, until the loop is left or the signal aborted. */
   async *observe(options: CallOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
     checkOptions(options, callOptionNames);
-    const scope = new Scope(options);
+    const scope = new Scope(clockOf(this.#client.channel), options);
     try {
       for await (const { kv } of observeLeader(this.#client, this.#name, scope.signal)) yield kv;
     } catch (error) {
@@ -71,7 +71,7 @@ export class Election {
 
   async #leader(options: CallOptions | undefined): Promise<KeyValue | undefined> {
     checkOptions(options, callOptionNames);
-    const scope = new Scope(options);
+    const scope = new Scope(clockOf(this.#client.channel), options);
     try {
       const { kv } = await readOwner(this.#client.channel, this.#name, scope.signal);
       return kv === undefined ? undefined : keyValueOf(kv);
@@ -104,7 +104,7 @@ export class Leadership extends Held implements AsyncDisposable {
   async #proclaim(value: Bytes, options: CallOptions | undefined): Promise<void> {
     checkOptions(options, callOptionNames);
     const bytes = toBytes(value, 'value');
-    const scope = new Scope(options);
+    const scope = new Scope(clockOf(this.holding.client.channel), options);
     try {
       await proclaim(this.holding.client.channel, this.holding.place, bytes, scope.signal);
     } finally {

@@ -4,16 +4,17 @@
  *
  *     hold(client, options, take) -> Held { key, revision, lost }
  */
+import { type Clock, sleep, type Timer } from '../runtime/clock.js';
 import { GrpcCode } from '../wire/errors.js';
 import { callNames, callOptionNames, checkOptions, optionNames } from './arguments.js';
 import { traced } from './call.js';
-import { type CallOptions, EtcdError } from './channel.js';
-import { inspectCustom, inspected, jsonOf, shownBytes } from './display.js';
+import { type CallOptions, clockOf, EtcdError } from './channel.js';
+import { decodeText, inspectCustom, inspected, jsonOf, shownBytes } from './display.js';
 import { ClosedError, LeaseLostError } from './errors.js';
 import { type LeaseRef, leaseIdOf } from './kv-requests.js';
 import { Lease } from './lease.js';
 import { leave, type Place, type QueueClient, readOwn, untilDeleted, type WireHeader } from './queue.js';
-import { backoffMs, pause, Scope } from './scope.js';
+import { backoffMs, Scope } from './scope.js';
 
 export interface HoldOptions extends CallOptions {
   /** The lease to hang on. One lease stands in a queue once: whoever shares it shares the place. */
@@ -29,11 +30,10 @@ export class OwnershipLostError extends EtcdError {
   override readonly name = 'OwnershipLostError';
 
   constructor(key: Uint8Array) {
-    super(GrpcCode.NotFound, `${new TextDecoder().decode(key)} is lost: the key was deleted`);
+    super(GrpcCode.NotFound, `${decodeText(key)} is lost: the key was deleted`);
   }
 }
 
-const lenientDecoder = new TextDecoder('utf-8', { ignoreBOM: true });
 const ttlDefaultSeconds = 10;
 /** How long one that gives up waits for its traces to be removed; what takes longer is removed behind its back. */
 const cleanUpMs = 1_000;
@@ -80,9 +80,10 @@ export async function hold(
   take: (lease: bigint, signal: AbortSignal) => Promise<Place>,
 ): Promise<Holding> {
   checkOptions(options, holdOptionNames);
-  const scope = new Scope(options);
+  const clock = clockOf(client.channel);
+  const scope = new Scope(clock, options);
   try {
-    return await soonAfterAbort(holdUntil(client, options, take, scope.signal), scope.signal);
+    return await soonAfterAbort(clock, holdUntil(client, options, take, scope.signal), scope.signal);
   } finally {
     scope.end();
   }
@@ -95,7 +96,7 @@ async function holdUntil(
   signal: AbortSignal,
 ): Promise<Holding> {
   const session = await Session.open(client, options, signal);
-  const scope = new Scope({ signal }, session.lost);
+  const scope = new Scope(clockOf(client.channel), { signal }, session.lost);
   try {
     return { client, session, place: await take(session.lease, scope.signal) };
   } catch (error) {
@@ -124,7 +125,7 @@ export class Held {
   }
 
   get key(): string {
-    return lenientDecoder.decode(this.keyBytes);
+    return decodeText(this.keyBytes);
   }
 
   /** Aborted when it must be taken as lost; not when it is given back. */
@@ -156,7 +157,7 @@ export class Held {
     this.#guard.end();
     const { client, place, session } = this.holding;
     if (session.isOwn) return session.close(options);
-    const scope = new Scope(options);
+    const scope = new Scope(clockOf(client.channel), options);
     try {
       await leave(client.channel, place, scope.signal);
     } finally {
@@ -166,16 +167,16 @@ export class Held {
 }
 
 /** Runs `work` and rejects with the signal's reason soon after that is aborted, even if `work` still cleans up. */
-function soonAfterAbort<Value>(work: Promise<Value>, signal: AbortSignal): Promise<Value> {
+function soonAfterAbort<Value>(clock: Clock, work: Promise<Value>, signal: AbortSignal): Promise<Value> {
   return new Promise((resolve, reject) => {
-    let timer: NodeJS.Timeout | undefined;
+    let timer: Timer | undefined;
     const onAbort = (): void => {
-      timer = setTimeout(() => reject(signal.reason as Error), cleanUpMs);
+      timer = clock.setTimeout(() => reject(signal.reason as Error), cleanUpMs);
     };
     signal.addEventListener('abort', onAbort, { once: true });
     work.then(resolve, reject).finally(() => {
       signal.removeEventListener('abort', onAbort);
-      clearTimeout(timer);
+      timer?.close();
     });
   });
 }
@@ -224,7 +225,8 @@ class Guard {
         return await readOwn(client.channel, place);
       } catch (error) {
         if (!(error instanceof EtcdError && error.code === GrpcCode.Unavailable)) throw error;
-        await pause(backoffMs(attempt), this.#stop.signal);
+        const clock = clockOf(client.channel);
+        await sleep(clock, backoffMs(clock, attempt), { signal: this.#stop.signal });
       }
     }
   }

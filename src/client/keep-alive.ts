@@ -10,11 +10,12 @@
  * An answer that takes longer than TTL/3 means that the server is of no use: the stream is opened anew, elsewhere if
  * there is an elsewhere.
  */
+import { type Clock, TIMER_MS_MAX, type Timer } from '../runtime/clock.js';
 import { Method } from '../wire/methods.js';
 import { decode, encode } from '../wire/schema.js';
-import type { Channel, ClientStream } from './channel.js';
+import { type Channel, type ClientStream, clockOf } from './channel.js';
 import { ClosedError } from './errors.js';
-import { backoffMs, timerMsMax } from './scope.js';
+import { backoffMs } from './scope.js';
 import { SleeplessClock } from './sleepless-clock.js';
 
 /** One lease's part in it. */
@@ -31,7 +32,7 @@ interface Entry {
   renewedAtMs: number;
   /** When the request was sent that has no answer yet. */
   askedAtMs: number | undefined;
-  timer: NodeJS.Timeout | undefined;
+  timer: Timer | undefined;
 }
 
 /** Requests a TTL. */
@@ -43,18 +44,21 @@ export class LeaseKeeper {
   readonly #channel: Channel;
   readonly #entries = new Map<bigint, Entry>();
   #stream: ClientStream | undefined;
-  #retry: NodeJS.Timeout | undefined;
+  #retry: Timer | undefined;
   #attempt = 0;
-  readonly #clock = new SleeplessClock();
-  #looking: NodeJS.Timeout | undefined;
+  readonly #clock: Clock;
+  readonly #leaseClock: SleeplessClock;
+  #looking: Timer | undefined;
 
   constructor(channel: Channel) {
     this.#channel = channel;
+    this.#clock = clockOf(channel);
+    this.#leaseClock = new SleeplessClock(this.#clock);
   }
 
   /** The time that leases are kept by. */
   nowMs(): number {
-    return this.#clock.nowMs();
+    return this.#leaseClock.nowMs();
   }
 
   /** Keeps a lease that was granted by a request sent at `grantedAtMs` of `nowMs()`. */
@@ -63,22 +67,22 @@ export class LeaseKeeper {
     const entry: Entry = { kept, ttlMs, renewedAtMs: grantedAtMs, askedAtMs: undefined, timer: undefined };
     this.#entries.set(kept.id, entry);
     // At once, as etcd's Go client does: the server knows then that somebody holds the lease.
-    this.#ask(entry, this.#clock.nowMs());
+    this.#ask(entry, this.#leaseClock.nowMs());
     this.#schedule(entry, grantedAtMs + ttlMs / renewalsPerTtl);
     // The leases' own timers keep the process alive, as long as there are any.
-    this.#looking ??= setInterval(() => this.#look(), lookEveryMs).unref();
+    this.#looking ??= this.#clock.setInterval(() => this.#look(), lookEveryMs).unref();
   }
 
   /** Renews a lease no more. */
   drop(id: bigint): void {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
-    clearTimeout(entry.timer);
+    entry.timer?.close();
     this.#entries.delete(id);
     if (this.#entries.size > 0) return;
-    clearInterval(this.#looking);
+    this.#looking?.close();
     this.#looking = undefined;
-    clearTimeout(this.#retry);
+    this.#retry?.close();
     this.#retry = undefined;
     this.#stream?.cancel();
     this.#stream = undefined;
@@ -86,18 +90,18 @@ export class LeaseKeeper {
 
   /** After a sleep every lease is lost, or to be renewed at once. */
   #look(): void {
-    if (this.#clock.hasSlept()) for (const entry of [...this.#entries.values()]) this.#due(entry);
+    if (this.#leaseClock.hasSlept()) for (const entry of [...this.#entries.values()]) this.#due(entry);
   }
 
   #schedule(entry: Entry, atMs: number): void {
-    clearTimeout(entry.timer);
+    entry.timer?.close();
     const dueMs = Math.min(atMs, entry.renewedAtMs + entry.ttlMs);
-    const delayMs = Math.min(Math.max(dueMs - this.#clock.nowMs(), 0), timerMsMax);
+    const delayMs = Math.min(Math.max(dueMs - this.#leaseClock.nowMs(), 0), TIMER_MS_MAX);
     entry.timer = this.#timer(() => this.#due(entry), delayMs);
   }
 
   #due(entry: Entry): void {
-    const nowMs = this.#clock.nowMs();
+    const nowMs = this.#leaseClock.nowMs();
     // A timer may ring a fraction of a millisecond early.
     if (nowMs + 1 >= entry.renewedAtMs + entry.ttlMs) return this.#lose(entry, 'it could not be renewed in time');
     if (entry.askedAtMs === undefined) this.#ask(entry, nowMs);
@@ -114,10 +118,10 @@ export class LeaseKeeper {
 
   /** Opens a new stream and asks there for every lease: the server of now is to know who holds it. */
   #reopen(elsewhere: boolean): void {
-    clearTimeout(this.#retry);
+    this.#retry?.close();
     this.#retry = undefined;
     this.#stream?.cancel();
-    const nowMs = this.#clock.nowMs();
+    const nowMs = this.#leaseClock.nowMs();
     const listener = {
       message: (bytes: Uint8Array): void => this.#answer(bytes),
       end: (error: Error | undefined): void => this.#ended(error),
@@ -144,13 +148,13 @@ export class LeaseKeeper {
       for (const entry of [...this.#entries.values()]) this.#lose(entry, 'the client is closed', error);
       return;
     }
-    const delayMs = backoffMs(this.#attempt);
+    const delayMs = backoffMs(this.#clock, this.#attempt);
     this.#attempt += 1;
     this.#retry = this.#timer(() => this.#reopen(false), delayMs);
   }
 
-  #timer(ring: () => void, delayMs: number): NodeJS.Timeout {
-    const timer = setTimeout(ring, delayMs);
+  #timer(ring: () => void, delayMs: number): Timer {
+    const timer = this.#clock.setTimeout(ring, delayMs);
     return this.#channel.awaited === undefined ? timer : timer.unref();
   }
 

@@ -18,7 +18,7 @@ import { callNames, optionNames, wrong } from './arguments.js';
 import { call, noRequest, nothing, traced } from './call.js';
 import type { CallOptions, Channel } from './channel.js';
 import { EtcdError } from './channel.js';
-import { withJson, withText } from './display.js';
+import { decodeText, withJson, withText } from './display.js';
 import { LeaseLostError } from './errors.js';
 import type { LeaseKeeper } from './keep-alive.js';
 import { type LeaseRef, leaseIdOf } from './kv-requests.js';
@@ -54,8 +54,6 @@ export interface LeaseTimeToLive {
 
 const leaseOptionNames = optionNames<LeaseOptions>({ ttlSeconds: true, id: true, ...callNames });
 const timeToLiveOptionNames = optionNames<TimeToLiveOptions>({ keys: true, ...callNames });
-
-const lenientDecoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 export function grantLease(channel: Channel, options: LeaseOptions): Promise<LeaseGrant> {
   return call(channel, Method.LeaseGrant, options, {
@@ -95,7 +93,7 @@ export function leaseTimeToLive(
       return withText({
         ttlSeconds: Number(ttl),
         grantedTtlSeconds: Number(grantedTTL),
-        keys: keys.map(key => lenientDecoder.decode(key)),
+        keys: keys.map(decodeText),
         keyBytes: keys,
       });
     },

@@ -12,7 +12,7 @@ import { Method } from '../wire/methods.js';
 import { ProtoReader } from '../wire/proto.js';
 import { callNames, checkOptions, optionNames } from './arguments.js';
 import { atCaller } from './call.js';
-import { type CallOptions, type Channel, EtcdError } from './channel.js';
+import { type CallOptions, type Channel, clockOf, EtcdError } from './channel.js';
 import { encodeRange, type GetSettings } from './kv-requests.js';
 import { boundsOf, type Range } from './ranges.js';
 import { type KeyValue, type RangeResult, readRangeResult } from './results.js';
@@ -68,7 +68,7 @@ async function* pages(channel: Channel, range: Range, options: RangeStreamOption
   let left = options.limit !== undefined && options.limit > 0 ? options.limit : Number.POSITIVE_INFINITY;
   let { revision = 0 } = options;
   let rest = range;
-  const scope = new Scope(options);
+  const scope = new Scope(clockOf(channel), options);
   try {
     for (let keys = firstPageKeys; ; ) {
       const settings = { ...options, revision, limit: Math.min(keys, left) };

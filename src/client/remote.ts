@@ -10,8 +10,11 @@
  * With a user's name and password every call carries a token, and a call that was refused for its token alone is made
  * again with another.
  */
-import { setMaxListeners } from 'node:events';
+
 import type * as Grpc from '@grpc/grpc-js';
+import { sleep } from '../runtime/clock.js';
+import { realClock } from '../runtime/real-clock.js';
+import { allowManyListeners } from '../runtime/signals.js';
 import { EtcdErrorCode, GrpcCode } from '../wire/errors.js';
 import { Method, methodByNumber } from '../wire/methods.js';
 import { decode, encode } from '../wire/schema.js';
@@ -29,7 +32,7 @@ import { Endpoint, parseAddress, type TlsOptions } from './endpoint.js';
 import { ClosedError, tableError } from './errors.js';
 import { Login, noToken } from './login.js';
 import { RemoteStream } from './remote-stream.js';
-import { backoffMs, orAborted, pause, Scope } from './scope.js';
+import { backoffMs, orAborted, Scope } from './scope.js';
 
 export interface ConnectOptions {
   /** `host:port`, `http://host:port` or `https://host:port`; the first that takes connections is used. */
@@ -81,7 +84,7 @@ export class RemoteChannel implements Channel {
     const addresses = endpointsOf(options);
     if (addresses.length === 0) throw new TypeError('connect: endpoints is empty');
     for (const address of addresses) parseAddress(address);
-    setMaxListeners(0, this.#closing.signal);
+    allowManyListeners(this.#closing.signal);
     const { username, password = '' } = options;
     if (username !== undefined) this.#login = new Login(() => this.#logIn(username, password));
   }
@@ -127,7 +130,7 @@ export class RemoteChannel implements Channel {
     login: Login | undefined,
   ): Promise<Uint8Array> {
     if (this.#closing.signal.aborted) throw new ClosedError();
-    const scope = new Scope(options);
+    const scope = new Scope(realClock, options);
     // Not by the signal's own list of listeners: adding to that takes the longer, the more there are.
     const end = (error: EtcdError): void => scope.abort(error);
     this.#enders.add(end);
@@ -135,18 +138,18 @@ export class RemoteChannel implements Channel {
     try {
       // On a busy machine that alone can take seconds: the time to connect begins after it.
       if (this.#endpoints.length === 0) await orAborted(this.#load(), scope.signal);
-      const giveUpAtMs = performance.now() + this.#connectTimeoutMs;
+      const giveUpAtMs = realClock.nowMs() + this.#connectTimeoutMs;
       for (let attempt = 0, renewals = 0; ; attempt++) {
         const token = await tokenOf(login, scope.signal);
         const endpoint = await this.#connected(giveUpAtMs, scope.signal);
         const outcome = await endpoint.unary(pathOf(method), request, token, deadlineMs, scope.signal);
-        if (outcome instanceof Uint8Array) return outcome;
+        if (!(outcome instanceof EtcdError)) return outcome;
         if (login?.isRefusal(outcome, token) === true && renewals++ < renewalsMax) continue;
         if (outcome.code !== GrpcCode.Unavailable) throw uniform(outcome);
         this.#leave(endpoint);
         const again = outcome.neverSent || reads.has(method);
-        if (!again || performance.now() >= giveUpAtMs) throw uniform(outcome);
-        await pause(backoffMs(attempt), scope.signal);
+        if (!again || realClock.nowMs() >= giveUpAtMs) throw uniform(outcome);
+        await sleep(realClock, backoffMs(realClock, attempt), { signal: scope.signal });
       }
     } finally {
       this.#enders.delete(end);
@@ -158,7 +161,7 @@ export class RemoteChannel implements Channel {
     const grpc = await this.#load();
     if (options.elsewhere === true) this.#current = (this.#current + 1) % this.#endpoints.length;
     const token = await tokenOf(this.#login, this.#closing.signal);
-    const endpoint = await this.#connected(performance.now() + this.#connectTimeoutMs, this.#closing.signal);
+    const endpoint = await this.#connected(realClock.nowMs() + this.#connectTimeoutMs, this.#closing.signal);
     const metadata = new grpc.Metadata();
     if (token !== noToken) metadata.set('token', token);
     if (options.requireLeader === true) metadata.set('hasleader', 'true');
@@ -177,19 +180,19 @@ export class RemoteChannel implements Channel {
           this.#current = position;
           return endpoint;
         }
-        if (i > 0 && performance.now() >= giveUpAtMs) break;
+        if (i > 0 && realClock.nowMs() >= giveUpAtMs) break;
         const waitMs = Math.max(this.#connectTimeoutMs / count, endpointTimeoutLeastMs);
-        const connected = endpoint.connect(Math.min(waitMs, Math.max(giveUpAtMs - performance.now(), 0)));
+        const connected = endpoint.connect(Math.min(waitMs, Math.max(giveUpAtMs - realClock.nowMs(), 0)));
         if (!(await orAborted(connected, signal))) continue;
         this.#current = position;
         return endpoint;
       }
-      if (performance.now() >= giveUpAtMs) {
+      if (realClock.nowMs() >= giveUpAtMs) {
         const addresses = this.#endpoints.map(({ address }) => address).join(', ');
         const reason = await orAborted((this.#endpoints[this.#current] as Endpoint).whyNot(), signal);
         throw new EtcdError(GrpcCode.Unavailable, `no connection to ${addresses}: ${reason}`);
       }
-      await pause(roundPauseMs, signal);
+      await sleep(realClock, roundPauseMs, { signal });
     }
   }
 

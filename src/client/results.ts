@@ -5,7 +5,7 @@
 import type { KeyValue as WireKeyValue } from '../wire/kv.js';
 import { readKeyValue } from '../wire/kv.js';
 import { ProtoReader } from '../wire/proto.js';
-import { inspectCustom, inspected, iterable, jsonOf, shownBytes } from './display.js';
+import { decodeText, inspectCustom, inspected, iterable, jsonOf, shownBytes } from './display.js';
 
 /** A key with its value and history. Text is decoded when asked for; bytes that are not UTF-8 become U+FFFD. */
 export class KeyValue {
@@ -30,11 +30,11 @@ export class KeyValue {
   }
 
   get key(): string {
-    return lenientDecoder.decode(this.keyBytes);
+    return decodeText(this.keyBytes);
   }
 
   get value(): string {
-    return lenientDecoder.decode(this.valueBytes);
+    return decodeText(this.valueBytes);
   }
 
   /** Text as text, other bytes as `{ base64 }`, the lease's id in decimal. */
@@ -75,8 +75,6 @@ export interface DeleteResult {
   readonly previous: readonly KeyValue[];
   readonly revision: number;
 }
-
-const lenientDecoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 export function decodePutResult(response: Uint8Array): PutResult {
   const reader = new ProtoReader(response);

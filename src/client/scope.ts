@@ -1,71 +1,56 @@
 /**
- * The time in which something may be done: one signal out of a caller's signal, a timeout and other signals.
+ * Combines a caller's signal, a timeout and other signals into one signal.
  *
- *     const scope = new Scope(options, lease.lost);
+ *     const scope = new Scope(clockOf(channel), options, lease.lost);
  *     try { ... scope.signal ... } finally { scope.end(); }
  *
- * `end` takes every listener back off: the signals that come in may live as long as the program.
+ * `end` removes every listener, because the source signals may live as long as the program.
  */
-import { setMaxListeners } from 'node:events';
+import { type Clock, TIMER_MS_MAX, type Timer } from '../runtime/clock.js';
+import { allowManyListeners } from '../runtime/signals.js';
 import { EtcdErrorCode } from '../wire/errors.js';
 import type { CallOptions } from './channel.js';
 import { tableError } from './errors.js';
 
-/** Timers that are to ring later ring at once. */
-export const timerMsMax = 2 ** 31 - 1;
-
 export class Scope {
   readonly #controller = new AbortController();
   readonly #sources: AbortSignal[] = [];
-  readonly #timer: NodeJS.Timeout | undefined;
+  readonly #timer: Timer | undefined;
 
-  constructor(options: CallOptions | undefined, ...others: readonly (AbortSignal | undefined)[]) {
-    if (options?.timeoutMs !== undefined && options.timeoutMs <= timerMsMax) {
-      const late = (): void => this.#controller.abort(tableError(EtcdErrorCode.ContextDeadlineExceeded));
-      this.#timer = setTimeout(late, options.timeoutMs);
+  constructor(clock: Clock, options: CallOptions | undefined, ...others: readonly (AbortSignal | undefined)[]) {
+    if (options?.timeoutMs !== undefined && options.timeoutMs <= TIMER_MS_MAX) {
+      const onTimeout = (): void => this.#controller.abort(tableError(EtcdErrorCode.ContextDeadlineExceeded));
+      this.#timer = clock.setTimeout(onTimeout, Math.max(options.timeoutMs, 0));
     }
     for (const signal of [options?.signal, ...others]) {
       if (signal === undefined) continue;
-      // One signal for any number of calls is what signals are for, not a leak.
-      setMaxListeners(0, signal);
-      if (signal.aborted) this.#controller.abort(signal.reason);
-      signal.addEventListener('abort', this.#onAbort, { once: true });
+      allowManyListeners(signal);
+      signal.addEventListener('abort', this.#followSources, { once: true });
       this.#sources.push(signal);
     }
+    this.#followSources();
   }
 
   get signal(): AbortSignal {
     return this.#controller.signal;
   }
 
-  /** Ends the time from here. */
+  /** Aborts the signal. */
   abort(reason: Error): void {
     this.#controller.abort(reason);
   }
 
-  /** No more is done: the signal stays as it is. */
+  /** Cancels the timeout and stops following the sources. The signal keeps its state. */
   end(): void {
-    clearTimeout(this.#timer);
-    for (const signal of this.#sources) signal.removeEventListener('abort', this.#onAbort);
+    this.#timer?.close();
+    for (const signal of this.#sources) signal.removeEventListener('abort', this.#followSources);
   }
 
-  readonly #onAbort = (event: Event): void => this.#controller.abort((event.target as AbortSignal).reason);
-}
-
-/** Resolves after a while; rejects with the signal's reason as soon as that is aborted. */
-export function pause(durationMs: number, signal: AbortSignal | undefined): Promise<void> {
-  return new Promise((resolve, reject) => {
-    if (signal?.aborted === true) return reject(signal.reason as Error);
-    const onAbort = (): void => {
-      clearTimeout(timer);
-      reject(signal?.reason as Error);
-    };
-    const timer = setTimeout(() => {
-      signal?.removeEventListener('abort', onAbort);
-      resolve();
-    }, durationMs);
-    signal?.addEventListener('abort', onAbort, { once: true });
-  });
+  /** Does not use `event.target`, which is not set when the event and the signal belong to different realms. */
+  readonly #followSources = (): void => {
+    const aborted = this.#sources.find(signal => signal.aborted);
+    if (aborted !== undefined) this.#controller.abort(aborted.reason);
+  };
 }
 
 /** Settles as `work` does, or rejects with the signal's reason if that comes first; the work is not undone. */
@@ -79,7 +64,7 @@ export function orAborted<Value>(work: Promise<Value>, signal: AbortSignal | und
   });
 }
 
-/** Pauses between attempts: doubled from the first to the last, shortened by up to a half by chance. */
-export function backoffMs(attempt: number): number {
-  return Math.min(25 * 2 ** attempt, 1_000) * (1 - Math.random() / 2);
+/** Returns the delay before a retry: it doubles with each attempt up to a limit, less a jitter of up to a half. */
+export function backoffMs(clock: Clock, attempt: number): number {
+  return Math.min(25 * 2 ** attempt, 1_000) * (1 - clock.random() / 2);
 }

@@ -6,7 +6,14 @@
  * A reader that is slow is waited for. Ending the iteration early ends the call.
  */
 import type { Method } from '../wire/methods.js';
-import type { CallOptions, Channel, ClientStream, EtcdError, StreamListener } from './channel.js';
+import {
+  type CallOptions,
+  type Channel,
+  type ClientStream,
+  clockOf,
+  type EtcdError,
+  type StreamListener,
+} from './channel.js';
 import { Scope } from './scope.js';
 
 /** Messages that may wait for their reader before the server is asked to stop for a while. */
@@ -19,7 +26,7 @@ export async function* readStream(
   request: Uint8Array,
   options?: CallOptions,
 ): AsyncGenerator<Uint8Array, void> {
-  const scope = new Scope(options);
+  const scope = new Scope(clockOf(channel), options);
   const messages: Uint8Array[] = [];
   let end: { error: EtcdError | undefined } | undefined;
   let wake = (): void => {};

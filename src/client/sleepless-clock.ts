@@ -7,20 +7,27 @@
  * Whatever the wall clock has gained on the monotonic one counts as time that has passed: after a sleep it has, and when
  * it was only set, what runs out is taken as run out too early, never too late.
  */
+import type { Clock } from '../runtime/clock.js';
 
 /** What the wall clock may gain between two looks without a sleep: it is being corrected bit by bit. */
 const driftMsMax = 100;
 
 export class SleeplessClock {
+  readonly #clock: Clock;
   /** How far the wall clock was ahead at the last look. */
-  #aheadMs = Date.now() - performance.now();
+  #aheadMs: number;
   #sleptMs = 0;
   #hasSlept = false;
 
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#aheadMs = clock.wallMs() - clock.nowMs();
+  }
+
   /** Milliseconds since some moment. */
   nowMs(): number {
-    const monotonicMs = performance.now();
-    const aheadMs = Date.now() - monotonicMs;
+    const monotonicMs = this.#clock.nowMs();
+    const aheadMs = this.#clock.wallMs() - monotonicMs;
     const gainedMs = aheadMs - this.#aheadMs;
     this.#aheadMs = aheadMs;
     if (gainedMs > driftMsMax) {

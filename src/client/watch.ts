@@ -18,11 +18,12 @@
  * is slow stops the stream once the queue holds `queueBytesMax`; what it has not read waits in the server's store.
  * The end: the caller's (cancel, signal), or an error: CompactedError when the history after `next` is gone.
  */
+import type { Timer } from '../runtime/clock.js';
 import { GrpcCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
 import { callNames, checkOptions, optionNames } from './arguments.js';
 import { atCaller } from './call.js';
-import type { CallOptions, Channel, ClientStream, EtcdError } from './channel.js';
+import { type CallOptions, type Channel, type ClientStream, clockOf, type EtcdError } from './channel.js';
 import { withJson } from './display.js';
 import { ClosedError } from './errors.js';
 import { boundsOf, type Range } from './ranges.js';
@@ -83,7 +84,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   #rejectCreated: (error: Error) => void = () => {};
   #next: number;
   #stream: ClientStream | undefined;
-  #retry: NodeJS.Timeout | undefined;
+  #retry: Timer | undefined;
   #attempt = 0;
   #fragments: WatchEvent[] = [];
   #fragmentsBytes = 0;
@@ -109,7 +110,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     });
     // Nobody has to ask for it: the reader hears the same error.
     this.#created.catch(() => {});
-    this.#scope = new Scope(options);
+    this.#scope = new Scope(clockOf(channel), options);
     const { signal } = this.#scope;
     signal.addEventListener('abort', () => this.#finish(signal.reason as Error), { once: true });
     if (signal.aborted) this.#finish(signal.reason as Error);
@@ -280,9 +281,10 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
 
   #openLater(): void {
     this.#stream = undefined;
-    const delayMs = backoffMs(this.#attempt);
+    const clock = clockOf(this.#channel);
+    const delayMs = backoffMs(clock, this.#attempt);
     this.#attempt += 1;
-    this.#retry = setTimeout(() => {
+    this.#retry = clock.setTimeout(() => {
       this.#retry = undefined;
       // A reader that is behind first reads what it has.
       if (!this.#paused) this.#open();
@@ -296,7 +298,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     this.#failure = failure;
     // Who gave up wants nothing more; a failed watch still delivers what came before the failure.
     if (failure === undefined || this.#scope.signal.aborted) this.#queue = [];
-    clearTimeout(this.#retry);
+    this.#retry?.close();
     this.#scope.end();
     this.#stream?.cancel();
     this.#stream = undefined;

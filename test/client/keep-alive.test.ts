@@ -4,6 +4,7 @@ import { EtcdError } from '../../src/client/channel.js';
 import { ClosedError } from '../../src/client/errors.js';
 import { LeaseKeeper } from '../../src/client/keep-alive.js';
 import { GrpcCode } from '../../src/wire/errors.js';
+import { followGlobalTimers } from '../support/mock-clock.js';
 import { ScriptedChannel, type ScriptedStream } from './scripted-channel.js';
 
 const gone = new EtcdError(GrpcCode.Unavailable, 'gone');
@@ -12,6 +13,7 @@ const gone = new EtcdError(GrpcCode.Unavailable, 'gone');
 function start(context: TestContext) {
   let nowMs = 1_000;
   let wallMs = 1_000_000;
+  followGlobalTimers(context);
   context.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] });
   context.mock.method(performance, 'now', () => nowMs);
   context.mock.method(Date, 'now', () => wallMs);

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { type EtcdClient, LeaseLostError, OwnershipLostError } from 'kvorum';
+import { createClient } from '../../src/client/client.js';
+import { realClock } from '../../src/runtime/real-clock.js';
 import { GrpcCode } from '../../src/wire/errors.js';
 import { cutClient } from './cut-channel.js';
 import { aborted, againstEveryTarget, take } from './targets.js';
@@ -98,16 +100,18 @@ againstEveryTarget({
     await lock.unlock();
   },
 
-  'lost when the machine has slept for longer than its time': async target => {
-    const lock = await target.client().lock('slept', { ttlSeconds: 300 });
-    const { now } = Date;
-    // What a sleep looks like: the wall clock has gone on, timers and the monotonic clock have not.
-    Date.now = () => now() + 301_000;
-    try {
-      assert.ok((await aborted(lock.lost)) instanceof LeaseLostError);
-    } finally {
-      Date.now = now;
-    }
+  'lost when the machine was suspended for longer than the TTL': async target => {
+    // During a suspension the wall clock advances, while timers and the monotonic clock do not.
+    let suspendedMs = 0;
+    const { channel } = target.client();
+    const client = createClient({
+      clock: { ...realClock, wallMs: () => realClock.wallMs() + suspendedMs },
+      unary: channel.unary.bind(channel),
+      stream: channel.stream.bind(channel),
+    });
+    const lock = await client.lock('slept', { ttlSeconds: 300 });
+    suspendedMs = 301_000;
+    assert.equal(((await aborted(lock.lost)) as Error).name, 'LeaseLostError');
     await lock.unlock();
   },
 

@@ -6,6 +6,7 @@ import { ClosedError, CompactedError } from '../../src/client/errors.js';
 import { Watch } from '../../src/client/watch.js';
 import { GrpcCode } from '../../src/wire/errors.js';
 import type { MessageInput } from '../../src/wire/schema.js';
+import { followGlobalTimers } from '../support/mock-clock.js';
 import { ScriptedChannel, type ScriptedStream } from './scripted-channel.js';
 import { take } from './targets.js';
 
@@ -112,6 +113,7 @@ test('the stream stands while a mebibyte waits, also over a disconnect', async c
   assert.equal(stream.paused, false);
   for (const revision of [6, 7, 8]) answer(stream, big(revision));
   assert.equal(stream.paused, true);
+  followGlobalTimers(context);
   context.mock.timers.enable({ apis: ['setTimeout'] });
   stream.listener.end(gone);
   await take(batches, 1);
