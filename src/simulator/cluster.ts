@@ -307,7 +307,8 @@ export class SimulatedCluster {
     const cause = rootOf(error);
     const isCut = cause instanceof PowerCut;
     this.tell(`${member.identity.name} ends: ${error.message}`);
-    const isOfDisk = (cause as NodeJS.ErrnoException).code !== undefined || isShortage(error);
+    // Not `code`: failed assertions and Node's own TypeErrors have one, too.
+    const isOfDisk = 'syscall' in cause || isShortage(error);
     // A rotten last record looks like a torn one. The member notices its loss when the leader names it as committed.
     const isDamage = error instanceof StorageError || error.message.startsWith('I8: commit <= last');
     const isRefusal = member.disk.isRotten && isDamage;
