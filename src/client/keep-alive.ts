@@ -9,8 +9,11 @@
  * goes on.
  * An answer that takes longer than TTL/3 means that the server is of no use: the stream is opened anew, elsewhere if
  * there is an elsewhere.
+ *
+ * `cluster.advance()` spares every lease that an open stream has renewed, and the protocol cannot take a lease off a
+ * stream. Releasing a lease therefore replaces the stream with one that renews only the remaining leases.
  */
-import { type Clock, TIMER_MS_MAX, type Timer } from '../runtime/clock.js';
+import { type Clock, defer, TIMER_MS_MAX, type Timer } from '../runtime/clock.js';
 import { Method } from '../wire/methods.js';
 import { decode, encode } from '../wire/schema.js';
 import { type Channel, type ClientStream, clockOf } from './channel.js';
@@ -32,6 +35,8 @@ interface Entry {
   renewedAtMs: number;
   /** When the request was sent that has no answer yet. */
   askedAtMs: number | undefined;
+  /** When the first request without a response was sent, on this stream or an earlier one. */
+  waitingSinceMs: number;
   timer: Timer | undefined;
 }
 
@@ -44,6 +49,9 @@ export class LeaseKeeper {
   readonly #channel: Channel;
   readonly #entries = new Map<bigint, Entry>();
   #stream: ClientStream | undefined;
+  /** True if the stream has renewed a lease that was released since. */
+  #isStreamStale = false;
+  #isReplacementScheduled = false;
   #retry: Timer | undefined;
   #attempt = 0;
   readonly #clock: Clock;
@@ -64,7 +72,14 @@ export class LeaseKeeper {
   /** Keeps a lease that was granted by a request sent at `grantedAtMs` of `nowMs()`. */
   keep(kept: Kept, ttlSeconds: number, grantedAtMs: number): void {
     const ttlMs = ttlSeconds * 1000;
-    const entry: Entry = { kept, ttlMs, renewedAtMs: grantedAtMs, askedAtMs: undefined, timer: undefined };
+    const entry: Entry = {
+      kept,
+      ttlMs,
+      renewedAtMs: grantedAtMs,
+      askedAtMs: undefined,
+      waitingSinceMs: 0,
+      timer: undefined,
+    };
     this.#entries.set(kept.id, entry);
     // At once, as etcd's Go client does: the server knows then that somebody holds the lease.
     this.#ask(entry, this.#leaseClock.nowMs());
@@ -73,7 +88,14 @@ export class LeaseKeeper {
     this.#looking ??= this.#clock.setInterval(() => this.#look(), lookEveryMs).unref();
   }
 
-  /** Renews a lease no more. */
+  /** Stops renewing a lease that still exists, and makes the server see that this client no longer keeps it alive. */
+  release(id: bigint): void {
+    this.drop(id);
+    this.#isStreamStale = true;
+    this.#scheduleReplacement();
+  }
+
+  /** Stops renewing a lease that is gone or about to be revoked. */
   drop(id: bigint): void {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
@@ -86,6 +108,20 @@ export class LeaseKeeper {
     this.#retry = undefined;
     this.#stream?.cancel();
     this.#stream = undefined;
+  }
+
+  /** Deferred, so that releasing many leases in a loop replaces the stream once. */
+  #scheduleReplacement(): void {
+    if (this.#isReplacementScheduled) return;
+    this.#isReplacementScheduled = true;
+    defer(() => {
+      this.#isReplacementScheduled = false;
+      if (!this.#isStreamStale || this.#stream === undefined) return;
+      // A replacement discards the responses in flight, so a steady flow of releases could starve the other leases.
+      const nowMs = this.#leaseClock.nowMs();
+      for (const entry of this.#entries.values()) if (isOverdue(entry, nowMs)) return;
+      this.#reopen(false);
+    });
   }
 
   /** After a sleep every lease is lost, or to be renewed at once. */
@@ -103,13 +139,17 @@ export class LeaseKeeper {
   #due(entry: Entry): void {
     const nowMs = this.#leaseClock.nowMs();
     // A timer may ring a fraction of a millisecond early.
-    if (nowMs + 1 >= entry.renewedAtMs + entry.ttlMs) return this.#lose(entry, 'it could not be renewed in time');
+    if (nowMs + 1 >= entry.renewedAtMs + entry.ttlMs) {
+      this.release(entry.kept.id);
+      return entry.kept.lost('it could not be renewed in time');
+    }
     if (entry.askedAtMs === undefined) this.#ask(entry, nowMs);
-    else this.#reopen(true);
+    else if (isOverdue(entry, nowMs)) this.#reopen(true);
     this.#schedule(entry, nowMs + entry.ttlMs / renewalsPerTtl);
   }
 
   #ask(entry: Entry, nowMs: number): void {
+    if (entry.askedAtMs === undefined) entry.waitingSinceMs = nowMs;
     entry.askedAtMs = nowMs;
     if (this.#retry !== undefined) return;
     if (this.#stream === undefined) this.#reopen(false);
@@ -120,7 +160,8 @@ export class LeaseKeeper {
   #reopen(elsewhere: boolean): void {
     this.#retry?.close();
     this.#retry = undefined;
-    this.#stream?.cancel();
+    this.#isStreamStale = false;
+    const previous = this.#stream;
     const nowMs = this.#leaseClock.nowMs();
     const listener = {
       message: (bytes: Uint8Array): void => this.#answer(bytes),
@@ -128,11 +169,14 @@ export class LeaseKeeper {
     };
     this.#stream = this.#channel.stream(Method.LeaseKeepAlive, listener, { requireLeader: true, elsewhere });
     for (const entry of this.#entries.values()) this.#ask(entry, nowMs);
+    // Last, so that the leases are on an open stream at every moment.
+    previous?.cancel();
   }
 
   #answer(bytes: Uint8Array): void {
     const { ID: id, TTL: ttl } = decode('etcdserverpb.LeaseKeepAliveResponse', bytes);
     this.#attempt = 0;
+    if (this.#isStreamStale) this.#scheduleReplacement();
     const entry = this.#entries.get(id);
     if (entry?.askedAtMs === undefined) return;
     if (ttl <= 0n) return this.#lose(entry, 'the server does not know it any more');
@@ -162,4 +206,9 @@ export class LeaseKeeper {
     this.drop(entry.kept.id);
     entry.kept.lost(how, cause);
   }
+}
+
+/** Returns true if a lease has waited for a response for half of its renewal interval. */
+function isOverdue({ askedAtMs, waitingSinceMs, ttlMs }: Entry, nowMs: number): boolean {
+  return askedAtMs !== undefined && nowMs - waitingSinceMs >= ttlMs / renewalsPerTtl / 2;
 }

@@ -14,7 +14,7 @@
 import { GrpcCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
 import { decode, encode } from '../wire/schema.js';
-import { callNames, optionNames, wrong } from './arguments.js';
+import { callNames, callOptionNames, checkOptions, optionNames, wrong } from './arguments.js';
 import { call, noRequest, nothing, traced } from './call.js';
 import type { CallOptions, Channel } from './channel.js';
 import { EtcdError } from './channel.js';
@@ -116,6 +116,7 @@ export class Lease implements AsyncDisposable {
   readonly #channel: Channel;
   readonly #keeper: LeaseKeeper;
   readonly #lost = new AbortController();
+  #isKeptAlive = true;
 
   private constructor(channel: Channel, keeper: LeaseKeeper, grant: LeaseGrant) {
     this.id = grant.id;
@@ -151,7 +152,8 @@ export class Lease implements AsyncDisposable {
    * delete them now: `revoke`.
    */
   release(): void {
-    this.#keeper.drop(this.id);
+    if (this.#isKeptAlive) this.#keeper.release(this.id);
+    this.#isKeptAlive = false;
   }
 
   /** What the server says is left; undefined: it does not know the lease. */
@@ -168,16 +170,22 @@ export class Lease implements AsyncDisposable {
   }
 
   async #revoke(options: CallOptions | undefined): Promise<void> {
-    this.#keeper.drop(this.id);
+    checkOptions(options, callOptionNames);
+    const wasKeptAlive = this.#isKeptAlive;
+    if (wasKeptAlive) this.#keeper.drop(this.id);
     this.#lose('it was revoked');
     try {
       await revokeLease(this.#channel, this.id, options);
     } catch (error) {
-      if (!(error instanceof EtcdError && error.code === GrpcCode.NotFound)) throw error;
+      if (error instanceof EtcdError && error.code === GrpcCode.NotFound) return;
+      // The lease may still exist, and must then expire.
+      if (wasKeptAlive) this.#keeper.release(this.id);
+      throw error;
     }
   }
 
   #lose(how: string, cause?: Error): void {
+    this.#isKeptAlive = false;
     if (!this.#lost.signal.aborted) this.#lost.abort(new LeaseLostError(this.id, how, cause));
   }
 }

@@ -169,3 +169,59 @@ test('after a short sleep a lease is renewed at once, and lives from then on', c
   advance(500);
   assert.deepEqual(lost, []);
 });
+
+test('releasing leases replaces the stream once, and opens the new one before it cancels the old one', async context => {
+  const { channel, keeper, keep } = start(context);
+  for (const id of [1n, 2n, 3n, 4n]) keep(id, 9);
+  let renewedBeforeCancel: bigint[] = [];
+  context.mock.method(channel.streams[0]!, 'cancel', () => {
+    renewedBeforeCancel = asked(channel.streams[1]);
+  });
+  keeper.release(1n);
+  keeper.release(3n);
+  await Promise.resolve();
+  assert.deepEqual(renewedBeforeCancel, [2n, 4n]);
+  assert.equal(channel.streams.length, 2);
+  assert.equal(channel.streams[1]?.options.elsewhere, false);
+});
+
+test('releasing the last lease opens no stream', async context => {
+  const { channel, keeper, keep } = start(context);
+  for (const id of [1n, 2n]) keep(id, 9);
+  keeper.release(1n);
+  keeper.release(2n);
+  await Promise.resolve();
+  assert.deepEqual(
+    channel.streams.map(stream => stream.cancelled),
+    [true],
+  );
+});
+
+test('a lease that could not be renewed in time is taken off the stream', async context => {
+  const { channel, lost, keep, advance } = start(context);
+  keep(1n, 9);
+  keep(2n, 900);
+  advance(9_000);
+  assert.equal(lost.length, 1);
+  await Promise.resolve();
+  const open = channel.streams.filter(stream => !stream.cancelled);
+  assert.deepEqual(open.map(asked), [[2n]]);
+});
+
+test('releases that come faster than responses neither starve a lease nor change the server', async context => {
+  const { channel, keeper, lost, keep, advance } = start(context);
+  keep(1n, 9);
+  for (let id = 2n; id < 200n; id++) keep(id, 900);
+  let previous: ScriptedStream | undefined;
+  for (let id = 2n; id < 200n; id++) {
+    keeper.release(id);
+    await Promise.resolve();
+    // A response arrives only on a stream that has outlived the next release.
+    const stream = channel.streams.at(-1)!;
+    if (stream === previous) answer(stream, 1n, 9);
+    previous = stream;
+    advance(100);
+  }
+  assert.deepEqual(lost, []);
+  assert.ok(channel.streams.every(stream => stream.options.elsewhere === false));
+});
