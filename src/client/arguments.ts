@@ -1,80 +1,98 @@
 /**
- * What callers pass, checked where the compiler did not: a TypeError that names the argument, never its value.
+ * Validates arguments and options at run time. Every failure is a TypeError with a code.
  *
- *     put('port', 8080)             value must be text or bytes (a string or Uint8Array), not a number; write String(8080)…
+ *     put('port', 8080)             value must be a string or Uint8Array, not a number; convert it with String()
  *     put('a', 'b', { leese })      there is no option leese; did you mean lease?
  */
-import { isUint8Array } from 'node:util/types';
+import { isMap, isSet } from 'node:util/types';
+import { argumentError } from '../base/errors.js';
 import { didYouMean } from '../base/nearest.js';
 import type { CallOptions } from './channel.js';
+import { isBytes, isObject, isThenable, mustBe, type Rule, SIGNAL, TIMEOUT, UNCHECKED } from './rules.js';
 
-/** A key or value: text stands for its UTF-8 bytes. */
-export type Bytes = string | Uint8Array;
+/** The properties that an object may have, each with the rule for its value. */
+export type OptionRules = ReadonlyMap<string, Rule>;
 
-/** The options that something has. */
-export type OptionNames = ReadonlySet<string>;
-
-/** The names of all properties of `Options`: the compiler misses none. */
-export function optionNames<Options>(names: { readonly [Name in keyof Required<Options>]: boolean }): OptionNames {
-  return new Set(Object.keys(names));
+/** Returns the rules for `Options`. The compiler ensures that every property has one. */
+export function optionRules<Options>(rules: { readonly [Name in keyof Required<Options>]: Rule }): OptionRules {
+  return new Map(Object.entries<Rule>(rules));
 }
 
-/** What every call has. */
-export const callNames = { signal: true, timeoutMs: true } as const;
-export const callOptionNames = optionNames<CallOptions>(callNames);
+/** The options of every call, to be spread into `optionRules`. */
+export const CALL_RULES = { signal: SIGNAL, timeoutMs: TIMEOUT } as const;
+export const CALL_OPTIONS = optionRules<CallOptions>(CALL_RULES);
 
-/** Throws TypeError for an option that does not exist; one that is undefined is none. */
-export function checkOptions(options: object | undefined, names: OptionNames, what = 'option'): void {
-  if (options === undefined) return;
-  if (typeof options !== 'object' || options === null) throw wrong(`${what}s`, 'an object', options);
-  for (const name in options) {
-    if (names.has(name) || (options as Readonly<Record<string, unknown>>)[name] === undefined) continue;
-    const hint = didYouMean(name, names) || `; there are ${[...names].join(', ')}`;
-    throw new TypeError(`there is no ${what} ${name}${hint}`);
-  }
+export function invalidArgument(message: string): TypeError {
+  return argumentError('KVORUM_INVALID_ARGUMENT', message);
 }
 
-export function isBytes(value: unknown): value is Bytes {
-  // The second finds those of another realm, such as a test runner's.
-  return typeof value === 'string' || value instanceof Uint8Array || isUint8Array(value);
+export function invalidOption(message: string): TypeError {
+  return argumentError('KVORUM_INVALID_OPTION', message);
 }
 
-/** Throws TypeError unless the argument is text or bytes. */
-export function checkBytes(value: unknown, argument: string): asserts value is Bytes {
-  if (!isBytes(value)) throw wrong(argument, 'text or bytes (a string or Uint8Array)', value);
-}
-
-/** The argument, which must be text; throws TypeError. */
-export function textOf(value: string, argument: string): string {
-  if (typeof value !== 'string') throw wrong(argument, 'text (a string)', value);
+/** Returns `value`, or throws if it violates `rule`. */
+export function checkArgument<Value>(value: Value, name: string, rule: Rule): Value {
+  const problem = rule(value);
+  if (problem !== undefined) throw invalidArgument(`${name} ${problem}`);
   return value;
 }
 
-/** The refusal of an argument, with the way out where there is one. */
-export function wrong(argument: string, wanted: string, given: unknown): TypeError {
-  return new TypeError(`${argument} must be ${wanted}, not ${kindOf(given)}${wayOut(given)}`);
+/** Throws for an unknown option or an invalid value. An option that is undefined counts as absent. */
+export function checkOptions(options: object | undefined, rules: OptionRules, noun = 'option'): void {
+  if (options === undefined) return;
+  if (!isRecord(options))
+    throw invalidOption(`${noun}s ${mustBe('an object', options, suggestOption(options, rules))}`);
+  const problem = findProblem(options, rules, noun);
+  if (problem === undefined) return;
+  // `put(key, value, lease)` and `get(key, signal)` pass an option in place of the options.
+  const suggestion = suggestOption(options, rules);
+  throw invalidOption(suggestion === '' ? problem : `${noun}s ${mustBe('a plain object', options, suggestion)}`);
 }
 
-/** Runs `work`; a TypeError of it is told to be about a part of something: `success[0]`. */
-export function within(place: string, work: () => void): void {
+/** Throws unless the argument `name` is an object whose properties follow `rules`. */
+export function checkProperties(value: unknown, name: string, rules: OptionRules): void {
+  if (!isRecord(value)) throw invalidArgument(`${name} ${mustBe('an object', value)}`);
+  const problem = findProblem(value, rules, `${name} property`);
+  if (problem !== undefined) throw invalidArgument(problem);
+}
+
+/** Runs `work`, and prefixes the message of a TypeError with the path of the invalid part, such as `success[0]`. */
+export function within(path: string, work: () => void): void {
   try {
     work();
   } catch (error) {
     if (!(error instanceof TypeError)) throw error;
-    throw new TypeError(`${place}: ${error.message}`);
+    const isOption = 'code' in error && error.code === 'KVORUM_INVALID_OPTION';
+    throw (isOption ? invalidOption : invalidArgument)(`${path}: ${error.message}`);
   }
 }
 
-function kindOf(value: unknown): string {
-  if (value === undefined || value === null) return String(value);
-  if (Array.isArray(value)) return 'an array';
-  const name = typeof value === 'object' ? (value.constructor?.name ?? 'Object') : typeof value;
-  if (name === 'Object') return 'an object';
-  return `${/^[aeiou]/i.test(name) ? 'an' : 'a'} ${name}`;
+/** Returns false for promises and collections too, which would pass for an object without properties. */
+export function isRecord(value: unknown): value is object {
+  if (!isObject(value)) return false;
+  if (value.constructor === Object) return true;
+  return !(isThenable(value) || Array.isArray(value) || isBytes(value) || isMap(value) || isSet(value));
 }
 
-function wayOut(value: unknown): string {
-  if (['number', 'bigint', 'boolean'].includes(typeof value)) return '; String() makes text of it';
-  if (value instanceof ArrayBuffer || ArrayBuffer.isView(value)) return '; wrap its bytes into a Uint8Array';
-  return typeof value === 'object' && value !== null ? '; JSON.stringify() makes text of it' : '';
+function findProblem(object: object, rules: OptionRules, noun: string): string | undefined {
+  for (const name in object) {
+    const value = (object as Readonly<Record<string, unknown>>)[name];
+    if (value === undefined) continue;
+    const rule = rules.get(name);
+    if (rule === undefined) {
+      const names = [...rules.keys()];
+      return `there is no ${noun} ${name}${didYouMean(name, names) || `; there are ${names.join(', ')}`}`;
+    }
+    const problem = rule(value);
+    if (problem !== undefined) return `${name} ${problem}`;
+  }
+  return undefined;
+}
+
+/** Names the first option for which `value` would be valid, or returns an empty string. */
+function suggestOption(value: unknown, rules: OptionRules): string {
+  if (value === null) return '';
+  const [name] = [...rules].find(([, rule]) => rule !== UNCHECKED && rule(value) === undefined) ?? [];
+  if (name === undefined) return '';
+  return `did you mean { ${name}: ${typeof value === 'number' || typeof value === 'boolean' ? value : '...'} }?`;
 }

@@ -11,13 +11,15 @@
  *
  * Who may do this with auth on is a user with the role root, or the program that runs the cluster.
  */
+
 import { Method } from '../wire/methods.js';
 import { decode, encode, type Message } from '../wire/schema.js';
-import { textOf } from './arguments.js';
+import { checkArgument } from './arguments.js';
 import { call, noRequest, nothing } from './call.js';
 import type { CallOptions, Channel } from './channel.js';
 import { withText } from './display.js';
 import { boundsOf, type Range } from './ranges.js';
+import { oneOf, STRING } from './rules.js';
 
 export type PermissionType = 'read' | 'write' | 'readwrite';
 
@@ -171,8 +173,7 @@ export class Roles {
   grantPermission(name: string, range: Range, type: PermissionType, options?: CallOptions): Promise<void> {
     return this.#change(Method.RoleGrantPermission, options, () => {
       const { key, rangeEnd } = boundsOf(range);
-      const permType = permissionTypes.indexOf(type);
-      if (permType === -1) throw new TypeError(`type must be read, write or readwrite, not ${String(type)}`);
+      const permType = permissionTypes.indexOf(checkArgument(type, 'type', oneOf(permissionTypes)));
       const perm = { permType, key, range_end: rangeEnd };
       return encode('etcdserverpb.AuthRoleGrantPermissionRequest', { ...texts({ name }), perm });
     });
@@ -197,6 +198,6 @@ function permissionOf({ permType, key, range_end }: Message<'authpb.Permission'>
 
 /** The same names and passwords; throws TypeError for one that is no text. */
 function texts<Names extends Readonly<Record<string, string>>>(names: Names): Names {
-  for (const [argument, value] of Object.entries(names)) textOf(value, argument);
+  for (const [argument, value] of Object.entries(names)) checkArgument(value, argument, STRING);
   return names;
 }

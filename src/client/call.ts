@@ -4,17 +4,19 @@
  * An error is made where the answer arrives, far from the program's own lines. On its way out it is given the stack of
  * whoever awaits the call: V8 knows them once the call has failed, so that calls that succeed pay nothing.
  */
+
 import { EMPTY_BYTES } from '../base/bytes.js';
 import type { Method } from '../wire/methods.js';
-import { callOptionNames, checkOptions, type OptionNames } from './arguments.js';
+import { CALL_OPTIONS, checkOptions, type OptionRules } from './arguments.js';
 import { type CallOptions, type Channel, EtcdError } from './channel.js';
+import { fromDecodeError } from './errors.js';
 
 /** How a call's arguments become its request, and the response its result. */
 export interface CallForm<Result> {
   readonly encode: () => Uint8Array;
   readonly decode: (response: Uint8Array) => Result;
   /** Default: those of every call. */
-  readonly options?: OptionNames;
+  readonly options?: OptionRules;
 }
 
 /** The request of calls that say no more than their name. */
@@ -30,10 +32,10 @@ export async function call<Result>(
   channel: Channel,
   method: Method,
   options: CallOptions | undefined,
-  { encode, decode, options: names = callOptionNames }: CallForm<Result>,
+  { encode, decode, options: rules = CALL_OPTIONS }: CallForm<Result>,
 ): Promise<Result> {
   try {
-    checkOptions(options, names);
+    checkOptions(options, rules);
     return decode(await channel.unary(method, encode(), options));
   } catch (error) {
     throw atCaller(error, options, call);
@@ -53,7 +55,8 @@ export async function traced<Value>(work: Promise<Value>, options?: CallOptions)
  * The error with the present stack, less `within` and what that called. Errors that are not the call's own stay as they
  * are: the reason of the caller's signal, and what is no EtcdError.
  */
-export function atCaller(error: unknown, options: CallOptions | undefined, within?: (...args: never[]) => unknown) {
+export function atCaller(thrown: unknown, options: CallOptions | undefined, within?: (...args: never[]) => unknown) {
+  const error = fromDecodeError(thrown);
   if (!(error instanceof EtcdError) || error === options?.signal?.reason) return error;
   const { stack } = error;
   Error.captureStackTrace(error, within);

@@ -3,6 +3,7 @@
  */
 import type { Clock } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
+import type { GrpcCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
 
 /** Ends of a call other than its answer. Without them the server's own request timeout is the only one. */
@@ -97,8 +98,8 @@ export class EtcdError extends Error {
   override readonly name: string = 'EtcdError';
 
   constructor(
-    /** A GrpcCode. */
-    readonly code: number,
+    /** The gRPC status code: a value of {@link GrpcCode}, unless the server sends a number that gRPC does not define. */
+    readonly code: GrpcCode | (number & {}),
     message: string,
     options?: ErrorOptions,
   ) {

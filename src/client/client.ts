@@ -14,9 +14,10 @@
  * Keys and values go in as text (UTF-8) or bytes. Every call takes
  * `signal` and `timeoutMs`, and rejects with EtcdError, whose message is etcd's own text, or with the signal's reason.
  */
+
 import { Method } from '../wire/methods.js';
 import { decode, encode, type Message } from '../wire/schema.js';
-import { callNames, optionNames, textOf, wrong } from './arguments.js';
+import { CALL_RULES, checkArgument, invalidArgument, optionRules } from './arguments.js';
 import { Auth, Roles, Users } from './auth.js';
 import { call, noRequest, nothing, traced } from './call.js';
 import type { CallOptions, Channel } from './channel.js';
@@ -24,17 +25,20 @@ import { withJson } from './display.js';
 import { Election } from './election.js';
 import { LeaseKeeper } from './keep-alive.js';
 import {
+  DELETE_OPTIONS,
   type DeleteOptions,
-  deleteOptionNames,
   encodeDelete,
+  encodeGet,
   encodePut,
   encodeRange,
+  FLAG,
+  GET_OPTIONS,
   type GetOptions,
   type LeaseRef,
+  PUT_OPTIONS,
   type PutOptions,
-  putOptionNames,
+  RANGE_OPTIONS,
   type RangeOptions,
-  rangeOptionNames,
 } from './kv-requests.js';
 import {
   grantLease,
@@ -59,6 +63,7 @@ import {
   type PutResult,
   type RangeResult,
 } from './results.js';
+import { ARRAY, ID, NON_NEGATIVE_INTEGER, STRING } from './rules.js';
 import { readSnapshot, type SnapshotPiece } from './snapshot.js';
 import { decodeTxnResult, encodeTxn, type Transaction, type TxnResult } from './transaction.js';
 import { Watch, type WatchOptions } from './watch.js';
@@ -125,9 +130,9 @@ export interface Member {
   readonly isLearner: boolean;
 }
 
-const compactOptionNames = optionNames<CompactOptions>({ physical: true, ...callNames });
-const memberListOptionNames = optionNames<MemberListOptions>({ serializable: true, ...callNames });
-const memberAddOptionNames = optionNames<MemberAddOptions>({ learner: true, ...callNames });
+const COMPACT_OPTIONS = optionRules<CompactOptions>({ physical: FLAG, ...CALL_RULES });
+const MEMBER_LIST_OPTIONS = optionRules<MemberListOptions>({ serializable: FLAG, ...CALL_RULES });
+const MEMBER_ADD_OPTIONS = optionRules<MemberAddOptions>({ learner: FLAG, ...CALL_RULES });
 
 export class EtcdClient {
   /** What carries the calls. */
@@ -151,16 +156,16 @@ export class EtcdClient {
     return call(this.channel, Method.KvPut, options, {
       encode: () => encodePut(key, value, options),
       decode: decodePutResult,
-      options: putOptionNames,
+      options: PUT_OPTIONS,
     });
   }
 
   /** The key's present value, or undefined when it does not exist. */
   get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined> {
     return call(this.channel, Method.KvRange, options, {
-      encode: () => encodeRange(key, options),
+      encode: () => encodeGet(key, options),
       decode: response => decodeRangeResult(response).kvs[0],
-      options: rangeOptionNames,
+      options: GET_OPTIONS,
     });
   }
 
@@ -169,7 +174,7 @@ export class EtcdClient {
     return call(this.channel, Method.KvRange, options, {
       encode: () => encodeRange(range, options),
       decode: decodeRangeResult,
-      options: rangeOptionNames,
+      options: RANGE_OPTIONS,
     });
   }
 
@@ -186,7 +191,7 @@ export class EtcdClient {
     return call(this.channel, Method.KvDeleteRange, options, {
       encode: () => encodeDelete(range, options),
       decode: decodeDeleteResult,
-      options: deleteOptionNames,
+      options: DELETE_OPTIONS,
     });
   }
 
@@ -234,16 +239,22 @@ export class EtcdClient {
   }
 
   /** An election to campaign in or to observe; see election.ts. Throws TypeError. */
-  election(name: Bytes): Election {
+  election(name: Bytes): Election;
+  election(name: Bytes, options?: unknown): Election {
+    if (options !== undefined) throw invalidArgument('election() takes only a name; pass the options to campaign()');
     return new Election(this, name);
   }
 
   /** Drops the history before `revision`. */
   compact(revision: number, options?: CompactOptions): Promise<void> {
     return call(this.channel, Method.KvCompact, options, {
-      encode: () => encode('etcdserverpb.CompactionRequest', { revision, physical: options?.physical ?? false }),
+      encode: () => {
+        // Unlike the other calls, this one has always accepted a bigint.
+        checkArgument(typeof revision === 'bigint' ? Number(revision) : revision, 'revision', NON_NEGATIVE_INTEGER);
+        return encode('etcdserverpb.CompactionRequest', { revision, physical: options?.physical ?? false });
+      },
       decode: nothing,
-      options: compactOptionNames,
+      options: COMPACT_OPTIONS,
     });
   }
 
@@ -262,7 +273,7 @@ export class EtcdClient {
     return call(this.channel, Method.MemberList, options, {
       encode: () => encode('etcdserverpb.MemberListRequest', { linearizable: options?.serializable !== true }),
       decode: response => decode('etcdserverpb.MemberListResponse', response).members.map(memberOf),
-      options: memberListOptionNames,
+      options: MEMBER_LIST_OPTIONS,
     });
   }
 
@@ -275,14 +286,14 @@ export class EtcdClient {
       },
       decode: response =>
         memberOf(decode('etcdserverpb.MemberAddResponse', response).member as Message<'etcdserverpb.Member'>),
-      options: memberAddOptionNames,
+      options: MEMBER_ADD_OPTIONS,
     });
   }
 
   /** Removes a member for ever. */
   memberRemove(id: bigint, options?: CallOptions): Promise<void> {
     return call(this.channel, Method.MemberRemove, options, {
-      encode: () => encode('etcdserverpb.MemberRemoveRequest', { ID: id }),
+      encode: () => encode('etcdserverpb.MemberRemoveRequest', { ID: checkArgument(id, 'id', ID) }),
       decode: nothing,
     });
   }
@@ -290,7 +301,8 @@ export class EtcdClient {
   /** Replaces a member's peer URLs. */
   memberUpdate(id: bigint, peerUrls: readonly string[], options?: CallOptions): Promise<void> {
     return call(this.channel, Method.MemberUpdate, options, {
-      encode: () => encode('etcdserverpb.MemberUpdateRequest', { ID: id, peerURLs: urlsOf(peerUrls) }),
+      encode: () =>
+        encode('etcdserverpb.MemberUpdateRequest', { ID: checkArgument(id, 'id', ID), peerURLs: urlsOf(peerUrls) }),
       decode: nothing,
     });
   }
@@ -298,7 +310,7 @@ export class EtcdClient {
   /** Makes a voter of a learner that is in sync with the leader. */
   memberPromote(id: bigint, options?: CallOptions): Promise<void> {
     return call(this.channel, Method.MemberPromote, options, {
-      encode: () => encode('etcdserverpb.MemberPromoteRequest', { ID: id }),
+      encode: () => encode('etcdserverpb.MemberPromoteRequest', { ID: checkArgument(id, 'id', ID) }),
       decode: nothing,
     });
   }
@@ -338,8 +350,9 @@ function statusOf(response: Uint8Array): MemberStatus {
 }
 
 function urlsOf(peerUrls: readonly string[]): readonly string[] {
-  if (!Array.isArray(peerUrls)) throw wrong('peerUrls', 'an array of texts', peerUrls);
-  return peerUrls.map(url => textOf(url, 'a peer URL'));
+  return checkArgument(peerUrls, 'peerUrls', ARRAY).map((url, index) =>
+    checkArgument(url, `peerUrls[${index}]`, STRING),
+  );
 }
 
 function memberOf(member: Message<'etcdserverpb.Member'>): Member {

@@ -9,10 +9,10 @@
  * With `username` and `password` it logs in before its first call, and again when its token is over.
  */
 import { EtcdClient } from './client.js';
-import { type ConnectOptions, RemoteChannel } from './remote.js';
+import type { ConnectOptions } from './connect-options.js';
+import { RemoteChannel } from './remote.js';
 
-export type { TlsOptions } from './endpoint.js';
-export type { ConnectOptions } from './remote.js';
+export type { ConnectOptions, TlsOptions } from './connect-options.js';
 
 /** A client of the servers at `endpoints`. Nothing is opened before the first call; TypeError for what is no endpoint. */
 export function connect(options: ConnectOptions): EtcdClient {

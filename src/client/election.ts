@@ -13,7 +13,7 @@
  * `leadership.lost` is aborted when the lease is lost or someone deletes the key.
  */
 import { GrpcCode } from '../wire/errors.js';
-import { callOptionNames, checkOptions } from './arguments.js';
+import { CALL_OPTIONS, checkOptions } from './arguments.js';
 import { atCaller, traced } from './call.js';
 import { type CallOptions, clockOf, EtcdError } from './channel.js';
 import { Held, type HoldOptions, hold } from './holding.js';
@@ -51,7 +51,7 @@ export class Election {
 
   /** The present leader, then every new one and every new value, until the loop is left or the signal aborted. */
   async *observe(options: CallOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
-    checkOptions(options, callOptionNames);
+    checkOptions(options, CALL_OPTIONS);
     const scope = new Scope(clockOf(this.#client.channel), options);
     try {
       for await (const { kv } of observeLeader(this.#client, this.#name, scope.signal)) yield kv;
@@ -70,7 +70,7 @@ export class Election {
   }
 
   async #leader(options: CallOptions | undefined): Promise<KeyValue | undefined> {
-    checkOptions(options, callOptionNames);
+    checkOptions(options, CALL_OPTIONS);
     const scope = new Scope(clockOf(this.#client.channel), options);
     try {
       const { kv } = await readOwner(this.#client.channel, this.#name, scope.signal);
@@ -102,7 +102,7 @@ export class Leadership extends Held implements AsyncDisposable {
   }
 
   async #proclaim(value: Bytes, options: CallOptions | undefined): Promise<void> {
-    checkOptions(options, callOptionNames);
+    checkOptions(options, CALL_OPTIONS);
     const bytes = toBytes(value, 'value');
     const scope = new Scope(clockOf(this.holding.client.channel), options);
     try {

@@ -1,23 +1,14 @@
 /**
  * One server address with its connection, which @grpc/grpc-js makes, keeps and makes again.
  */
+
 import { isIP } from 'node:net';
 import type * as Grpc from '@grpc/grpc-js';
 import { GrpcCode } from '../wire/errors.js';
+import { invalidOption } from './arguments.js';
 import { EtcdError } from './channel.js';
+import type { TlsOptions } from './connect-options.js';
 import { noToken } from './login.js';
-
-/** What the client's end of TLS needs; PEM text or bytes. Without `ca` the system's certificate authorities count. */
-export interface TlsOptions {
-  readonly ca?: string | Uint8Array;
-  /** The client's certificate and its key, for servers that ask for one. */
-  readonly cert?: string | Uint8Array;
-  readonly key?: string | Uint8Array;
-  /** The name the server's certificate must have; default: the endpoint's host. */
-  readonly serverName?: string;
-  /** Take any certificate the server shows. For tests: whoever answers is believed to be the server. */
-  readonly insecureSkipVerify?: boolean;
-}
 
 /** The connection is asked for a sign of life this often while calls run; etcd servers refuse less than 5 s. */
 const keepAliveTimeMs = 10_000;
@@ -194,7 +185,7 @@ export function parseAddress(address: string): ParsedAddress {
   const match = /^(?:(https?):\/\/)?(\[[0-9a-fA-F:.%]+\]|[^\s/:[\]]+)(?::(\d+))?\/?$/.exec(address.trim());
   if (match === null) {
     const wanted = 'host:port, http://host:port or unix:///path';
-    throw new TypeError(`connect: not an endpoint: "${address}" (wanted: ${wanted})`);
+    throw invalidOption(`connect: not an endpoint: "${address}" (wanted: ${wanted})`);
   }
   const [, scheme, host, port = portDefault] = match;
   const isSecure = scheme === undefined ? undefined : scheme === 'https';

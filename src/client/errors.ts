@@ -5,6 +5,7 @@
  *     catch (error) { if (error instanceof CompactedError) ...read anew, watch from there... }
  */
 import { EtcdErrorCode, etcdError, GrpcCode } from '../wire/errors.js';
+import { ProtoError } from '../wire/proto.js';
 import { EtcdError } from './channel.js';
 
 /** The history that a watch wanted is gone. What it had not delivered can only be read as the present state. */
@@ -48,4 +49,9 @@ export class ClosedError extends EtcdError {
 export function tableError(code: EtcdErrorCode): EtcdError {
   const { grpcCode, message } = etcdError(code);
   return new EtcdError(grpcCode, message);
+}
+
+/** Converts the failure to decode a response into an EtcdError. Returns any other error unchanged. */
+export function fromDecodeError(error: unknown): unknown {
+  return error instanceof ProtoError ? new EtcdError(GrpcCode.Internal, error.message, { cause: error }) : error;
 }

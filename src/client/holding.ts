@@ -4,9 +4,10 @@
  *
  *     hold(client, options, take) -> Held { key, revision, lost }
  */
+
 import { type Clock, sleep, type Timer } from '../runtime/clock.js';
 import { GrpcCode } from '../wire/errors.js';
-import { callNames, callOptionNames, checkOptions, optionNames } from './arguments.js';
+import { CALL_OPTIONS, CALL_RULES, checkOptions, optionRules } from './arguments.js';
 import { traced } from './call.js';
 import { type CallOptions, clockOf, EtcdError } from './channel.js';
 import { decodeText, inspectCustom, inspected, jsonOf, shownBytes } from './display.js';
@@ -14,6 +15,7 @@ import { ClosedError, LeaseLostError } from './errors.js';
 import { type LeaseRef, leaseIdOf } from './kv-requests.js';
 import { Lease } from './lease.js';
 import { leave, type Place, type QueueClient, readOwn, untilDeleted, type WireHeader } from './queue.js';
+import { LEASE, NON_NEGATIVE_INTEGER, orNull } from './rules.js';
 import { backoffMs, Scope } from './scope.js';
 
 export interface HoldOptions extends CallOptions {
@@ -23,7 +25,11 @@ export interface HoldOptions extends CallOptions {
   readonly ttlSeconds?: number;
 }
 
-const holdOptionNames = optionNames<HoldOptions>({ lease: true, ttlSeconds: true, ...callNames });
+const HOLD_OPTIONS = optionRules<HoldOptions>({
+  lease: LEASE,
+  ttlSeconds: orNull(NON_NEGATIVE_INTEGER),
+  ...CALL_RULES,
+});
 
 /** A lock or leadership is not held any more: its key was deleted by someone else. */
 export class OwnershipLostError extends EtcdError {
@@ -79,7 +85,7 @@ export async function hold(
   options: HoldOptions,
   take: (lease: bigint, signal: AbortSignal) => Promise<Place>,
 ): Promise<Holding> {
-  checkOptions(options, holdOptionNames);
+  checkOptions(options, HOLD_OPTIONS);
   const clock = clockOf(client.channel);
   const scope = new Scope(clock, options);
   try {
@@ -153,7 +159,7 @@ export class Held {
   }
 
   async #release(options: CallOptions): Promise<void> {
-    checkOptions(options, callOptionNames);
+    checkOptions(options, CALL_OPTIONS);
     this.#guard.end();
     const { client, place, session } = this.holding;
     if (session.isOwn) return session.close(options);

@@ -1,20 +1,34 @@
 /**
  * The KV calls' options, and their requests encoded.
  */
+
 import { SortOrder, SortTarget } from '../wire/kv.js';
 import { ProtoWriter } from '../wire/proto.js';
-import { type Bytes, callNames, checkBytes, optionNames, wrong } from './arguments.js';
+import { CALL_RULES, checkArgument, invalidArgument, optionRules } from './arguments.js';
 import type { CallOptions } from './channel.js';
 import { boundsOf, type Range } from './ranges.js';
+import {
+  BOOLEAN,
+  BYTES,
+  type Bytes,
+  isBytes,
+  isObject,
+  LEASE,
+  mustBe,
+  NON_NEGATIVE_INTEGER,
+  oneOf,
+  orNull,
+  UNCHECKED,
+  UPPER_BOUND,
+} from './rules.js';
 
 /** A lease, or its id. */
 export type LeaseRef = bigint | { readonly id: bigint };
 
 /** Throws TypeError for what is no lease. */
 export function leaseIdOf(lease: LeaseRef): bigint {
-  const id = typeof lease === 'object' && lease !== null ? lease.id : lease;
-  if (typeof id !== 'bigint') throw wrong('lease', 'a lease or its id (a bigint)', lease);
-  return id;
+  checkArgument(lease, 'lease', LEASE);
+  return typeof lease === 'bigint' ? lease : lease.id;
 }
 
 /** How a key is put; the same alone and in a transaction. */
@@ -60,24 +74,6 @@ export interface GetOptions extends GetSettings, CallOptions {}
 export interface RangeOptions extends RangeSettings, CallOptions {}
 export interface DeleteOptions extends DeleteSettings, CallOptions {}
 
-const putNames = { lease: true, previous: true, ignoreValue: true, ignoreLease: true } as const;
-const rangeNames = {
-  ...{ revision: true, serializable: true, limit: true, sortBy: true, descending: true },
-  ...{ keysOnly: true, countOnly: true },
-  ...{ minModRevision: true, maxModRevision: true, minCreateRevision: true, maxCreateRevision: true },
-} as const;
-const deleteNames = { previous: true } as const;
-
-/** The options of the calls, and of the same operations in a transaction. */
-export const putOptionNames = optionNames<PutOptions>({ ...putNames, ...callNames });
-export const rangeOptionNames = optionNames<RangeOptions>({ ...rangeNames, ...callNames });
-export const deleteOptionNames = optionNames<DeleteOptions>({ ...deleteNames, ...callNames });
-export const operationNames = {
-  put: optionNames<{ put: Bytes; value: Bytes } & PutSettings>({ put: true, value: true, ...putNames }),
-  get: optionNames<{ get: Range } & RangeSettings>({ get: true, ...rangeNames }),
-  delete: optionNames<{ delete: Range } & DeleteSettings>({ delete: true, ...deleteNames }),
-} as const;
-
 const SORT_TARGETS = {
   key: SortTarget.Key,
   version: SortTarget.Version,
@@ -86,11 +82,57 @@ const SORT_TARGETS = {
   value: SortTarget.Value,
 } as const;
 
+/** The rule for a boolean option. */
+export const FLAG = orNull(BOOLEAN);
+/** The rule for an option that is a revision. */
+export const REVISION = orNull(NON_NEGATIVE_INTEGER);
+/** The rule for an option that is a limit or a maximum. */
+export const LIMIT = orNull(UPPER_BOUND);
+
+const PUT_RULES = { lease: orNull(LEASE), previous: FLAG, ignoreValue: FLAG, ignoreLease: FLAG } as const;
+const RANGE_RULES = {
+  revision: REVISION,
+  serializable: FLAG,
+  limit: LIMIT,
+  sortBy: orNull(oneOf(Object.keys(SORT_TARGETS))),
+  descending: FLAG,
+  keysOnly: FLAG,
+  countOnly: FLAG,
+  minModRevision: REVISION,
+  maxModRevision: LIMIT,
+  minCreateRevision: REVISION,
+  maxCreateRevision: LIMIT,
+} as const;
+const DELETE_RULES = { previous: FLAG } as const;
+
+/** The options of the calls, and of the same operations in a transaction. */
+export const PUT_OPTIONS = optionRules<PutOptions>({ ...PUT_RULES, ...CALL_RULES });
+export const RANGE_OPTIONS = optionRules<RangeOptions>({ ...RANGE_RULES, ...CALL_RULES });
+export const GET_OPTIONS = optionRules<RangeOptions>({
+  ...RANGE_RULES,
+  countOnly: value => (value === true ? 'makes get() return nothing; use getAll() and read its count' : FLAG(value)),
+  ...CALL_RULES,
+});
+export const DELETE_OPTIONS = optionRules<DeleteOptions>({ ...DELETE_RULES, ...CALL_RULES });
+export const OPERATION_OPTIONS = {
+  put: optionRules<{ put: Bytes; value: Bytes } & PutSettings>({ put: UNCHECKED, value: UNCHECKED, ...PUT_RULES }),
+  get: optionRules<{ get: Range } & RangeSettings>({ get: UNCHECKED, ...RANGE_RULES }),
+  delete: optionRules<{ delete: Range } & DeleteSettings>({ delete: UNCHECKED, ...DELETE_RULES }),
+} as const;
+
 const NONE = {};
 
 export function encodePut(key: Bytes, value: Bytes, settings: PutSettings | undefined): Uint8Array {
   writePut(scratch.reset(), key, value, settings);
   return scratch.finish();
+}
+
+/** Encodes the read of one key. Rejects a range, of which only the first key would be returned. */
+export function encodeGet(key: Bytes, settings: GetSettings | undefined): Uint8Array {
+  if (isBytes(key)) return encodeRange(key, settings);
+  const isRange = isObject(key) && ('prefix' in key || 'from' in key);
+  const problem = isRange ? mustBe('a string or Uint8Array', key, 'use getAll() to read a range') : BYTES(key);
+  throw invalidArgument(`key ${problem}`);
 }
 
 export function encodeRange(range: Range, settings: RangeSettings | undefined): Uint8Array {
@@ -107,7 +149,7 @@ export function writePut(writer: ProtoWriter, key: Bytes, value: Bytes, settings
   writeBytes(writer, 1, key, 'key');
   writeBytes(writer, 2, value, 'value');
   if (settings === undefined) return;
-  writer.bigint64Field(3, leaseIdOf(settings.lease ?? 0n));
+  if (settings.lease != null) writer.bigint64Field(3, leaseIdOf(settings.lease));
   writer.boolField(4, settings.previous ?? false);
   writer.boolField(5, settings.ignoreValue ?? false);
   writer.boolField(6, settings.ignoreLease ?? false);
@@ -144,8 +186,7 @@ function writeBounds(writer: ProtoWriter, range: Range): void {
 
 function writeBytes(writer: ProtoWriter, field: number, text: Bytes, argument: string): void {
   if (typeof text === 'string') return writer.stringField(field, text);
-  checkBytes(text, argument);
-  writer.bytesField(field, text);
+  writer.bytesField(field, checkArgument(text, argument, BYTES));
 }
 
 const scratch = new ProtoWriter();

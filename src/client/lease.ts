@@ -11,17 +11,19 @@
  * the reason, when the server does not know the lease any more, when it could not be renewed for its whole TTL, and
  * when it was revoked here. It is a signal: pass it to whatever must not go on without the lease.
  */
+
 import { GrpcCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
 import { decode, encode } from '../wire/schema.js';
-import { callNames, callOptionNames, checkOptions, optionNames, wrong } from './arguments.js';
+import { CALL_OPTIONS, CALL_RULES, checkOptions, invalidOption, optionRules } from './arguments.js';
 import { call, noRequest, nothing, traced } from './call.js';
 import type { CallOptions, Channel } from './channel.js';
 import { EtcdError } from './channel.js';
 import { decodeText, withJson, withText } from './display.js';
 import { LeaseLostError } from './errors.js';
 import type { LeaseKeeper } from './keep-alive.js';
-import { type LeaseRef, leaseIdOf } from './kv-requests.js';
+import { FLAG, type LeaseRef, leaseIdOf } from './kv-requests.js';
+import { ID, NON_NEGATIVE_INTEGER, orNull } from './rules.js';
 
 export interface LeaseSettings {
   /** How long keys outlive the last renewal; servers raise what is less than some seconds. */
@@ -52,8 +54,13 @@ export interface LeaseTimeToLive {
   readonly keyBytes: readonly Uint8Array[];
 }
 
-const leaseOptionNames = optionNames<LeaseOptions>({ ttlSeconds: true, id: true, ...callNames });
-const timeToLiveOptionNames = optionNames<TimeToLiveOptions>({ keys: true, ...callNames });
+const LEASE_OPTIONS = optionRules<LeaseOptions>({
+  ttlSeconds: NON_NEGATIVE_INTEGER,
+  // The caller chooses this id, so a number can hold it.
+  id: orNull(value => (Number.isSafeInteger(value) ? undefined : ID(value))),
+  ...CALL_RULES,
+});
+const TIME_TO_LIVE_OPTIONS = optionRules<TimeToLiveOptions>({ keys: FLAG, ...CALL_RULES });
 
 export function grantLease(channel: Channel, options: LeaseOptions): Promise<LeaseGrant> {
   return call(channel, Method.LeaseGrant, options, {
@@ -62,13 +69,13 @@ export function grantLease(channel: Channel, options: LeaseOptions): Promise<Lea
       const { ID: id, TTL: ttl } = decode('etcdserverpb.LeaseGrantResponse', response);
       return withJson({ id, ttlSeconds: Number(ttl) });
     },
-    options: leaseOptionNames,
+    options: LEASE_OPTIONS,
   });
 }
 
 function ttlOf(options: LeaseOptions | undefined): number {
   const ttlSeconds = options?.ttlSeconds;
-  if (typeof ttlSeconds !== 'number') throw wrong('ttlSeconds', 'a number', ttlSeconds);
+  if (ttlSeconds === undefined) throw invalidOption('ttlSeconds is required; pass { ttlSeconds: 10 }, for example');
   return ttlSeconds;
 }
 
@@ -97,7 +104,7 @@ export function leaseTimeToLive(
         keyBytes: keys,
       });
     },
-    options: timeToLiveOptionNames,
+    options: TIME_TO_LIVE_OPTIONS,
   });
 }
 
@@ -170,7 +177,7 @@ export class Lease implements AsyncDisposable {
   }
 
   async #revoke(options: CallOptions | undefined): Promise<void> {
-    checkOptions(options, callOptionNames);
+    checkOptions(options, CALL_OPTIONS);
     const wasKeptAlive = this.#isKeptAlive;
     if (wasKeptAlive) this.#keeper.drop(this.id);
     this.#lose('it was revoked');

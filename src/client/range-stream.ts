@@ -10,10 +10,10 @@ import { keyBehind } from '../base/bytes.js';
 import { GrpcCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
 import { ProtoReader } from '../wire/proto.js';
-import { callNames, checkOptions, optionNames } from './arguments.js';
+import { CALL_RULES, checkOptions, optionRules } from './arguments.js';
 import { atCaller } from './call.js';
 import { type CallOptions, type Channel, clockOf, EtcdError } from './channel.js';
-import { encodeRange, type GetSettings } from './kv-requests.js';
+import { encodeRange, FLAG, type GetSettings, LIMIT, REVISION } from './kv-requests.js';
 import { boundsOf, type Range } from './ranges.js';
 import { type KeyValue, type RangeResult, readRangeResult } from './results.js';
 import { Scope } from './scope.js';
@@ -26,12 +26,12 @@ export interface RangeStreamOptions extends GetSettings, CallOptions {
   readonly keysOnly?: boolean;
 }
 
-const streamOptionNames = optionNames<RangeStreamOptions>({
-  ...callNames,
-  revision: true,
-  serializable: true,
-  limit: true,
-  keysOnly: true,
+const STREAM_OPTIONS = optionRules<RangeStreamOptions>({
+  ...CALL_RULES,
+  revision: REVISION,
+  serializable: FLAG,
+  limit: LIMIT,
+  keysOnly: FLAG,
 });
 
 /** Keys of the first page, and bytes from which on pages do not grow any more. */
@@ -46,7 +46,7 @@ export async function* streamRange(
   range: Range,
   options: RangeStreamOptions = {},
 ): AsyncGenerator<KeyValue, void> {
-  checkOptions(options, streamOptionNames);
+  checkOptions(options, STREAM_OPTIONS);
   try {
     let isBegun = false;
     try {

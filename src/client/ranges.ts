@@ -7,22 +7,21 @@
  *   { from: 'a' }             every key >= a             range_end = one zero byte
  */
 import { EMPTY_BYTES, utf8Encode } from '../base/bytes.js';
-import { type Bytes, checkBytes, checkOptions, isBytes, type OptionNames, wrong } from './arguments.js';
+import { checkArgument, checkProperties, invalidArgument, isRecord, optionRules } from './arguments.js';
+import { BYTES, type Bytes, isBytes, mustBe, UNCHECKED } from './rules.js';
 
-export type { Bytes } from './arguments.js';
+export type { Bytes } from './rules.js';
 
 export type Range = Bytes | { readonly prefix: Bytes } | { readonly from: Bytes; readonly to?: Bytes };
 
 const ZERO = new Uint8Array(1);
 
-const prefixNames: OptionNames = new Set(['prefix']);
-const fromNames: OptionNames = new Set(['from', 'to']);
+const RANGE_PROPERTIES = optionRules({ prefix: UNCHECKED, from: UNCHECKED, to: UNCHECKED });
 
 /** The bytes of an argument; throws TypeError when it is neither text nor bytes. */
 export function toBytes(text: Bytes, argument: string): Uint8Array {
   if (typeof text === 'string') return utf8Encode(text);
-  checkBytes(text, argument);
-  return text;
+  return checkArgument(text, argument, BYTES);
 }
 
 /**
@@ -34,15 +33,18 @@ export function boundsOf(
   argument = 'range',
 ): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
   if (isBytes(range)) return { key: toBytes(range, argument), rangeEnd: EMPTY_BYTES };
-  if (typeof range !== 'object' || range === null) {
-    throw wrong(argument, 'a key (text or bytes), { prefix } or { from, to }', range);
+  if (!isRecord(range)) {
+    throw invalidArgument(`${argument} ${mustBe('a key (a string or Uint8Array), { prefix } or { from, to }', range)}`);
   }
+  checkProperties(range, argument, RANGE_PROPERTIES);
   if ('prefix' in range) {
-    checkOptions(range, prefixNames, `${argument} property`);
+    const { from, to } = range as { readonly from?: unknown; readonly to?: unknown };
+    if (from !== undefined || to !== undefined) {
+      throw invalidArgument(`${argument} cannot combine prefix with from or to; use { prefix } or { from, to }`);
+    }
     const prefix = toBytes(range.prefix, `${argument}.prefix`);
     return { key: prefix.length === 0 ? ZERO : prefix, rangeEnd: prefixEnd(prefix) };
   }
-  checkOptions(range, fromNames, `${argument} property`);
   const from = toBytes(range.from, `${argument}.from`);
   const rangeEnd = range.to === undefined ? ZERO : toBytes(range.to, `${argument}.to`);
   return { key: from.length === 0 ? ZERO : from, rangeEnd };

@@ -18,7 +18,7 @@ import { allowManyListeners } from '../runtime/signals.js';
 import { EtcdErrorCode, GrpcCode } from '../wire/errors.js';
 import { Method, methodByNumber } from '../wire/methods.js';
 import { decode, encode } from '../wire/schema.js';
-import { checkOptions, optionNames, textOf, wrong } from './arguments.js';
+import { invalidArgument } from './arguments.js';
 import {
   type CallOptions,
   type Channel,
@@ -28,34 +28,12 @@ import {
   type StreamListener,
   type StreamOptions,
 } from './channel.js';
-import { Endpoint, parseAddress, type TlsOptions } from './endpoint.js';
+import { type ConnectOptions, checkConnectOptions, endpointsOf } from './connect-options.js';
+import { Endpoint, parseAddress } from './endpoint.js';
 import { ClosedError, tableError } from './errors.js';
 import { Login, noToken } from './login.js';
 import { RemoteStream } from './remote-stream.js';
 import { backoffMs, orAborted, Scope } from './scope.js';
-
-export interface ConnectOptions {
-  /** `host:port`, `http://host:port` or `https://host:port`; the first that takes connections is used. */
-  readonly endpoints: string | readonly string[];
-  /**
-   * TLS for all endpoints but those that say `http://`; `https://` alone asks for it with the system's authorities.
-   */
-  readonly tls?: TlsOptions;
-  /** Whom to log in as, where auth is on; the password is kept for the next login. */
-  readonly username?: string;
-  readonly password?: string;
-  /** How long a call looks for a server; default 5000. */
-  readonly connectTimeoutMs?: number;
-}
-
-const connectOptionNames = optionNames<ConnectOptions>({
-  ...{ endpoints: true, tls: true, username: true, password: true, connectTimeoutMs: true },
-});
-const tlsOptionNames = optionNames<TlsOptions & { files: unknown }>({
-  ...{ ca: true, cert: true, key: true, serverName: true, insecureSkipVerify: true },
-  // What `cluster.tls` says beside them.
-  files: true,
-});
 
 const connectTimeoutDefaultMs = 5_000;
 /** No endpoint is waited for less than this before the next is tried. */
@@ -82,7 +60,6 @@ export class RemoteChannel implements Channel {
     this.#options = options;
     this.#connectTimeoutMs = options.connectTimeoutMs ?? connectTimeoutDefaultMs;
     const addresses = endpointsOf(options);
-    if (addresses.length === 0) throw new TypeError('connect: endpoints is empty');
     for (const address of addresses) parseAddress(address);
     allowManyListeners(this.#closing.signal);
     const { username, password = '' } = options;
@@ -213,24 +190,6 @@ export class RemoteChannel implements Channel {
   }
 }
 
-/** Throws TypeError. */
-function checkConnectOptions(options: ConnectOptions): void {
-  if (options === undefined) throw wrong('options', '{ endpoints }', options);
-  checkOptions(options, connectOptionNames);
-  const { endpoints, tls, username, password } = options;
-  if (typeof endpoints !== 'string' && !Array.isArray(endpoints)) {
-    throw wrong('endpoints', 'text, or an array of texts', endpoints);
-  }
-  for (const endpoint of endpoints) textOf(endpoint, 'an endpoint');
-  checkOptions(tls, tlsOptionNames, 'tls option');
-  if (username !== undefined) textOf(username, 'username');
-  if (password !== undefined) textOf(password, 'password');
-}
-
-function endpointsOf({ endpoints }: ConnectOptions): readonly string[] {
-  return typeof endpoints === 'string' ? endpoints.split(',') : endpoints;
-}
-
 async function tokenOf(login: Login | undefined, signal: AbortSignal): Promise<string> {
   const token = login?.token() ?? noToken;
   if (typeof token === 'string') return token;
@@ -244,7 +203,7 @@ async function tokenOf(login: Login | undefined, signal: AbortSignal): Promise<s
 
 function pathOf(method: Method): string {
   const info = methodByNumber(method);
-  if (info === undefined) throw new TypeError(`no method has the number ${method}`);
+  if (info === undefined) throw invalidArgument(`no method has the number ${method}`);
   return info.path;
 }
 

@@ -8,7 +8,7 @@
 import { EMPTY_BYTES } from '../base/bytes.js';
 import { Method } from '../wire/methods.js';
 import { decode } from '../wire/schema.js';
-import { callOptionNames, checkOptions } from './arguments.js';
+import { CALL_OPTIONS, checkOptions } from './arguments.js';
 import { atCaller } from './call.js';
 import type { CallOptions, Channel } from './channel.js';
 import { readStream } from './server-stream.js';
@@ -23,7 +23,7 @@ export interface SnapshotPiece {
 
 /** Asks for a snapshot and yields it. Ending the iteration early ends the call. */
 export async function* readSnapshot(channel: Channel, options?: CallOptions): AsyncGenerator<SnapshotPiece, void> {
-  checkOptions(options, callOptionNames);
+  checkOptions(options, CALL_OPTIONS);
   try {
     for await (const message of readStream(channel, Method.Snapshot, EMPTY_BYTES, options)) {
       const { blob, remaining_bytes: remaining, version } = decode('etcdserverpb.SnapshotResponse', message);

@@ -10,13 +10,13 @@
 
 import { ProtoReader, ProtoWriter, WireType } from '../wire/proto.js';
 import { CompareResult, CompareTarget } from '../wire/txn.js';
-import { type Bytes, checkOptions, type OptionNames, optionNames, within, wrong } from './arguments.js';
+import { checkOptions, checkProperties, invalidArgument, isRecord, optionRules, within } from './arguments.js';
 import { iterable } from './display.js';
 import {
   type DeleteSettings,
   type LeaseRef,
   leaseIdOf,
-  operationNames,
+  OPERATION_OPTIONS,
   type PutSettings,
   type RangeSettings,
   writeDelete,
@@ -33,6 +33,7 @@ import {
   readRangeResult,
   readRevision,
 } from './results.js';
+import { ARRAY, BYTES, type Bytes, INTEGER, isThenable, LEASE, mustBe, oneOf, orNull, UNCHECKED } from './rules.js';
 
 /** A key (or every key of a range) against one operand; `is` defaults to '='. A missing key has version 0. */
 export type Comparison = { readonly key: Range; readonly is?: '=' | '!=' | '<' | '>' } & (
@@ -77,10 +78,20 @@ const RESULTS = {
   '>': CompareResult.Greater,
 } as const;
 
-const transactionNames = optionNames<Transaction>({ compare: true, success: true, failure: true });
-const innerNames: OptionNames = new Set(['txn']);
-const operands = ['version', 'createRevision', 'modRevision', 'value', 'lease'] as const;
-const comparisonNames: OptionNames = new Set(['key', 'is', ...operands]);
+const TRANSACTION_PROPERTIES = optionRules<Transaction>({ compare: ARRAY, success: ARRAY, failure: ARRAY });
+const NESTED_TXN_OPTIONS = optionRules({ txn: UNCHECKED });
+const OPERAND_RULES = { version: INTEGER, createRevision: INTEGER, modRevision: INTEGER, value: BYTES, lease: LEASE };
+const OPERANDS = Object.keys(OPERAND_RULES) as readonly Operand[];
+const COMPARISON_PROPERTIES = optionRules({
+  key: UNCHECKED,
+  is: orNull(oneOf(Object.keys(RESULTS))),
+  ...OPERAND_RULES,
+});
+
+type Operand = keyof typeof OPERAND_RULES;
+type Operands = Readonly<
+  Record<'version' | 'createRevision' | 'modRevision', number> & { value: Bytes; lease: LeaseRef }
+>;
 
 const scratch = new ProtoWriter();
 
@@ -91,8 +102,7 @@ export function encodeTxn(transaction: Transaction): Uint8Array {
 }
 
 function writeTxn(writer: ProtoWriter, transaction: Transaction): void {
-  if (typeof transaction !== 'object' || transaction === null) throw wrong('transaction', 'an object', transaction);
-  checkOptions(transaction, transactionNames, 'transaction property');
+  checkProperties(transaction, 'transaction', TRANSACTION_PROPERTIES);
   const { compare = [], success = [], failure = [] } = transaction;
   for (const [at, comparison] of compare.entries()) {
     const start = writer.open(1);
@@ -108,30 +118,41 @@ function writeTxn(writer: ProtoWriter, transaction: Transaction): void {
 }
 
 function writeComparison(writer: ProtoWriter, comparison: Comparison): void {
-  checkOptions(comparison, comparisonNames, 'comparison property');
+  checkProperties(comparison, 'comparison', COMPARISON_PROPERTIES);
   const { key, rangeEnd } = boundsOf(comparison.key, 'key');
-  const result = RESULTS[comparison.is ?? '='];
-  if (result === undefined) throw new TypeError(`is must be =, !=, < or >, not ${String(comparison.is)}`);
-  writer.int64Field(1, result);
-  if ('version' in comparison) {
-    writeOperand(writer, CompareTarget.Version, key, 4, comparison.version);
-  } else if ('createRevision' in comparison) {
-    writeOperand(writer, CompareTarget.Create, key, 5, comparison.createRevision);
-  } else if ('modRevision' in comparison) {
-    writeOperand(writer, CompareTarget.Mod, key, 6, comparison.modRevision);
-  } else if ('value' in comparison) {
+  const operands = comparison as Comparison & Operands;
+  const operand = findOperand(operands);
+  writer.int64Field(1, RESULTS[comparison.is ?? '=']);
+  if (operand === 'version') {
+    writeOperand(writer, CompareTarget.Version, key, 4, operands.version);
+  } else if (operand === 'createRevision') {
+    writeOperand(writer, CompareTarget.Create, key, 5, operands.createRevision);
+  } else if (operand === 'modRevision') {
+    writeOperand(writer, CompareTarget.Mod, key, 6, operands.modRevision);
+  } else if (operand === 'value') {
     writer.int64Field(2, CompareTarget.Value);
     writer.bytesField(3, key);
-    writer.messageField(7, toBytes(comparison.value, 'value'));
-  } else if ('lease' in comparison) {
+    writer.messageField(7, toBytes(operands.value, 'value'));
+  } else {
     writer.int64Field(2, CompareTarget.Lease);
     writer.bytesField(3, key);
     writer.tag(8, WireType.Varint);
-    writer.bigint64(leaseIdOf(comparison.lease));
-  } else {
-    throw new TypeError(`there is nothing to compare with: add one of ${operands.join(', ')}`);
+    writer.bigint64(leaseIdOf(operands.lease));
   }
   writer.bytesField(64, rangeEnd);
+}
+
+/** Returns the name of the comparison's operand. Throws unless exactly one is defined. */
+function findOperand(comparison: Partial<Operands>): Operand {
+  const [operand, second] = OPERANDS.filter(name => comparison[name] !== undefined);
+  if (second !== undefined) {
+    throw invalidArgument(`a comparison cannot have both ${operand} and ${second}; write one comparison for each`);
+  }
+  if (operand !== undefined) return operand;
+  const missing = OPERANDS.find(name => name in comparison);
+  if (missing === undefined) throw invalidArgument(`a comparison needs an operand; add one of ${OPERANDS.join(', ')}`);
+  const remedy = missing === 'value' || missing === 'lease' ? 'version: 0' : `${missing}: 0`;
+  throw invalidArgument(`${missing} is undefined; to test that a key does not exist, compare with ${remedy}`);
 }
 
 /** A oneof's member is written even when zero. */
@@ -143,31 +164,40 @@ function writeOperand(writer: ProtoWriter, target: number, key: Uint8Array, fiel
 }
 
 function writeOperation(writer: ProtoWriter, branch: number, operation: Operation): void {
+  if (!isRecord(operation)) throw invalidOperation(operation);
   const outer = writer.open(branch);
   if ('put' in operation) {
-    checkOptions(operation, operationNames.put);
+    checkOptions(operation, OPERATION_OPTIONS.put);
     const start = writer.open(2);
     writePut(writer, operation.put, operation.value, operation);
     writer.close(start);
   } else if ('get' in operation) {
-    checkOptions(operation, operationNames.get);
+    checkOptions(operation, OPERATION_OPTIONS.get);
     const start = writer.open(1);
     writeRange(writer, operation.get, operation);
     writer.close(start);
   } else if ('delete' in operation) {
-    checkOptions(operation, operationNames.delete);
+    checkOptions(operation, OPERATION_OPTIONS.delete);
     const start = writer.open(3);
     writeDelete(writer, operation.delete, operation);
     writer.close(start);
   } else if ('txn' in operation) {
-    checkOptions(operation, innerNames);
+    checkOptions(operation, NESTED_TXN_OPTIONS);
     const start = writer.open(4);
     writeTxn(writer, operation.txn);
     writer.close(start);
   } else {
-    throw wrong('an operation', '{ put, value }, { get }, { delete } or { txn }', operation);
+    throw invalidOperation(operation);
   }
   writer.close(outer);
+}
+
+function invalidOperation(operation: unknown): TypeError {
+  const expected = '{ put, value }, { get }, { delete } or { txn }';
+  // Awaiting `client.put(...)` here would run it outside the transaction.
+  if (isThenable(operation)) return invalidArgument(`an operation must be ${expected}, not the Promise of a call`);
+  if (isRecord(operation)) return invalidArgument(`an operation must be ${expected}; add one of these properties`);
+  return invalidArgument(`an operation ${mustBe(expected, operation)}`);
 }
 
 export function decodeTxnResult(response: Uint8Array): TxnResult {

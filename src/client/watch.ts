@@ -18,16 +18,19 @@
  * is slow stops the stream once the queue holds `queueBytesMax`; what it has not read waits in the server's store.
  * The end: the caller's (cancel, signal), or an error: CompactedError when the history after `next` is gone.
  */
+
 import type { Timer } from '../runtime/clock.js';
 import { GrpcCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
-import { callNames, checkOptions, optionNames } from './arguments.js';
+import { CALL_RULES, checkOptions, optionRules } from './arguments.js';
 import { atCaller } from './call.js';
-import { type CallOptions, type Channel, type ClientStream, clockOf, type EtcdError } from './channel.js';
+import { type CallOptions, type Channel, type ClientStream, clockOf, EtcdError } from './channel.js';
 import { withJson } from './display.js';
-import { ClosedError } from './errors.js';
+import { ClosedError, fromDecodeError } from './errors.js';
+import { FLAG, REVISION } from './kv-requests.js';
 import { boundsOf, type Range } from './ranges.js';
 import type { ResponseHeader } from './results.js';
+import { BOOLEAN, oneOf } from './rules.js';
 import { backoffMs, Scope } from './scope.js';
 import {
   cancelError,
@@ -44,9 +47,14 @@ export interface WatchOptions extends WatchSettings, CallOptions {
   readonly requireLeader?: boolean;
 }
 
-const watchOptionNames = optionNames<WatchOptions>({
-  ...{ startRevision: true, previous: true, filter: true, progressNotify: true, fragment: true },
-  ...{ requireLeader: true, ...callNames },
+const WATCH_OPTIONS = optionRules<WatchOptions>({
+  startRevision: REVISION,
+  previous: FLAG,
+  filter: oneOf(['noPut', 'noDelete']),
+  progressNotify: FLAG,
+  fragment: FLAG,
+  requireLeader: BOOLEAN,
+  ...CALL_RULES,
 });
 
 /** The changes of one or several revisions, whole; or, without any, the word that there are none up to `revision`. */
@@ -97,7 +105,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   #readers: (() => void)[] = [];
 
   constructor(channel: Channel, range: Range, options: WatchOptions) {
-    checkOptions(options, watchOptionNames);
+    checkOptions(options, WATCH_OPTIONS);
     // What is no range is refused here, before anything is opened.
     boundsOf(range);
     this.#channel = channel;
@@ -188,7 +196,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     try {
       response = decodeWatchResponse(bytes);
     } catch (error) {
-      return this.#finish(error as Error);
+      return this.#finish(fromDecodeError(error) as Error);
     }
     const { header } = response;
     if (response.isCanceled) return this.#refused(cancelError(response));
@@ -302,7 +310,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     this.#scope.end();
     this.#stream?.cancel();
     this.#stream = undefined;
-    this.#rejectCreated(failure ?? new Error('the watch was cancelled before it was created'));
+    this.#rejectCreated(failure ?? new EtcdError(GrpcCode.Canceled, 'the watch was cancelled before it was created'));
     this.#wakeReaders();
   }
 

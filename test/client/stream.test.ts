@@ -34,7 +34,9 @@ async function tryStreams(client: EtcdClient): Promise<void> {
   assert.deepEqual(seen, keys, 'what is deleted meanwhile is still there');
   assert.deepEqual(await keysOf(client, { prefix: 'users/' }, { revision }), keys);
 
-  await assert.rejects(client.stream('a', { sortBy: 'key' } as RangeStreamOptions).next(), /there is no option sortBy/);
+  await assert.rejects(client.stream('a', { sortBy: 'key' } as RangeStreamOptions).next(), {
+    code: 'KVORUM_INVALID_OPTION',
+  });
   const leaving = AbortSignal.abort(new Error('enough'));
   await assert.rejects(client.stream('other', { signal: leaving }).next(), /enough/);
   await assert.rejects(client.stream('other', { revision: revision + 99 }).next(), /future revision/);

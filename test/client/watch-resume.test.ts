@@ -152,7 +152,10 @@ test('ends for good: compaction, refusals, a closed client, a message that is no
       stream => stream.listener.end(new EtcdError(GrpcCode.Unauthenticated, 'etcdserver: invalid auth token')),
       error => error.message === 'etcdserver: invalid auth token',
     ],
-    [stream => stream.listener.message(Uint8Array.of(0x5a, 0x7f)), error => error.message === 'unexpected EOF'],
+    [
+      stream => stream.listener.message(Uint8Array.of(0x5a, 0x7f)),
+      error => error instanceof EtcdError && error.code === GrpcCode.Internal,
+    ],
   ];
   for (const [end, check] of ends) {
     const { watch, stream, batches } = await open();

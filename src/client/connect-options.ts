@@ -1,0 +1,91 @@
+/** The options of `connect()` and their validation. */
+import { checkOptions, invalidOption, isRecord, optionRules } from './arguments.js';
+import { BOOLEAN, DURATION, isBytes, isObject, mustBe, orNull, type Rule, STRING, UNCHECKED } from './rules.js';
+
+/** The TLS settings of a client. Certificates and keys are PEM, as a string or as bytes. */
+export interface TlsOptions {
+  /** The certificate authorities to trust. By default, those that Node.js trusts. */
+  readonly ca?: string | Uint8Array;
+  /** The client's certificate, for servers that require one. Needs `key`. */
+  readonly cert?: string | Uint8Array;
+  /** The private key of `cert`. */
+  readonly key?: string | Uint8Array;
+  /** The name that the server's certificate must have. By default, the endpoint's host. */
+  readonly serverName?: string;
+  /** Accepts any server certificate. For tests only: the server is not authenticated. */
+  readonly insecureSkipVerify?: boolean;
+}
+
+/** The options of `connect()`. */
+export interface ConnectOptions {
+  /** `host:port`, `http://host:port`, `https://host:port` or `unix:///path`. The first reachable one is used. */
+  readonly endpoints: string | readonly string[];
+  /** Enables TLS for all endpoints except those with `http://`. Without it, `https://` uses the default settings. */
+  readonly tls?: TlsOptions;
+  /** The user to log in as, if authentication is enabled. */
+  readonly username?: string;
+  /** The password of `username`. The client keeps it, to log in again when its token expires. */
+  readonly password?: string;
+  /**
+   * How long a call tries to reach a server.
+   *
+   * @default 5000
+   */
+  readonly connectTimeoutMs?: number;
+}
+
+const ENDPOINTS: Rule = value => {
+  if (typeof value === 'string') return undefined;
+  if (!Array.isArray(value)) return mustBe('a string or an array of strings', value);
+  if (value.length === 0) return 'is empty; add at least one host:port';
+  const invalid = value.findIndex(endpoint => typeof endpoint !== 'string');
+  if (invalid === -1) return undefined;
+  const advice = isObject(value[invalid]) && 'endpoint' in value[invalid] ? 'pass its endpoint property' : '';
+  return `at index ${invalid} ${mustBe('a string such as host:port', value[invalid], advice)}`;
+};
+
+const PEM: Rule = value => {
+  if (!isBytes(value)) return mustBe('PEM as a string or Uint8Array', value);
+  const isPem = typeof value !== 'string' || value === '' || value.includes('-----BEGIN');
+  return isPem ? undefined : 'is not PEM; pass the content of the file, not its path';
+};
+
+const CONNECT_OPTIONS = optionRules<ConnectOptions>({
+  endpoints: ENDPOINTS,
+  tls: UNCHECKED,
+  username: STRING,
+  password: STRING,
+  connectTimeoutMs: orNull(DURATION),
+});
+
+const TLS_OPTIONS = optionRules<TlsOptions & { files: unknown }>({
+  ca: PEM,
+  cert: PEM,
+  key: PEM,
+  serverName: STRING,
+  insecureSkipVerify: orNull(BOOLEAN),
+  // `cluster.tls` has this property too, and can be passed as it is.
+  files: UNCHECKED,
+});
+
+/** Throws a TypeError for invalid options. The syntax of the endpoints is checked when they are parsed. */
+export function checkConnectOptions(options: ConnectOptions): void {
+  if (!isRecord(options)) {
+    throw invalidOption(`options ${mustBe('an object', options, "write connect({ endpoints: 'host:port' })")}`);
+  }
+  checkOptions(options, CONNECT_OPTIONS);
+  const { endpoints, tls, username, password = '' } = options;
+  if (endpoints === undefined) throw invalidOption("endpoints is required; write connect({ endpoints: 'host:port' })");
+  if (username === undefined && password !== '') throw invalidOption('password needs a username; add one');
+  if (tls === undefined) return;
+  if (!isRecord(tls)) throw invalidOption(`tls ${mustBe('an object', tls, 'use {} for the defaults, or omit it')}`);
+  checkOptions(tls, TLS_OPTIONS, 'tls option');
+  if ((tls.cert === undefined) !== (tls.key === undefined)) {
+    throw invalidOption(`tls.cert and tls.key must be given together; add ${tls.cert === undefined ? 'cert' : 'key'}`);
+  }
+}
+
+/** Returns the endpoints as a list. */
+export function endpointsOf({ endpoints }: ConnectOptions): readonly string[] {
+  return typeof endpoints === 'string' ? endpoints.split(',') : endpoints;
+}
