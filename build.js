@@ -38,7 +38,7 @@ const entries = [
   'src/simulator/index',
   'src/cli/kvorum-etcd',
   'workers/task',
-  ...['index', 'playwright', 'jest-preset', 'jest-setup', 'jest-worker', 'jest-globals'].map(
+  ...['index', 'playwright', 'jest-environment', 'jest-preset', 'jest-setup', 'jest-worker', 'jest-globals'].map(
     name => `src/testing/${name}`,
   ),
 ];

@@ -1,38 +1,53 @@
-/**
- * A cluster for the tests of a file, as new before each of them, in any runner that has hooks:
- *
- *     import { test } from 'node:test';
- *     import { useCluster } from 'kvorum/testing';
- *
- *     const etcd = useCluster();
- *     test('greets', async () => {
- *       await etcd.client.put('greeting', 'hello');
- *     });
- *
- * vitest, Playwright and jest have their own ways: `kvorum/testing/vitest`, `kvorum/testing/playwright`, and jest's preset.
- */
-import type { ClusterOptions } from 'kvorum';
-import { type ClusterFixtures, registerCluster } from './fixtures.js';
-import { type Hooks, runnerHooks } from './hooks.js';
-import { TestCluster } from './test-cluster.js';
+/** `useCluster`: a clean cluster for each test, in node:test, mocha, jest, vitest, or any runner with hooks. */
+import { Fixture } from './core/fixture.js';
+import { checkOptions } from './core/options.js';
+import { ClusterPool } from './core/pool.js';
+import { findGlobalHooks, registerHooks } from './runners/hooks.js';
+import { registerJest } from './runners/jest.js';
+import { registerMocha } from './runners/mocha.js';
+import { registerNodeTest } from './runners/node-test.js';
+import { registerVitest } from './runners/vitest.js';
+import type { ClusterFixtures, FixtureOptions, Hooks } from './types.js';
 
-export type { ClusterFixtures } from './fixtures.js';
-export type { Hook, Hooks, Register } from './hooks.js';
+export type { ClusterFixtures, FixtureOptions, Hook, Hooks, Register } from './types.js';
 
-export interface UseClusterOptions extends ClusterOptions {
-  /** Of a runner that is neither node:test nor has its hooks as globals. */
+/** The options of {@link useCluster}. */
+export interface UseClusterOptions extends FixtureOptions {
+  /** The hooks of a runner that `useCluster` does not detect. Its tests must run one at a time. */
   readonly hooks?: Hooks;
 }
 
 /**
- * Registers hooks that start a cluster before the tests of this file, make it as new before each, compare its members and
- * close it at the end. When a test fails, the cluster's log is printed. What is returned can be used from within tests and
- * later hooks.
+ * Gives each test of the current file or `describe` block a clean cluster. Registers hooks that start the cluster, reset
+ * it before each test, print its log when a test fails, and compare its members and close it at the end.
+ *
+ * @param options - The options of `startCluster`, and `setup` for seed data.
+ * @returns Getters for the calling test's values. Read them in tests, and in hooks that are registered later.
+ * @throws A TypeError with the code `KVORUM_INVALID_OPTION` if `setup` or `hooks` is invalid.
+ * @example
+ * const etcd = useCluster({ setup: ({ client }) => client.put('config/mode', 'test') });
+ *
+ * test('reads the mode', async () => {
+ *   assert.equal((await etcd.client.get('config/mode'))?.value, 'test');
+ * });
  */
-export function useCluster({ hooks = runnerHooks(), ...options }: UseClusterOptions = {}): ClusterFixtures {
-  return registerCluster(
-    hooks,
-    () => TestCluster.open(options),
-    cluster => cluster.end(),
-  );
+export function useCluster(options: UseClusterOptions = {}): ClusterFixtures {
+  checkOptions(options);
+  const { hooks, ...rest } = options;
+  const pool = new ClusterPool(rest);
+  const fixture = new Fixture(pool);
+  const close = async (): Promise<void> => {
+    await fixture.finish();
+    await pool.close();
+  };
+  if (hooks !== undefined) registerHooks(hooks, fixture, close);
+  else registerWithCurrentRunner(fixture, close);
+  return fixture.values;
+}
+
+function registerWithCurrentRunner(fixture: Fixture, close: () => Promise<void>): void {
+  if (registerVitest(fixture, close) || registerJest(globalThis, fixture, close)) return;
+  const hooks = findGlobalHooks(globalThis);
+  if (hooks !== undefined) registerHooks(hooks, fixture, close);
+  else if (!registerMocha(fixture, close)) registerNodeTest(fixture, close);
 }

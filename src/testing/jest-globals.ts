@@ -1,14 +1,16 @@
 /**
- * The types of what jest's `preset: 'kvorum'` gives every test: `import 'kvorum/testing/jest'` in one file of the project,
- * or `"types": ["kvorum/testing/jest"]` in its tsconfig.json.
+ * The types of the globals that kvorum's jest preset and environment define. Add `import 'kvorum/testing/jest'` to one
+ * file of the project, or `"types": ["kvorum/testing/jest"]` to its tsconfig.json.
  */
 import type { Cluster, EtcdClient } from 'kvorum';
 
+export type { ClusterFixtures } from './types.js';
+
 declare global {
-  /** As new before each test. */
+  /** The test's cluster. No other test uses it at the same time. */
   const cluster: Cluster;
-  /** With every right, and without sockets. */
+  /** An in-process client with all permissions. It is closed when the test ends. */
   const client: EtcdClient;
-  /** For clients of any kind. */
+  /** The client URLs of the members, for any etcd client. */
   const endpoints: string[];
 }

@@ -1,24 +1,17 @@
 /**
- * Runs before each test file of a jest project with `preset: 'kvorum'`.
+ * Runs in jest's sandbox before each test file, for the preset and for the environment.
  *
- *     jest's worker   kvorum, jest-worker ── one cluster ──┐
- *     each test file  this, and what the tests import      └─> client, cluster, endpoints
- *
- * Tests that import kvorum get the worker's copy: an error of the cluster is then an instance of the class that they know.
+ * jest loads every module again for each file. The cluster has to outlive the file, so this module loads kvorum and
+ * jest-worker.ts outside of the sandbox. Tests that import kvorum get the same copy, and therefore the same error classes.
  */
-import { registerCluster } from './fixtures.js';
-import { runnerHooks } from './hooks.js';
+import { createRequire } from 'node:module';
+import { runInThisContext } from 'node:vm';
 
-declare const jest: { setMock(name: string, module: unknown): void };
+// The sandbox has its own `process`, which in jest 30 returns jest's `createRequire`.
+const realProcess = runInThisContext('process') as NodeJS.Process;
+const requireOutside = realProcess.getBuiltinModule('node:module').createRequire(import.meta.url);
+const requireInside = createRequire(import.meta.url);
 
-// jest's own `require` would load everything anew for each file.
-const { createRequire } = process.getBuiltinModule('node:module');
-const outside = createRequire(import.meta.url);
-const { openTestCluster } = outside('./jest-worker.js') as typeof import('./jest-worker.js');
-jest.setMock('kvorum', outside('../index.js'));
-
-const shared = registerCluster(runnerHooks(), openTestCluster, cluster => cluster.check());
-
-for (const name of ['cluster', 'client', 'endpoints'] as const) {
-  Object.defineProperty(globalThis, name, { configurable: true, get: () => shared[name] });
-}
+const { jest } = requireInside('@jest/globals') as { jest: { setMock(name: string, module: unknown): void } };
+jest.setMock('../index.js', requireOutside('../index.js'));
+(requireOutside('./jest-worker.js') as typeof import('./jest-worker.js')).installGlobals(globalThis, requireInside);

@@ -1,13 +1,56 @@
 /**
- * The cluster of a jest worker. jest gives each test file modules of its own; this one is loaded outside of them, so that
- * all files of a worker share the cluster. It ends with its process.
+ * The cluster of a jest worker, which all its test files share. This module is loaded outside of jest's sandbox. jest
+ * does not announce a worker's last file, so the cluster ends with the process, which also removes its directory.
  */
-import { TestCluster } from './test-cluster.js';
+import { createRequire } from 'node:module';
+import { KvorumError } from 'kvorum';
+import { argumentError } from '../base/errors.js';
+import { Fixture } from './core/fixture.js';
+import { ClusterPool } from './core/pool.js';
+import { FILE_OPTIONS_KEY, type FileOptions } from './jest-options.js';
+import { findGlobalHooks, registerHooks } from './runners/hooks.js';
+import { registerJest } from './runners/jest.js';
+import type { FixtureOptions } from './types.js';
 
-let opened: Promise<TestCluster> | undefined;
+let current: { readonly key: string; readonly pool: ClusterPool } | undefined;
+/** The `require` of the test file that is running. The modules of earlier files have been torn down. */
+let requireInside: NodeJS.Require;
 
-/** Starts it for the first who asks. */
-export function openTestCluster(): Promise<TestCluster> {
-  opened ??= TestCluster.open();
-  return opened;
+/** Registers the hooks of one test file, and defines `cluster`, `client` and `endpoints` in its globals. */
+export function installGlobals(global: object, require: NodeJS.Require): void {
+  requireInside = require;
+  const options = (Reflect.get(global, FILE_OPTIONS_KEY) as FileOptions | undefined) ?? { cluster: {} };
+  const pool = poolFor(options);
+  const fixture = new Fixture(pool);
+  const close = async (): Promise<void> => {
+    await fixture.finish();
+    await pool.check().finally(() => pool.shrink());
+  };
+  if (!registerJest(global, fixture, close)) {
+    const hooks = findGlobalHooks(global);
+    if (hooks === undefined) {
+      throw new KvorumError('KVORUM_UNSUPPORTED_RUNNER', "cannot find jest's hooks; remove the testRunner option");
+    }
+    registerHooks(hooks, fixture, close);
+  }
+  for (const name of ['cluster', 'client', 'endpoints'] as const) {
+    Object.defineProperty(global, name, { configurable: true, get: () => fixture.values[name] });
+  }
+}
+
+/** Returns the worker's pool. A file with other options, from a docblock or another project, replaces it. */
+function poolFor({ cluster, setupPath }: FileOptions): ClusterPool {
+  const key = JSON.stringify([cluster, setupPath]);
+  if (current?.key === key) return current.pool;
+  const setup: FixtureOptions = setupPath === undefined ? {} : { setup: fixtures => loadSetup(setupPath)(fixtures) };
+  current = { key, pool: new ClusterPool({ ...cluster, ...setup }, current?.pool) };
+  return current.pool;
+}
+
+function loadSetup(path: string): NonNullable<FixtureOptions['setup']> {
+  // TypeScript needs the project's transform. JavaScript is left to Node, which also loads ES modules.
+  const loaded = /\.[cm]?tsx?$/.test(path) ? requireInside(path) : createRequire(path)(path);
+  const setup: unknown = loaded?.default ?? loaded;
+  if (typeof setup === 'function') return setup as () => unknown;
+  throw argumentError('KVORUM_INVALID_OPTION', `the setup module ${path} must have a function as its default export`);
 }

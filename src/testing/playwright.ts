@@ -1,12 +1,4 @@
-/**
- * Playwright's `test` with a cluster in hand: one for each worker, as new before each test that asks for it.
- *
- *     import { test } from 'kvorum/testing/playwright';
- *
- *     test('greets', async ({ page, client }) => {
- *       await client.put('greeting', 'hello');
- *     });
- */
+/** Playwright's `test` with the fixtures `cluster`, `client` and `endpoints`. */
 import {
   test as base,
   type PlaywrightTestArgs,
@@ -15,28 +7,56 @@ import {
   type PlaywrightWorkerOptions,
   type TestType,
 } from '@playwright/test';
-import { type ClusterFixtures, startMsMax } from './fixtures.js';
-import { TestCluster } from './test-cluster.js';
+import { checkOptions, HOOK_TIMEOUT_MS } from './core/options.js';
+import { PlaywrightWorker } from './runners/playwright.js';
+import type { ClusterFixtures, FixtureOptions } from './types.js';
 
-/** Playwright's own `test`; its fixtures have `client`, `cluster` and `endpoints`, too. */
-export const test: TestType<
+export type { ClusterFixtures, FixtureOptions } from './types.js';
+
+/** The type of Playwright's `test` with kvorum's fixtures. */
+export type ClusterTest = TestType<
   PlaywrightTestArgs & PlaywrightTestOptions & ClusterFixtures,
   PlaywrightWorkerArgs & PlaywrightWorkerOptions
-> = base.extend<ClusterFixtures, { testCluster: TestCluster }>({
-  testCluster: [
-    // biome-ignore lint/correctness/noEmptyPattern: Playwright reads from the pattern which fixtures are wanted
-    async ({}, use) => {
-      const shared = await TestCluster.open();
-      await use(shared);
-      await shared.end();
-    },
-    { scope: 'worker', timeout: startMsMax },
-  ],
-  cluster: async ({ testCluster }, use, info) => {
-    await testCluster.begin();
-    await use(testCluster.cluster);
-    if (info.status !== info.expectedStatus) process.stderr.write(testCluster.log());
-  },
-  client: async ({ cluster }, use) => await use(cluster.client()),
-  endpoints: async ({ cluster }, use) => await use(cluster.endpoints),
-});
+>;
+
+interface TestFixtures extends ClusterFixtures {
+  readonly kvorumTestMarker: undefined;
+  readonly kvorumSession: ClusterFixtures;
+}
+
+/**
+ * Returns a `test` function whose tests each get a clean cluster. The cluster starts when a test or hook first uses it.
+ *
+ * @param options - The options of `startCluster`, and `setup` for seed data.
+ * @throws A TypeError with the code `KVORUM_INVALID_OPTION` if `setup` is invalid.
+ * @example
+ * const test = createTest({ members: 5, setup: ({ client }) => client.put('config/mode', 'test') });
+ *
+ * test('reads the mode', async ({ client }) => {
+ *   expect((await client.get('config/mode'))?.value).toBe('test');
+ * });
+ */
+export function createTest(options: FixtureOptions = {}): ClusterTest {
+  checkOptions(options);
+  return base.extend<TestFixtures, { kvorumWorker: PlaywrightWorker }>({
+    kvorumWorker: [
+      // biome-ignore lint/correctness/noEmptyPattern: Playwright reads the dependencies from the pattern
+      async ({}, use) => {
+        const worker = new PlaywrightWorker(options);
+        await use(worker);
+        await worker.close();
+      },
+      { scope: 'worker', timeout: HOOK_TIMEOUT_MS },
+    ],
+    // Playwright sets up an automatic fixture for tests, but not for beforeAll and afterAll hooks.
+    kvorumTestMarker: [({ kvorumWorker }, use, info) => kvorumWorker.markTest(info, use), { auto: true }],
+    // A fixture with its own timeout does not count against the test's.
+    kvorumSession: [({ kvorumWorker }, use, info) => kvorumWorker.provide(info, use), { timeout: HOOK_TIMEOUT_MS }],
+    cluster: ({ kvorumSession }, use) => use(kvorumSession.cluster),
+    client: ({ kvorumSession }, use) => use(kvorumSession.client),
+    endpoints: ({ kvorumSession }, use) => use(kvorumSession.endpoints),
+  });
+}
+
+/** A `test` function whose tests each get a clean three-member cluster. {@link createTest} takes options. */
+export const test: ClusterTest = createTest();

@@ -1,6 +1,6 @@
 /**
- * As much of vitest's and Playwright's types as is used here. Neither is installed with kvorum: in a user's project the
- * declarations of this folder speak of the ones that are there.
+ * The parts of vitest's and Playwright's types that this folder uses. Neither package is installed with kvorum. In a
+ * user's project, the published declarations refer to the real ones.
  */
 declare module 'vitest' {
   type Use<Value> = (value: Value) => Promise<void>;
@@ -11,11 +11,12 @@ declare module 'vitest' {
       fixtures: {
         [Name in keyof More]:
           | Fixture<Extra & More, More[Name]>
-          | [Fixture<Extra & More, More[Name]>, { scope: 'worker' }];
+          | [Fixture<Extra & More, More[Name]>, { scope?: 'worker'; auto?: boolean }];
       },
     ): TestAPI<Extra & More>;
   }
   export const test: TestAPI;
+  export function beforeEach(hook: () => void, timeoutMs: number): void;
 }
 
 declare module '@playwright/test' {
@@ -32,17 +33,19 @@ declare module '@playwright/test' {
     readonly browserName: string;
   }
   export interface TestInfo {
+    readonly titlePath: readonly string[];
     readonly status: string | undefined;
     readonly expectedStatus: string;
   }
   type Use<Value> = (value: Value) => Promise<void>;
   type Fixture<Args, Value> = (args: Args, use: Use<Value>, info: TestInfo) => Promise<void>;
+  type WithOptions<Fn> = Fn | [Fn, { scope?: 'worker'; auto?: boolean; timeout?: number }];
   export interface TestType<TestArgs, WorkerArgs> {
     extend<Test extends object, Worker extends object>(
       fixtures: {
-        [Name in keyof Test]: Fixture<TestArgs & WorkerArgs & Test & Worker, Test[Name]>;
+        [Name in keyof Test]: WithOptions<Fixture<TestArgs & WorkerArgs & Test & Worker, Test[Name]>>;
       } & {
-        [Name in keyof Worker]: [Fixture<WorkerArgs & Worker, Worker[Name]>, { scope: 'worker'; timeout: number }];
+        [Name in keyof Worker]: WithOptions<Fixture<WorkerArgs & Worker, Worker[Name]>>;
       },
     ): TestType<TestArgs & Test, WorkerArgs & Worker>;
   }

@@ -1,45 +1,61 @@
-/**
- * vitest's `test` with a cluster in hand: one for each worker, as new before each test that asks for it.
- *
- *     import { test } from 'kvorum/testing/vitest';
- *
- *     test('greets', async ({ client }) => {
- *       await client.put('greeting', 'hello');
- *     });
- */
-import { test as base, type TestAPI } from 'vitest';
-import type { ClusterFixtures } from './fixtures.js';
-import { TestCluster } from './test-cluster.js';
+/** vitest's `test` with the fixtures `cluster`, `client` and `endpoints`. */
+import { test as base, beforeEach, type TestAPI } from 'vitest';
+import { HOOK_TIMEOUT_MS } from './core/options.js';
+import { ClusterPool } from './core/pool.js';
+import { TestSession } from './core/session.js';
+import type { ClusterFixtures, FixtureOptions } from './types.js';
+
+export type { ClusterFixtures, FixtureOptions } from './types.js';
 
 interface Fixtures extends ClusterFixtures {
-  /** The worker's. */
-  readonly testCluster: TestCluster;
+  readonly kvorumPool: ClusterPool;
+  readonly kvorumSession: TestSession;
 }
 
-/** It starts while the file is loaded: the time that a test may take is the test's. */
-let opened: TestCluster | undefined = await TestCluster.open();
+/**
+ * Returns a `test` function whose tests each get a clean cluster. The cluster starts with the first such test.
+ *
+ * @param options - The options of `startCluster`, and `setup` for seed data.
+ * @throws A TypeError with the code `KVORUM_INVALID_OPTION` if `setup` is invalid.
+ * @example
+ * const test = createTest({ members: 5, setup: ({ client }) => client.put('config/mode', 'test') });
+ *
+ * test('reads the mode', async ({ client }) => {
+ *   expect((await client.get('config/mode'))?.value).toBe('test');
+ * });
+ */
+export function createTest(options: FixtureOptions = {}): TestAPI<ClusterFixtures> {
+  const pool = new ClusterPool(options);
+  return base.extend<Fixtures>({
+    kvorumPool: [
+      // vitest may run this once more for each `test.extend()`. Closing a pool twice is harmless.
+      // biome-ignore lint/correctness/noEmptyPattern: vitest reads the dependencies from the pattern
+      async ({}, use) => {
+        await use(pool);
+        await pool.close();
+      },
+      { scope: 'worker' },
+    ],
+    kvorumSession: [
+      async ({ kvorumPool, onTestFailed }, use) => {
+        const session = await TestSession.begin(kvorumPool, { baseline: pool.initial, slot: pool.primary });
+        let log = '';
+        onTestFailed(() => void process.stderr.write(log));
+        await use(session);
+        log = session.log();
+        session.end();
+      },
+      { auto: true },
+    ],
+    cluster: async ({ kvorumSession }, use) => await use(kvorumSession.cluster),
+    client: async ({ kvorumSession }, use) => await use(kvorumSession.client),
+    endpoints: async ({ kvorumSession }, use) => await use(kvorumSession.endpoints),
+  });
+}
 
-/** vitest's own `test`; its context has `client`, `cluster` and `endpoints`, too. */
-export const test: TestAPI<ClusterFixtures> = base.extend<Fixtures>({
-  testCluster: [
-    // biome-ignore lint/correctness/noEmptyPattern: vitest reads from the pattern which fixtures are wanted
-    async ({}, use) => {
-      opened ??= await TestCluster.open();
-      const shared = opened;
-      await use(shared);
-      // Without isolation the next file has this very module.
-      opened = undefined;
-      await shared.end();
-    },
-    { scope: 'worker' },
-  ],
-  cluster: async ({ testCluster, onTestFailed }, use) => {
-    await testCluster.begin();
-    let log = '';
-    onTestFailed(() => process.stderr.write(log));
-    await use(testCluster.cluster);
-    log = testCluster.log();
-  },
-  client: async ({ cluster }, use) => await use(cluster.client()),
-  endpoints: async ({ cluster }, use) => await use(cluster.endpoints),
-});
+/** A `test` function whose tests each get a clean three-member cluster. {@link createTest} takes options. */
+export const test: TestAPI<ClusterFixtures> = createTest();
+
+// vitest sets up automatic fixtures in the first beforeEach hook. The start and the reset of a cluster then count
+// against the timeout of this hook, not against the test's.
+beforeEach(() => {}, HOOK_TIMEOUT_MS);

@@ -142,8 +142,8 @@ test('node:test: useCluster, as ES module and CommonJS', async t => {
 
 test('the types fit: strict, with the declarations checked', async t => {
   const project = await projectOf(t, 'module', ['vitest', 'vitest.mjs'], {
-    'a.mts': `import { test } from 'kvorum/testing/vitest';
-      test('a', async ({ client, cluster, endpoints }) => {
+    'a.mts': `import { createTest } from 'kvorum/testing/vitest';
+      createTest({ members: 1 })('a', async ({ client, cluster, endpoints }) => {
         const text: string | undefined = (await client.get(endpoints[0] ?? ''))?.value;
         const name: string | undefined = cluster.leader()?.name;
         return void [text, name];

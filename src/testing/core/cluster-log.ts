@@ -1,0 +1,65 @@
+/**
+ * Collects the log of a fixture's cluster, so that it can be printed when a test fails.
+ *
+ *     {"level":"info","ts":"2026-01-31T12:00:00.123Z","member":"m1","msg":"became leader","term":2}
+ *     12:00:00.123 info  m1 became leader term=2
+ */
+import { closeSync, fstatSync, mkdtempSync, openSync, readSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { ClusterOptions } from 'kvorum';
+
+/** Only this much of the end of a test's log is printed. */
+const PRINTED_BYTES_MAX = 64 * 1024;
+
+export class ClusterLog {
+  readonly #directory = mkdtempSync(join(tmpdir(), 'kvorum-log-'));
+  readonly #path = join(this.#directory, 'log');
+  readonly #fd = openSync(this.#path, 'a+');
+  #start = 0;
+
+  /** The cluster options that send the log here. */
+  get options(): ClusterOptions {
+    return { logLevel: 'info', logFormat: 'json', logOutputs: [this.#path] };
+  }
+
+  /** Removes the file's name once the cluster has opened it, so that a killed process leaves nothing behind. */
+  unlink(): void {
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  /** Marks the start of a test. */
+  mark(): void {
+    this.#start = fstatSync(this.#fd).size;
+  }
+
+  /** Returns the records since `mark` as text, or an empty string if there are none. */
+  read(): string {
+    const { size } = fstatSync(this.#fd);
+    const start = Math.max(this.#start, size - PRINTED_BYTES_MAX);
+    const bytes = Buffer.alloc(size - start);
+    readSync(this.#fd, bytes, 0, bytes.length, start);
+    const lines = bytes.toString().split('\n').flatMap(formatRecord);
+    return lines.length === 0 ? '' : `Cluster log of the failed test:\n\n${lines.join('\n')}\n`;
+  }
+
+  close(): void {
+    closeSync(this.#fd);
+  }
+}
+
+function formatRecord(line: string): string[] {
+  let record: Record<string, unknown>;
+  try {
+    record = JSON.parse(line) as Record<string, unknown>;
+  } catch {
+    // The first line may be truncated.
+    return [];
+  }
+  const { level, ts, member, msg, 'local-member-id': _, ...fields } = record;
+  const rest = Object.entries(fields).map(
+    ([name, value]) => `${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`,
+  );
+  const words = [String(ts).slice(11, 23), String(level).padEnd(5), member, msg, ...rest];
+  return [words.filter(word => word !== undefined).join(' ')];
+}

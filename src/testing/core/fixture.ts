@@ -1,0 +1,162 @@
+/**
+ * Maps the suites and tests of a runner to sessions, and finds the session of the code that reads a getter such as
+ * `etcd.client`. The adapters in ../runners report the runner's events here.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { KvorumError } from 'kvorum';
+import type { ClusterFixtures } from '../types.js';
+import type { ClusterPool } from './pool.js';
+import { beginSetup, fixturesOf, type SetupSession, type StartingPoint, TestSession } from './session.js';
+
+/** A suite or a test of a runner. */
+export interface Task {
+  readonly parent?: Task | null | undefined;
+}
+
+const currentTask = new AsyncLocalStorage<Task | undefined>();
+
+/** Runs `callback`, and all asynchronous work that it starts, on behalf of `task`. */
+export function runAs<T>(task: Task | undefined, callback: () => T): T {
+  return currentTask.run(task, callback);
+}
+
+/** Wraps a test or hook function in `runAs`. The result has the same `length` and properties, which runners inspect. */
+export function bindToTask<Fn extends object>(fn: Fn, findTask: (args: unknown[]) => Task | undefined): Fn {
+  return new Proxy(fn, {
+    apply: (target, self, args) => runAs(findTask(args), () => Reflect.apply(target as () => unknown, self, args)),
+  });
+}
+
+export class Fixture {
+  /** Getters for the values of the calling test. */
+  readonly values: ClusterFixtures;
+  readonly #pool: ClusterPool;
+  readonly #startingPoints = new WeakMap<Task, StartingPoint>();
+  /** Includes tests that have ended, whose background work may still read a getter. */
+  readonly #tests = new WeakMap<Task, TestSession>();
+  readonly #activeTests = new Set<TestSession>();
+  readonly #setups = new Map<Task, SetupSession>();
+  /** The hooks next to the fixture's own. A runner reports no end for them, so they end when a test or suite begins. */
+  #rootSetup: SetupSession | undefined;
+  #root: StartingPoint | undefined;
+
+  constructor(pool: ClusterPool) {
+    this.#pool = pool;
+    const find = (): ClusterFixtures => this.#findCaller();
+    this.values = {
+      get cluster() {
+        return find().cluster;
+      },
+      get client() {
+        return find().client;
+      },
+      get endpoints() {
+        return find().endpoints;
+      },
+    };
+  }
+
+  /** Starts or resets the cluster for the beforeAll hooks that follow the fixture's own. */
+  async open(): Promise<void> {
+    const root = { baseline: this.#pool.initial, slot: this.#pool.primary };
+    this.#rootSetup = await beginSetup(this.#pool, root);
+    this.#root = root;
+  }
+
+  /** Starts clusters for `count` concurrent tests, so that the start does not count against the tests' timeouts. */
+  async startSpareClusters(count: number): Promise<void> {
+    const from = { baseline: this.#pool.initial, slot: undefined };
+    const sessions = await Promise.all(Array.from({ length: count }, () => TestSession.begin(this.#pool, from)));
+    for (const session of sessions) session.end();
+  }
+
+  /** Ends all sessions. */
+  async finish(): Promise<void> {
+    for (const session of this.#activeTests) session.end();
+    this.#activeTests.clear();
+    const setups = [this.#rootSetup, ...this.#setups.values()];
+    this.#rootSetup = undefined;
+    this.#setups.clear();
+    await Promise.allSettled(setups.map(setup => setup?.end()));
+  }
+
+  /** Resets a cluster for the beforeAll hooks of `suite`. */
+  async beginSetup(suite: Task): Promise<void> {
+    this.#setups.set(suite, await beginSetup(this.#pool, await this.#findStartingPoint(suite)));
+  }
+
+  /** Makes the data that the hooks of `suite` wrote the baseline of its tests. Does nothing the second time. */
+  async endSetup(suite: Task): Promise<void> {
+    const setup = this.#setups.get(suite);
+    if (setup === undefined) return;
+    this.#setups.delete(suite);
+    this.#startingPoints.set(suite, await setup.end());
+  }
+
+  /** Whether `task` is a test, or part of one, that has a cluster. */
+  isInTest(task: Task): boolean {
+    return findInAncestors(task, this.#tests) !== undefined;
+  }
+
+  /** Resets a cluster for `test`. With `isConcurrent`, the cluster of the sequential tests is left to them. */
+  async beginTest(test: Task, isConcurrent = false): Promise<TestSession> {
+    const { baseline, slot } = await this.#findStartingPoint(test);
+    const session = await TestSession.begin(this.#pool, { baseline, slot: isConcurrent ? undefined : slot });
+    this.#tests.set(test, session);
+    this.#activeTests.add(session);
+    return session;
+  }
+
+  /** Prints the cluster's log of `test`, unless the test has ended. */
+  printLog(test: Task): void {
+    const log = this.#tests.get(test)?.log();
+    if (log) process.stderr.write(log);
+  }
+
+  /** Closes the clients of `test` and frees its cluster. Does nothing the second time. */
+  endTest(test: Task, hasFailed = false): void {
+    if (hasFailed) this.printLog(test);
+    const session = this.#tests.get(test);
+    if (session !== undefined && this.#activeTests.delete(session)) session.end();
+  }
+
+  async #findStartingPoint(task: Task): Promise<StartingPoint> {
+    if (this.#rootSetup !== undefined) {
+      this.#root = await this.#rootSetup.end();
+      this.#rootSetup = undefined;
+    }
+    const found = findInAncestors(task, this.#startingPoints) ?? this.#root;
+    return found ?? { baseline: this.#pool.initial, slot: this.#pool.primary };
+  }
+
+  #findCaller(): ClusterFixtures {
+    const task = currentTask.getStore();
+    const own = findInAncestors(task, this.#tests) ?? findInAncestors(task, this.#setups)?.fixtures;
+    if (own !== undefined) return own;
+    // The caller is an afterAll hook, or code that outlives its hook, such as a server's request handler.
+    const [only, another] = this.#activeTests;
+    if (another !== undefined) {
+      throw new KvorumError(
+        'KVORUM_FIXTURE_UNAVAILABLE',
+        'cannot tell which of the concurrent tests is calling; read the fixture in the test function and pass it on',
+      );
+    }
+    if (only !== undefined) return only;
+    const [setup] = this.#setups.values();
+    if (setup !== undefined) return setup.fixtures;
+    const { running } = findInAncestors(task, this.#startingPoints)?.slot ?? this.#pool.primary;
+    if (running !== undefined && this.#root !== undefined) return fixturesOf(running.cluster);
+    throw new KvorumError(
+      'KVORUM_FIXTURE_UNAVAILABLE',
+      "the fixture's cluster is not running; use it inside a test, or in a hook that is registered after the fixture",
+    );
+  }
+}
+
+function findInAncestors<T>(task: Task | undefined, values: { get(task: Task): T | undefined }): T | undefined {
+  for (let current: Task | null | undefined = task; current; current = current.parent) {
+    const value = values.get(current);
+    if (value !== undefined) return value;
+  }
+  return undefined;
+}

@@ -1,0 +1,77 @@
+/** Checks the options of a fixture, and derives the options of each cluster that it starts. */
+import type { ClusterOptions } from 'kvorum';
+import { argumentError } from '../../base/errors.js';
+import { didYouMean } from '../../base/nearest.js';
+import type { FixtureOptions } from '../types.js';
+
+/** Time limit of the fixture's hooks. The runners' defaults are too short to start a cluster on a busy machine. */
+export const HOOK_TIMEOUT_MS = 60_000;
+
+/** Throws a TypeError if the fixture's own options are invalid. `startCluster` checks the others. */
+export function checkOptions(options: FixtureOptions): void {
+  if (typeof options !== 'object' || options === null || Array.isArray(options)) {
+    const message = `the options must be an object, got ${describeType(options)}; for example { members: 3, setup }`;
+    throw argumentError('KVORUM_INVALID_ARGUMENT', message);
+  }
+  if (options.setup !== undefined && typeof options.setup !== 'function') {
+    const message = `setup must be a function, got ${describeType(options.setup)}; pass async ({ client }) => { ... }`;
+    throw argumentError('KVORUM_INVALID_OPTION', message);
+  }
+  for (const name of Object.keys(options)) {
+    const hint = name === 'setup' ? '' : didYouMean(name, ['setup']);
+    if (hint !== '') throw argumentError('KVORUM_INVALID_OPTION', `unknown option ${name}${hint}`);
+  }
+}
+
+function describeType(value: unknown): string {
+  return value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value;
+}
+
+/** Returns the options for a cluster that starts from the snapshot at `path`, or empty, in a temporary directory. */
+export function withTemporaryData(options: ClusterOptions, path: string | undefined): ClusterOptions {
+  const { dataDir: _dataDir, from: _from, ...rest } = options;
+  return path === undefined ? rest : { ...rest, fromSnapshot: path };
+}
+
+/** Returns the options for a cluster that replaces the one that listened on `endpoints`. */
+export function withSamePorts(options: ClusterOptions, endpoints: readonly string[]): ClusterOptions {
+  const ports = endpoints.map(url => Number(/:(\d+)$/.exec(url)?.[1] ?? 0));
+  const pin = (url: string, at: number): string => url.replace(/:0+\/?$/, `:${ports[at]}`);
+  const { founders, listenClientUrls: urls } = options;
+  if (founders !== undefined) {
+    const pinned = founders.map(({ listenClientUrls: [first = '', ...others], ...founder }, at) => ({
+      ...founder,
+      listenClientUrls: [pin(first, at), ...others],
+    }));
+    return { ...options, founders: pinned };
+  }
+  if (urls === undefined) return { ...options, ports };
+  return { ...options, listenClientUrls: ports.map((_, at) => pin(urls[at] ?? urls[0] ?? '', at)) };
+}
+
+/** Returns the options for a cluster that runs next to the one that has the configured addresses. */
+export function withFreePorts(options: ClusterOptions): ClusterOptions {
+  const {
+    founders,
+    ports,
+    listenClientUrls,
+    listenMetricsUrls,
+    advertiseClientUrls: _advertiseClientUrls,
+    backupDir: _backupDir,
+    backupIntervalMs: _backupIntervalMs,
+    backupRetention: _backupRetention,
+    ...rest
+  } = options;
+  const free = (url = ''): string => `${/^(https|unixs):/.test(url) ? 'https' : 'http'}://127.0.0.1:0`;
+  const shared = { ...rest, ...(listenMetricsUrls && { listenMetricsUrls: listenMetricsUrls.map(free) }) };
+  if (founders !== undefined) {
+    const moved = founders.map(({ name, peerUrls, listenClientUrls: [first] }) => ({
+      name,
+      peerUrls,
+      listenClientUrls: [free(first)],
+    }));
+    return { ...shared, founders: moved };
+  }
+  if (listenClientUrls !== undefined) return { ...shared, listenClientUrls: listenClientUrls.map(free) };
+  return ports === undefined ? shared : { ...shared, ports: ports.map(() => 0) };
+}

@@ -1,0 +1,235 @@
+/**
+ * One cluster of a fixture, from its start to its close, with a checkpoint for each baseline that it can be reset to.
+ *
+ *     reset: close the test's clients -> clear faults -> start members -> let every member catch up -> restore
+ *
+ * Members catch up before the restore, because a write that waited at a paused or partitioned member would otherwise
+ * be applied after it.
+ */
+import { type Checkpoint, type Cluster, type ClusterOptions, KvorumError, startCluster } from 'kvorum';
+import { sleep } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
+import { type Baseline, takeSnapshot } from './baseline.js';
+import { ClusterLog } from './cluster-log.js';
+
+type Scope = ReturnType<Cluster['openScope']>;
+
+/** A cluster that has not recovered after this time is replaced. */
+const RECOVERY_TIMEOUT_MS = 20_000;
+const RETRY_DELAY_MS = 20;
+/** These take several steps. If a test does not await one, its last step could affect the next test. */
+const MEMBERSHIP_METHODS = ['addMember', 'removeMember', 'promoteMember'] as const;
+
+interface Saved {
+  readonly baseline: Baseline;
+  readonly checkpoint: Checkpoint;
+  readonly membership: string;
+}
+
+export class RunningCluster {
+  readonly cluster: Cluster;
+  readonly log: ClusterLog | undefined;
+  /** The endpoints at the start, before a test changed the membership. */
+  readonly initialEndpoints: readonly string[];
+  /** Belongs to no scope, and is not given to tests. */
+  readonly #client: ReturnType<Cluster['client']>;
+  /** Each entry was made on top of the previous one. */
+  readonly #saved: Saved[] = [];
+  /** The scopes of suite hooks, which last until the end of the test file. */
+  readonly #suiteScopes: Scope[] = [];
+  #disposals: Promise<unknown> = Promise.resolve();
+  #initialMembership = '';
+  #pendingMembershipChanges = 0;
+  #pendingLeaderTransfers: Promise<unknown> = Promise.resolve();
+
+  private constructor(cluster: Cluster, log: ClusterLog | undefined) {
+    this.cluster = cluster;
+    this.log = log;
+    this.initialEndpoints = cluster.endpoints;
+    this.#client = cluster.client();
+    this.#trackOperations();
+  }
+
+  /** Starts a cluster. Its log is collected unless `options` say where or what to log. */
+  static async start(options: ClusterOptions): Promise<RunningCluster> {
+    const log = options.logOutputs === undefined && options.logLevel === undefined ? new ClusterLog() : undefined;
+    try {
+      const running = new RunningCluster(await startCluster({ ...options, ...log?.options }), log);
+      running.#initialMembership = await running.#membership();
+      return running;
+    } catch (error) {
+      log?.close();
+      throw error;
+    } finally {
+      log?.unlink();
+    }
+  }
+
+  /** Whether the cluster has a checkpoint of `baseline`. */
+  has(baseline: Baseline): boolean {
+    return this.#saved.some(saved => saved.baseline === baseline);
+  }
+
+  /** Clears all faults, and waits until every member has caught up. */
+  async recover(): Promise<void> {
+    await withTimeout(signal => retry(() => this.#clearFaults().then(() => this.#catchUp()), signal));
+  }
+
+  /** Records the current state as `baseline`. With `withSnapshot`, other clusters can start from it, too. */
+  async save(baseline: Baseline, withSnapshot: boolean): Promise<void> {
+    const membership = await this.#membership();
+    this.#saved.push({ baseline, checkpoint: await this.cluster.checkpoint(), membership });
+    if (!withSnapshot) return;
+    baseline.snapshot = await takeSnapshot(this.cluster);
+    baseline.hasCustomMembership = membership !== this.#initialMembership;
+  }
+
+  /** Returns a number that grows with every change of the replicated state. */
+  async raftIndex(): Promise<number> {
+    return (await this.#client.status()).raftIndex;
+  }
+
+  /** Restores `baseline` and clears all faults. Returns false if the cluster has to be replaced instead. */
+  async reset(baseline: Baseline): Promise<boolean> {
+    const at = this.#saved.findIndex(saved => saved.baseline === baseline);
+    const saved = this.#saved[at];
+    if (saved === undefined) return false;
+    try {
+      return await withTimeout(async signal => {
+        if (!(await this.#recoverUnchanged(saved.membership, signal))) return false;
+        for (const { checkpoint } of this.#saved.splice(at + 1)) await checkpoint.release();
+        await saved.checkpoint.restore();
+        return true;
+      });
+    } catch {
+      return false;
+    }
+  }
+
+  /** Rejects if the members' data differ. A cluster that a test closed, or left without a quorum for good, passes. */
+  async compareMembers(): Promise<void> {
+    const hashes = await withTimeout(async signal => {
+      const isUnchanged = await this.#recoverUnchanged(this.#saved.at(-1)?.membership, signal);
+      if (isUnchanged) return await retry(() => this.cluster.hashes(), signal);
+      if (this.cluster.closed) return undefined;
+      // After a membership change, the members that are left may never have a quorum again.
+      return await withTimeout(() => this.cluster.hashes(), RECOVERY_TIMEOUT_MS / 10).catch(() => undefined);
+    });
+    if (hashes === undefined || new Set(hashes.values()).size <= 1) return;
+    const list = [...hashes].map(([name, hash]) => `${name} ${hash.toString(16)}`).join(', ');
+    throw new KvorumError('KVORUM_MEMBERS_DIVERGED', `the members' hashes differ (${list}); report this bug in kvorum`);
+  }
+
+  /** Opens a scope that lasts until `closeSuiteScopes`. */
+  openSuiteScope(): void {
+    this.#suiteScopes.push(this.cluster.openScope());
+  }
+
+  closeSuiteScopes(): void {
+    for (const scope of this.#suiteScopes.splice(0)) this.closeScope(scope);
+  }
+
+  /** Closes the scope's clients at once. The next reset waits for its checkpoints and forks. */
+  closeScope(scope: Scope): void {
+    this.#disposals = Promise.all([this.#disposals, scope.close()]).then(() => undefined);
+  }
+
+  async close(): Promise<void> {
+    this.closeSuiteScopes();
+    try {
+      await Promise.all([this.cluster.close(), this.#disposals]);
+    } finally {
+      this.log?.close();
+    }
+  }
+
+  /** Recovers the cluster. Returns false as soon as it turns out to be closed, or to have another membership. */
+  #recoverUnchanged(membership: string | undefined, signal: AbortSignal): Promise<boolean> {
+    const isUnchanged = async (): Promise<boolean> =>
+      !this.cluster.closed && this.#pendingMembershipChanges === 0 && (await this.#membership()) === membership;
+    return retry(async () => {
+      if (this.cluster.closed) return false;
+      await this.#clearFaults();
+      // Checked first as well, because a changed cluster may have no quorum to catch up with.
+      if (!(await isUnchanged())) return false;
+      await this.#catchUp();
+      return await isUnchanged();
+    }, signal);
+  }
+
+  async #clearFaults(): Promise<void> {
+    const { cluster } = this;
+    cluster.heal();
+    const starts = cluster.members.map(async member => {
+      member.disk({});
+      member.resume();
+      await member.start();
+    });
+    for (const result of await Promise.allSettled(starts)) {
+      const isRemoved = result.status === 'rejected' && result.reason?.code === 'KVORUM_MEMBER_REMOVED';
+      if (result.status === 'rejected' && !isRemoved) throw result.reason;
+    }
+  }
+
+  async #catchUp(): Promise<void> {
+    await Promise.all([this.#disposals, this.#pendingLeaderTransfers]);
+    await this.cluster.hashes();
+    if (this.cluster.members.every(({ running, paused }) => running && !paused)) return;
+    throw new KvorumError('KVORUM_MEMBER_NOT_RUNNING', 'a member stopped again while the fixture reset the cluster');
+  }
+
+  /** Describes the members, as the host and as the cluster list them. Needs no quorum. */
+  async #membership(): Promise<string> {
+    const listed = await this.#client.memberList({ serializable: true });
+    const members = listed.map(({ id, isLearner, peerUrls }) => `${id} ${isLearner} ${peerUrls}`);
+    return [...members.sort(), ...this.cluster.members.map(({ id }) => id)].join('\n');
+  }
+
+  #trackOperations(): void {
+    for (const name of MEMBERSHIP_METHODS) {
+      observe(this.cluster, name, async settled => {
+        this.#pendingMembershipChanges += 1;
+        await settled;
+        this.#pendingMembershipChanges -= 1;
+      });
+    }
+    observe(this.cluster, 'moveLeader', settled => {
+      this.#pendingLeaderTransfers = Promise.all([this.#pendingLeaderTransfers, settled]);
+    });
+  }
+}
+
+/** Calls `listener` at each call of the method `name`, with a promise that resolves when the call has settled. */
+function observe(cluster: Cluster, name: keyof Cluster, listener: (settled: Promise<unknown>) => void): void {
+  const method = cluster[name] as (...args: unknown[]) => Promise<unknown>;
+  const value = (...args: unknown[]): Promise<unknown> => {
+    const result = method.apply(cluster, args);
+    listener(result.catch(() => undefined));
+    return result;
+  };
+  Object.defineProperty(cluster, name, { value, configurable: true, writable: true });
+}
+
+/** Repeats `operation` until it succeeds or `signal` is aborted. A member can still crash from an injected fault. */
+async function retry<T>(operation: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  for (;;) {
+    try {
+      return await operation();
+    } catch {
+      await sleep(realClock, RETRY_DELAY_MS, { signal });
+    }
+  }
+}
+
+async function withTimeout<T>(run: (signal: AbortSignal) => Promise<T>, timeoutMs = RECOVERY_TIMEOUT_MS): Promise<T> {
+  const finished = new AbortController();
+  const timeout = sleep(realClock, timeoutMs, { signal: finished.signal }).then(() => {
+    const message = `the fixture's cluster did not recover within ${timeoutMs} ms; set logLevel: 'info' to see why`;
+    throw new KvorumError('KVORUM_FIXTURE_UNAVAILABLE', message);
+  });
+  try {
+    return await Promise.race([run(finished.signal), timeout]);
+  } finally {
+    finished.abort();
+  }
+}

@@ -1,0 +1,90 @@
+/** jest's `testEnvironment: 'kvorum/testing/jest-environment'`, which leaves `preset` free for ts-jest and others. */
+import { createRequire } from 'node:module';
+import { dirname, join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { argumentError } from '../base/errors.js';
+import { FILE_OPTIONS_KEY, type FileOptions } from './jest-options.js';
+
+/** The parts of jest's configuration that are read here. */
+interface Config {
+  readonly projectConfig: {
+    readonly rootDir: string;
+    readonly runner: string;
+    readonly setupFilesAfterEnv: string[];
+    readonly testEnvironmentOptions: Readonly<Record<string, unknown>>;
+  };
+}
+
+interface Environment {
+  readonly global: object;
+  teardown(): Promise<void>;
+}
+
+type EnvironmentClass = new (config: Config, context: unknown) => Environment;
+
+const SETUP_FILE = join(dirname(fileURLToPath(import.meta.url)), 'jest-setup.js');
+/** The options of jest-environment-node and jest-environment-jsdom. */
+const BASE_OPTIONS = new Set(['customExportConditions', 'globalsCleanup', 'html', 'url', 'userAgent']);
+
+/**
+ * Creates the base environment, by default jest-environment-node, and adds kvorum's setup file to the test file's. jest
+ * calls this function with `new`. The base class depends on the configuration, so it cannot be extended statically.
+ */
+export default function KvorumEnvironment(config: Config, context: unknown): Environment {
+  const { rootDir, setupFilesAfterEnv, testEnvironmentOptions } = config.projectConfig;
+  const { baseEnvironment = 'node', baseOptions, setup, ...rest } = testEnvironmentOptions;
+  const entries = Object.entries(rest);
+  const options: FileOptions = {
+    cluster: Object.fromEntries(entries.filter(([name]) => !BASE_OPTIONS.has(name))),
+    setupPath: setup === undefined ? undefined : resolveSetup(setup, rootDir),
+  };
+  const forBase = { ...Object.fromEntries(entries.filter(([name]) => BASE_OPTIONS.has(name))), ...(baseOptions ?? {}) };
+  const Base = loadBase(baseEnvironment, config);
+  const projectConfig = { ...config.projectConfig, testEnvironmentOptions: forBase };
+  const environment = new Base({ ...config, projectConfig }, context);
+  Object.defineProperty(environment.global, FILE_OPTIONS_KEY, { value: options });
+  if (setupFilesAfterEnv.includes(SETUP_FILE)) return environment;
+  setupFilesAfterEnv.unshift(SETUP_FILE);
+  const teardown = environment.teardown.bind(environment);
+  environment.teardown = () => {
+    // The next file may have another environment, and the configuration is part of jest's cache keys.
+    setupFilesAfterEnv.splice(setupFilesAfterEnv.indexOf(SETUP_FILE), 1);
+    return teardown();
+  };
+  return environment;
+}
+
+function resolveSetup(setup: unknown, rootDir: string): string {
+  if (typeof setup !== 'string') {
+    const reason = 'because jest cannot pass a function to its workers';
+    throw invalidOption(`setup must be the path of a module, ${reason}; for example './test/seed.js'`);
+  }
+  const path = resolve(rootDir, setup.replace(/^<rootDir>/, '.'));
+  const resolved = tryResolve(path, path);
+  if (resolved === undefined) throw invalidOption(`setup: cannot find ${path}; include the file extension`);
+  return resolved;
+}
+
+function loadBase(name: unknown, { projectConfig: { rootDir, runner } }: Config): EnvironmentClass {
+  const id = String(name).replace(/^<rootDir>/, '.');
+  // jest-runner depends on jest-environment-node, which the project itself cannot resolve under pnpm.
+  const parents = id === 'node' ? [runner, join(rootDir, 'package.json')] : [join(rootDir, 'package.json')];
+  const paths = [`jest-environment-${id}`, id].flatMap(candidate => parents.map(at => tryResolve(candidate, at)));
+  const path = paths.find(each => each !== undefined);
+  const loaded = path === undefined ? undefined : createRequire(path)(path);
+  const Base: unknown = loaded?.default ?? loaded;
+  if (typeof Base === 'function' && 'teardown' in (Base.prototype ?? {})) return Base as EnvironmentClass;
+  throw invalidOption(`baseEnvironment: cannot find the jest environment ${id}; install jest-environment-${id}`);
+}
+
+function tryResolve(id: string, parent: string): string | undefined {
+  try {
+    return createRequire(parent).resolve(id);
+  } catch {
+    return undefined;
+  }
+}
+
+function invalidOption(message: string): TypeError {
+  return argumentError('KVORUM_INVALID_OPTION', `testEnvironmentOptions.${message}`);
+}

@@ -1,0 +1,166 @@
+/** The next test finds a clean cluster, whatever the previous test did. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ClosedError, type Cluster, type ClusterMember } from 'kvorum';
+import { type ClusterFixtures, useCluster } from '../../src/testing/index.js';
+import { freePorts } from '../support/etcd.js';
+import { ownDirectory } from '../support/server-process.js';
+import { allKeys, manualFixture, startedFixture } from './manual-hooks.js';
+
+const setup = ({ client }: ClusterFixtures) => client.put('seed', '1');
+const ignore = (): void => {};
+
+function follower(cluster: Cluster): ClusterMember {
+  return cluster.members.find(member => member !== cluster.leader()) as ClusterMember;
+}
+
+async function assertClean(etcd: ClusterFixtures, keys: readonly string[]): Promise<void> {
+  const { cluster, client } = etcd;
+  const states = cluster.members.map(({ name, running, paused }) => [name, running, paused]);
+  const expected = ['m1', 'm2', 'm3'].map(name => [name, true, false]);
+  assert.deepEqual(states, expected);
+  assert.equal((await client.memberList()).length, 3);
+  assert.equal((await client.put('probe', '1')).revision, keys.length + 2);
+  assert.equal(new Set((await cluster.hashes()).values()).size, 1);
+  assert.deepEqual(await allKeys(etcd), [...keys, 'probe'].sort());
+}
+
+test('a reset keeps the cluster and clears', async t => {
+  const { etcd, nextTest } = await startedFixture(t, { setup });
+  const { cluster } = etcd;
+  const faults: Record<string, () => unknown> = {
+    'full disks': () => cluster.members.map(member => member.disk({ full: true })),
+    'a failing sync': () => follower(cluster).disk({ failNextSync: true }),
+    'a partition': () => cluster.partition([follower(cluster)]),
+    'a cut link': () => cluster.disturb(cluster.leader() as ClusterMember, follower(cluster), { cut: true }),
+    'a killed member': () => follower(cluster).kill(),
+    'a stop that is not awaited': () => void follower(cluster).stop(),
+    'a pause that is not awaited': () => void follower(cluster).pause().catch(ignore),
+    'a write that waits for paused members': async () => {
+      const followers = cluster.members.filter(member => member !== cluster.leader());
+      await Promise.all(followers.map(member => member.pause()));
+      etcd.client.put('late', '1').catch(ignore);
+    },
+  };
+  for (const [name, inject] of Object.entries(faults)) {
+    await t.test(name, async () => {
+      await inject();
+      await nextTest();
+      assert.equal(etcd.cluster, cluster);
+      await assertClean(etcd, ['seed']);
+    });
+  }
+});
+
+test('a reset closes the clients, checkpoints and forks of the previous test, but not those of a hook', async t => {
+  const { etcd, hooks, nextTest } = manualFixture(t, { members: 1 });
+  await hooks.before();
+  const ofHook = etcd.client;
+  await hooks.beforeEach();
+  const clients = [etcd.client, etcd.cluster.client()];
+  const checkpoint = await etcd.cluster.checkpoint();
+  const fork = await etcd.cluster.fork();
+  await nextTest();
+  for (const client of clients) await assert.rejects(client.put('leaked', '1'), ClosedError);
+  await assert.rejects(checkpoint.restore(), { code: 'KVORUM_CHECKPOINT_RELEASED' });
+  assert.equal(fork.closed, true);
+  await ofHook.put('allowed', '1');
+  assert.deepEqual(await allKeys(etcd), ['allowed']);
+});
+
+test('a replacement has the same ports, and the data of setup and of the before hook, after', async t => {
+  const { etcd, hooks, nextTest } = manualFixture(t, { setup, strictReconfigCheck: false });
+  await hooks.before();
+  await etcd.client.put('before', '1');
+  await hooks.beforeEach();
+  const { endpoints } = etcd;
+  const changes: Record<string, (cluster: Cluster) => unknown> = {
+    'close()': cluster => cluster.close(),
+    'memberUpdate()': cluster => cluster.client().memberUpdate(BigInt(`0x${follower(cluster).id}`), ['http://a:1']),
+    'removeMember()': cluster => cluster.removeMember(follower(cluster).name),
+    'addMember() that is not awaited': cluster => void cluster.addMember({ learner: true }),
+  };
+  for (const [name, change] of Object.entries(changes)) {
+    await t.test(name, async () => {
+      const previous = etcd.cluster;
+      await change(previous);
+      await nextTest();
+      assert.equal(previous.closed, true);
+      assert.deepEqual(etcd.endpoints, endpoints);
+      await assertClean(etcd, ['seed', 'before']);
+    });
+  }
+});
+
+test('setup runs once for each cluster', async t => {
+  const seen: string[][] = [];
+  const { etcd, nextTest } = await startedFixture(t, { members: 1, setup: ({ endpoints }) => seen.push(endpoints) });
+  await nextTest();
+  assert.deepEqual(seen, [etcd.endpoints]);
+  await etcd.cluster.close();
+  await nextTest();
+  assert.deepEqual(seen, [etcd.endpoints, etcd.endpoints]);
+});
+
+test('a failing setup fails the before hook and closes the cluster', async t => {
+  let started: Cluster | undefined;
+  const failure = new Error('invalid seed');
+  const failingSetup = ({ cluster }: ClusterFixtures): never => {
+    started = cluster;
+    throw failure;
+  };
+  await assert.rejects(manualFixture(t, { members: 1, setup: failingSetup }).hooks.before(), failure);
+  assert.equal(started?.closed, true);
+});
+
+test('the replacement of a cluster with dataDir and ports has its initial data in a temporary directory', async t => {
+  const { path: dataDir, remove } = await ownDirectory('kvorum-fixture-');
+  const ports = await freePorts(1);
+  const first = await startedFixture(t, { dataDir, ports, setup });
+  await first.hooks.after();
+  const { etcd, nextTest } = await startedFixture(t, { dataDir, ports });
+  t.after(remove);
+  await etcd.client.put('of-a-test', '1');
+  await etcd.cluster.close();
+  await nextTest();
+  assert.notEqual(etcd.cluster.dataDir, dataDir);
+  assert.deepEqual(etcd.endpoints, [`http://127.0.0.1:${ports[0]}`]);
+  assert.deepEqual(await allKeys(etcd), ['seed']);
+});
+
+test('the after hook passes when the last test closed the cluster, or cost it the quorum', async t => {
+  const closed = await startedFixture(t, { members: 1 });
+  await closed.etcd.cluster.close();
+  await closed.hooks.after();
+  const { etcd, hooks } = await startedFixture(t, { members: 1, startAddedMembers: false });
+  const { cluster } = etcd;
+  await etcd.client.memberAdd(['http://127.0.0.1:1']);
+  await hooks.after();
+  assert.equal(cluster.closed, true);
+});
+
+test('the after hook rejects when the members differ', async t => {
+  const { etcd, hooks } = await startedFixture(t, { members: 1 });
+  const { cluster } = etcd;
+  t.mock.method(cluster, 'hashes', async () => new Map(Object.entries({ m1: 1, m2: 2 })));
+  await assert.rejects(hooks.after(), { code: 'KVORUM_MEMBERS_DIVERGED' });
+  assert.equal(cluster.closed, true);
+});
+
+test('custom hooks reject a test that overlaps another one', async t => {
+  const { hooks } = manualFixture(t, { members: 1 });
+  await hooks.before();
+  await hooks.beforeEach({ name: 'first' });
+  await assert.rejects(hooks.beforeEach({ name: 'second' }), { code: 'KVORUM_UNSUPPORTED_RUNNER' });
+});
+
+test('useCluster rejects invalid options, and getters outside of tests', async t => {
+  const call = (options: unknown) => () => useCluster(options as never);
+  assert.throws(call(3), { name: 'TypeError', code: 'KVORUM_INVALID_ARGUMENT' });
+  for (const options of [{ setup: './seed.js' }, { setUp: setup }, { hooks: { before: ignore } }]) {
+    assert.throws(call(options), { name: 'TypeError', code: 'KVORUM_INVALID_OPTION' });
+  }
+  const { etcd, hooks } = manualFixture(t, { members: 0 });
+  assert.throws(() => etcd.client, { code: 'KVORUM_FIXTURE_UNAVAILABLE' });
+  await assert.rejects(hooks.before(), { code: 'KVORUM_INVALID_OPTION' });
+});
