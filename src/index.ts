@@ -88,11 +88,15 @@ export type {
   AddMemberOptions,
   Advanced,
   AdvanceOptions,
+  AdvanceResult,
   Checkpoint,
   Cluster,
+  ClusterClientOptions,
   ClusterMember,
   DiskFaults,
   Faults,
+  MemberRef,
+  WaitForLeaderOptions,
 } from './host/cluster/cluster.js';
 export type {
   ClusterOptions,

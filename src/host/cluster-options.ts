@@ -1,12 +1,4 @@
-/**
- * The options of a cluster with their types, and the command-line flag of each.
- *
- * Each part of the host takes its options from here and checks them; options.ts combines the results. If an option is
- * missing in one of the tables below, the code does not compile.
- */
-import { didYouMean } from '../base/nearest.js';
 import type { ConnectOptions } from '../client/connect.js';
-import { invalidOption } from './start-error.js';
 
 export const logLevels = ['debug', 'info', 'warn', 'error', 'panic', 'fatal', 'silent'] as const;
 export type LogLevel = (typeof logLevels)[number];
@@ -297,19 +289,4 @@ export function speakOfFlags(): void {
 export function nameOf(option: OptionName): string {
   const flag = flagNames[option];
   return speaksOfFlags && flag !== undefined ? `--${flag}` : option;
-}
-
-/** Throws StartError for an unknown option, which only TypeScript would notice otherwise. */
-export function refuseUnknownOptions(options: ClusterOptions): void {
-  refuseUnknown(options, Object.keys(clusterFlags));
-  if (typeof options.tls === 'object') refuseUnknown(options.tls, Object.keys(tlsFlags), 'tls.');
-}
-
-/** The same for other objects with options; `place` precedes the name in the message. */
-export function refuseUnknown(options: object, names: readonly string[], place = ''): void {
-  for (const [name, value] of Object.entries(options)) {
-    if (value === undefined || names.includes(name)) continue;
-    const hint = didYouMean(name, names) || `; there are ${names.join(', ')}`;
-    throw invalidOption(`there is no option ${place}${name}${hint}`);
-  }
 }

@@ -3,18 +3,9 @@
  * Otherwise they are m1, m2, … with one client URL each.
  */
 import { canonicalPeerUrls } from '../wire/peer-urls.js';
-import { type Founder, nameOf, refuseUnknown } from './cluster-options.js';
+import { type Founder, nameOf } from './cluster-options.js';
 import { type ListenAddress, parseClientUrl, parseMetricsUrl } from './listen-address.js';
 import { invalidOption } from './start-error.js';
-
-const founderOptions = [
-  'name',
-  'peerUrls',
-  'listenClientUrls',
-  'advertiseClientUrls',
-  'listenMetricsUrls',
-  'startsLater',
-] as const satisfies (keyof Founder)[];
 
 /** The settings of a founding member. */
 export interface FoundingMember {
@@ -35,7 +26,6 @@ export function namedFounders(founders: readonly Founder[]): FoundingMember[] {
   const names = new Set<string>();
   const urls = new Set<string>();
   return founders.map(founder => {
-    refuseUnknown(founder, founderOptions, 'founders.');
     const { name, listenClientUrls: listen, advertiseClientUrls: advertise, startsLater = false } = founder;
     const peerUrls = canonicalPeerUrls(founder.peerUrls);
     if (peerUrls === undefined) {

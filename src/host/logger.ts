@@ -35,7 +35,9 @@ export interface MemberRecord {
 
 export interface Log {
   readonly logger: Logger;
-  /** Writes what it can and closes the files. Later records are lost. */
+  /** Returns the same log for one more owner. */
+  share(): Log;
+  /** When the last owner calls it, writes what it can and closes the files. Later records are lost. */
   close(): void;
 }
 
@@ -57,10 +59,19 @@ export function openLog({ level, format, outputs }: LogSettings): Log {
   const write = (line: string): void => {
     for (const target of targets) target.write(line);
   };
-  const close = (): void => {
-    for (const target of targets) target.close();
+  let owners = 1;
+  const log: Log = {
+    logger: pino({ ...shape, level: pinoLevel(level) }, { write }),
+    share: () => {
+      owners += 1;
+      return log;
+    },
+    close: () => {
+      owners -= 1;
+      if (owners === 0) for (const target of targets) target.close();
+    },
   };
-  return { logger: pino({ ...shape, level: pinoLevel(level) }, { write }), close };
+  return log;
 }
 
 /** Writes a record that a member has sent through its ring. */

@@ -8,13 +8,8 @@ import type { Http2Limits } from '../http2/limits.js';
 import { type MemberSettings, memberDefaults } from '../transport/control.js';
 import type { AuthSettings } from './auth/host-auth.js';
 import { parseTokenOptions, type TokenOptions } from './auth/token-options.js';
-import {
-  type ClusterOptions,
-  type ClusterTlsOptions,
-  nameOf,
-  refuseUnknownOptions,
-  threadChoices,
-} from './cluster-options.js';
+import { checkClusterOptionTypes } from './cluster-option-types.js';
+import { type ClusterOptions, type ClusterTlsOptions, nameOf, threadChoices } from './cluster-options.js';
 import { parseDurationMs } from './duration.js';
 import { edgeLimits } from './edge.js';
 import { type FoundingMember, namedFounders } from './founders.js';
@@ -97,7 +92,7 @@ export function memberName(position: number): string {
 
 /** Applies the defaults and checks the options. Throws StartError. */
 export function resolveOptions(options: ClusterOptions): ResolvedOptions {
-  refuseUnknownOptions(options);
+  checkClusterOptionTypes(options);
   const named = options.founders === undefined ? undefined : namedFounders(options.founders);
   const members = named?.length ?? options.members ?? options.listenClientUrls?.length ?? options.ports?.length ?? 3;
   if (!Number.isInteger(members) || members < 1 || members > membersMax) {

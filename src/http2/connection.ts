@@ -61,6 +61,8 @@ const headByteWorkMs = 1e-5;
 
 /** The payload of the ping between the two GOAWAY frames of a shutdown. */
 const shutdownPing = Uint8Array.of(0x6b, 0x76, 0x6f, 0x72, 0x75, 0x6d, 0x00, 0x01);
+/** The payload of the pings of `ping`. */
+const ROUND_TRIP_PING = Uint8Array.of(0x6b, 0x76, 0x6f, 0x72, 0x75, 0x6d, 0x00, 0x03);
 
 export class Connection {
   readonly #options: ConnectionOptions;
@@ -71,6 +73,7 @@ export class Connection {
   readonly #send: SendSide;
   readonly #streams: StreamTable;
   readonly #keepalive: Keepalive;
+  readonly #pingCallbacks: (() => void)[] = [];
   #phase: Phase = Phase.Preface;
   #prefaceSeen = 0;
   /** The beginning of a frame that has not arrived completely. */
@@ -229,6 +232,15 @@ export class Connection {
     if (word === 'ping') frames.sendPing(this.#output, false, Keepalive.data, 0);
     this.#finishIfIdle();
     this.#touch();
+  }
+
+  /** Sends a ping, and calls `acknowledged` when its ack arrives. Returns false unless the connection is open. */
+  ping(acknowledged: () => void): boolean {
+    if (this.#phase !== Phase.Open) return false;
+    this.#pingCallbacks.push(acknowledged);
+    frames.sendPing(this.#output, false, ROUND_TRIP_PING, 0);
+    this.#touch();
+    return true;
   }
 
   /** Ends the connection when all streams under way are complete (§6.8). */
@@ -497,8 +509,10 @@ export class Connection {
   }
 
   #pong(bytes: Uint8Array, from: number) {
-    let ofShutdown = this.#phase === Phase.Draining;
-    for (let index = 0; index < 8; index += 1) ofShutdown &&= bytes[from + index] === shutdownPing[index];
+    const isAckOf = (ping: Uint8Array): boolean => ping.every((byte, index) => byte === bytes[from + index]);
+    const acknowledged = isAckOf(ROUND_TRIP_PING) ? this.#pingCallbacks.shift() : undefined;
+    if (acknowledged !== undefined) return acknowledged();
+    const ofShutdown = this.#phase === Phase.Draining && isAckOf(shutdownPing);
     if (ofShutdown && this.#streams.lastAcceptedId === frames.streamIdLargest) return this.#announceLastStream();
     this.#idleFrame();
   }

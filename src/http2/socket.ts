@@ -73,6 +73,7 @@ export class Http2Listener {
   #dirty: SocketPump[] = [];
   #ticking: Timer | undefined = undefined;
   #closing = false;
+  #isFrozen = false;
   /** Resolves the promise of `close` when its last socket is closed. */
   #lastClosed = ignore;
 
@@ -146,6 +147,7 @@ export class Http2Listener {
    */
   async close(graceMs: number): Promise<void> {
     this.#closing = true;
+    if (graceMs > 0) this.thaw();
     const stopped = new Promise<void>(resolve => {
       this.#server.close(() => resolve());
     });
@@ -165,6 +167,25 @@ export class Http2Listener {
     await Promise.all([stopped, closed]);
     cut.close();
     this.#ticking?.close();
+  }
+
+  /**
+   * Stops reading and writing on the HTTP/2 connections, present and future, as a stopped process would. Connections
+   * for which `isExempt` returns true go on, and so does HTTP/1.
+   */
+  freeze(isExempt: (socket: Socket) => boolean): void {
+    this.#isFrozen = true;
+    for (const pump of this.#pumps) if (!isExempt(pump.socket)) pump.freeze();
+  }
+
+  thaw(): void {
+    this.#isFrozen = false;
+    for (const pump of this.#pumps) pump.thaw();
+  }
+
+  /** Resolves when everything that the HTTP/2 clients have sent so far has been handled, or their sockets are closed. */
+  async roundTrip(): Promise<void> {
+    await Promise.all([...this.#pumps].map(pump => pump.roundTrip()));
   }
 
   /** A pump has something to write. All pumps are served after the current callback. */
@@ -212,6 +233,7 @@ export class Http2Listener {
       this.#pumps.delete(pump);
       pump.close();
     });
+    if (this.#isFrozen) pump.freeze();
     pump.start(first);
   }
 
@@ -232,7 +254,7 @@ function ignore(): void {}
 
 /** One HTTP/2 connection with its socket. */
 class SocketPump {
-  readonly #socket: Socket;
+  readonly socket: Socket;
   readonly #limits: Http2Limits;
   /** The segments that the socket holds, in the order in which it releases them. */
   readonly #writing: Uint8Array[] = [];
@@ -241,6 +263,9 @@ class SocketPump {
   };
   readonly #share = new LoopShare(restRatio);
   #ended = false;
+  #isFrozen = false;
+  /** Resolve the promises of `roundTrip`. */
+  readonly #roundTrips = new Set<() => void>();
   /** How many bytes came after the end. */
   #unwantedBytes = 0;
   /** Whether other connections read first. */
@@ -258,7 +283,7 @@ class SocketPump {
   readonly connection: Connection;
 
   constructor(socket: Socket, options: Http2ListenerOptions, wake: () => void) {
-    this.#socket = socket;
+    this.socket = socket;
     this.#limits = options.limits;
     this.connection = new Connection({
       limits: options.limits,
@@ -273,39 +298,67 @@ class SocketPump {
 
   /** Starts with the bytes that were read to recognise the protocol. */
   start(first: Buffer | undefined): void {
-    this.#socket.on('data', chunk => this.#read(chunk));
-    this.#socket.on('drain', () => this.#drained());
-    this.#socket.on('end', () => this.connection.abort());
-    if (first !== undefined) this.#read(first);
+    this.socket.on('data', chunk => this.#read(chunk));
+    this.socket.on('drain', () => this.#drained());
+    this.socket.on('end', () => this.connection.abort());
+    if (first === undefined) return;
+    if (this.#isFrozen) this.socket.unshift(first);
+    else this.#read(first);
   }
 
   tick(nowMs: number): void {
-    this.connection.tick(nowMs);
+    if (!this.#isFrozen) this.connection.tick(nowMs);
+  }
+
+  freeze(): void {
+    this.#isFrozen = true;
+    this.socket.pause();
+  }
+
+  thaw(): void {
+    if (!this.#isFrozen) return;
+    this.#isFrozen = false;
+    this.#resume();
+    this.flush();
+  }
+
+  /** Resolves when the client has acknowledged a ping, or the socket is closed. */
+  roundTrip(): Promise<void> {
+    return new Promise(resolve => {
+      const done = (): void => {
+        this.#roundTrips.delete(done);
+        resolve();
+      };
+      this.#roundTrips.add(done);
+      if (this.#isFrozen || !this.connection.ping(done)) done();
+    });
   }
 
   /** The socket was closed. */
   close(): void {
     this.#settling?.close();
     this.connection.abort();
+    for (const done of this.#roundTrips) done();
   }
 
   /** Writes all output of the tick at once. */
   flush() {
+    if (this.#isFrozen) return;
     const segments = this.connection.takeOutput();
     const several = segments.length > 1;
-    if (several) this.#socket.cork();
+    if (several) this.socket.cork();
     for (const { bytes, length } of segments) {
       this.#writing.push(bytes);
-      this.#socket.write(Buffer.from(bytes.buffer, bytes.byteOffset, length), this.#written);
+      this.socket.write(Buffer.from(bytes.buffer, bytes.byteOffset, length), this.#written);
     }
-    if (several) this.#socket.uncork();
+    if (several) this.socket.uncork();
     if (this.connection.phase === Phase.Finished) return this.#end();
     if (this.connection.hasEndedEarly())
       this.#settling ??= realClock.setTimeout(this.#settle, this.#limits.earlyEndTimeoutMs);
-    const backlogBytes = this.#socket.writableLength;
+    const backlogBytes = this.socket.writableLength;
     if (backlogBytes > 0) {
       this.connection.setBacklog(backlogBytes);
-      if (!this.connection.wantsInput) this.#socket.pause();
+      if (!this.connection.wantsInput) this.socket.pause();
     }
   }
 
@@ -322,7 +375,7 @@ class SocketPump {
     const isBulk = isUpload || dearMs > bulkWorkMsMax;
     if (!isBulk && chunk.length < chunkBytes) return;
     this.#yields = true;
-    this.#socket.pause();
+    this.socket.pause();
     const endedMs = realClock.nowMs();
     const workMsMax = Math.max(bulkWorkMsMax, dearMs);
     const restMs = isBulk ? this.#share.rest(Math.max(beganMs, endedMs - workMsMax), endedMs) : 0;
@@ -336,8 +389,8 @@ class SocketPump {
   }
 
   #resume(): void {
-    if (this.#yields || this.#unwantedBytes > unwantedBytesMax) return;
-    if (this.#socket.isPaused()) this.#socket.resume();
+    if (this.#isFrozen || this.#yields || this.#unwantedBytes > unwantedBytesMax) return;
+    if (this.socket.isPaused()) this.socket.resume();
   }
 
   /**
@@ -346,17 +399,17 @@ class SocketPump {
    */
   #drop(bytes: number): void {
     this.#unwantedBytes += bytes;
-    if (this.#unwantedBytes > unwantedBytesMax) this.#socket.pause();
+    if (this.#unwantedBytes > unwantedBytesMax) this.socket.pause();
   }
 
   /** Ends the connection after the last write. */
   #end(): void {
     if (this.#ended) return;
     this.#ended = true;
-    if (this.#socket.destroyed) return; // no peer is left to read the reason
-    this.#socket.resume();
-    this.#socket.end();
-    const timeout = realClock.setTimeout(() => this.#socket.destroy(), this.#limits.lingerTimeoutMs);
-    this.#socket.once('close', () => timeout.close());
+    if (this.socket.destroyed) return; // no peer is left to read the reason
+    this.socket.resume();
+    this.socket.end();
+    const timeout = realClock.setTimeout(() => this.socket.destroy(), this.#limits.lingerTimeoutMs);
+    this.socket.once('close', () => timeout.close());
   }
 }

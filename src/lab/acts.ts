@@ -26,12 +26,13 @@ export const acts: Acts = {
   heal: async ({ cluster }) => cluster.heal(),
   disk: async ({ cluster }, { member, ...faults }) => seatOf(cluster, member).disk(faults),
   advance: async (experiment, { seconds }) => {
-    const { expired } = await experiment.cluster.advance({ seconds });
+    const { expired, keptAlive } = await experiment.cluster.advance({ seconds });
     experiment.advancedSeconds += seconds;
-    return { expired: expired.map(id => id.toString(16)) };
+    return { expired: expired.map(id => id.toString(16)), keptAlive: keptAlive.map(id => id.toString(16)) };
   },
   checkpoint: ({ checkpoints }) => checkpoints.take(),
   restore: ({ checkpoints }, { checkpoint }) => checkpoints.restore(checkpoint),
+  release: ({ checkpoints }, { checkpoint }) => checkpoints.release(checkpoint),
   revoke: ({ cluster }, { lease }) => cluster.client().leaseRevoke(BigInt(`0x${lease}`)),
 };
 

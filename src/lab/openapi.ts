@@ -102,6 +102,7 @@ const outcomes: Readonly<Record<string, Schema>> = {
   checkpoint: text,
   revision: count,
   expired: list(text),
+  keptAlive: list(text),
 };
 
 const problem = object({ error: object({ code: text, message: text }) });

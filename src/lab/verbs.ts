@@ -95,6 +95,11 @@ export const verbs = {
     { checkpoint: { kind: 'text', about: 'which; default the last one', isOptional: true } },
     () => 'await before.restore();',
   ),
+  release: verb(
+    'release a checkpoint, so that compactions free space again',
+    { checkpoint: { kind: 'text', about: 'which; default the last one', isOptional: true } },
+    () => 'await before.release();',
+  ),
   revoke: verb(
     'end a lease now, and delete its keys',
     { lease: { kind: 'lease', about: 'its id, in hexadecimal' } },

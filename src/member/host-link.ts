@@ -37,6 +37,7 @@ const knownFields: Uint8Array[] = [];
 export class HostLink {
   readonly #targets = new FanOutTargets();
   readonly #sender: Sender;
+  #restores = 0;
   readonly #receiver: Receiver;
 
   constructor(boot: MemberBoot) {
@@ -109,6 +110,13 @@ export class HostLink {
   /** Tells the host what gRPC health is to report for this member. */
   serving(isServing: boolean): void {
     this.#sender.send(EnvelopeKind.Control, ControlNotice.Serving, isServing ? 1 : 0, EMPTY_BYTES);
+  }
+
+  /** Reports how often the state was restored to a checkpoint, if that has changed. */
+  restores(count: number): void {
+    if (count === this.#restores) return;
+    this.#restores = count;
+    this.#sender.send(EnvelopeKind.Control, ControlNotice.Restores, count, EMPTY_BYTES);
   }
 
   /** Sends the member table as of an applied index; `list` is a MemberListResponse. */

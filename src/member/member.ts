@@ -92,6 +92,9 @@ const backgroundRecordsPerTurn = 1_000;
 /** Some chores come before Raft's work in a turn, so what that work brings is seen by those of the next turn. */
 const choreTurns = 2;
 
+/** The requests that a member may propose because of what it found in the state. */
+const FINDING_FIELDS: readonly number[] = [InternalField.LeaseRevoke, InternalField.Alarm, InternalField.Compaction];
+
 /** The names in etcd's log, by Role. */
 const roleNames = ['follower', 'pre-candidate', 'candidate', 'leader'] as const;
 
@@ -219,7 +222,7 @@ export class Member implements Turning {
       },
     } satisfies WatchOptions;
     const { applier, checkpoints } = this.#open.state;
-    this.#watches = new WatchHub(applier.mvcc, watchOptions, checkpoints);
+    this.#watches = new WatchHub(applier.mvcc, watchOptions, checkpoints.restores);
     this.#streams = new Streams({ ...parts, watches: this.#watches, leases: this.#leases });
     this.#membership = new MembershipCalls({ ...parts, unixSeconds: () => Math.floor(Date.now() / 1_000) });
     this.#upkeep = new Upkeep(parts);
@@ -358,7 +361,7 @@ export class Member implements Turning {
     this.#confirmsReads = false;
     const { raft } = this.#open;
     const { keyReads } = this.#unaryCalls;
-    this.#advanceClocks();
+    this.#lab.advanceClocks(this.#nowMs);
     const isCalled = !this.#host.isIdle;
     const hasClients = isCalled || this.#openCalls.size > 0;
     if (hasClients) keyReads.begin();
@@ -434,7 +437,7 @@ export class Member implements Turning {
     // Compactions stand still during a defragmentation, which leaves out what they would remove.
     let busy = this.#unaryCalls.background(backgroundRecordsPerTurn, !this.#upkeep.defragmentation.isRunning);
     this.#maintenance.turn(nowMs);
-    busy = this.#upkeep.turn(nowMs, nowMs + this.#lab.aheadMs) || busy;
+    busy = this.#upkeep.turn(nowMs, this.#lab.nowMs) || busy;
     busy = this.#lab.turn() || busy;
     busy = this.#streams.pump() || busy;
     this.#keepHouse();
@@ -634,9 +637,9 @@ export class Member implements Turning {
     // Undelivered watch events are read from the former state.
     this.#watches.deliver();
     replace();
-    this.#advanceClocks();
+    this.#lab.advanceClocks(this.#nowMs);
     const { applier, checkpoints } = this.#open.state;
-    this.#watches.replaceStore(applier.mvcc, checkpoints);
+    this.#watches.replaceStore(applier.mvcc, checkpoints.restores);
     if (this.#principals.changed()) this.#watches.rightsChanged();
     this.#maintenance.stateReplaced();
     this.#upkeep.stateReplaced();
@@ -732,11 +735,12 @@ export class Member implements Turning {
   }
 
   /**
-   * Whether the entry comes from what a member found in a former state: a lease that was due, or a reason for an alarm.
+   * Whether the entry comes from what a member found in a former state: a lease that was due, a reason for an alarm,
+   * or a revision to compact.
    */
   #isOfFormerState({ data }: Entry, { field, bodyStart, bodyEnd }: InternalRequest): boolean {
     const { restores: restoresNow } = this.#open.state.checkpoints;
-    if (restoresNow === 0 || (field !== InternalField.LeaseRevoke && field !== InternalField.Alarm)) return false;
+    if (restoresNow === 0 || !FINDING_FIELDS.includes(field)) return false;
     const { restores = restoresNow } = decode('kvorumpb.Finding', data, bodyStart, bodyEnd);
     return restores !== restoresNow;
   }
@@ -748,7 +752,7 @@ export class Member implements Turning {
     // Members commit at different moments, so another one's file may be full while this one's is not.
     const wasFull = applier.alarmTypes().includes(AlarmType.NoSpace);
     const { currentRevision: revision, compactRevision } = applier.mvcc;
-    const { kept, restored, refusal } = checkpoints.apply(request, { revision, compactRevision }, members);
+    const { kept, restored, refusal, isGone } = checkpoints.apply(request, { revision, compactRevision }, members);
     holdCompactions(this.#open.state);
     if (kept !== undefined) kept.logins ??= auth.logins();
     if (restored !== undefined) {
@@ -759,15 +763,8 @@ export class Member implements Turning {
       this.#publisher.leads();
       this.#host.log('info', 'restored a checkpoint', { revision: restored.revision });
     }
-    return { revision: kept?.revision, refusal, is_full: wasFull || this.#open.state.applier.isNearlyFull };
-  }
-
-  /** The lab may have advanced the time of leases and tokens beyond that of the turn. */
-  #advanceClocks(): void {
-    const { lessor, auth } = this.#open.state.applier;
-    const labMs = this.#nowMs + this.#lab.aheadMs;
-    lessor.advance(labMs);
-    auth.tokens.advance(labMs);
+    const isFull = wasFull || this.#open.state.applier.isNearlyFull;
+    return { revision: kept?.revision, refusal, is_gone: isGone, is_full: isFull };
   }
 
   #applyConfChange(entry: Entry): void {

@@ -3,7 +3,9 @@
  */
 import { alarmBit, Cell, type StatusCells } from '../transport/control.js';
 import type { LogOutline, Run } from '../transport/log-outline.js';
+import { AlarmType } from './apply/alarms.js';
 import type { HostLink } from './host-link.js';
+import { HELD_COMPACTION_ADVICE } from './lab/checkpoints.js';
 import type { OpenMember } from './open.js';
 import type { PeerLinks } from './peer-links.js';
 import type { LogStorage } from './raft/types.js';
@@ -18,7 +20,8 @@ export function publishRaft(cells: StatusCells, { raft }: OpenMember, peers: Pee
 
 /** Publishes what only changes with certain requests, or when the state is replaced. */
 export function publishApplied(cells: StatusCells, { state }: OpenMember, host: HostLink): void {
-  const { applier, members } = state;
+  const { applier, members, checkpoints } = state;
+  host.restores(checkpoints.restores);
   const [major = 0, minor = 0] = (members.clusterVersion ?? '').split('.').map(Number);
   cells.set(Cell.clusterVersion, major * 1000 + minor);
   cells.set(Cell.authEnabled, applier.auth.enabled ? 1 : 0);
@@ -26,7 +29,9 @@ export function publishApplied(cells: StatusCells, { state }: OpenMember, host: 
   const alarms = types.reduce((mask, type) => mask | alarmBit(type), 0);
   if (alarms === cells.get(Cell.alarms)) return;
   cells.set(Cell.alarms, alarms);
-  host.log('warn', alarms === 0 ? 'alarms disarmed' : 'alarms raised', { types: types.join(',') });
+  const isOfCheckpoint = types.includes(AlarmType.NoSpace) && Number.isFinite(checkpoints.holdsAbove);
+  const cause = isOfCheckpoint ? { cause: HELD_COMPACTION_ADVICE } : {};
+  host.log('warn', alarms === 0 ? 'alarms disarmed' : 'alarms raised', { types: types.join(','), ...cause });
 }
 
 /** How many entries of an opened log the outline shows. */

@@ -160,6 +160,8 @@ export interface MemberBoot {
   readonly doorbell: DoorbellBuffer;
   readonly hostDoorbell: DoorbellBuffer;
   readonly cells: SharedArrayBuffer;
+  /** The cluster's ClockOffset. Absent if the clock cannot be advanced. */
+  readonly clockOffset?: SharedArrayBuffer;
   /** DiskFaultCells. */
   readonly diskFaults: SharedArrayBuffer;
   /** This start's MetricCells. */

@@ -84,6 +84,8 @@ export const ControlNotice = {
   Pause: 5,
   /** host -> member: the client takes its answers again, or has disconnected. */
   Resume: 6,
+  /** member -> host: `id` is how often the state was restored to a checkpoint. Later responses are of that state. */
+  Restores: 7,
 } as const;
 
 /**

@@ -3,7 +3,7 @@
  * delayed messages.
  *
  * Cells, from CELL_FAULTS on:  +0 any switch set?   +1 cut   +2 drop, permille   +3, +4 delay, least and most ms
- *                              +5 duplicate, permille   +6 reorder, permille
+ *                              +5 duplicate, permille   +6 reorder, permille   +7 how often delays were ended
  *
  * The receiver reads the first cell once per drain; nothing else happens while it is 0 and no message is held.
  * Faults apply to whole messages of every kind, including lossless ones, because they model a network.
@@ -22,6 +22,7 @@ const CELL_DELAY_MIN = CELL_FAULTS + 3;
 const CELL_DELAY_MAX = CELL_FAULTS + 4;
 const CELL_DUPLICATE = CELL_FAULTS + 5;
 const CELL_REORDER = CELL_FAULTS + 6;
+const CELL_DELAYS_ENDED = CELL_FAULTS + 7;
 
 /** A reordered message, or the second copy of a duplicated one, arrives up to this much later. */
 const REORDER_MS_MAX = 20;
@@ -82,6 +83,12 @@ export class LinkFaults {
     Atomics.store(control, CELL_ANY, any ? 1 : 0);
   }
 
+  /** Makes the messages that are being delayed due at the receiver's next drain. */
+  endDelays(): void {
+    // Atomic, as the receiver reads it.
+    Atomics.add(this.#control, CELL_DELAYS_ENDED, 1);
+  }
+
   get(): Faults {
     const control = this.#control;
     return {
@@ -111,11 +118,12 @@ export class FaultQueue {
   readonly #control: Int32Array;
   readonly #faults: LinkFaults;
   readonly #prng: Prng;
-  readonly #delayed: DelayedMessage[] = [];
+  #delayed: DelayedMessage[] = [];
   #delayedBytes = 0;
   /** No message that keeps its order is due before this time. */
   #orderedMs = 0;
   #droppedMessages = 0;
+  #delaysEnded = 0;
 
   constructor(link: LinkBuffers, prng: Prng) {
     this.#control = new Int32Array(link.memory, 0, CONTROL_BYTES / 4);
@@ -140,6 +148,7 @@ export class FaultQueue {
 
   /** Decides by chance what happens to a message that arrives at `nowMs`. The payload is copied. */
   offer(kindWord: number, id: number, payload: Uint8Array, nowMs: number): void {
+    this.#applyEndOfDelays(nowMs);
     const faults = this.#faults.get();
     if (faults.cut || this.#chance(faults.dropPermille)) {
       this.#droppedMessages += 1;
@@ -158,6 +167,7 @@ export class FaultQueue {
 
   /** Passes on what is due. A message leaves the queue before its handler runs. Returns the number of messages. */
   release(deliver: Deliver, nowMs: number): number {
+    this.#applyEndOfDelays(nowMs);
     const cut = this.#faults.get().cut;
     let count = 0;
     while (this.#delayed.length > 0 && this.#delayed[0]!.dueMs <= nowMs) {
@@ -168,6 +178,14 @@ export class FaultQueue {
       else deliver(kindWord & 0xff, kindWord >>> 16, id, payload, (kindWord >>> 8) & 0x3f);
     }
     return count;
+  }
+
+  #applyEndOfDelays(nowMs: number): void {
+    const delaysEnded = Atomics.load(this.#control, CELL_DELAYS_ENDED);
+    if (delaysEnded === this.#delaysEnded) return;
+    this.#delaysEnded = delaysEnded;
+    this.#orderedMs = Math.min(this.#orderedMs, nowMs);
+    this.#delayed = this.#delayed.map(message => ({ ...message, dueMs: Math.min(message.dueMs, nowMs) }));
   }
 
   #delay(dueMs: number, kindWord: number, id: number, payload: Uint8Array): void {

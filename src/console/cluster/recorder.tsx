@@ -49,6 +49,9 @@ function Whole({ links, checkpoint, clock, members }: State) {
         <Action verb="restore" disabled={checkpoint === null}>
           Go back to it
         </Action>
+        <Action verb="release" disabled={checkpoint === null}>
+          Release it
+        </Action>
         <Action verb="add" disabled={members.length >= membersMax}>
           Add a member
         </Action>

@@ -59,13 +59,6 @@ interface Dialect {
 /** Three are the default. */
 const flagFor = ({ length }: readonly string[]): string => (length === 3 ? '' : ` --members ${length}`);
 
-const another = [
-  '  /** Waits until another member leads. */',
-  '  const another = async (old: ClusterMember) => {',
-  '    while ((cluster.leader() ?? old) === old) await delay(10);',
-  '  };',
-];
-
 const dialects: Readonly<Record<Language, Dialect>> = {
   Shell: {
     comment: '#',
@@ -78,15 +71,13 @@ const dialects: Readonly<Record<Language, Dialect>> = {
   },
   TypeScript: {
     comment: '//',
-    waitFor: before => `await another(${variableOf(before)});`,
+    waitFor: before => `await cluster.waitForLeader({ not: ${variableOf(before)} });`,
     file: (lines, leader, members, declare) => {
       const body = [...(leader === undefined ? [] : [`await cluster.moveLeader(${variableOf(leader)});`]), ...lines];
-      const waits = lines.some(line => line.startsWith('await another('));
       const keeps = body.some(line => line.startsWith('before = '));
-      const types = [...(keeps ? ['type Checkpoint'] : []), ...(waits ? ['type ClusterMember'] : [])];
+      const types = keeps ? ['type Checkpoint'] : [];
       return [
         "import { after, test } from 'node:test';",
-        ...(waits ? ["import { setTimeout as delay } from 'node:timers/promises';"] : []),
         `import { ${[...types, 'startCluster'].join(', ')} } from 'kvorum';`,
         '',
         "test('as recorded in the console', async () => {",
@@ -95,7 +86,6 @@ const dialects: Readonly<Record<Language, Dialect>> = {
         ...(body.some(line => line.includes('client.')) ? ['  const client = cluster.client();'] : []),
         `  ${declare} [${members.map(variableOf).join(', ')}] = cluster.members;`,
         ...(keeps ? ['  let before!: Checkpoint;'] : []),
-        ...(waits ? another : []),
         '',
         ...body.map(line => `  ${line}`),
         '});',

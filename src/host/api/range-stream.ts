@@ -6,6 +6,9 @@
  * Each chunk is a separate range for the member, so that other requests have their turn in between. The next one is
  * requested when the client has read the last one. A range thus uses the memory of two chunks, however large it is.
  * Each chunk has twice as many keys as the one before, until it has about half the largest request size.
+ *
+ * Invariant: all chunks are of one state. After a checkpoint was restored, the same revision has other contents, so the
+ * stream fails as if that revision were compacted.
  */
 import { EMPTY_BYTES, keyBehind } from '../../base/bytes.js';
 import { EtcdErrorCode as ErrorCode, type EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
@@ -59,6 +62,8 @@ class RangeStreamCall implements CallListener, Waiter {
   #chunkKeys = firstChunkKeys;
   /** The encoded ResponseHeader of the first chunk. */
   #header = EMPTY_BYTES;
+  /** The port's count of restores at the first chunk. */
+  #restores = 0;
   #sentKeys = 0;
   #ended = false;
 
@@ -107,6 +112,7 @@ class RangeStreamCall implements CallListener, Waiter {
     this.#requestId = -1;
     const chunk = readChunk(response);
     if (this.#sentKeys === 0) this.#begin(chunk);
+    if (this.#spansRestore) return this.end(ErrorCode.Compacted, '');
     this.#keysLeft -= chunk.keys;
     if (!chunk.more || this.#keysLeft <= 0) {
       this.#call.sendMessage(encodeLast(chunk, this.#header, this.#sentKeys + chunk.count), true);
@@ -121,13 +127,18 @@ class RangeStreamCall implements CallListener, Waiter {
 
   end(code: EtcdErrorCode, detail: string): void {
     this.#requestId = -1;
-    const { grpcCode, message } = etcdError(code, detail);
+    const { grpcCode, message } = this.#spansRestore ? etcdError(ErrorCode.Compacted) : etcdError(code, detail);
     this.#finish(grpcCode, message);
+  }
+
+  get #spansRestore(): boolean {
+    return this.#sentKeys > 0 && this.#port.restores !== this.#restores;
   }
 
   /** The first chunk determines the revision at which the others are read. */
   #begin({ header }: RangeChunk): void {
     this.#header = header.slice();
+    this.#restores = this.#port.restores;
     const request = this.#request as RangeRequest;
     const { revision } = decode('etcdserverpb.ResponseHeader', header);
     this.#request = { ...request, serializable: true, revision: request.revision > 0n ? request.revision : revision };

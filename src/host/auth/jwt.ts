@@ -20,7 +20,7 @@ export interface VerifiedToken {
   readonly userName: string;
   /** The revision of the auth store when the token was signed. */
   readonly revision: number;
-  /** When the token expires, by the wall clock; Infinity if it does not. */
+  /** When the token expires, by `JwtTokens.nowMs`; Infinity if it does not. */
   readonly validUntilMs: number;
 }
 
@@ -28,6 +28,8 @@ export interface VerifiedToken {
 const rsaBitsMin = 2_048;
 
 export class JwtTokens {
+  /** How far `cluster.advance()` has moved the clock of the tokens ahead of the wall clock. */
+  clockOffsetMs = 0;
   readonly #method: SignMethod;
   readonly #ttlMs: number;
   /** Undefined if the tokens are issued elsewhere and only verified here. */
@@ -63,9 +65,14 @@ export class JwtTokens {
     return this.#signingKey !== undefined;
   }
 
+  /** The time by which tokens expire, in milliseconds since 1970. */
+  get nowMs(): number {
+    return realClock.wallMs() + this.clockOffsetMs;
+  }
+
   /** Creates a token for a user who has just logged in. */
   sign(userName: string, revision: number): Promise<string> {
-    const expiresSeconds = Math.floor((realClock.wallMs() + this.#ttlMs) / 1_000);
+    const expiresSeconds = Math.floor((this.nowMs + this.#ttlMs) / 1_000);
     return new SignJWT({ username: userName, revision })
       .setProtectedHeader({ alg: this.#method, typ: 'JWT' })
       .setExpirationTime(expiresSeconds)
@@ -75,7 +82,8 @@ export class JwtTokens {
   /** The content of a token; undefined if it is not a token, is expired, or was not signed with the key. */
   async verify(token: string): Promise<VerifiedToken | undefined> {
     try {
-      const { payload } = await jwtVerify(token, this.#readingKey, { algorithms: [this.#method] });
+      const options = { algorithms: [this.#method], currentDate: new Date(this.nowMs) };
+      const { payload } = await jwtVerify(token, this.#readingKey, options);
       const { username, revision, exp } = payload;
       if (typeof username !== 'string' || typeof revision !== 'number') return undefined;
       if (!Number.isSafeInteger(Math.trunc(revision)) || revision < 0) return undefined;

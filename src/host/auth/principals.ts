@@ -9,7 +9,6 @@
  * A token that is not a valid signed one is passed to the member, which knows or refuses it. Nothing is decided here.
  */
 
-import { realClock } from '../../runtime/real-clock.js';
 import { encodeClaimsPrincipal, encodeCommonNamePrincipal, encodeTokenPrincipal } from '../../transport/principal.js';
 import type { Call, Metadata } from '../grpc/call.js';
 import type { HostAuth } from './host-auth.js';
@@ -20,7 +19,7 @@ export type EncodedPrincipal = Uint8Array | undefined;
 
 interface Known {
   readonly principal: EncodedPrincipal;
-  /** By the wall clock. */
+  /** By the clock of the tokens. */
   readonly validUntilMs: number;
 }
 
@@ -49,7 +48,7 @@ export class Principals {
   /** The identity of a call. While a signed token is verified it is a promise, which never rejects. */
   of({ metadata, peer }: Call): EncodedPrincipal | Promise<EncodedPrincipal> {
     const known = metadata.memo as Known | undefined;
-    if (known !== undefined && isValid(known)) return known.principal;
+    if (known !== undefined && this.#isValid(known)) return known.principal;
     const token = tokenOf(metadata);
     if (token !== undefined) return this.#ofToken(token, metadata);
     const counts = this.#commonNames && metadata.get('grpcgateway-accept') === undefined;
@@ -100,9 +99,14 @@ export class Principals {
     const known = this.#known.get(key);
     if (known === undefined) return undefined;
     this.#known.delete(key);
-    if (!isValid(known)) return undefined;
+    if (!this.#isValid(known)) return undefined;
     this.#known.set(key, known);
     return known;
+  }
+
+  /** The clock is only read for tokens that expire. */
+  #isValid({ validUntilMs }: Known): boolean {
+    return validUntilMs === forEver || (this.#tokens !== undefined && this.#tokens.nowMs < validUntilMs);
   }
 
   #remember(key: string, known: Known): Known {
@@ -110,11 +114,6 @@ export class Principals {
     if (this.#known.size > principalsMax) this.#known.delete(this.#known.keys().next().value as string);
     return known;
   }
-}
-
-/** The clock is only read for tokens that expire. */
-function isValid({ validUntilMs }: Known): boolean {
-  return validUntilMs === forEver || realClock.wallMs() < validUntilMs;
 }
 
 /** The token of a call. An empty one counts. */

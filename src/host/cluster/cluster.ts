@@ -7,68 +7,97 @@
  *
  * `startCluster` of the library, the command and the lab use this class. Each of the other files here has one part of
  * it: the members of this host (roster.ts), one running member (supervised.ts), the rings between members (mesh.ts),
- * faults on them (partitions.ts), scheduled backups (backups.ts).
+ * faults on them (partitions.ts), the leader and its quorum (topology.ts), checkpoints.ts, advance.ts and backups.ts.
  *
  * Endpoints are bound before anything is written, so that a port in use leaves no half-founded cluster behind.
  */
 import { rmSync } from 'node:fs';
+import { type InspectOptions, inspect } from 'node:util';
 import type { Logger } from 'pino';
 import type { CallOptions } from '../../client/channel.js';
-import type { EtcdClient } from '../../client/client.js';
+import { ClosedError, type EtcdClient } from '../../client/client.js';
 import { nextRound, sleep } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { realClock } from '../../runtime/real-clock.js';
-import { Cell, type MemberIdentity, type MemberReport, Role } from '../../transport/control.js';
+import type { MemberIdentity, MemberReport } from '../../transport/control.js';
 import { createDoorbell, Doorbell, type DoorbellBuffer } from '../../transport/doorbell.js';
-import { bootstrapIds } from '../../wire/ids.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
 import { type HostAuth, prepareAuth } from '../auth/host-auth.js';
 import { principalOf } from '../auth/principals.js';
 import { type ClusterOptions, nameOf } from '../cluster-options.js';
-import { type ClusterDescription, clusterIn, DataDirectory } from '../data/directory.js';
+import { DataDirectory } from '../data/directory.js';
 import { temporaryPath } from '../data/temporary.js';
 import { exposureWarning } from '../edge.js';
 import { Endpoint } from '../endpoint/endpoint.js';
 import { inProcessClient } from '../endpoint/in-process.js';
-import { type ListenAddress, parseClientUrl } from '../listen-address.js';
 import { type Log, openLog } from '../logger.js';
 import { type CallContext, serverContext } from '../member/call.js';
 import { type HandleCallbacks, MemberHandle } from '../member/handle.js';
 import type { MemberPort } from '../member/port.js';
 import { type SavedSnapshot, saveSnapshot } from '../member/snapshots.js';
 import { MemberThreads } from '../member/thread.js';
-import {
-  addedMetricsAddresses,
-  type BackupSettings,
-  type ResolvedOptions,
-  resolveOptions,
-  unusedTlsWarnings,
-} from '../options.js';
+import { describeValue } from '../option-types.js';
+import { type BackupSettings, type ResolvedOptions, resolveOptions, unusedTlsWarnings } from '../options.js';
 import { awaited, clusterOpened, holdProcess, releaseProcess } from '../process.js';
-import { invalidOption, StartError } from '../start-error.js';
+import { StartError } from '../start-error.js';
 import type { ClientCredentials } from '../tls/auto.js';
 import type { OpenTls } from '../tls/open.js';
 import { V8Tuning } from '../v8-tuning.js';
+import { type AdvanceOptions, type AdvanceResult, ClusterClock } from './advance.js';
+import { checkNoArgument, checkOptionsArgument, checkTimeout, findMember, invalidArgument } from './arguments.js';
 import { Backups, prepareBackups } from './backups.js';
-import { forkedDescription, forkedOptions } from './fork.js';
-import { type Advanced, type AdvanceOptions, type Checkpoint, Lab } from './lab.js';
+import { beginWith, type Founding, foundOrReopen, movedWarning, placesOf, tlsFor } from './bootstrap.js';
+import { type Checkpoint, Checkpoints } from './checkpoints.js';
+import { forkedOptions, forkStores } from './fork.js';
+import { LabRequests } from './lab-requests.js';
 import { Mesh } from './mesh.js';
 import { type Faults, Partitions } from './partitions.js';
 import { ResourceScope } from './resource-scope.js';
 import { type AddMemberOptions, Roster } from './roster.js';
-import { type ClusterMember, closeGraceMs, Supervised } from './supervised.js';
+import { type ClusterMember, closeGraceMs, type MemberRef, Supervised } from './supervised.js';
+import { Topology } from './topology.js';
 
-export type { Advanced, AdvanceOptions, Checkpoint } from './lab.js';
+export type { Advanced, AdvanceOptions, AdvanceResult } from './advance.js';
+export type { Checkpoint } from './checkpoints.js';
 export type { Faults } from './partitions.js';
 export type { AddMemberOptions } from './roster.js';
-export type { ClusterMember, DiskFaults } from './supervised.js';
+export type { ClusterMember, DiskFaults, MemberRef } from './supervised.js';
 
 /** How long a start waits for a leader and for the published attributes of every member. */
 const readyTimeoutMs = 30_000;
 
+/** Options of {@link Cluster.waitForLeader}. */
+export interface WaitForLeaderOptions {
+  /** Waits for a leader other than this member. Undefined is allowed, so that `cluster.leader()` can be passed. */
+  readonly not?: MemberRef | undefined;
+  /**
+   * How long to wait.
+   *
+   * @default 10 s, or four election timeouts if that is longer
+   */
+  readonly timeoutMs?: number;
+  /** Ends the wait, which then rejects with the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * Waits for a leader of a later term.
+   *
+   * @internal
+   */
+  readonly afterTerm?: number;
+}
+
+/** Options of {@link Cluster.client}. */
+export interface ClusterClientOptions {
+  /** Sends every call to this member, even while it is down, paused or partitioned. By default calls go to the leader. */
+  readonly member?: MemberRef;
+}
+
+/** A running cluster, as {@link startCluster} returns it. */
 export class Cluster {
+  /** The members, in the order in which they were added. */
   readonly members: readonly ClusterMember[];
+  /** The directory of the cluster's data. */
   readonly dataDir: string;
   /** What a client needs if kvorum has made the certificates (`tls: true`, --auto-tls): as PEM, and as files. */
   readonly tls: ClientCredentials | undefined;
@@ -82,7 +111,10 @@ export class Cluster {
   readonly #partitions: Partitions;
   readonly #doorbell: Doorbell;
   readonly #mesh: Mesh;
-  readonly #lab: Lab;
+  readonly #topology: Topology;
+  readonly #labRequests: LabRequests;
+  readonly #checkpoints: Checkpoints;
+  readonly #clock: ClusterClock;
   readonly #log: Log;
   #scope: ResourceScope | undefined;
   #closed: () => void;
@@ -96,8 +128,11 @@ export class Cluster {
     const { logger } = log;
     const hostDoorbell = createDoorbell();
     const mesh = new Mesh();
-    const seat = (identity: MemberIdentity, endpoint: Endpoint): Supervised =>
-      seatMember({ directory, resolved, founding, mesh, hostDoorbell, logger, roster, threads }, identity, endpoint);
+    const seat = (identity: MemberIdentity, endpoint: Endpoint): Supervised => {
+      const clockOffset = this.#clock.offset.buffer;
+      const seating = { directory, resolved, founding, mesh, hostDoorbell, clockOffset, logger, roster, threads };
+      return seatMember(seating, identity, endpoint);
+    };
     const roster = new Roster(
       { directory, resolved, auth, mesh, logger, tls, client: this.#clientWith(serverContext), seat },
       founding.description,
@@ -115,16 +150,11 @@ export class Cluster {
     this.tls = tls?.credentials;
     this.dataDir = directory.path;
     this.members = roster.members;
-    this.#lab = new Lab({
-      session: founding.session,
-      mesh,
-      members: roster.members,
-      electionTimeoutMs: resolved.settings.electionTimeoutMs,
-      spokesman: () => this.#spokesman(),
-      removeMember: name => roster.remove(name),
-      confirmApplied: (port, options) => this.#confirmApplied(port, options),
-      isClosed: () => this.#closing !== undefined,
-    });
+    const { electionTimeoutMs } = resolved.settings;
+    this.#topology = new Topology(mesh, roster, electionTimeoutMs, () => this.closed);
+    this.#labRequests = new LabRequests(this.#topology, electionTimeoutMs, this.#confirmApplied.bind(this));
+    this.#checkpoints = new Checkpoints(this.#labRequests, roster, auth, founding.session);
+    this.#clock = new ClusterClock(this.#labRequests, roster.members, auth);
     for (const { identity, endpoint } of founding.seats) seat(identity, endpoint);
   }
 
@@ -136,13 +166,8 @@ export class Cluster {
     return awaited(Cluster.#start(options, threads));
   }
 
-  /** `begin` fills a new data directory, for example from a snapshot. */
-  static async #start(
-    options: ClusterOptions,
-    threads: MemberThreads,
-    begin?: (directory: DataDirectory) => Promise<void>,
-  ): Promise<Cluster> {
-    const { resolved, log } = await settingsOf(options, threads);
+  static async #start(options: ClusterOptions, threads: MemberThreads, parent?: ForkParent): Promise<Cluster> {
+    const { resolved, log } = await settingsOf(options, threads, parent?.log);
     const { logger } = log;
     const later = resolved.founders.filter(({ startsLater }) => startsLater === true);
     threads.load(resolved.members - later.length);
@@ -161,7 +186,7 @@ export class Cluster {
         if (ephemeral) directory?.close();
       });
       if (directory.warning !== undefined) logger.warn(directory.warning);
-      await begin?.(directory);
+      await parent?.fill(directory);
       const places = placesOf(resolved, directory.describe());
       const addresses = places.map(({ address }) => address);
       const tls = await tlsFor(resolved, addresses, directory, logger);
@@ -215,111 +240,188 @@ export class Cluster {
     return exposureWarning(this.#supervised.filter(member => member.isExposed).map(({ endpoint }) => endpoint));
   }
 
-  /** The present leader, according to the members that are not paused; undefined if there is none. */
+  /**
+   * Returns the member that believes it leads and has the highest term, or undefined during an election. A leader that
+   * was just partitioned still counts; {@link Cluster.waitForLeader} waits for one with a quorum.
+   */
   leader(): ClusterMember | undefined {
-    let leader: Supervised | undefined;
-    let term = -1;
-    for (const member of this.#supervised) {
-      const { cells } = member.handle;
-      if (!member.running || member.paused || cells.get(Cell.role) !== Role.leader || cells.get(Cell.term) <= term)
-        continue;
-      leader = member;
-      term = cells.get(Cell.term);
-    }
-    return leader;
+    return this.#topology.leader();
   }
 
   /**
-   * Adds a member to the running cluster and starts it: a voter, or a learner, which `promoteMember` can make a voter.
-   * Resolves when it is ready.
+   * Waits until a leader has a quorum and the members that it reaches follow it.
+   *
+   * @param options - A member to exclude, and a timeout.
+   * @returns The leader.
+   * @throws {@link StartError} with `KVORUM_NO_LEADER` at the timeout.
+   * @example
+   * const previous = await cluster.waitForLeader();
+   * cluster.partition([previous]);
+   * const next = await cluster.waitForLeader({ not: previous });
+   */
+  async waitForLeader(options: WaitForLeaderOptions = {}): Promise<ClusterMember> {
+    const types = { not: ['object', 'string'], timeoutMs: 'number', signal: 'object', afterTerm: 'number' } as const;
+    checkOptionsArgument("waitForLeader({ not: 'm1' })", options, types);
+    const { not, timeoutMs = this.#topology.timeoutMs, signal, afterTerm = 0 } = options;
+    checkTimeout(timeoutMs);
+    // A previous leader may have been removed since.
+    const excluded = not instanceof Supervised && not.removed ? not : not === undefined ? undefined : this.member(not);
+    const isWanted = (leader: Supervised): boolean => leader !== excluded && leader.term > afterTerm;
+    const leader = await this.#topology.waitForLeader(realClock.nowMs() + timeoutMs, isWanted, signal);
+    if (leader !== undefined) return leader;
+    const wanted = excluded === undefined ? 'no leader' : `no leader other than ${excluded.name}`;
+    const roles = this.#supervised.map(({ name, role }) => `${name} ${role}`).join(', ');
+    throw new StartError('KVORUM_NO_LEADER', `${wanted} had a quorum within ${timeoutMs} ms (${roles})`);
+  }
+
+  /**
+   * Returns a member by its name or hexadecimal id.
+   *
+   * @param member - The name or the id, or the member itself.
+   * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`.
+   * @example
+   * await cluster.member('m2').kill();
+   */
+  member(member: MemberRef): ClusterMember {
+    return findMember(this.#supervised, member);
+  }
+
+  /**
+   * Adds a member and starts it: a voter, or a learner that {@link Cluster.promoteMember} can make a voter.
+   *
+   * @param options - The new member's name, port and kind.
+   * @returns The member, once it is ready.
+   * @throws {@link StartError} with `KVORUM_MEMBER_EXISTS`, or {@link EtcdError} if the cluster rejects the change.
    */
   addMember(options: AddMemberOptions = {}): Promise<ClusterMember> {
     return awaited(this.#roster.add(options));
   }
 
-  /** Removes a member, by name or hexadecimal id, for good: its thread ends and its data are deleted. */
-  removeMember(nameOrId: string): Promise<void> {
-    return awaited(this.#roster.remove(nameOrId));
+  /**
+   * Removes a member permanently: its thread ends and its data are deleted.
+   *
+   * @param member - The member, its name or its hexadecimal id.
+   * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`, or {@link EtcdError} if the cluster rejects the change.
+   */
+  removeMember(member: MemberRef): Promise<void> {
+    return awaited(this.#roster.remove(member));
   }
 
   /**
-   * Promotes a learner, by name or hexadecimal id, to a voter. Refused until the learner is in sync with the leader.
+   * Promotes a learner to a voter, once it is in sync with the leader.
+   *
+   * @param member - The learner, its name or its hexadecimal id.
+   * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`, or {@link EtcdError} if the cluster rejects the change.
    */
-  promoteMember(nameOrId: string): Promise<void> {
-    return awaited(this.#roster.promote(nameOrId));
+  promoteMember(member: MemberRef): Promise<void> {
+    return awaited(this.#roster.promote(member));
   }
 
-  /** Transfers leadership to another member, which first catches up. Rejects with EtcdError. */
-  async moveLeader(to: ClusterMember): Promise<void> {
-    const request = encode('etcdserverpb.MoveLeaderRequest', { targetID: BigInt(`0x${to.id}`) });
+  /**
+   * Transfers leadership to another member, which first catches up.
+   *
+   * @param to - The member, its name or its hexadecimal id.
+   * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`, or {@link EtcdError} if the transfer fails.
+   */
+  async moveLeader(to: MemberRef): Promise<void> {
+    const request = encode('etcdserverpb.MoveLeaderRequest', { targetID: BigInt(`0x${this.member(to).id}`) });
     await this.#clientWith(serverContext).channel.unary(Method.MoveLeader, request);
   }
 
   /**
    * Cuts the members of each group off from all members outside of it. Members in no group form one together, so
    * `partition([leader])` isolates the leader. A partition replaces the one before. Clients still reach every member.
-   * Throws StartError if a member is in two groups or not of this cluster.
+   *
+   * @param groups - Arrays of members or their names. A single member is a group of one.
+   * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`, or `KVORUM_INVALID_ARGUMENT` if a member is in two groups.
    */
-  partition(...groups: readonly (readonly ClusterMember[])[]): void {
+  partition(...groups: readonly (MemberRef | readonly MemberRef[])[]): void {
     this.#partitions.partition(groups);
   }
 
   /**
-   * Sets the faults of messages from `from` to `to`: dropped, delayed, duplicated, reordered, or all of them lost
-   * (`cut`). They replace the link's former faults; `{}` ends them. Throws StartError.
+   * Sets the faults of the messages from one member to another. They replace the link's previous faults.
+   *
+   * @param from - The sender, or its name.
+   * @param to - The receiver, or its name.
+   * @param faults - Loss, delay, duplication, reordering, or `cut`. `{}` ends all faults of the link.
+   * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER` or `KVORUM_INVALID_OPTION`.
    */
-  disturb(from: ClusterMember, to: ClusterMember, faults: Partial<Faults>): void {
+  disturb(from: MemberRef, to: MemberRef, faults: Partial<Faults>): void {
     this.#partitions.disturb(from, to, faults);
   }
 
-  /** Ends all faults of the network between members. */
-  heal(): void {
+  /** Ends all faults of the network between members. Messages that are being delayed are delivered at once. */
+  heal(): void;
+  heal(...ignored: unknown[]): void {
+    checkNoArgument('heal()', ignored, 'it heals every link, and disturb(from, to, {}) heals one');
     this.#partitions.heal();
   }
 
   /**
-   * Keeps the present state: keys with their revisions, leases, users and roles, alarms. The result's `restore` brings
-   * it back within milliseconds, whatever its size. Rejects with StartError.
+   * Saves the current state: keys with their revisions, leases, users and roles, alarms.
+   *
+   * @returns The checkpoint, whose `restore` takes milliseconds, whatever the size of the state.
+   * @throws {@link StartError} with `KVORUM_NO_LEADER`.
    */
-  async checkpoint(): Promise<Checkpoint> {
+  checkpoint(): Promise<Checkpoint>;
+  async checkpoint(...ignored: unknown[]): Promise<Checkpoint> {
+    checkNoArgument('checkpoint()', ignored, 'keep its result and call restore() on that');
     const scope = this.#openScope;
-    const checkpoint = await this.#lab.checkpoint();
+    const checkpoint = await this.#checkpoints.create();
     scope?.add(() => checkpoint.release());
     return checkpoint;
   }
 
-  /** Starts a second cluster from the state of this one, with its own ports and data. Rejects with StartError. */
-  async fork(): Promise<Cluster> {
+  /**
+   * Starts a second cluster from the state of this one.
+   *
+   * @returns The new cluster, with the same members and options, free ports and temporary data.
+   * @throws {@link StartError} with `KVORUM_NO_LEADER` or `KVORUM_FORK_FAILED`.
+   */
+  fork(): Promise<Cluster>;
+  async fork(...ignored: unknown[]): Promise<Cluster> {
+    checkNoArgument('fork()', ignored, 'for other options, pass a snapshot to startCluster({ fromSnapshot })');
+    if (this.closed) throw new ClosedError();
     const scope = this.#openScope;
-    const begin = async (directory: DataDirectory): Promise<void> => {
-      const description = forkedDescription(this.#roster.description);
-      directory.record(description);
-      const members = this.members.map(({ id, name }) => {
-        return { id: BigInt(`0x${id}`), directory: directory.memberDirectory(name) };
-      });
-      await this.#lab.fork(members);
-    };
+    const fill = (directory: DataDirectory) => forkStores(this.#labRequests, this.#roster, directory);
     const options = forkedOptions(this.#options, this.#resolved);
-    const fork = await awaited(Cluster.#start(options, new MemberThreads(this.#options), begin));
+    const fork = await awaited(Cluster.#start(options, new MemberThreads(options), { log: this.#log, fill }));
     scope?.add(() => fork.close());
     return fork;
   }
 
   /**
-   * Lets time pass at once for leases, tokens and auto-compaction. Leases that a connected client keeps alive are
-   * renewed on the way; the others expire in their order. Raft, requests and the network keep to real time. Rejects
-   * with StartError.
+   * Advances the clock of leases, tokens and auto-compaction at once. A lease is renewed on the way if a client keeps it
+   * alive through a member that the leader reaches; the others expire in their order. Raft, requests and the network
+   * keep real time. Without a leader, the call first waits for an election.
+   *
+   * @param options - How much time passes.
+   * @returns The leases that expired, and those that were kept alive.
+   * @throws {@link StartError} with `KVORUM_INVALID_OPTION` or `KVORUM_NO_LEADER`.
+   * @example
+   * const { expired } = await cluster.advance({ seconds: 600 });
    */
-  advance(options: AdvanceOptions): Promise<Advanced> {
-    return this.#lab.advance(options);
+  advance(options: AdvanceOptions): Promise<AdvanceResult> {
+    return this.#clock.advance(options);
   }
 
   /**
-   * A client that reaches the members without sockets. It ends with the cluster, or with its own `close`. With auth on
-   * it has all permissions, because the program that runs the cluster is its administrator.
+   * Creates a client that reaches the members without sockets. It ends with the cluster, or with its own `close`. With
+   * auth on it has all permissions, because the program that runs the cluster is its administrator.
+   *
+   * @param options - A member to pin the client to.
+   * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`.
+   * @example
+   * const minority = cluster.client({ member: 'm3' });
    */
-  client(): EtcdClient {
-    const client = this.#clientWith(serverContext);
+  client(options: ClusterClientOptions = {}): EtcdClient {
+    const example = "client({ member: 'm2' })";
+    if (options instanceof Supervised) throw invalidArgument(`expected options, as in ${example}, not a member`);
+    checkOptionsArgument(example, options, { member: ['object', 'string'] });
+    // `{ member: cluster.leader() }` during an election must not give an unpinned client.
+    const pinned = 'member' in options ? findMember(this.#supervised, options.member).handle.port : undefined;
+    const client = this.#clientWith(serverContext, pinned);
     this.#openScope?.add(() => client.close());
     return client;
   }
@@ -347,9 +449,9 @@ export class Cluster {
     return this.#clientWith({ principal: await principalOf(this.#auth, token) });
   }
 
-  #clientWith(context: CallContext, port = () => this.#preferredPort()): EtcdClient {
-    const isClosed = (): boolean => this.#closing !== undefined;
-    return inProcessClient(port, { context, auth: this.#auth, isClosed });
+  #clientWith(context: CallContext, pinned?: MemberPort): EtcdClient {
+    const settings = { context, auth: this.#auth, isClosed: () => this.closed, failsOver: pinned === undefined };
+    return inProcessClient(() => pinned ?? this.#preferredPort(), settings);
   }
 
   /**
@@ -372,10 +474,20 @@ export class Cluster {
 
   /**
    * Writes a snapshot of everything acknowledged so far to a file that etcd can restore. The file appears complete and
-   * checked, or not at all. Rejects with StartError or EtcdError.
+   * checked, or not at all.
+   *
+   * @param path - The file to write.
+   * @param options - A signal that cancels the snapshot.
+   * @throws {@link StartError} with `KVORUM_SNAPSHOT_FAILED`, or {@link EtcdError} without a quorum.
    */
-  snapshot(path: string, options: { readonly signal?: AbortSignal } = {}): Promise<SavedSnapshot> {
-    return awaited(this.#snapshot(path, options));
+  async snapshot(path: string, options: { readonly signal?: AbortSignal } = {}): Promise<SavedSnapshot> {
+    if (typeof path !== 'string' || path === '') {
+      throw invalidArgument(
+        `expected a path, as in snapshot('backup.db'), not ${path === '' ? 'an empty string' : describeValue(path)}`,
+      );
+    }
+    checkOptionsArgument("snapshot('backup.db', { signal })", options, { signal: 'object' });
+    return await awaited(this.#snapshot(path, options));
   }
 
   async #snapshot(path: string, options: { readonly signal?: AbortSignal }): Promise<SavedSnapshot> {
@@ -392,7 +504,7 @@ export class Cluster {
 
   /** A client of this one member, with all permissions. It repeats a read that a change of the leader has failed. */
   #memberClient(port: MemberPort): EtcdClient {
-    return this.#clientWith(serverContext, () => port);
+    return this.#clientWith(serverContext, port);
   }
 
   /** Stops everything. Further calls return the same promise as the first. */
@@ -403,6 +515,12 @@ export class Cluster {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  /** @internal */
+  [inspect.custom](_depth: number, options: InspectOptions): string {
+    const summary = this.closed ? { closed: true } : { members: this.members };
+    return `Cluster ${inspect(summary, { ...options, depth: 2 })}`;
   }
 
   async #boot(members: readonly Supervised[]): Promise<void> {
@@ -479,16 +597,8 @@ export class Cluster {
     return counts.reduce((sum, { toMember, fromMember }) => sum + toMember + fromMember, 0);
   }
 
-  /** The leader. Without one, another running member. */
-  #spokesman(): Supervised {
-    const member =
-      (this.leader() as Supervised | undefined) ??
-      this.#supervised.find(other => other.running && !other.paused && !other.removed);
-    return member ?? (this.#supervised[0] as Supervised);
-  }
-
   #preferredPort(): MemberPort {
-    return this.#spokesman().handle.port;
+    return this.#topology.preferredMember().handle.port;
   }
 
   #keepProcessAlive(): void {
@@ -529,45 +639,11 @@ export class Cluster {
 /** The longest sleep of the drain loop if nothing rings. */
 const idleWaitMs = 500;
 
-/** The TLS settings of the endpoints; undefined if none of them uses TLS. */
-async function tlsFor(
-  { tls, founders }: ResolvedOptions,
-  addresses: readonly ListenAddress[],
-  directory: DataDirectory,
-  logger: Logger,
-): Promise<OpenTls | undefined> {
-  if (tls === undefined) return undefined;
-  const { openTls } = await import('../tls/open.js');
-  const own = founders.flatMap(({ further, advertise = [] }) => [
-    ...further,
-    ...advertise.map(url => parseClientUrl(url)),
-  ]);
-  const hosts = [...addresses, ...own].map(({ host }) => host);
-  return openTls(tls, hosts, directory.path, logger);
-}
-
-/**
- * Creates the data directory from a snapshot or a running server. Returns false if the cluster starts empty or has data
- * already.
- */
-async function beginWith({ fromSnapshot, from }: ClusterOptions, resolved: ResolvedOptions, dataDir: string) {
-  if (fromSnapshot !== undefined && from !== undefined) {
-    throw invalidOption('a cluster begins from a snapshot file or from a server; drop one of fromSnapshot and from');
-  }
-  if (fromSnapshot !== undefined) await restoreFor(resolved, fromSnapshot, dataDir);
-  else if (from === undefined || clusterIn(dataDir) !== undefined) return false;
-  else {
-    const { restoreFromServer } = await import('../data/from-server.js');
-    await restoreFromServer(from, dataDir, file => restoreFor(resolved, file, dataDir));
-  }
-  return true;
-}
-
-async function restoreFor(resolved: ResolvedOptions, file: string, dataDir: string): Promise<void> {
-  const { restoreSnapshot } = await import('../data/restore.js');
-  const members = resolved.founders.map(({ name, peerUrls }) => ({ name, peerUrls }));
-  const { durable, quotaBackendBytes } = resolved.settings;
-  await restoreSnapshot({ file, dataDir, members, token: resolved.token, durable, quotaBackendBytes });
+/** What a fork takes from the cluster that it copies. */
+interface ForkParent {
+  /** The fork logs to the same outputs, whose paths may no longer exist. */
+  readonly log: Log;
+  readonly fill: (directory: DataDirectory) => Promise<void>;
 }
 
 interface ClusterParts {
@@ -583,105 +659,13 @@ interface ClusterParts {
   readonly closed: () => void;
 }
 
-interface Founding {
-  readonly clusterId: bigint;
-  /** The number of this run of the cluster. */
-  readonly session: bigint;
-  /** The founding members. */
-  readonly identities: readonly MemberIdentity[];
-  /** The members to run now. */
-  readonly seats: readonly { readonly identity: MemberIdentity; readonly endpoint: Endpoint }[];
-  readonly description: Omit<ClusterDescription, 'formatVersion'>;
-}
-
-interface Place {
-  readonly address: ListenAddress;
-  readonly metrics: readonly ListenAddress[];
-  readonly further?: readonly ListenAddress[];
-}
-
-/** The addresses of the present members: the remaining founding members, then those that were added. */
-function placesOf(resolved: ResolvedOptions, known: ClusterDescription | undefined): Place[] {
-  const { founders, listen, listenMetrics, secureAdded: secure } = resolved;
-  const founding = founders.map(({ further, metrics }, at) => ({
-    address: listen[at] as ListenAddress,
-    metrics: metrics ?? listenMetrics.slice(at, at + 1),
-    further,
-  }));
-  const left = founding.filter((_, at) => !(known?.removed ?? []).includes(known?.members[at]?.id ?? ''));
-  const added = (known?.added ?? []).map(({ clientUrl, metricsUrl }) => ({
-    address: { ...parseClientUrl(clientUrl), secure },
-    metrics: addedMetricsAddresses(resolved, metricsUrl),
-  }));
-  return [...left, ...added];
-}
-
-/** A warning about members whose ports were in use; undefined if there are none. */
-function movedWarning(wanted: readonly ListenAddress[], endpoints: readonly Endpoint[]): string | undefined {
-  const ports = endpoints.map(({ url }, at) => [wanted[at] as ListenAddress, parseClientUrl(url).port] as const);
-  const moved = ports.filter(([{ port, orNextFree }, taken]) => orNextFree === true && port !== 0 && port !== taken);
-  if (moved.length === 0) return undefined;
-  const inUse = moved.map(([{ port }]) => port).join(', ');
-  return `port${moved.length === 1 ? '' : 's'} ${inUse} in use; took ${moved.map(([, taken]) => taken).join(', ')}`;
-}
-
-function foundOrReopen(directory: DataDirectory, resolved: ResolvedOptions, endpoints: readonly Endpoint[]): Founding {
-  const known = directory.describe();
-  const founding = resolved.founders.map((founder, at) => known?.members[at] ?? founder);
-  const ids = bootstrapIds(
-    founding.map(member => member.peerUrls),
-    resolved.token,
-  );
-  const identities = founding.map(({ name, peerUrls }, at) => ({
-    name,
-    peerUrls,
-    id: ids.memberIds[at] as bigint,
-    clientUrls: [],
-  }));
-  const description: Omit<ClusterDescription, 'formatVersion'> = known ?? {
-    clusterId: ids.clusterId.toString(16),
-    token: resolved.token,
-    members: identities.map(({ id, name, peerUrls }) => ({ id: id.toString(16), name, peerUrls })),
-    complete: false,
-  };
-  if (known === undefined) {
-    directory.record(description);
-  } else if (known.members.length !== resolved.members) {
-    const found = known.members.length;
-    throw new StartError(
-      'KVORUM_DATA_DIR_MISMATCH',
-      `data directory ${directory.path} holds a cluster of ${found} members, not ${resolved.members}; ` +
-        `start it with ${nameOf('members')} ${found} or choose another ${nameOf('dataDir')}`,
-    );
-  } else if (known.clusterId !== ids.clusterId.toString(16)) {
-    throw new StartError(
-      'KVORUM_DATA_DIR_MISMATCH',
-      `data directory ${directory.path} belongs to cluster ${known.clusterId} (token ${known.token}), ` +
-        `not ${ids.clusterId.toString(16)} (token ${resolved.token}); choose another ${nameOf('dataDir')}`,
-    );
-  } else {
-    directory.raiseFormat(known);
-  }
-  const { added = [], removed = [] } = description;
-  const left = identities.filter(({ id }) => !removed.includes(id.toString(16)));
-  const seats = [...left, ...added.map(member => ({ ...member, id: BigInt(`0x${member.id}`) }))].map(
-    ({ id, name, peerUrls }, at) => {
-      const endpoint = endpoints[at] as Endpoint;
-      const founder = resolved.founders[identities.findIndex(other => other.id === id)];
-      const clientUrls = founder?.advertise ?? endpoint.advertisedUrls;
-      return { identity: { id, name, peerUrls, clientUrls }, endpoint };
-    },
-  );
-  const session = BigInt(Math.floor(realClock.random() * 2 ** 53));
-  return { clusterId: ids.clusterId, session, identities, seats, description };
-}
-
 interface Seating {
   readonly directory: DataDirectory;
   readonly resolved: ResolvedOptions;
   readonly founding: Founding;
   readonly mesh: Mesh;
   readonly hostDoorbell: DoorbellBuffer;
+  readonly clockOffset: SharedArrayBuffer;
   readonly logger: Logger;
   readonly roster: Roster;
   readonly threads: MemberThreads;
@@ -689,7 +673,7 @@ interface Seating {
 
 /** Creates a member with its place in the mesh. Its thread is started later. */
 function seatMember(seating: Seating, identity: MemberIdentity, endpoint: Endpoint): Supervised {
-  const { directory, resolved, founding, mesh, hostDoorbell, logger, roster, threads } = seating;
+  const { directory, resolved, founding, mesh, hostDoorbell, clockOffset, logger, roster, threads } = seating;
   const { description } = founding;
   const isFounding = founding.identities.some(({ id }) => id === identity.id);
   const known = description.added?.find(({ id }) => id === identity.id.toString(16));
@@ -705,6 +689,7 @@ function seatMember(seating: Seating, identity: MemberIdentity, endpoint: Endpoi
     mayFound: !(isFounding ? description.complete : known?.complete === true),
     doorbell: mesh.doorbell(position),
     hostDoorbell,
+    clockOffset,
     peers: () => mesh.peersOf(position),
   };
   const callbacks = {
@@ -721,10 +706,10 @@ function seatMember(seating: Seating, identity: MemberIdentity, endpoint: Endpoi
 }
 
 /** The checked options. If they are wrong, `threads` are ended before the error is thrown. */
-async function settingsOf(options: ClusterOptions, threads: MemberThreads) {
+async function settingsOf(options: ClusterOptions, threads: MemberThreads, shared: Log | undefined) {
   try {
     const resolved = resolveOptions(options);
-    return { resolved, log: openLog(resolved.log) };
+    return { resolved, log: shared?.share() ?? openLog(resolved.log) };
   } catch (error) {
     await threads.abandon();
     throw error;

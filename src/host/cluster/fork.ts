@@ -1,9 +1,13 @@
 /**
- * The options of a forked cluster: the same members, ids and settings, with free ports and a temporary directory.
+ * Forks a cluster. The fork has the same state, members, ids and settings, with free ports and a temporary directory.
  */
 import type { ClusterOptions } from '../cluster-options.js';
-import type { ClusterDescription } from '../data/directory.js';
+import type { ClusterDescription, DataDirectory } from '../data/directory.js';
 import type { ResolvedOptions } from '../options.js';
+import { StartError } from '../start-error.js';
+import type { LabRequests, LabResponse } from './lab-requests.js';
+import type { Roster } from './roster.js';
+import type { Supervised } from './supervised.js';
 
 /** Options that only apply to the original cluster. */
 const own: ReadonlySet<string> = new Set([
@@ -36,7 +40,7 @@ export function forkedOptions(options: ClusterOptions, resolved: ResolvedOptions
 }
 
 /** Describes the present members. Those that were added since the founding take a free port again. */
-export function forkedDescription<Description extends Omit<ClusterDescription, 'formatVersion'>>(
+function forkedDescription<Description extends Omit<ClusterDescription, 'formatVersion'>>(
   description: Description,
 ): Description {
   const added = description.added?.map(({ metricsUrl: _metricsUrl, ...member }) => {
@@ -45,4 +49,21 @@ export function forkedDescription<Description extends Omit<ClusterDescription, '
     return { ...member, clientUrl: url.origin };
   });
   return { ...description, ...(added === undefined ? {} : { added }), complete: true };
+}
+
+/** Fills the fork's directory: has a member create all stores, with everything that was acknowledged until now. */
+export function forkStores(requests: LabRequests, roster: Roster, directory: DataDirectory): Promise<void> {
+  const copy = (leader: Supervised): Promise<LabResponse> => {
+    directory.record(forkedDescription(roster.description));
+    const members = roster.members
+      .filter(({ removed }) => !removed)
+      .map(({ id, name }) => ({ id: BigInt(`0x${id}`), directory: directory.memberDirectory(name) }));
+    // The member makes no turn while it copies, which the cluster tolerates best in a follower.
+    const source = requests.topology.keepingUpWith(leader).find(member => member !== leader) ?? leader;
+    return requests.send(source, { fork: { members } }, {});
+  };
+  return requests.enqueue(async () => {
+    const { refusal } = await requests.withLeader(copy);
+    if (refusal !== '') throw new StartError('KVORUM_FORK_FAILED', refusal);
+  });
 }

@@ -9,7 +9,7 @@
  */
 import { assert } from '../../base/assert.js';
 import type { PeerConnection } from '../../transport/control.js';
-import { createDoorbell, type DoorbellBuffer } from '../../transport/doorbell.js';
+import { createDoorbell, Doorbell, type DoorbellBuffer } from '../../transport/doorbell.js';
 import { type Faults, LinkFaults } from '../../transport/faults.js';
 import { createLink, type LinkBuffers, RING_BYTES_MIN } from '../../transport/layout.js';
 import { keepLink, takeLink } from '../member/kept.js';
@@ -40,7 +40,7 @@ export class Mesh {
       to.set(position, takeLink(peerRingBytes));
     }
     this.#nodes.set(position, node);
-    this.#cut();
+    this.#cut(position);
     return position;
   }
 
@@ -88,27 +88,35 @@ export class Mesh {
     this.#cut();
   }
 
-  /** Whether messages pass in both directions between two members. */
-  areConnected(position: number, other: number): boolean {
-    if (position === other) return true;
+  /** Returns the faults of the two links between two members. */
+  faultsBetween(position: number, other: number): Faults[] {
+    if (position === other) return [];
     const { fromPeer, toPeer } = this.between(position, other);
-    return !new LinkFaults(fromPeer).get().cut && !new LinkFaults(toPeer).get().cut;
+    return [fromPeer, toPeer].map(link => new LinkFaults(link).get());
   }
 
   /** Ends partitions and all other faults. */
   heal(): void {
     this.#groups.clear();
-    for (const { to } of this.#nodes.values()) for (const link of to.values()) new LinkFaults(link).set({});
+    for (const [from, { to }] of this.#nodes) for (const other of to.keys()) this.disturb(from, other, {});
   }
 
-  /** Sets the faults of the link from one member to another. */
+  /** Sets the faults of the link from one member to another. A shorter delay releases the messages in transit. */
   disturb(from: number, to: number, faults: Partial<Faults>): void {
-    new LinkFaults(this.between(from, to).toPeer).set(faults);
+    const { toPeer, doorbell } = this.between(from, to);
+    const link = new LinkFaults(toPeer);
+    const isShorter = (faults.delayMsMax ?? 0) < link.get().delayMsMax;
+    link.set(faults);
+    if (!isShorter) return;
+    link.endDelays();
+    new Doorbell(doorbell).ring();
   }
 
-  #cut(): void {
+  /** Applies the partition to all links, or only to those of the member at `only`. */
+  #cut(only?: number): void {
     for (const [position, { to }] of this.#nodes) {
       for (const [other, link] of to) {
+        if (only !== undefined && position !== only && other !== only) continue;
         const faults = new LinkFaults(link);
         faults.set({ ...faults.get(), cut: this.#groups.get(position) !== this.#groups.get(other) });
       }

@@ -8,13 +8,26 @@
  *
  * A partition cuts Raft messages and forwarded requests. Clients still reach every member.
  */
-import { type Faults, NO_FAULTS } from '../../transport/faults.js';
-import { refuseUnknown } from '../cluster-options.js';
-import { invalidOption, StartError } from '../start-error.js';
+import type { Faults } from '../../transport/faults.js';
+import type { OptionTypes } from '../option-types.js';
+import { invalidOption } from '../start-error.js';
+import { checkOptionsArgument, findMember, invalidArgument } from './arguments.js';
 import type { Mesh } from './mesh.js';
-import type { ClusterMember, Supervised } from './supervised.js';
+import type { MemberRef, Supervised } from './supervised.js';
 
 export type { Faults } from '../../transport/faults.js';
+
+const FAULT_TYPES: OptionTypes<Faults> = {
+  cut: 'boolean',
+  dropPermille: 'number',
+  delayMsMin: 'number',
+  delayMsMax: 'number',
+  duplicatePermille: 'number',
+  reorderPermille: 'number',
+};
+
+/** A delay is stored in 32 bits. */
+const DELAY_MS_MAX = 2 ** 31 - 2;
 
 export class Partitions {
   readonly #mesh: Mesh;
@@ -26,45 +39,39 @@ export class Partitions {
   }
 
   /** Throws StartError if a member is in two groups or not of this cluster. */
-  partition(groups: readonly (readonly ClusterMember[])[]): void {
-    const positions = groups.map(group => group.map(member => this.#positionOf(member)));
+  partition(groups: readonly (MemberRef | readonly MemberRef[])[]): void {
+    const positions = groups.map(group => [group].flat().map(member => this.#positionOf(member)));
     const all = positions.flat();
-    if (new Set(all).size < all.length)
-      throw new StartError('KVORUM_INVALID_ARGUMENT', 'a member can only be in one group of a partition');
+    if (new Set(all).size < all.length) throw invalidArgument('a member can only be in one group of a partition');
     this.#mesh.partition(positions);
   }
 
   /** Throws StartError. */
-  disturb(from: ClusterMember, to: ClusterMember, faults: Partial<Faults>): void {
+  disturb(from: MemberRef, to: MemberRef, faults: Partial<Faults>): void {
     const [sender, receiver] = [this.#positionOf(from), this.#positionOf(to)];
-    if (sender === receiver)
-      throw new StartError('KVORUM_INVALID_ARGUMENT', 'a member has no link to itself; name two members');
-    refuseUnknown(faults, Object.keys(NO_FAULTS));
-    for (const name of ['dropPermille', 'duplicatePermille', 'reorderPermille'] as const) {
-      const { [name]: value = 0 } = faults;
+    if (sender === receiver) throw invalidArgument('a member has no link to itself; name two members');
+    checkOptionsArgument("disturb('m1', 'm2', { dropPermille: 100 })", faults ?? null, FAULT_TYPES);
+    const { cut = false, dropPermille = 0, duplicatePermille = 0, reorderPermille = 0 } = faults;
+    const rates = { dropPermille, duplicatePermille, reorderPermille };
+    for (const [name, value] of Object.entries(rates)) {
       if (Number.isInteger(value) && value >= 0 && value <= 1_000) continue;
-      throw invalidOption(`${name} is a whole number from 0 to 1000, not ${value}`);
+      throw invalidOption(`${name} must be an integer from 0 to 1000, not ${value}`);
     }
     const { delayMsMin = 0, delayMsMax = delayMsMin } = faults;
-    if (
-      !(Number.isInteger(delayMsMin) && Number.isInteger(delayMsMax) && 0 <= delayMsMin && delayMsMin <= delayMsMax)
-    ) {
-      throw invalidOption(`delayMsMin and delayMsMax are whole milliseconds, not ${delayMsMin} and ${delayMsMax}`);
+    const areIntegers = Number.isInteger(delayMsMin) && Number.isInteger(delayMsMax);
+    if (!areIntegers || delayMsMin < 0 || delayMsMin > delayMsMax || delayMsMax > DELAY_MS_MAX) {
+      throw invalidOption(
+        `delayMsMin and delayMsMax must be ascending integers from 0 to ${DELAY_MS_MAX}, not ${delayMsMin} and ${delayMsMax}`,
+      );
     }
-    this.#mesh.disturb(sender, receiver, { ...faults, delayMsMin, delayMsMax });
+    this.#mesh.disturb(sender, receiver, { ...rates, cut, delayMsMin, delayMsMax });
   }
 
   heal(): void {
     this.#mesh.heal();
   }
 
-  #positionOf(member: ClusterMember): number {
-    const seated = this.#members.find(other => other === member);
-    if (seated === undefined)
-      throw new StartError(
-        'KVORUM_UNKNOWN_MEMBER',
-        `member ${member.name} is not a member of this cluster, or was removed`,
-      );
-    return seated.handle.position;
+  #positionOf(member: MemberRef): number {
+    return findMember(this.#members, member).handle.position;
   }
 }

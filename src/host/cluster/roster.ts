@@ -17,22 +17,23 @@
  */
 import { existsSync } from 'node:fs';
 import type { Logger } from 'pino';
-import type { EtcdClient, Member } from '../../client/client.js';
+import { ClosedError, type EtcdClient, type Member } from '../../client/client.js';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { MemberIdentity } from '../../transport/control.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { decode } from '../../wire/schema.js';
 import type { HostAuth } from '../auth/host-auth.js';
-import { refuseUnknown } from '../cluster-options.js';
 import type { ClusterDescription, DataDirectory } from '../data/directory.js';
 import { Endpoint } from '../endpoint/endpoint.js';
 import type { ListenAddress } from '../listen-address.js';
+import type { OptionTypes } from '../option-types.js';
 import { addedMetricsAddresses, freePeerUrl, memberName, type ResolvedOptions } from '../options.js';
-import { StartError } from '../start-error.js';
+import { invalidOption, StartError } from '../start-error.js';
 import type { OpenTls } from '../tls/open.js';
+import { checkOptionsArgument, checkTimeout, findMember } from './arguments.js';
 import type { Mesh } from './mesh.js';
-import type { Supervised } from './supervised.js';
+import type { MemberRef, Supervised } from './supervised.js';
 import { whenHealthy } from './when-healthy.js';
 
 /** Options of a new member. */
@@ -49,13 +50,13 @@ export interface AddMemberOptions {
   readonly timeoutMs?: number;
 }
 
-const addMemberOptions = [
-  'name',
-  'learner',
-  'port',
-  'peerUrls',
-  'timeoutMs',
-] as const satisfies (keyof AddMemberOptions)[];
+const ADD_MEMBER_TYPES: OptionTypes<AddMemberOptions> = {
+  name: 'string',
+  learner: 'boolean',
+  port: 'number',
+  peerUrls: 'strings',
+  timeoutMs: 'number',
+};
 
 /** What the roster needs of the cluster. */
 export interface RosterContext {
@@ -74,6 +75,8 @@ export interface RosterContext {
 const removedStopMs = 1_000;
 
 const addTimeoutMs = 30_000;
+
+const MEMBER_NAME = /^[\w.-]{1,64}$/;
 
 interface Reservation {
   readonly peerUrls: readonly string[];
@@ -114,6 +117,11 @@ export class Roster {
     return this.#description;
   }
 
+  /** The hexadecimal ids of the voters in the latest configuration. */
+  get voterIds(): string[] {
+    return this.#listed.filter(({ isLearner }) => !isLearner).map(({ id }) => id.toString(16));
+  }
+
   /** Every founding member has created its store. */
   founded(): void {
     if (!this.#description.complete) this.#record({ ...this.#description, complete: true });
@@ -142,17 +150,18 @@ export class Roster {
    * Adds a member to the cluster and starts it. Resolves when it is ready. Rejects with EtcdError or StartError.
    * Members are added one at a time, because etcd's checks for the next one need the last one to run.
    */
-  add(options: AddMemberOptions = {}): Promise<Supervised> {
+  async add(options: AddMemberOptions = {}): Promise<Supervised> {
+    checkOptionsArgument("addMember({ name: 'm4' })", options, ADD_MEMBER_TYPES);
     const added = this.#adding.then(() => this.#add(options));
     this.#adding = added.catch(() => undefined);
-    return added;
+    return await added;
   }
 
   /** Removes a member from the cluster. Resolves when its thread has ended. Rejects with EtcdError or StartError. */
-  async remove(nameOrId: string, timeoutMs = addTimeoutMs): Promise<void> {
+  async remove(member: MemberRef, timeoutMs = addTimeoutMs): Promise<void> {
     const deadlineMs = realClock.nowMs() + timeoutMs;
-    const id = this.#idOf(nameOrId);
-    const seated = this.members.find(member => member.id === id.toString(16));
+    const id = this.#idOf(member);
+    const seated = this.members.find(other => other.id === id.toString(16));
     await whenHealthy(deadlineMs, this.#closed.signal, restMs =>
       this.#context.client.memberRemove(id, { timeoutMs: restMs }),
     );
@@ -160,9 +169,9 @@ export class Roster {
   }
 
   /** Promotes a learner to a voter, after waiting a while until it is in sync. Rejects with EtcdError or StartError. */
-  async promote(nameOrId: string, timeoutMs = addTimeoutMs): Promise<void> {
+  async promote(member: MemberRef, timeoutMs = addTimeoutMs): Promise<void> {
     const deadlineMs = realClock.nowMs() + timeoutMs;
-    const id = this.#idOf(nameOrId);
+    const id = this.#idOf(member);
     await whenHealthy(deadlineMs, this.#closed.signal, restMs =>
       this.#context.client.memberPromote(id, { timeoutMs: restMs }),
     );
@@ -170,7 +179,7 @@ export class Roster {
 
   /** From now on starts and removes no member. Resolves when nothing is under way. */
   async close(): Promise<void> {
-    this.#closed.abort();
+    this.#closed.abort(new ClosedError());
     await this.#work;
     await Promise.all(this.members.filter(member => member.removed).map(member => member.retired));
   }
@@ -181,7 +190,14 @@ export class Roster {
     timeoutMs = addTimeoutMs,
     ...options
   }: AddMemberOptions): Promise<Supervised> {
-    refuseUnknown(options, addMemberOptions);
+    checkTimeout(timeoutMs);
+    if (!Number.isInteger(port) || port < 0 || port > 65_535) {
+      throw invalidOption(`port must be an integer from 0 (any free port) to 65535, not ${port}`);
+    }
+    if (options.name !== undefined && !MEMBER_NAME.test(options.name)) {
+      throw invalidOption(`name must be 1 to 64 letters, digits, dots, dashes or underscores, not ${options.name}`);
+    }
+    if (this.#closed.signal.aborted) throw new ClosedError();
     const deadlineMs = realClock.nowMs() + timeoutMs;
     const name = options.name ?? this.#freeName();
     if (!this.#isFree(name))
@@ -290,15 +306,10 @@ export class Roster {
     return sleep(realClock, deadlineMs - realClock.nowMs(), options).catch(() => undefined);
   }
 
-  #idOf(nameOrId: string): bigint {
-    const seated = this.members.find(({ id, name }) => id === nameOrId || name === nameOrId);
-    const listed = this.#listed.find(({ id }) => id.toString(16) === nameOrId);
-    if (seated !== undefined) return BigInt(`0x${seated.id}`);
-    if (listed !== undefined) return listed.id;
-    throw new StartError(
-      'KVORUM_UNKNOWN_MEMBER',
-      `there is no member ${nameOrId}; name one by its name or hexadecimal id`,
-    );
+  /** A member that was added but has no thread here can be named by its id. */
+  #idOf(member: MemberRef): bigint {
+    const listed = this.#listed.find(({ id }) => id.toString(16) === member);
+    return listed?.id ?? BigInt(`0x${findMember(this.members, member).id}`);
   }
 
   #bind(address: ListenAddress): Promise<Endpoint> {
@@ -328,7 +339,7 @@ export class Roster {
   #isFree(name: string): boolean {
     const { members, added = [] } = this.#description;
     const used = [...members, ...added, ...this.#listed, ...(this.#reservation ? [this.#reservation] : [])];
-    if (!/^[\w.-]{1,64}$/.test(name) || used.some(other => other.name === name)) return false;
+    if (used.some(other => other.name === name)) return false;
     return !existsSync(this.#context.directory.memberDirectory(name));
   }
 }

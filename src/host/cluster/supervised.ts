@@ -5,20 +5,27 @@
  *     boot / start ──> up ──stop, kill, close──> down
  *                       \ ──thread dies──> endpoint closed, a growing delay, up again
  *
- * Invariant: a member that was removed from the cluster is never started again.
+ * Starts and stops may be requested at any moment, also during a restart. They run one at a time, in their order, and
+ * the last request decides whether the member stays up.
+ *
+ * Invariant: a member that was removed, or whose cluster is closed, is never started again.
  */
+
+import { type InspectOptions, inspect } from 'node:util';
 import type { Logger } from 'pino';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
-import type { MemberIdentity, MemberReport } from '../../transport/control.js';
-import { type DiskFaults, NO_DISK_FAULTS } from '../../transport/disk-faults.js';
-import { refuseUnknown } from '../cluster-options.js';
+import { Cell, type MemberIdentity, type MemberReport } from '../../transport/control.js';
+import type { DiskFaults } from '../../transport/disk-faults.js';
+import { Scalar } from '../../transport/metric-cells.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { GatewayContext } from '../gateway/gateway.js';
 import { logMemberRecord } from '../logger.js';
 import type { HandleCallbacks, MemberHandle } from '../member/handle.js';
+import type { OptionTypes } from '../option-types.js';
 import { awaited } from '../process.js';
 import { invalidOption, StartError } from '../start-error.js';
+import { checkNoArgument, checkOptionsArgument } from './arguments.js';
 
 /** The delays before a member that keeps dying is restarted. They double from the first to the last. */
 const restartPauseMs = { first: 100, last: 5_000 } as const;
@@ -37,39 +44,58 @@ export const closeGraceMs = 1_500;
 
 export type { DiskFaults } from '../../transport/disk-faults.js';
 
-/** One member of the cluster. */
+/** A member, its name, or its hexadecimal id. */
+export type MemberRef = ClusterMember | string;
+
+/** One member of a cluster. */
 export interface ClusterMember {
+  /** The member's name, by default `m1`, `m2`, and so on. */
   readonly name: string;
   /** The member's id as etcdctl prints it, in lower-case hexadecimal. */
   readonly id: string;
-  /** `http://127.0.0.1:2379` */
+  /** The member's client URL, such as `http://127.0.0.1:2379`. */
   readonly endpoint: string;
   /** The URL of the additional listener for metrics; undefined without `listenMetricsUrls`. */
   readonly metricsUrl: string | undefined;
   /** Whether the member's thread is running. */
   readonly running: boolean;
-  /** Stops the member: its store is committed and its endpoint closed. It stays down until `start`. */
+  /** Stops the member gracefully: its store is committed and its endpoint closed. It stays down until `start`. */
   stop(): Promise<void>;
-  /** Starts a stopped, killed or failed member on the same endpoint, and waits a while until it knows a leader. */
+  /**
+   * Starts a stopped, killed or failed member on the same endpoint, and waits up to 2 s until it knows a leader. It may
+   * be called at any moment, also while the member is stopping or restarting.
+   *
+   * @throws {@link StartError} with `KVORUM_MEMBER_REMOVED`, `KVORUM_CLUSTER_CLOSED`, `KVORUM_ADDRESS_IN_USE` or
+   * `KVORUM_START_FAILED`.
+   */
   start(): Promise<void>;
   /** Ends the member at once, as kill -9 would end its process. It stays down until `start`. */
   kill(): Promise<void>;
-  /** Whether the member is paused (`pause`). */
+  /** Whether the member is paused. */
   readonly paused: boolean;
   /**
-   * Stops the member until `resume`, as SIGSTOP stops a process. Resolves when it stands still. Its calls
-   * wait; if it was the leader, the others elect a new one. /metrics still answers, health checks fail. `stop`, `kill`
-   * and a removal end the pause. Rejects with StartError if the member is down.
+   * Pauses the member until `resume`, as SIGSTOP pauses a process. Its gRPC connections get no response, not even to a
+   * ping. If it was the leader, the others elect a new one. /metrics still responds, and health checks fail. `stop`,
+   * `kill` and a removal end the pause.
+   *
+   * @throws {@link StartError} with `KVORUM_MEMBER_NOT_RUNNING`.
    */
   pause(): Promise<void>;
   /** Resumes a paused member. */
   resume(): void;
   /**
-   * Sets the faults of the member's disk. They replace the former ones and outlive restarts; `{}` ends them. A full
-   * disk takes effect within a tenth of a second. Throws StartError.
+   * Sets the faults of the member's disk. They replace the previous ones and outlive restarts. `{}` ends them, including
+   * a delay in progress. A full disk takes effect within a tenth of a second.
+   *
+   * @throws {@link StartError} with `KVORUM_INVALID_OPTION` or `KVORUM_INVALID_ARGUMENT`.
    */
   disk(faults: Partial<DiskFaults>): void;
 }
+
+const DISK_FAULT_TYPES: OptionTypes<DiskFaults> = { delayMs: 'number', failNextSync: 'boolean', full: 'boolean' };
+
+/** By the value of Cell.role. */
+const ROLE_NAMES = ['follower', 'pre-candidate', 'candidate', 'leader'];
 
 export class Supervised implements ClusterMember {
   readonly name: string;
@@ -81,7 +107,11 @@ export class Supervised implements ClusterMember {
   removed = false;
   readonly #endpoint: Endpoint;
   readonly #logger: Logger;
+  /** Whether the last request was for the member to be up. */
   #wanted = false;
+  #isClosed = false;
+  /** Settles after the last start or stop that was requested. */
+  #transitions: Promise<unknown> = Promise.resolve();
   #deaths = 0;
   #upSinceMs = 0;
   #hasRetired: () => void = () => undefined;
@@ -129,12 +159,15 @@ export class Supervised implements ClusterMember {
     return this.handle.state === 'up';
   }
 
+  /** The member's Raft term, as it last published it. */
+  get term(): number {
+    return this.handle.cells.get(Cell.term);
+  }
+
   /** The first start, when the cluster starts. The endpoint is already open. */
-  async boot(): Promise<MemberReport> {
+  boot(): Promise<MemberReport> {
     this.#wanted = true;
-    const report = await this.handle.start();
-    this.#upSinceMs = realClock.nowMs();
-    return report;
+    return this.#enqueue(() => this.#startThread());
   }
 
   start(): Promise<void> {
@@ -142,96 +175,141 @@ export class Supervised implements ClusterMember {
   }
 
   async #start(): Promise<void> {
-    if (this.removed)
+    if (this.removed) {
       throw new StartError('KVORUM_MEMBER_REMOVED', `member ${this.name} was removed from the cluster; add a new one`);
-    if (this.#wanted && this.running) return;
+    }
+    if (this.#isClosed) {
+      throw new StartError('KVORUM_CLUSTER_CLOSED', `cannot start member ${this.name}: its cluster is closed`);
+    }
     this.#wanted = true;
     this.#deaths = 0;
-    await this.#up();
+    await this.#enqueue(() => this.#up());
+    if (!this.running || this.paused) return;
     // A member usually learns of the leader within a heartbeat. Without a quorum there is none to wait for.
     await Promise.race([this.handle.ready, sleep(realClock, startedReadyMs, { ref: false })]);
   }
 
   stop(): Promise<void> {
-    return awaited(this.#stop());
-  }
-
-  async #stop(): Promise<void> {
     this.#wanted = false;
-    this.handle.port.endStreams();
-    await this.#endpoint.suspend(closeGraceMs);
-    await this.handle.stop(true);
+    const stopped = this.#enqueue(async () => {
+      this.handle.port.endStreams();
+      await this.#endpoint.suspend(closeGraceMs);
+      await this.handle.stop(true);
+    });
+    // An earlier start may be in a delayed sync.
+    return awaited(this.handle.diskFaults.withoutDelay(stopped));
   }
 
   kill(): Promise<void> {
-    return awaited(this.#kill());
-  }
-
-  async #kill(): Promise<void> {
     this.#wanted = false;
-    const crashed = this.handle.crash();
-    await this.#endpoint.suspend(0);
-    await crashed;
+    // Not queued, so that it cuts a start or a graceful stop short.
+    void this.handle.crash();
+    const killed = this.#enqueue(() => Promise.all([this.handle.crash(), this.#endpoint.suspend(0)]));
+    return awaited(killed.then(() => undefined));
   }
 
   get paused(): boolean {
     return this.handle.paused;
   }
 
-  pause(): Promise<void> {
-    return awaited(this.#pause());
-  }
-
-  async #pause(): Promise<void> {
-    if (!this.running)
+  async pause(...ignored: unknown[]): Promise<void> {
+    checkNoArgument('pause()', ignored, 'the pause lasts until resume()');
+    if (!this.running) {
       throw new StartError(
         'KVORUM_MEMBER_NOT_RUNNING',
         `member ${this.name} is not running; start it before it is paused`,
       );
-    await this.handle.pause();
+    }
+    this.#endpoint.freeze();
+    const paused = this.handle.pause();
+    this.handle.port.failOverStreams();
+    await awaited(paused);
     this.#logger.info('member paused');
   }
 
   resume(): void {
     if (!this.paused) return;
     this.handle.resume();
+    this.#endpoint.thaw();
     this.#logger.info('member resumed');
   }
 
   disk(faults: Partial<DiskFaults>): void {
-    refuseUnknown(faults, Object.keys(NO_DISK_FAULTS));
-    const { delayMs, failNextSync, full } = { ...NO_DISK_FAULTS, ...faults };
+    checkOptionsArgument('disk({ full: true }), or disk({}) to end all faults', faults ?? null, DISK_FAULT_TYPES);
+    const { delayMs = 0, failNextSync = false, full = false } = faults;
     if (!Number.isInteger(delayMs) || delayMs < 0 || delayMs > delayMsMax) {
-      throw invalidOption(`delayMs is a whole number from 0 to ${delayMsMax}, not ${delayMs}`);
-    }
-    if (typeof failNextSync !== 'boolean' || typeof full !== 'boolean') {
-      throw invalidOption(`failNextSync and full are true or false, not ${failNextSync} and ${full}`);
+      throw invalidOption(`delayMs must be an integer from 0 to ${delayMsMax}, not ${delayMs}`);
     }
     this.handle.diskFaults.set({ delayMs, failNextSync, full });
     this.#logger.info({ delayMs, failNextSync, full }, 'set disk faults');
   }
 
+  /** Resolves when everything that the member's gRPC clients have sent so far is in its ring. */
+  roundTrip(): Promise<void> {
+    return this.#endpoint.roundTrip();
+  }
+
   async endpointClose(graceMs: number): Promise<void> {
     this.#wanted = false;
+    this.#isClosed = true;
     this.handle.port.endStreams();
     await this.#endpoint.close(graceMs);
   }
 
   async retire(): Promise<void> {
     this.#wanted = false;
-    await this.handle.stop(false);
+    this.#isClosed = true;
+    await Promise.all([this.handle.stop(false), this.#enqueue(() => this.handle.stop(false))]);
   }
 
   hasRetired(): void {
     this.#hasRetired();
   }
 
-  async #up(): Promise<void> {
-    await this.handle.start();
+  /** The member as `console.log` and test runners print it. */
+  toJSON(): object {
+    return { name: this.name, role: this.role, endpoint: this.endpoint };
+  }
+
+  [inspect.custom](_depth: number, options: InspectOptions): string {
+    return inspect(this.toJSON(), { ...options, breakLength: Number.POSITIVE_INFINITY });
+  }
+
+  /** The member's Raft role, or why it has none. */
+  get role(): string | undefined {
+    if (this.removed) return 'removed';
+    if (!this.running) return 'down';
+    if (this.paused) return 'paused';
+    return this.handle.metrics.get(Scalar.isLearner) === 1 ? 'learner' : ROLE_NAMES[this.handle.cells.get(Cell.role)];
+  }
+
+  #enqueue<Result>(transition: () => Promise<Result>): Promise<Result> {
+    const result = this.#transitions.then(transition);
+    this.#transitions = result.catch(() => undefined);
+    return result;
+  }
+
+  async #startThread(): Promise<MemberReport> {
+    const report = await this.handle.start();
     this.#upSinceMs = realClock.nowMs();
+    return report;
+  }
+
+  /** Starts the thread and opens the endpoint, as far as that is still wanted and not done. */
+  async #up(): Promise<void> {
+    try {
+      if (this.#wanted && this.handle.state === 'down') await this.#startThread();
+    } catch (cause) {
+      // A kill may have ended the start.
+      if (!this.#wanted) return;
+      const message = `member ${this.name} cannot start: ${(cause as Error).message}`;
+      throw new StartError('KVORUM_START_FAILED', message, { cause });
+    }
+    if (!this.#wanted || !this.running) return;
     await this.#endpoint.reopen();
-    // If the member was stopped while it started, its endpoint was closed before it was open.
-    if (!this.#wanted) await this.#endpoint.suspend(0);
+    if (this.paused) this.#endpoint.freeze();
+    // The endpoint may have been closed for good while it was being opened.
+    if (this.#isClosed) await this.#endpoint.close(0);
   }
 
   /** The thread has died. Starts it again, after a delay that grows while it keeps dying. */
@@ -241,12 +319,11 @@ export class Supervised implements ClusterMember {
       const pauseMs = Math.min(restartPauseMs.first * 2 ** this.#deaths, restartPauseMs.last);
       this.#deaths += 1;
       this.#logger.error({ err: error, deaths: this.#deaths, pause: `${pauseMs}ms` }, 'member died; restarting it');
-      await this.#endpoint.suspend(0);
+      await this.#enqueue(() => this.#endpoint.suspend(0));
       await sleep(realClock, pauseMs, { ref: false });
-      if (!this.#wanted || this.removed) return;
+      if (this.removed) return;
       try {
-        await this.#up();
-        return;
+        return await this.#enqueue(() => this.#up());
       } catch (failure) {
         error = failure as Error;
       }

@@ -149,6 +149,20 @@ export class Endpoint {
     this.#begin(this.#service);
   }
 
+  /** Stops responding to gRPC clients until `thaw`, as a stopped process would. */
+  freeze(): void {
+    this.#listener?.freeze();
+  }
+
+  thaw(): void {
+    this.#listener?.thaw();
+  }
+
+  /** Resolves when everything that the gRPC clients have sent so far has been passed to the member. */
+  async roundTrip(): Promise<void> {
+    await this.#listener?.roundTrip();
+  }
+
   async reopen(): Promise<void> {
     for (const listener of this.#metricsListeners) await listener.open();
     if (this.#listener === undefined) await this.#listen();

@@ -12,7 +12,7 @@ import {
   type StreamListener,
 } from '../../client/channel.js';
 import { ClosedError, createClient, type EtcdClient } from '../../client/client.js';
-import { type Clock, defer } from '../../runtime/clock.js';
+import { type Clock, defer, nextRound, sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { CreditReturn } from '../../transport/stream-credit.js';
 import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
@@ -22,7 +22,7 @@ import { openSnapshot } from '../api/snapshot.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { isPasswordMethod, passwordCall } from '../auth/password-calls.js';
 import type { CallListener, StreamAnswer } from '../grpc/call.js';
-import { askMember, type CallContext, failure, isError } from '../member/call.js';
+import { type AskedPort, askMember, type CallContext, failure, isError } from '../member/call.js';
 import type { MemberPort, StreamWaiter } from '../member/port.js';
 import { awaited } from '../process.js';
 
@@ -33,6 +33,8 @@ export interface InProcessSettings {
   readonly auth: HostAuth;
   /** Whether the cluster is closed. By default it never is. */
   readonly isClosed?: () => boolean;
+  /** Whether `port` returns another member once one is paused or partitioned. Streams then move there. */
+  readonly failsOver?: boolean;
   /** The clock of the ports. By default the real one. */
   readonly clock?: Clock;
 }
@@ -48,8 +50,9 @@ const answeredByHost = new Map<Method, typeof openRangeStream>([
  * calls fail, and streams that end are not opened again.
  */
 export function inProcessClient(port: () => MemberPort, settings: InProcessSettings): EtcdClient {
-  const { context, auth, isClosed = () => false, clock = realClock } = settings;
+  const { context, auth, isClosed = () => false, failsOver = false, clock = realClock } = settings;
   let closed = false;
+  const rejectClosed = closedRejections(clock);
   const streams = new Set<OpenStream>();
   const channel: Channel = {
     clock,
@@ -58,12 +61,13 @@ export function inProcessClient(port: () => MemberPort, settings: InProcessSetti
       const open = answeredByHost.get(method);
       if (open !== undefined)
         return new HostStream(call => open(call, port(), { ...context, requireLeader }), listener, streams);
-      return new InProcessStream(port(), method, { ...context, requireLeader }, listener, streams, isClosed);
+      return new InProcessStream(port(), method, { ...context, requireLeader, failsOver }, listener, streams, isClosed);
     },
     unary: (method, request, options = {}) => {
-      if (closed) return Promise.reject(new ClosedError());
-      if (isPasswordMethod(method)) return awaited(passwordCall(auth, port(), method, request, options, context));
-      return askMember(port(), method, request, options, context);
+      if (closed) return rejectClosed();
+      if (!isPasswordMethod(method)) return askMember(port(), method, request, options, context);
+      const whileOpen = openWhile(port(), () => !closed);
+      return awaited(passwordCall(auth, whileOpen, method, request, options, context));
     },
     awaited,
     close: () => {
@@ -71,7 +75,42 @@ export function inProcessClient(port: () => MemberPort, settings: InProcessSetti
       for (const stream of streams) stream.close();
     },
   };
-  return createClient(settings.isClosed === undefined ? channel : untilClosed(readingAgain(channel, clock), isClosed));
+  if (settings.isClosed === undefined) return createClient(channel);
+  return createClient(untilClosed(readingAgain(channel, clock), isClosed, rejectClosed));
+}
+
+/** After this many calls, a closed client is taken to be used by a retry loop that will never stop. */
+const CLOSED_CALLS_MAX = 1_000;
+const CLOSED_RETRY_MS = 100;
+
+/**
+ * Returns a function that rejects a call of a closed client. It does so in a later round of the event loop: a retry loop
+ * that a test has left behind would otherwise block the thread. Such a loop is then slowed down, and no longer keeps the
+ * process alive.
+ */
+function closedRejections(clock: Clock): () => Promise<never> {
+  let calls = 0;
+  return async () => {
+    calls += 1;
+    await (calls > CLOSED_CALLS_MAX ? sleep(clock, CLOSED_RETRY_MS, { ref: false }) : nextRound(clock));
+    throw new ClosedError();
+  };
+}
+
+/** Returns a port that cancels a request whose client was closed while its password was being hashed. */
+function openWhile(port: MemberPort, isOpen: () => boolean): AskedPort {
+  return {
+    clock: port.clock,
+    get leaving() {
+      return port.leaving;
+    },
+    cancel: requestId => port.cancel(requestId),
+    open: (method, request, requireLeader, waiter, ...rest) => {
+      if (isOpen()) return port.open(method, request, requireLeader, waiter, ...rest);
+      waiter.end(EtcdErrorCode.ContextCanceled, '');
+      return -1;
+    },
+  };
 }
 
 /** How often a read is tried. Each election can make one attempt fail. */
@@ -104,7 +143,7 @@ function isOfMember(error: unknown): boolean {
 }
 
 /** Ends calls with ClosedError once the cluster is closed, whatever their own error is. */
-function untilClosed(channel: Channel, isClosed: () => boolean): Channel {
+function untilClosed(channel: Channel, isClosed: () => boolean, rejectClosed: () => Promise<never>): Channel {
   const cutOff = (error: unknown): never => {
     const isOurs = error instanceof EtcdError && error.code === GrpcCode.Unavailable && isClosed();
     throw isOurs ? new ClosedError() : error;
@@ -112,7 +151,7 @@ function untilClosed(channel: Channel, isClosed: () => boolean): Channel {
   return {
     ...channel,
     unary: (method, request, options) =>
-      isClosed() ? Promise.reject(new ClosedError()) : channel.unary(method, request, options).catch(cutOff),
+      isClosed() ? rejectClosed() : channel.unary(method, request, options).catch(cutOff),
   };
 }
 
@@ -128,6 +167,7 @@ interface OpenStream {
 }
 
 class InProcessStream implements ClientStream, StreamWaiter {
+  readonly failsOver: boolean;
   readonly #listener: StreamListener;
   readonly #port: MemberPort;
   readonly #credit = new CreditReturn();
@@ -142,12 +182,13 @@ class InProcessStream implements ClientStream, StreamWaiter {
   constructor(
     port: MemberPort,
     method: Method,
-    { principal, ofServer, requireLeader = false }: CallContext,
+    { principal, ofServer, requireLeader = false, failsOver }: CallContext & { readonly failsOver: boolean },
     listener: StreamListener,
     siblings: Set<OpenStream>,
     isClosed: () => boolean,
   ) {
     this.#listener = listener;
+    this.failsOver = failsOver;
     this.#port = port;
     this.#siblings = siblings;
     this.#isClosed = isClosed;

@@ -7,7 +7,7 @@ import { type Http2Limits, http2LimitsDefault } from '../../http2/limits.js';
 import { Http2Listener } from '../../http2/socket.js';
 import type { Timer } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
-import type { Service } from './call.js';
+import type { Peer, Service } from './call.js';
 import { GrpcCounts } from './counts.js';
 import { Deadlines } from './deadlines.js';
 import { MessageBuffers } from './message-buffers.js';
@@ -56,6 +56,11 @@ export interface GrpcListener {
   attach(socket: Socket, protocol: 'h2' | 'http/1.1' | undefined, commonName: string | undefined): void;
   /** Sends GOAWAY to all clients. Calls may continue for `graceMs`, then their connections are cut. */
   close(graceMs: number): Promise<void>;
+  /** Stops responding on gRPC connections, pings and new connections included. Plain HTTP connections go on. */
+  freeze(): void;
+  thaw(): void;
+  /** Resolves when everything that the clients have sent so far has been handled. */
+  roundTrip(): Promise<void>;
   /** The number of open HTTP/2 connections. */
   connections(): number;
   /** The number of calls whose work has not stopped. */
@@ -73,12 +78,19 @@ export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
   const clock = () => realClock.nowMs();
   const deadlines = new DeadlineTimer(clock);
   const receiveBytesMax = options.receiveBytesMax ?? receiveBytesMaxDefault;
+  const { acceptPlain } = options;
+  const plainPeers = new WeakSet<Peer>();
   const context: ServingContext = {
     service: options.service,
     deadlines: deadlines.wheel,
     clock,
     receiveBytesMax,
-    acceptPlain: options.acceptPlain,
+    acceptPlain:
+      acceptPlain &&
+      ((stream, head, peer) => {
+        plainPeers.add(peer);
+        return acceptPlain(stream, head, peer);
+      }),
     counts: options.counts ?? new GrpcCounts(),
   };
   const { sources } = options;
@@ -107,7 +119,14 @@ export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
       if (source !== undefined) sources?.crowded(source, isCrowded);
     },
   });
+  const isPlain = (socket: Socket): boolean => {
+    const client = clients.get(socket);
+    return client !== undefined && plainPeers.has(client.peer);
+  };
   return {
+    freeze: () => listener.freeze(isPlain),
+    thaw: () => listener.thaw(),
+    roundTrip: () => listener.roundTrip(),
     listen: (host, port) => listener.listen(host, port),
     attach: (socket, protocol, commonName) => {
       if (commonName !== undefined) commonNames.set(socket, commonName);

@@ -209,7 +209,8 @@ export class MemberHandle {
   /** Stops the member between two turns until `resume`. Resolves when it stands still or has ended. */
   async pause(): Promise<void> {
     this.#isPaused = true;
-    await this.#thread?.ask(control => control.pause()).catch(() => undefined);
+    const paused = this.#thread?.ask(control => control.pause());
+    if (paused !== undefined) await this.diskFaults.withoutDelay(paused).catch(() => undefined);
   }
 
   resume(): void {
@@ -235,7 +236,7 @@ export class MemberHandle {
       verb(thread);
     }
     this.#isPaused = false;
-    await this.#exited;
+    await this.diskFaults.withoutDelay(this.#exited);
   }
 
   #onExit(failure: Error): void {

@@ -58,6 +58,8 @@ export interface StreamWaiter {
   received(message: Uint8Array, given: boolean, head: Uint8Array | undefined): void;
   /** The client at the other end; undefined for this process. */
   readonly peer?: Peer;
+  /** The client opens the stream again at another member if this one is of no use. */
+  readonly failsOver?: boolean;
   /** The stream has ended. Code 0 means status OK. */
   ended(code: EtcdErrorCode | 0, detail: string): void;
 }
@@ -101,6 +103,8 @@ export class MemberPort {
   #sender: Sender | undefined;
   #receiver: Receiver | undefined;
   #leaving = false;
+  #restores = 0;
+  #interruptedMs = Number.NEGATIVE_INFINITY;
   #flushScheduled = false;
   #metrics = new MetricCells();
   /** When the oldest request arrived that the next flush publishes. */
@@ -134,6 +138,16 @@ export class MemberPort {
     return this.#leaving;
   }
 
+  /** How often the state had been restored to a checkpoint when the member sent the response that is being handled. */
+  get restores(): number {
+    return this.#restores;
+  }
+
+  /** When the member's streams were last ended against their clients' will. */
+  get interruptedMs(): number {
+    return this.#interruptedMs;
+  }
+
   /** Connects the port to the rings of a new member thread. */
   attach(
     toMember: LinkBuffers,
@@ -143,6 +157,7 @@ export class MemberPort {
     metrics: MetricCells,
   ): void {
     this.#leaving = false;
+    this.#restores = 0;
     this.#metrics = metrics;
     this.#sender = new Sender({ link: toMember, incarnation, doorbell: memberDoorbell });
     const borrows = (kind: number): boolean => kind === EnvelopeKind.Reply;
@@ -156,6 +171,7 @@ export class MemberPort {
     this.#sender = undefined;
     this.#receiver = undefined;
     this.#parts.clear();
+    this.#interruptedMs = this.clock.nowMs();
     this.#pending.drain(waiter => endWaiter(waiter, ErrorCode.Stopped, ''));
   }
 
@@ -232,8 +248,18 @@ export class MemberPort {
   /** The member is about to be stopped. Ends the streams, which would not end by themselves. */
   endStreams(): void {
     this.#leaving = true;
+    this.#endStreams(() => true);
+  }
+
+  /** The member is paused or partitioned. Ends the streams that their clients can open elsewhere. */
+  failOverStreams(): void {
+    this.#endStreams(({ failsOver }) => failsOver === true);
+  }
+
+  #endStreams(isAffected: (waiter: StreamWaiter) => boolean): void {
     this.#pending.visit((waiter, streamId) => {
-      if (!('received' in waiter)) return;
+      if (!('received' in waiter) || !isAffected(waiter)) return;
+      this.#interruptedMs = this.clock.nowMs();
       this.cancel(streamId);
       waiter.ended(ErrorCode.Stopped, '');
     });
@@ -298,6 +324,7 @@ export class MemberPort {
       case EnvelopeKind.Control:
         if (aux === ControlNotice.Log) this.#events.log(payload);
         else if (aux === ControlNotice.Serving) this.#events.serving(requestId === 1);
+        else if (aux === ControlNotice.Restores) this.#restores = requestId;
         else if (aux === ControlNotice.Members) {
           const appliedIndex = new DataView(payload.buffer, payload.byteOffset, 8).getFloat64(0, true);
           this.#events.members(appliedIndex, payload.subarray(8));

@@ -4,15 +4,17 @@
  * Only leases, tokens and auto-compaction see the time jump. Raft, request timeouts and the network keep to real time,
  * so no leader is deposed by it.
  *
- *   host ─> the other members:  "2 s pass: which leases are held?"
- *   host ─> the leader:         "up to 598 s pass, and these leases are held"
- *   leader: renew the held leases ─> jump to the moment when the next lease is due ─> revoke it ─> applied ─> answer
+ *   host ─> the other members:  "which leases are held?"
+ *   host ─> the leader:         "advance the clock by up to 598 s; these leases are held"
+ *   leader: confirm the leadership ─> renew the held leases ─> jump to the moment when the next lease is due
+ *           ─> revoke it ─> applied ─> respond
  *
  * Leases thus expire in their order, and a client that hears of one can act before the next expires. A lease is held if
  * a client with an open keep-alive stream has renewed it within its time to live: that client would have renewed it
  * again.
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
+import { ClockOffset } from '../../transport/clock-offset.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { encode, type Message } from '../../wire/schema.js';
 import { forkMember, type OpenMember } from '../open.js';
@@ -33,42 +35,68 @@ interface LabCallsContext {
 /** A jump in time that has not been answered yet. */
 interface Jump {
   readonly call: OpenCall;
-  readonly passedMs: number;
+  /** The leases that were renewed for it. */
+  readonly held: readonly bigint[];
 }
 
 export class LabCalls {
   readonly #context: LabCallsContext;
-  /** How far the time of leases, tokens and auto-compaction is ahead of real time. */
-  aheadMs = 0;
+  readonly #offset: ClockOffset;
+  /** The offset as of this turn. */
+  #offsetMs: number;
+  #realMs = 0;
   #jump: Jump | undefined;
 
   constructor(context: LabCallsContext) {
     this.#context = context;
+    this.#offset = new ClockOffset(context.open.boot.clockOffset);
+    this.#offsetMs = this.#offset.ms;
   }
 
-  /** Lets time pass in this member. */
-  pass(call: OpenCall, { milliseconds, leads, held }: Message<'kvorumpb.PassTime'>, nowMs: number): void {
-    const { open, leases, upkeep } = this.#context;
+  /** The time of leases, tokens and auto-compaction in this turn. */
+  get nowMs(): number {
+    return this.#realMs + this.#offsetMs;
+  }
+
+  /** Sets the clocks of leases and tokens. Called at the start of a turn, and when the state was replaced. */
+  advanceClocks(realMs: number): void {
+    const { open, upkeep } = this.#context;
+    const hasJumped = this.#offsetMs !== this.#offset.ms;
+    this.#realMs = realMs;
+    this.#offsetMs = this.#offset.ms;
+    if (hasJumped) upkeep.clockJumped(this.nowMs);
+    open.state.applier.lessor.advance(this.nowMs);
+    open.state.applier.auth.tokens.advance(this.nowMs);
+  }
+
+  /** Responds with the leases that the clients of this member keep alive. */
+  listHeld(call: OpenCall): void {
+    call.reply(encode('kvorumpb.LabResponse', { held: this.#context.leases.held(this.#realMs) }));
+  }
+
+  /** Advances the cluster's clock by one step. A leader that was deposed without knowing it must not do so. */
+  pass(call: OpenCall, request: Message<'kvorumpb.PassTime'>): void {
+    this.#context.reads.add(new CallRead(call, () => this.#pass(call, request)));
+  }
+
+  #pass(call: OpenCall, request: Message<'kvorumpb.PassTime'>): void {
+    const { open, leases } = this.#context;
     const { lessor } = open.state.applier;
-    const ownHeld = leases.held(nowMs);
-    if (!leads) {
-      this.#advance(Number(milliseconds), nowMs);
-      call.reply(encode('kvorumpb.LabResponse', { held: ownHeld }));
-      return;
-    }
     if (!lessor.isPrimary || this.#jump !== undefined) {
       call.end(EtcdErrorCode.NotLeader);
       return;
     }
-    const mostMs = Math.min(Number(milliseconds), upkeep.sampleMs);
-    const { passMs, waitMs } = lessor.foresee(mostMs, new Set([...held, ...ownHeld]));
+    this.advanceClocks(this.#realMs);
+    const held = new Set([...request.held, ...leases.held(this.#realMs)].filter(id => lessor.has(id)));
+    const { passMs, waitMs } = lessor.foresee(Math.max(0, Number(request.until_ms) - this.#offsetMs), held);
     if (waitMs > 0) {
       call.reply(encode('kvorumpb.LabResponse', { wait_ms: Math.ceil(waitMs) }));
       return;
     }
-    this.#advance(passMs, nowMs);
+    this.#offset.add(passMs);
+    this.advanceClocks(this.#realMs);
     lessor.hurry();
-    this.#jump = { call, passedMs: passMs };
+    this.#jump = { call, held: [...held] };
   }
 
   /** Creates the forked cluster's stores with everything that was committed until now. */
@@ -96,20 +124,13 @@ export class LabCalls {
   /** Called at the end of a turn. Returns whether the next turn is to follow at once. */
   turn(): boolean {
     if (this.#jump === undefined) return false;
-    const { call, passedMs } = this.#jump;
+    const { call, held } = this.#jump;
     const { lessor } = this.#context.open.state.applier;
     if (lessor.hurry()) return true;
-    if (lessor.isRevoking && !call.over) return false;
+    if ((lessor.isRevoking || this.#context.upkeep.isCompacting) && !call.over) return false;
     this.#jump = undefined;
     const expired = lessor.takeExpired();
-    call.reply(encode('kvorumpb.LabResponse', { passed_ms: passedMs, expired }));
+    call.reply(encode('kvorumpb.LabResponse', { expired, held }));
     return false;
-  }
-
-  #advance(passMs: number, nowMs: number): void {
-    this.aheadMs += passMs;
-    const { lessor, auth } = this.#context.open.state.applier;
-    lessor.advance(nowMs + this.aheadMs);
-    auth.tokens.advance(nowMs + this.aheadMs);
   }
 }

@@ -154,6 +154,10 @@ export class LeaseCalls {
         else if (isHeld) held.add(leaseId);
       }
     }
+    // A first renewal may still wait for the leader.
+    for (const renewal of [...this.#queue, ...(this.#round ?? [])]) {
+      if (isWanted(renewal) && renewal.stream.isHeld) held.add(renewal.leaseId);
+    }
     return [...held];
   }
 

@@ -248,8 +248,9 @@ export class UnaryCalls {
 
   #labRequest(call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
     const request = decode('kvorumpb.LabRequest', Buffer.from(payload));
-    const { pass, fork, keep } = request;
-    if (pass !== undefined) this.#context.lab.pass(call, pass, nowMs);
+    const { pass, list_held: listsHeld, fork, keep } = request;
+    if (pass !== undefined) this.#context.lab.pass(call, pass);
+    else if (listsHeld !== undefined) this.#context.lab.listHeld(call);
     else if (fork !== undefined) this.#context.lab.fork(call, fork);
     else if (keep === undefined) return this.#propose(InternalField.Lab, call, payload, nowMs);
     else return this.#keep(call, request, nowMs);

@@ -55,11 +55,20 @@ export interface Outcome {
   /** The small tables are restored; the caller has to restore the key space. */
   readonly restored?: Restored;
   readonly refusal?: string;
+  /** The refusal is about a checkpoint that no longer exists, not about the members. */
+  readonly isGone?: boolean;
 }
 
 type Request = Message<'kvorumpb.LabRequest'>;
 const historyKey = utf8Encode('history');
-const goneRefusal = 'this checkpoint is gone: it was released, or an older one was restored';
+const GONE: Outcome = {
+  refusal: 'this checkpoint is gone: it was released, or an older one was restored',
+  isGone: true,
+};
+
+/** For the log, when a compaction frees nothing or the store is full. */
+export const HELD_COMPACTION_ADVICE =
+  'a checkpoint holds back compaction; release it (checkpoint.release() or kvorum lab release) to free space';
 
 export class Checkpoints {
   readonly #storage: CheckpointStorage;
@@ -84,11 +93,6 @@ export class Checkpoints {
   /** How often the state went back. */
   get restores(): number {
     return this.#history.restores;
-  }
-
-  /** The highest revision before the state went back; 0 if it never did. */
-  get formerRevision(): number {
-    return Number(this.#history.former_revision);
   }
 
   /**
@@ -120,16 +124,15 @@ export class Checkpoints {
       if (kept !== undefined) this.#release(kept);
       return {};
     }
-    if (isRepeated) return kept === undefined ? { refusal: goneRefusal } : { kept };
+    if (isRepeated) return kept === undefined ? GONE : { kept };
     if (request.keep !== undefined) {
       this.#record({ session, number });
       return { kept: this.#keep({ session, number, ...now }, request.lease_times) };
     }
-    if (kept === undefined) return { refusal: goneRefusal };
+    if (kept === undefined) return GONE;
     const timesLeft = this.#restore(kept, members);
     if (typeof timesLeft === 'string') return { refusal: timesLeft };
-    const formerRevision = Math.max(this.formerRevision, now.revision);
-    this.#record({ session, number, restores: this.restores + 1, former_revision: formerRevision });
+    this.#record({ session, number, restores: this.restores + 1 });
     return { kept, restored: { ...kept, timesLeft } };
   }
 
@@ -154,8 +157,10 @@ export class Checkpoints {
     const refusal = members.restore(rowsOf('members').map(({ value }) => value));
     if (refusal !== undefined) return refusal;
     for (const table of tables) this.#putBack(table, rowsOf(table));
-    // Later checkpoints need records that are about to be deleted.
-    for (const other of [...this.#kept.values()]) if (other.revision > kept.revision) this.#release(other);
+    // A restore only goes back: later checkpoints need records, or a compaction, that are about to be undone.
+    for (const other of [...this.#kept.values()]) {
+      if (other.revision > kept.revision || other.compactRevision > kept.compactRevision) this.#release(other);
+    }
     return new Map(times?.ids.map((id, at) => [id, Number(times.left_ms[at])]));
   }
 

@@ -30,8 +30,8 @@ export class AutoCompaction {
   readonly #settings: AutoCompactionSettings;
   /** The time between two compactions. */
   readonly #intervalMs: number;
-  /** The time between two samples. The lab must not let more time pass at once. */
-  readonly sampleMs: number;
+  /** The time between two samples. */
+  readonly #sampleMs: number;
   readonly #samplesMax: number;
   /** The revisions sampled during the last P, oldest first. Only used in periodic mode. */
   #samples: number[] = [];
@@ -46,8 +46,8 @@ export class AutoCompaction {
     this.#settings = settings;
     const periodic = settings.mode === 'periodic';
     this.#intervalMs = periodic ? Math.min(settings.retention, HOUR_MS) : REVISION_INTERVAL_MS;
-    this.sampleMs = periodic ? this.#intervalMs / SAMPLES_PER_INTERVAL : REVISION_INTERVAL_MS;
-    this.#samplesMax = periodic ? Math.floor(settings.retention / this.sampleMs) + 1 : 0;
+    this.#sampleMs = periodic ? this.#intervalMs / SAMPLES_PER_INTERVAL : REVISION_INTERVAL_MS;
+    this.#samplesMax = periodic ? Math.floor(settings.retention / this.#sampleMs) + 1 : 0;
   }
 
   /** The revision to compact to now, or undefined. Every member calls this every turn. */
@@ -60,7 +60,7 @@ export class AutoCompaction {
       this.#sample(sight);
       return undefined;
     }
-    if (nowMs - this.#sampledMs < this.sampleMs) return undefined;
+    if (nowMs - this.#sampledMs < this.#sampleMs) return undefined;
     const revision = this.#due(sight);
     this.#sample(sight);
     if (revision !== undefined) {
@@ -70,9 +70,23 @@ export class AutoCompaction {
     return revision;
   }
 
-  /** The state was replaced. If its revision is lower, later samples may not be above it. */
-  stateReplaced(currentRevision: number): void {
-    this.#samples = this.#samples.map(revision => Math.min(revision, currentRevision));
+  /** Whether the revision that `turn` last returned has not been compacted to yet. */
+  get isPending(): boolean {
+    return this.#askedRevision > 0;
+  }
+
+  /**
+   * The clock has jumped to `nowMs`, and the revision was `currentRevision` all the while. Takes the samples that were
+   * skipped, except the last one: `turn` takes that, and compacts once for the whole jump.
+   */
+  skipTo(nowMs: number, currentRevision: number): void {
+    if (this.#sampledMs === undefined) return;
+    const skipped = Math.floor((nowMs - this.#sampledMs) / this.#sampleMs) - 1;
+    if (skipped <= 0) return;
+    this.#sampledMs += skipped * this.#sampleMs;
+    const added = new Array<number>(Math.min(skipped, this.#samplesMax)).fill(currentRevision);
+    const samples = this.#samples.concat(added);
+    this.#samples = samples.slice(Math.max(0, samples.length - this.#samplesMax));
   }
 
   #due(sight: CompactionSight): number | undefined {

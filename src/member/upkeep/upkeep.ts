@@ -14,6 +14,7 @@ import { Method } from '../../wire/methods.js';
 import { encode } from '../../wire/schema.js';
 import { AlarmType, foundAlarm } from '../apply/alarms.js';
 import type { HostLink } from '../host-link.js';
+import { HELD_COMPACTION_ADVICE } from '../lab/checkpoints.js';
 import type { OpenMember } from '../open.js';
 import type { Waiter } from '../pending/open-calls.js';
 import type { PeerCalls } from '../pending/peer-calls.js';
@@ -38,10 +39,13 @@ interface UpkeepContext {
 export class Upkeep {
   readonly defragmentation: Defragmentation;
   readonly #context: UpkeepContext;
-  readonly #autoCompaction: AutoCompaction;
+  #autoCompaction: AutoCompaction;
   readonly #corruption: CorruptionCheck;
   readonly #compactHashes: CompactHashCheck;
   #nowMs = 0;
+  /** The term in which this member last proposed an auto-compaction. */
+  #compactionTerm = 0;
+  #wasCompactionHeld = false;
 
   constructor(context: UpkeepContext) {
     this.#context = context;
@@ -57,10 +61,15 @@ export class Upkeep {
     return this.#corruption.passedInitial;
   }
 
-  /** How much time the lab may let pass at once for auto-compaction. */
-  get sampleMs(): number {
-    const isOn = this.#context.open.boot.settings.autoCompaction.retention > 0;
-    return isOn ? this.#autoCompaction.sampleMs : Number.POSITIVE_INFINITY;
+  /** Whether this leader has proposed an auto-compaction that is not applied yet. */
+  get isCompacting(): boolean {
+    const { isLeader, term } = this.#context.open.raft;
+    return isLeader && term === this.#compactionTerm && this.#autoCompaction.isPending;
+  }
+
+  /** The lab has advanced the clock to `labMs`, and nothing was written on the way. */
+  clockJumped(labMs: number): void {
+    this.#autoCompaction.skipTo(labMs, this.#context.open.state.applier.mvcc.currentRevision);
   }
 
   /**
@@ -70,6 +79,7 @@ export class Upkeep {
   turn(nowMs: number, labMs: number): boolean {
     this.#nowMs = nowMs;
     this.#compact(labMs);
+    this.#reportHeldCompaction();
     this.#corruption.turn(nowMs);
     this.#compactHashes.turn(nowMs);
     return this.defragmentation.turn(nowMs);
@@ -85,7 +95,8 @@ export class Upkeep {
 
   /** The state was replaced: work on the former state starts again. */
   stateReplaced(): void {
-    this.#autoCompaction.stateReplaced(this.#context.open.state.applier.mvcc.currentRevision);
+    // The samples may be revisions of a history that a restore has undone.
+    this.#autoCompaction = new AutoCompaction(this.#context.open.boot.settings.autoCompaction);
     this.defragmentation.stateReplaced();
     this.#corruption.stateReplaced();
     this.#compactHashes.stateReplaced();
@@ -99,10 +110,21 @@ export class Upkeep {
     const { currentRevision, compactRevision } = state.applier.mvcc;
     const revision = this.#autoCompaction.turn({ nowMs, currentRevision, compactRevision, leads: raft.isLeader });
     if (revision === undefined) return;
+    this.#compactionTerm = raft.term;
     host.log('info', 'starting auto compaction', { revision });
-    const request = encode('etcdserverpb.CompactionRequest', { revision });
+    const request = encode('kvorumpb.AutoCompaction', { revision, restores: state.checkpoints.presentState });
     const data = encodeInternalRequest(InternalField.Compaction, request, idMember, proposals.nextCounter());
     raft.propose([{ type: EntryType.Normal, data }]);
+  }
+
+  /** Logs once that a compaction was acknowledged but frees nothing. */
+  #reportHeldCompaction(): void {
+    const { host, open } = this.#context;
+    const { isCompactionHeld, mvcc } = open.state.applier;
+    if (isCompactionHeld && !this.#wasCompactionHeld && open.raft.isLeader) {
+      host.log('warn', HELD_COMPACTION_ADVICE, { 'compact-revision': mvcc.compactRevision });
+    }
+    this.#wasCompactionHeld = isCompactionHeld;
   }
 
   #raiseCorrupt(memberID: MemberId): void {

@@ -45,16 +45,6 @@ export interface WatchOptions extends OutletOptions {
   readonly prng: Prng;
 }
 
-/** The revisions that existed before the store last went back to a checkpoint. */
-export interface FormerRevisions {
-  /** How often the store has gone back. */
-  readonly restores: number;
-  /** The highest revision before the store went back. */
-  readonly formerRevision: number;
-}
-
-const NONE_FORMER: FormerRevisions = { restores: 0, formerRevision: 0 };
-
 type CreateRequest = Message<'etcdserverpb.WatchCreateRequest'>;
 
 const FILTER_NO_PUT = 0;
@@ -73,16 +63,17 @@ export class WatchHub {
   readonly #timers: ProgressTimers;
   readonly #rights: WatchRights;
   #mvcc: Mvcc;
-  #former: FormerRevisions;
+  /** How often the store was restored to a checkpoint. */
+  #restores: number;
 
-  constructor(mvcc: Mvcc, options: WatchOptions, former: FormerRevisions = NONE_FORMER) {
+  constructor(mvcc: Mvcc, options: WatchOptions, restores = 0) {
     this.#rights = options.rights;
     this.#outlet = new Outlet(options);
     this.#live = new Live(this.#watchers, this.#outlet);
     this.#catchUp = new CatchUp(this.#watchers, this.#outlet);
     this.#timers = new ProgressTimers(options.progressNotifyIntervalMs, options.prng);
     this.#mvcc = mvcc;
-    this.#former = revisionsOf(former);
+    this.#restores = restores;
     this.#listen();
   }
 
@@ -175,10 +166,9 @@ export class WatchHub {
    * the same revisions will come again with other contents. They are then cancelled as if a compaction had overtaken
    * them, which clients can handle, and told the revision from which they can watch again.
    */
-  replaceStore(mvcc: Mvcc, former: FormerRevisions = NONE_FORMER): void {
-    const wentBack = former.restores !== this.#former.restores;
-    this.#former = revisionsOf(former);
-    if (wentBack) this.#cancelAll(mvcc.currentRevision);
+  replaceStore(mvcc: Mvcc, restores = 0): void {
+    if (restores !== this.#restores) this.#cancelAll(mvcc.currentRevision);
+    this.#restores = restores;
     const next = this.#live.next;
     for (const stream of this.#streams.values()) {
       for (const watcher of stream.watchers.values()) {
@@ -242,10 +232,6 @@ export class WatchHub {
       stream.notified += 1;
       if (stream.notified === 1) this.#timers.add(stream, nowMs);
     }
-    // The client was away while the state went back, and asks for a revision of the former history. It would wait
-    // without ever getting an event.
-    const isOfFormer = start > currentRevision + 1 && start <= this.#former.formerRevision + 1;
-    if (isOfFormer) this.#endAsWentBack(watcher, currentRevision);
   }
 
   #cancel(stream: Stream, watchId: bigint): void {
@@ -310,11 +296,6 @@ export class WatchHub {
     }
     this.#outlet.fanOut(body, 0);
   };
-}
-
-/** Copies the numbers, because the object is changed later. */
-function revisionsOf({ restores, formerRevision }: FormerRevisions): FormerRevisions {
-  return { restores, formerRevision };
 }
 
 /** The reason why a watcher cannot be created; undefined if it can. */

@@ -16,6 +16,7 @@ export const kvorumpb = {
     /** Not for the log, but for the member that is asked. */
     pass: [7, 'kvorumpb.PassTime', 'oneof verb'],
     fork: [8, 'kvorumpb.Fork', 'oneof verb'],
+    list_held: [10, 'bool', 'oneof verb'],
     /** With `keep`: what the leader alone knows of them. */
     lease_times: [9, 'kvorumpb.LeaseTimes'],
   },
@@ -24,19 +25,20 @@ export const kvorumpb = {
   /** Where the members of a second cluster are to have their data. */
   'kvorumpb.Fork': { members: [1, 'kvorumpb.ForkMember', 'repeated'] },
   'kvorumpb.ForkMember': { id: [1, 'uint64'], directory: [2, 'string'] },
-  /** `leads`: the member is to decide how much of it may pass at once, with what others say is `held`. */
-  'kvorumpb.PassTime': { milliseconds: [1, 'int64'], leads: [2, 'bool'], held: [3, 'int64', 'packed'] },
+  /** The leader is to advance the clock offset towards `until_ms`. Clients of other members keep `held` alive. */
+  'kvorumpb.PassTime': { until_ms: [1, 'int64'], held: [3, 'int64', 'packed'] },
   'kvorumpb.LabResponse': {
     revision: [1, 'int64'],
     refusal: [2, 'string'],
     /** The state's file has nearly grown to its quota, whatever is in it. */
     is_full: [3, 'bool'],
-    /** Leases whose holders are connected to the member. */
+    /** The leases that clients keep alive: those of the member, or after a jump all that it renewed. */
     held: [4, 'int64', 'packed'],
-    /** How much time has passed, or how long to wait in real time before any can; and which leases expired. */
-    passed_ms: [5, 'int64'],
+    /** How long to wait in real time before the clock can be advanced. */
     wait_ms: [6, 'int64'],
     expired: [7, 'int64', 'packed'],
+    /** With a refusal: the checkpoint no longer exists. */
+    is_gone: [8, 'bool'],
   },
   'kvorumpb.Checkpoint': {
     session: [1, 'uint64'],
@@ -52,7 +54,7 @@ export const kvorumpb = {
     session: [1, 'uint64'],
     number: [2, 'uint32'],
     restores: [3, 'uint32'],
-    former_revision: [4, 'int64'],
+    // Field 4 is reserved: earlier releases stored the highest revision before a restore there.
   },
   /** A LeaseRevokeRequest of the leader, whose clock has found the lease due. With `restores` it is for that state only. */
   'kvorumpb.LeaseExpiry': { ID: [1, 'int64'], restores: [1000, 'uint32', 'oneof state'] },
@@ -63,7 +65,9 @@ export const kvorumpb = {
     alarm: [3, 'int32'],
     restores: [1000, 'uint32', 'oneof state'],
   },
-  /** What the two above have in common. */
+  /** A CompactionRequest of the leader's auto-compaction, likewise. */
+  'kvorumpb.AutoCompaction': { revision: [1, 'int64'], restores: [1000, 'uint32', 'oneof state'] },
+  /** What the three above have in common. */
   'kvorumpb.Finding': { restores: [1000, 'uint32', 'oneof state'] },
   /** From member to member: how they hash the key space at a revision. */
   'kvorumpb.HashQuestion': { revision: [1, 'int64'], restores: [2, 'uint32'] },

@@ -34,10 +34,11 @@ class Stage {
     return asked;
   }
 
-  /** The state goes back to a checkpoint. */
-  goBack(revision: number): void {
-    this.revision = revision;
-    this.#compaction.stateReplaced(revision);
+  /** The clock jumps ahead, and nothing is written meanwhile. */
+  jump(minutes: number): number | undefined {
+    this.minute += minutes;
+    this.#compaction.skipTo(this.minute * MINUTE_MS + 5_000_000, this.revision);
+    return this.turn();
   }
 
   /** What was asked for in the next `minutes`: [minute, revision]. */
@@ -125,13 +126,15 @@ test('a member that was held up catches up with one compaction', () => {
   assert.equal(stage.run(5).length, 1);
 });
 
-test('periodic: revisions that come again after the state went back are as young as they are', () => {
-  const stage = new Stage({ mode: 'periodic', retention: 30 * MINUTE_MS });
-  stage.run(29);
-  stage.goBack(5);
-  stage.run(1);
-  assert.deepEqual(stage.run(31), [
-    [30, 1],
-    [60, 5],
-  ]);
+test('periodic: a jump of the clock compacts to the revision of one retention period before its end', () => {
+  const settings = { mode: 'periodic', retention: 30 * MINUTE_MS } as const;
+  for (const [minutes, revision] of [
+    [5, undefined],
+    [22, 13],
+    [365 * 24 * 60, 21],
+  ] as const) {
+    const stage = new Stage(settings);
+    stage.run(20);
+    assert.equal(stage.jump(minutes), revision, `${minutes} minutes`);
+  }
 });

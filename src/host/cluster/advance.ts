@@ -1,0 +1,110 @@
+/**
+ * Advances the clock of leases, tokens and auto-compaction, from the expiry of one lease to the next. The leader makes
+ * each step (member/calls/lab.ts); the host tells it which leases the clients of the other members keep alive.
+ *
+ * Invariant: whether a lease is kept alive depends on everything that its client did before the call, even if that was
+ * still on a socket.
+ */
+import { sleep } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
+import { ClockOffset } from '../../transport/clock-offset.js';
+import type { HostAuth } from '../auth/host-auth.js';
+import { invalidOption } from '../start-error.js';
+import { checkOptionsArgument } from './arguments.js';
+import type { LabRequests, LabResponse } from './lab-requests.js';
+import type { Supervised } from './supervised.js';
+
+/** Options of {@link Cluster.advance}. */
+export interface AdvanceOptions {
+  /** How much time passes: above 0, and at most a hundred years. */
+  readonly seconds: number;
+}
+
+/** The result of {@link Cluster.advance}. */
+export interface AdvanceResult {
+  /** The ids of the leases that expired, in the order of their expiry. */
+  readonly expired: bigint[];
+  /** The ids of the leases that were renewed on the way, because a connected client keeps them alive. */
+  readonly keptAlive: bigint[];
+}
+
+/** @deprecated Use {@link AdvanceResult}. */
+export type Advanced = AdvanceResult;
+
+/** A hundred years. */
+const SECONDS_MAX = 3_155_760_000;
+/** How long a client may take to acknowledge a ping. One that does not still counts as connected. */
+const ROUND_TRIP_MS_MAX = 1_000;
+/** How long clients are given to reopen their keep-alive streams after a member was lost. */
+const RECONNECT_MS = 200;
+
+export class ClusterClock {
+  readonly offset = new ClockOffset();
+  readonly #requests: LabRequests;
+  readonly #members: readonly Supervised[];
+  readonly #tokens: HostAuth['tokens'];
+
+  constructor(requests: LabRequests, members: readonly Supervised[], { tokens }: HostAuth) {
+    this.#requests = requests;
+    this.#members = members;
+    this.#tokens = tokens;
+  }
+
+  async advance(options: AdvanceOptions): Promise<AdvanceResult> {
+    checkOptionsArgument('advance({ seconds: 60 })', options, { seconds: 'number' });
+    const { seconds } = options ?? {};
+    if (!(seconds > 0 && seconds <= SECONDS_MAX)) {
+      throw invalidOption(`seconds must be a number above 0, at most ${SECONDS_MAX}, not ${seconds}`);
+    }
+    return await this.#requests.enqueue(async () => {
+      const fromMs = this.offset.ms;
+      try {
+        return await this.#advanceTo(fromMs + Math.ceil(seconds * 1_000));
+      } finally {
+        if (this.#tokens !== undefined) this.#tokens.clockOffsetMs += this.offset.ms - fromMs;
+      }
+    });
+  }
+
+  async #advanceTo(untilMs: number): Promise<AdvanceResult> {
+    const expired: bigint[] = [];
+    const keptAlive = new Set<bigint>();
+    let settledFor: Supervised | undefined;
+    while (this.offset.ms < untilMs) {
+      const step = await this.#requests.withLeader(async leader => {
+        if (leader !== settledFor) await this.#settleClients(leader);
+        settledFor = leader;
+        return await this.#step(leader, untilMs);
+      });
+      for (const id of step.held) keptAlive.add(id);
+      for (const id of step.expired) {
+        expired.push(id);
+        keptAlive.delete(id);
+      }
+      if (step.wait_ms > 0n) await sleep(realClock, Number(step.wait_ms));
+    }
+    await this.#requests.catchUp();
+    return { expired, keptAlive: [...keptAlive] };
+  }
+
+  /** Waits until the keep-alive streams at the members are those that the clients intend to have. */
+  async #settleClients(leader: Supervised): Promise<void> {
+    const connected = this.#requests.topology.connectedTo(leader);
+    for (const member of this.#members) if (!connected.includes(member)) member.handle.port.failOverStreams();
+    const interruptedMs = Math.max(...this.#members.map(({ handle }) => handle.port.interruptedMs));
+    const reconnectMs = interruptedMs + RECONNECT_MS - realClock.nowMs();
+    if (reconnectMs > 0) await sleep(realClock, reconnectMs);
+    const roundTrips = Promise.all(connected.map(member => member.roundTrip()));
+    await Promise.race([roundTrips, sleep(realClock, ROUND_TRIP_MS_MAX, { ref: false })]);
+  }
+
+  async #step(leader: Supervised, untilMs: number): Promise<LabResponse> {
+    const requests = this.#requests;
+    const followers = requests.topology.connectedTo(leader).filter(member => member !== leader);
+    // A follower in a delayed sync would not respond for up to a minute.
+    const listHeld = (member: Supervised): Promise<LabResponse> =>
+      member.handle.diskFaults.withoutDelay(requests.send(member, { list_held: true }));
+    const lists = await Promise.all(followers.map(listHeld));
+    return await requests.send(leader, { pass: { until_ms: untilMs, held: lists.flatMap(({ held }) => held) } });
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Creates, restores and releases checkpoints. Each is a log entry that every member applies (member/lab/checkpoints.ts).
+ *
+ * A request is retried if the leader fails before it responds. Its number tells the members that it is the same one.
+ */
+import { Method } from '../../wire/methods.js';
+import type { HostAuth } from '../auth/host-auth.js';
+import { askMember, serverContext } from '../member/call.js';
+import { StartError } from '../start-error.js';
+import type { LabRequest, LabRequests, LabResponse } from './lab-requests.js';
+import type { Roster } from './roster.js';
+import type { Supervised } from './supervised.js';
+
+/** A saved state of the cluster: keys with their revisions, leases, users and roles, alarms, members. */
+export interface Checkpoint {
+  /** The store's revision at the checkpoint. */
+  readonly revision: number;
+  /**
+   * Restores the state, any number of times, on the same ports. Members that are down, paused or partitioned follow when
+   * they are back. Watches are canceled with a `compact_revision` one above `revision`, and open range streams fail.
+   * Members that were added since are removed, and later checkpoints are released.
+   *
+   * @throws {@link StartError} with `KVORUM_CHECKPOINT_RELEASED`, with `KVORUM_MEMBERSHIP_CHANGED` if a member was
+   * removed or promoted since, or with `KVORUM_NO_LEADER`.
+   */
+  restore(): Promise<void>;
+  /**
+   * Drops the checkpoint. Until then, compactions free no space.
+   *
+   * @throws {@link StartError} with `KVORUM_NO_LEADER`.
+   */
+  release(): Promise<void>;
+}
+
+export class Checkpoints {
+  readonly #requests: LabRequests;
+  readonly #roster: Roster;
+  readonly #tokens: HostAuth['tokens'];
+  readonly #session: bigint;
+  #number = 0;
+
+  constructor(requests: LabRequests, roster: Roster, { tokens }: HostAuth, session: bigint) {
+    this.#requests = requests;
+    this.#roster = roster;
+    this.#tokens = tokens;
+    this.#session = session;
+  }
+
+  create(): Promise<Checkpoint> {
+    const requests = this.#requests;
+    return requests.enqueue(async () => {
+      const { revision } = await this.#propose({ keep: true });
+      const number = this.#number;
+      const memberIds = this.#roster.members.map(({ id }) => id);
+      const tokenOffsetMs = this.#tokens?.clockOffsetMs ?? 0;
+      return {
+        revision: Number(revision),
+        restore: () => requests.enqueue(() => this.#restore(number, memberIds, tokenOffsetMs)),
+        release: () => requests.enqueue(async () => void (await this.#propose({ release: number }))),
+      };
+    });
+  }
+
+  async #restore(number: number, memberIds: readonly string[], tokenOffsetMs: number): Promise<void> {
+    const { is_full: isFull } = await this.#propose({ restore: number });
+    // A JWT that was valid at the checkpoint is valid again, as a simple token is.
+    if (this.#tokens !== undefined) this.#tokens.clockOffsetMs = tokenOffsetMs;
+    // The file keeps its size, so a nearly full store would reject writes at once.
+    await this.#requests.catchUp(isFull ? defragment : undefined);
+    const added = this.#roster.members.filter(({ id, removed }) => !removed && !memberIds.includes(id));
+    for (const { id } of added) await this.#roster.remove(id);
+  }
+
+  async #propose(action: LabRequest): Promise<LabResponse> {
+    this.#number += 1;
+    const request = { session: this.#session, number: this.#number, ...action };
+    const response = await this.#requests.withLeader(leader => this.#requests.send(leader, request));
+    if (response.refusal === '') return response;
+    throw new StartError(
+      response.is_gone ? 'KVORUM_CHECKPOINT_RELEASED' : 'KVORUM_MEMBERSHIP_CHANGED',
+      response.refusal,
+    );
+  }
+}
+
+function defragment({ handle }: Supervised): Promise<Uint8Array> {
+  return askMember(handle.port, Method.Defragment, new Uint8Array(), {}, serverContext);
+}

@@ -1,0 +1,115 @@
+/**
+ * Which member leads and which members it reaches, as the host sees it.
+ *
+ * A leader that was just partitioned still believes that it leads for up to an election timeout. The host knows the
+ * faults of all links, so it can tell at once that such a leader has no quorum.
+ */
+import { ClosedError } from '../../client/client.js';
+import { sleep } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
+import { Cell, Role } from '../../transport/control.js';
+import type { Mesh } from './mesh.js';
+import type { Roster } from './roster.js';
+import type { Supervised } from './supervised.js';
+
+/** How often the members' status cells are read during a wait. */
+const POLL_MS = 5;
+/** From this loss rate on, a member may take many seconds to catch up. */
+const LOSSY_PERMILLE = 300;
+
+export class Topology {
+  readonly #mesh: Mesh;
+  readonly #roster: Roster;
+  readonly #electionTimeoutMs: number;
+  readonly #isClosed: () => boolean;
+
+  constructor(mesh: Mesh, roster: Roster, electionTimeoutMs: number, isClosed: () => boolean) {
+    this.#isClosed = isClosed;
+    this.#mesh = mesh;
+    this.#roster = roster;
+    this.#electionTimeoutMs = electionTimeoutMs;
+  }
+
+  /** How long to wait for a leader, or for a member that is behind, unless the caller sets a timeout. */
+  get timeoutMs(): number {
+    return Math.max(10_000, 4 * this.#electionTimeoutMs);
+  }
+
+  /** Of the active members that believe they lead, the one with the highest term. */
+  leader(): Supervised | undefined {
+    let leader: Supervised | undefined;
+    for (const member of this.#roster.members) {
+      if (!isActive(member) || member.handle.cells.get(Cell.role) !== Role.leader) continue;
+      if (leader === undefined || member.term > leader.term) leader = member;
+    }
+    return leader;
+  }
+
+  /** The leader. Without one, another member, which is active if any is. */
+  preferredMember(): Supervised {
+    const { members } = this.#roster;
+    return this.leader() ?? members.find(member => isActive(member) && !member.removed) ?? (members[0] as Supervised);
+  }
+
+  /** The leader, if it is connected to a majority of the voters. */
+  #leaderWithQuorum(): Supervised | undefined {
+    const leader = this.leader();
+    if (leader === undefined || leader.removed) return undefined;
+    const { voterIds } = this.#roster;
+    const connected = this.connectedTo(leader).filter(({ id }) => voterIds.includes(id));
+    return connected.length > voterIds.length / 2 ? leader : undefined;
+  }
+
+  /** The active members that exchange messages with `leader`, including the leader. */
+  connectedTo(leader: Supervised): Supervised[] {
+    return this.#roster.members.filter(
+      member =>
+        isActive(member) &&
+        !member.removed &&
+        this.#faultsBetween(leader, member).every(({ cut, dropPermille }) => !cut && dropPermille < 1_000),
+    );
+  }
+
+  /** The connected members that no injected fault keeps far behind `leader`. They are worth waiting for. */
+  keepingUpWith(leader: Supervised): Supervised[] {
+    const slowMs = this.#electionTimeoutMs / 2;
+    return this.connectedTo(leader).filter(member => {
+      const { delayMs, isFull } = member.handle.diskFaults;
+      const links = this.#faultsBetween(leader, member);
+      const hasFastLinks = links.every(link => link.delayMsMax < slowMs && link.dropPermille < LOSSY_PERMILLE);
+      return member === leader || (hasFastLinks && delayMs < slowMs && !isFull);
+    });
+  }
+
+  /**
+   * Waits for a leader with a quorum that `isWanted` accepts, until the members that keep up with it follow it: a member
+   * that learns of a new leader fails its pending reads. Resolves with undefined at `deadlineMs` of the real clock.
+   * Rejects with ClosedError when the cluster is closed, or with the signal's reason.
+   */
+  async waitForLeader(
+    deadlineMs: number,
+    isWanted: (leader: Supervised) => boolean = () => true,
+    signal?: AbortSignal,
+  ): Promise<Supervised | undefined> {
+    for (;;) {
+      if (this.#isClosed()) throw new ClosedError();
+      const leader = this.#leaderWithQuorum();
+      if (leader !== undefined && isWanted(leader) && this.#isFollowed(leader)) return leader;
+      if (realClock.nowMs() >= deadlineMs) return undefined;
+      await sleep(realClock, POLL_MS, { signal });
+    }
+  }
+
+  #isFollowed(leader: Supervised): boolean {
+    const { position } = leader.handle;
+    return this.keepingUpWith(leader).every(({ handle }) => handle.cells.get(Cell.leaderPosition) === position);
+  }
+
+  #faultsBetween(one: Supervised, other: Supervised) {
+    return this.#mesh.faultsBetween(one.handle.position, other.handle.position);
+  }
+}
+
+function isActive({ running, paused }: Supervised): boolean {
+  return running && !paused;
+}

@@ -1,0 +1,56 @@
+/** Checks the names and the types of options where the compiler did not. Their ranges are checked where they are used. */
+import { didYouMean } from '../base/nearest.js';
+import { invalidOption } from './start-error.js';
+
+const TYPES = {
+  number: { wanted: 'a number', accepts: (value: unknown) => typeof value === 'number' },
+  string: { wanted: 'a string', accepts: (value: unknown) => typeof value === 'string' },
+  boolean: { wanted: 'true or false', accepts: (value: unknown) => typeof value === 'boolean' },
+  object: { wanted: 'an object', accepts: isOptionsObject },
+  numbers: { wanted: 'an array of numbers', accepts: (value: unknown) => isArrayOf(value, 'number') },
+  strings: { wanted: 'an array of strings', accepts: (value: unknown) => isArrayOf(value, 'string') },
+  objects: { wanted: 'an array of objects', accepts: (value: unknown) => isArrayOf(value, 'object') },
+} as const;
+
+type OptionType = keyof typeof TYPES;
+
+/** The type of each option, or the types of which it may have one. */
+export type OptionTypes<Options = Record<string, unknown>> = {
+  readonly [Name in keyof Required<Options>]: OptionType | readonly OptionType[];
+};
+
+/**
+ * Throws StartError for an option that is unknown or has the wrong type. An option that is undefined counts as absent.
+ * `prefix` precedes its name in the message.
+ */
+export function checkOptionTypes(options: object, types: OptionTypes, prefix = ''): void {
+  for (const [name, value] of Object.entries(options)) {
+    if (value === undefined) continue;
+    if (!Object.hasOwn(types, name)) {
+      const names = Object.keys(types);
+      const hint = didYouMean(name, names) || `; there are ${names.join(', ')}`;
+      throw invalidOption(`there is no option ${prefix}${name}${hint}`);
+    }
+    const allowed = [types[name] ?? []].flat().map(type => TYPES[type]);
+    if (value === null || allowed.some(({ accepts }) => accepts(value))) continue;
+    const wanted = allowed.map(type => type.wanted).join(' or ');
+    throw invalidOption(`${prefix}${name} must be ${wanted}, not ${describeValue(value)}`);
+  }
+}
+
+/** Returns whether `value` is an object that can hold options: neither an array nor a promise. */
+export function isOptionsObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !Array.isArray(value) && !('then' in value);
+}
+
+/** Names the type of a wrong value for a message. Strings are not quoted, because they may be secrets. */
+export function describeValue(value: unknown): string {
+  if (value === undefined || value === null) return String(value);
+  if (Array.isArray(value)) return 'an array';
+  if (typeof value !== 'object') return `a ${typeof value}`;
+  return 'then' in value ? 'a promise; add the missing await' : 'an object';
+}
+
+function isArrayOf(value: unknown, type: 'number' | 'string' | 'object'): boolean {
+  return Array.isArray(value) && value.every(item => typeof item === type && item !== null);
+}
