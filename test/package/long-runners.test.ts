@@ -4,12 +4,12 @@
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdir, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { installPackage } from '../support/installed-package.js';
 import { packageRoot } from '../support/package-root.js';
-import { requirePackage } from '../support/peers.js';
+import { packageName, requirePackage, requireRecentNode } from '../support/peers.js';
 import { ownDirectory } from '../support/server-process.js';
 
 /** A runner of npm's: its package and its program there. */
@@ -28,13 +28,15 @@ async function projectOf(
   runner: Runner | undefined,
   files: Readonly<Record<string, string>>,
 ): Promise<Project | undefined> {
+  const node = runner?.[0] === 'vitest@5' ? requireRecentNode(t) : process.execPath;
+  if (node === undefined) return undefined;
   const path = runner === undefined ? undefined : await requirePackage(t, ...runner);
   if (runner !== undefined && path === undefined) return undefined;
   const { path: directory, remove } = await ownDirectory('kvorum-runner-');
   t.after(remove);
   await installPackage(directory, type, ['@types/node']);
   if (runner !== undefined && path !== undefined) {
-    const [name, program] = runner;
+    const [name, program] = [packageName(runner[0]), runner[1]];
     // Beside kvorum, too: there package managers put what it names as a peer.
     for (const folder of ['node_modules', 'node_modules/.store/node_modules']) {
       const place = join(directory, folder, name);
@@ -49,7 +51,7 @@ async function projectOf(
     run: (...args) =>
       new Promise(resolve => {
         const program = path === undefined ? [] : [path];
-        execFile(process.execPath, [...program, ...args], { cwd: directory, env }, (error, stdout, stderr) => {
+        execFile(node, [...program, ...args], { cwd: directory, env }, (error, stdout, stderr) => {
           resolve({ code: error === null ? 0 : Number(error.code), output: stdout + stderr });
         });
       }),
@@ -72,7 +74,7 @@ test('vitest: test has client, cluster and endpoints', async t => {
   const failing = `import { test } from 'kvorum/testing/vitest';
     test('fails', async ({ cluster }) => { throw new Error(String(cluster.members.length)); });`;
   const files = { 'a.test.ts': text, 'b.test.ts': text, 'failing.test.ts': failing };
-  const project = await projectOf(t, 'module', ['vitest', 'vitest.mjs'], files);
+  const project = await projectOf(t, 'module', ['vitest@4', 'vitest.mjs'], files);
   if (project === undefined) return;
   const good = await project.run('run', 'a.test', 'b.test', '--testTimeout=120000');
   assert.equal(good.code, 0, good.output);
@@ -88,7 +90,7 @@ test('Playwright: test has client, cluster and endpoints', async t => {
   const failing = `import { test } from 'kvorum/testing/playwright';
     test('fails', async ({ cluster }) => { throw new Error(String(cluster.members.length)); });`;
   const files = { 'a.spec.ts': text, 'b.spec.js': text, 'failing.spec.ts': failing };
-  const project = await projectOf(t, 'module', ['@playwright/test', 'cli.js'], files);
+  const project = await projectOf(t, 'module', ['@playwright/test@1', 'cli.js'], files);
   if (project === undefined) return;
   const good = await project.run('test', 'a.spec', 'b.spec', '--timeout=120000', '--workers=2');
   assert.equal(good.code, 0, good.output);
@@ -112,7 +114,7 @@ test('jest: preset kvorum', async t => {
     'failing.test.js': failing,
     'jest.config.json': JSON.stringify({ preset: 'kvorum' }),
   };
-  const project = await projectOf(t, 'commonjs', ['jest', 'bin/jest.js'], files);
+  const project = await projectOf(t, 'commonjs', ['jest@30', 'bin/jest.js'], files);
   if (project === undefined) return;
   const good = await project.run('--ci', '--testTimeout=120000', 'a.test', 'b.test');
   assert.equal(good.code, 0, good.output);
@@ -141,7 +143,7 @@ test('node:test: useCluster, as ES module and CommonJS', async t => {
 });
 
 test('the types fit: strict, with the declarations checked', async t => {
-  const project = await projectOf(t, 'module', ['vitest', 'vitest.mjs'], {
+  const project = await projectOf(t, 'module', ['vitest@4', 'vitest.mjs'], {
     'a.mts': `import { createTest } from 'kvorum/testing/vitest';
       createTest({ members: 1 })('a', async ({ client, cluster, endpoints }) => {
         const text: string | undefined = (await client.get(endpoints[0] ?? ''))?.value;
@@ -163,4 +165,95 @@ test('the types fit: strict, with the declarations checked', async t => {
     execFile(process.execPath, [compiler, '-p', project.directory], (_, stdout) => resolve(stdout));
   });
   assert.equal(output, '');
+});
+
+const SETUP = "({ client }) => client.put('seed', '1')";
+const EXPECT_KEYS = `async function expectKeys(client, expected) {
+  const keys = (await client.getAll({ prefix: '' })).kvs.map(({ key }) => key).join();
+  if (keys !== expected) throw new Error('expected ' + expected + ', found ' + keys);
+}`;
+
+/** Two suites with four tests, which see the seed data and the data of their own suite's hook only. */
+const siblingSuites = (describe: string, beforeAll: string, client: string, context = ''): string => `
+  for (const name of ['x', 'y']) ${describe}(name, () => {
+    ${beforeAll}(async (${context}) => { await ${client}.put(name, '1'); });
+    for (const title of ['one', 'two']) test(title, async (${context}) => {
+      await expectKeys(${client}, 'seed,' + name);
+      await ${client}.put('left', '1');
+    });
+  });`;
+
+/** Two tests that have both written before either one reads. */
+const concurrentTests = (context: string): string => `
+  const waiting = [];
+  for (const name of ['x', 'y']) test.concurrent(name, async (${context}) => {
+    await client.put(name, '1');
+    await new Promise(resolve => waiting.push(resolve) === 2 && waiting.forEach(release => release()));
+    await expectKeys(client, 'seed,' + name);
+  });`;
+
+async function assertPasses(project: Project | undefined, args: readonly string[], summary: RegExp): Promise<void> {
+  if (project === undefined) return;
+  const { code, output } = await project.run(...args);
+  assert.equal(code, 0, output);
+  assert.match(output, summary);
+}
+
+for (const spec of ['vitest@3', 'vitest@4', 'vitest@5']) {
+  test(`${spec}: seed data, test.extend, concurrent tests and the hooks of nested suites`, async t => {
+    const project = await projectOf(t, 'module', [spec, 'vitest.mjs'], {
+      'a.test.js': `import { createTest } from 'kvorum/testing/vitest'; ${EXPECT_KEYS}
+        const test = createTest({ members: 1, setup: ${SETUP} });
+        const extended = test.extend({ user: async ({ client }, use) => use(await client.put('user', '1')) });
+        extended('extended', ({ user, client }) => expectKeys(client, 'seed,user'));
+        ${concurrentTests('{ client }')}`,
+      'b.test.js': `import { beforeAll, describe, test } from 'vitest'; import { useCluster } from 'kvorum/testing';
+        const etcd = useCluster({ members: 1, setup: ${SETUP} }); ${EXPECT_KEYS}
+        ${siblingSuites('describe', 'beforeAll', 'etcd.client')}`,
+    });
+    await assertPasses(project, ['run', '--testTimeout=120000'], /Tests +7 passed/);
+  });
+}
+
+for (const spec of ['jest@29', 'jest@30']) {
+  test(`${spec}: the environment isolates suites and concurrent tests, with one cluster for a worker`, async t => {
+    const text = `test('shares the cluster', async () => {
+      await expect(client.put('', '')).rejects.toThrow(require('kvorum').EtcdError);
+      require('node:fs').appendFileSync('endpoints', endpoints[0] + '\\n');
+    });`;
+    const project = await projectOf(t, 'commonjs', [spec, 'bin/jest.js'], {
+      'jest.config.json': JSON.stringify({
+        testEnvironment: 'kvorum/testing/jest-environment',
+        testEnvironmentOptions: { members: 1, setup: './seed.js' },
+        transform: {},
+      }),
+      'seed.js': `module.exports = ${SETUP};`,
+      'a.test.js': EXPECT_KEYS + siblingSuites('describe', 'beforeAll', 'client') + concurrentTests(''),
+      'b.test.js': text,
+      'c.test.js': text,
+    });
+    if (project === undefined) return;
+    await assertPasses(project, ['--ci', '--runInBand', '--testTimeout=120000'], /Tests: +8 passed, 8 total/);
+    const [first, second] = (await readFile(join(project.directory, 'endpoints'), 'utf8')).split('\n');
+    assert.equal(first, second);
+  });
+}
+
+test('Playwright: seed data and the hooks of nested suites', async t => {
+  const project = await projectOf(t, 'module', ['@playwright/test@1', 'cli.js'], {
+    'a.spec.js': `import { createTest } from 'kvorum/testing/playwright'; ${EXPECT_KEYS}
+      const test = createTest({ members: 1, setup: ${SETUP} });
+      test('first', ({ client }) => expectKeys(client, 'seed'));
+      ${siblingSuites('test.describe', 'test.beforeAll', 'client', '{ client }')}`,
+  });
+  await assertPasses(project, ['test', '--timeout=120000'], /5 passed/);
+});
+
+test('mocha: seed data and the hooks of nested suites', async t => {
+  const project = await projectOf(t, 'module', ['mocha@12', 'bin/mocha.js'], {
+    'a.js': `import { useCluster } from 'kvorum/testing'; ${EXPECT_KEYS}
+      const test = it, etcd = useCluster({ members: 1, setup: ${SETUP} });
+      ${siblingSuites('describe', 'before', 'etcd.client')}`,
+  });
+  await assertPasses(project, ['a.js', '--timeout=120000'], /4 passing/);
 });

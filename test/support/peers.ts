@@ -42,13 +42,15 @@ export function requirePython(t: TestContext): string | undefined {
  * A program of an npm package that this project does not install for everybody: fetched once into a cache below
  * node_modules. Its path, or undefined after the test has been skipped. Throws in CI.
  */
-export async function requirePackage(t: TestContext, name: string, program: string): Promise<string | undefined> {
-  const cache = join(packageRoot, 'node_modules', '.cache', 'peers', name);
+export async function requirePackage(t: TestContext, spec: string, program: string): Promise<string | undefined> {
+  const name = packageName(spec);
+  const cache = join(packageRoot, 'node_modules', '.cache', 'peers', spec);
   const path = join(cache, 'node_modules', name, program);
   if (existsSync(path)) return path;
   try {
     mkdirSync(cache, { recursive: true });
-    await promisify(execFile)('npm', ['install', '--prefix', cache, '--no-save', '--ignore-scripts', name]);
+    const flags = ['--no-save', '--ignore-scripts', '--no-audit', '--no-fund'];
+    await promisify(execFile)('npm', ['install', '--prefix', cache, ...flags, spec]);
     return path;
   } catch (error) {
     return goWithout(t, `npm could not fetch ${name}: ${(error as Error).message}`);
@@ -74,4 +76,15 @@ export function requireMounts(t: TestContext): boolean {
     goWithout(t, 'mounting a small disk takes root on Linux');
     return false;
   }
+}
+
+/** Returns the name in a package specifier such as `jest@30`. */
+export function packageName(spec: string): string {
+  return spec.replace(/(?!^)@.*/, '');
+}
+
+/** Returns the path of Node 22 or later, or undefined after the test has been skipped. Throws in CI. */
+export function requireRecentNode(t: TestContext): string | undefined {
+  if (Number.parseInt(process.versions.node, 10) >= 22) return process.execPath;
+  return process.env.RECENT_NODE ?? goWithout(t, 'RECENT_NODE is not set to the path of Node 22 or later');
 }
