@@ -1,102 +1,117 @@
 /**
- * One stream of the remote channel, usable before it is open: requests wait for the connection.
+ * One stream of the remote channel. It is usable before it is open: requests wait for the connection.
  *
- * Its listener hears nothing before `open`, nothing after the end, and the end once. Messages that arrived but were
- * held back by `pause` are lost with the connection: the stream's user goes on from what it was given.
+ * The listener receives the end once, and nothing after it. Messages that `pause` has held back are lost with the
+ * connection, so the stream's user resumes after the last message that it received.
  */
-import type * as Grpc from '@grpc/grpc-js';
 import { GrpcCode } from '../wire/errors.js';
-import { ProtoError } from '../wire/proto.js';
 import { type ClientStream, EtcdError, type StreamListener } from './channel.js';
-import { CallFailure, type Endpoint } from './endpoint.js';
+import { fromDecodeError } from './errors.js';
+import type { GrpcCall } from './grpc/call.js';
+import type { CallHeaders, Connection } from './grpc/connection.js';
+import { frameMessage } from './grpc/framing.js';
+import type { Status } from './grpc/status.js';
 import { noToken } from './login.js';
 
+/** The channel, as a stream sees it. */
+export interface StreamOwner {
+  /** Opens the stream again, because the server has refused it without processing it. */
+  reopen(): void;
+  /** Called once, however the stream ends. */
+  ended(error: EtcdError | undefined): void;
+}
+
 export class RemoteStream implements ClientStream {
-  /** Where it runs; undefined: nowhere yet. */
-  endpoint: Endpoint | undefined;
-  /** What it was opened with. */
+  /** The token that the stream was opened with. */
   token = noToken;
   readonly #listener: StreamListener;
-  readonly #onOver: (error: EtcdError | undefined) => void;
-  #call: Grpc.ClientDuplexStream<Buffer, Buffer> | undefined;
-  #unsent: Buffer[] = [];
-  #halfClosed = false;
-  #paused = false;
-  #over = false;
+  readonly #owner: StreamOwner;
+  #call: GrpcCall | undefined;
+  /** The framed requests, kept until the first response shows that the server has accepted the stream. */
+  #requests: Buffer[] | undefined = [];
+  #wasRefused = false;
+  #isHalfClosed = false;
+  #isPaused = false;
+  #isOver = false;
 
-  /** `onOver`: heard once, however the stream ends. */
-  constructor(listener: StreamListener, onOver: (error: EtcdError | undefined) => void) {
+  constructor(listener: StreamListener, owner: StreamOwner) {
     this.#listener = listener;
-    this.#onOver = onOver;
+    this.#owner = owner;
   }
 
-  open(endpoint: Endpoint, path: string, token: string, metadata: Grpc.Metadata): void {
-    if (this.#over) return;
-    this.token = token;
-    const call = endpoint.stream(path, metadata);
-    this.endpoint = endpoint;
+  open(connection: Connection, headers: CallHeaders): void {
+    if (this.#isOver) return;
+    this.token = headers.token;
+    const call = connection.startCall(headers, {
+      message: message => this.#onMessage(message),
+      end: status => this.#onStatus(status),
+    });
     this.#call = call;
-    // More than one may come: a message that arrives behind the status is one to grpc-js.
-    call.on('error', (error: Grpc.ServiceError) => this.#finish(new CallFailure(error)));
-    call.on('end', () => this.#finish(undefined));
-    call.on('data', (message: Buffer) => this.#hear(message));
-    if (this.#paused) call.pause();
-    for (const request of this.#unsent) call.write(request);
-    this.#unsent = [];
-    if (this.#halfClosed) call.end();
+    if (this.#isPaused) call.pause();
+    for (const request of this.#requests ?? []) call.send(request);
+    if (this.#isHalfClosed) call.halfClose();
   }
 
   send(request: Uint8Array): void {
-    if (this.#over || this.#halfClosed) return;
-    const copy = Buffer.from(request);
-    if (this.#call === undefined) this.#unsent.push(copy);
-    else this.#call.write(copy);
+    if (this.#isOver || this.#isHalfClosed) return;
+    const frame = frameMessage(request);
+    this.#requests?.push(frame);
+    this.#call?.send(frame);
   }
 
   halfClose(): void {
-    this.#halfClosed = true;
-    this.#call?.end();
+    this.#isHalfClosed = true;
+    this.#call?.halfClose();
   }
 
   cancel(): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#isOver) return;
+    this.#isOver = true;
     this.#call?.cancel();
-    this.#onOver(undefined);
+    this.#owner.ended(undefined);
   }
 
   pause(): void {
-    this.#paused = true;
+    this.#isPaused = true;
     this.#call?.pause();
   }
 
   resume(): void {
-    this.#paused = false;
+    this.#isPaused = false;
     this.#call?.resume();
   }
 
-  /** Ends it from this side, with an error that the listener hears. */
+  /** Ends the stream from the client's side, and reports `error` to the listener. */
   readonly fail = (error: EtcdError): void => {
-    if (this.#over) return;
-    this.#finish(error);
     this.#call?.cancel();
+    this.#finish(error);
   };
 
-  #hear(message: Buffer): void {
-    if (this.#over) return;
+  #onMessage(message: Buffer): void {
+    this.#requests = undefined;
     try {
       this.#listener.message(message);
-    } catch (error) {
-      // A server that sends what is no message ends this stream, not the program.
-      if (!(error instanceof ProtoError)) throw error;
-      this.fail(new EtcdError(GrpcCode.Internal, error.message));
+    } catch (thrown) {
+      // A malformed message ends this stream, not the process.
+      const error = fromDecodeError(thrown);
+      if (error === thrown) throw thrown;
+      this.fail(error as EtcdError);
     }
   }
 
+  #onStatus({ code, message, isUnprocessed = false }: Status): void {
+    this.#call = undefined;
+    if (isUnprocessed && !this.#wasRefused && this.#requests !== undefined) {
+      this.#wasRefused = true;
+      return this.#owner.reopen();
+    }
+    this.#finish(code === GrpcCode.Ok ? undefined : new EtcdError(code, message));
+  }
+
   #finish(error: EtcdError | undefined): void {
-    if (this.#over) return;
-    this.#over = true;
-    this.#onOver(error);
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#owner.ended(error);
     this.#listener.end(error);
   }
 }

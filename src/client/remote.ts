@@ -1,18 +1,14 @@
 /**
- * The remote channel: calls over gRPC to one of several endpoints, through @grpc/grpc-js, which is loaded by the first
- * call and not before.
+ * The remote channel: gRPC calls to one of several endpoints.
  *
- * All calls go to one endpoint, the first that takes connections, until it fails; then to the next in the list, around
- * and around. Until `connectTimeoutMs` after its beginning a call
- *   - looks for an endpoint, whatever it is: nothing was sent yet;
- *   - is sent again after Unavailable when it only reads. A write is not: it may have been done.
- * Streams are never opened a second time here: only their users know where to go on.
- * With a user's name and password every call carries a token, and a call that was refused for its token alone is made
- * again with another.
+ * All calls go to the first endpoint that accepts a connection, until it fails; then to the next one, round-robin.
+ * Within `connectTimeoutMs` of its start, a call
+ *   - waits for a connection to any endpoint;
+ *   - is retried after Unavailable if it is a read, or if the server has certainly not processed it.
+ * A stream that has reached a server is not opened again here, because only its user knows where to resume.
+ * With a username, every call carries a token. A call that is rejected only for its token is retried with a new one.
  */
-
-import type * as Grpc from '@grpc/grpc-js';
-import { sleep } from '../runtime/clock.js';
+import { defer, sleep } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import { allowManyListeners } from '../runtime/signals.js';
 import { EtcdErrorCode, GrpcCode } from '../wire/errors.js';
@@ -29,74 +25,94 @@ import {
   type StreamOptions,
 } from './channel.js';
 import { type ConnectOptions, checkConnectOptions, endpointsOf } from './connect-options.js';
-import { Endpoint, parseAddress } from './endpoint.js';
 import { ClosedError, tableError } from './errors.js';
+import type { CallHeaders, Connection } from './grpc/connection.js';
+import { Endpoint } from './grpc/endpoint.js';
+import { frameMessage } from './grpc/framing.js';
+import type { Status } from './grpc/status.js';
 import { Login, noToken } from './login.js';
 import { RemoteStream } from './remote-stream.js';
 import { backoffMs, orAborted, Scope } from './scope.js';
 
-const connectTimeoutDefaultMs = 5_000;
-/** No endpoint is waited for less than this before the next is tried. */
-const endpointTimeoutLeastMs = 500;
-/** How long all endpoints are left alone when none took a connection. */
-const roundPauseMs = 50;
-
-/** How often a call is made again with another token: users may change while it is under way. */
-const renewalsMax = 3;
+const CONNECT_TIMEOUT_MS = 5_000;
+/** Minimum time to wait for one endpoint before the next one is tried. */
+const ENDPOINT_TIMEOUT_MIN_MS = 500;
+/** Delay after a round in which no endpoint accepted a connection. */
+const ROUND_DELAY_MS = 50;
+/** Maximum number of logins for one call. Users and roles may change while it is in flight. */
+const LOGINS_MAX = 3;
 
 export class RemoteChannel implements Channel {
-  readonly #options: ConnectOptions;
+  readonly #endpoints: readonly Endpoint[];
   readonly #connectTimeoutMs: number;
-  readonly #closing = new AbortController();
-  readonly #enders = new Set<(error: EtcdError) => void>();
-  #endpoints: readonly Endpoint[] = [];
-  /** Undefined: calls go without a token. */
+  /** Undefined if calls have no token. */
   readonly #login: Login | undefined;
-  #loading: Promise<typeof Grpc> | undefined;
+  readonly #closing = new AbortController();
+  /** Ends each open call and stream. A set, because adding a listener to a signal takes linear time. */
+  readonly #enders = new Set<(error: EtcdError) => void>();
   #current = 0;
 
   constructor(options: ConnectOptions) {
     checkConnectOptions(options);
-    this.#options = options;
-    this.#connectTimeoutMs = options.connectTimeoutMs ?? connectTimeoutDefaultMs;
-    const addresses = endpointsOf(options);
-    for (const address of addresses) parseAddress(address);
-    allowManyListeners(this.#closing.signal);
-    const { username, password = '' } = options;
+    const { tls, username, password = '' } = options;
+    this.#endpoints = endpointsOf(options).map(address => new Endpoint(address, tls));
+    this.#connectTimeoutMs = options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS;
     if (username !== undefined) this.#login = new Login(() => this.#logIn(username, password));
+    allowManyListeners(this.#closing.signal);
   }
 
   unary(method: Method, request: Uint8Array, options?: CallOptions): Promise<Uint8Array> {
-    // A copy: the caller may use its bytes again before the call is sent.
-    return this.#unary(method, Buffer.from(request), options, this.#login);
+    return this.#unary(method, frameMessage(request), options, this.#login);
   }
 
   isLoginRefusal(error: EtcdError, stream: ClientStream | undefined): boolean {
     return stream instanceof RemoteStream && this.#login?.isRefusal(error, stream.token) === true;
   }
 
-  stream(method: Method, listener: StreamListener, options: StreamOptions = {}): ClientStream {
-    const stream = new RemoteStream(listener, error => {
-      this.#enders.delete(stream.fail);
-      if (error !== undefined) this.isLoginRefusal(error, stream);
-      if (error?.code === GrpcCode.Unavailable && stream.endpoint !== undefined) this.#leave(stream.endpoint);
+  stream(method: Method, listener: StreamListener, { requireLeader, elsewhere }: StreamOptions = {}): ClientStream {
+    let endpoint: Endpoint | undefined;
+    // Runs synchronously if a token and a connection are there, so that the stream keeps its order with other calls.
+    const open = async (): Promise<void> => {
+      const { signal } = this.#closing;
+      if (signal.aborted) throw new ClosedError();
+      const login = this.#login?.token() ?? noToken;
+      const token = typeof login === 'string' ? login : await waitForToken(login, signal);
+      const giveUpAtMs = realClock.nowMs() + this.#connectTimeoutMs;
+      while (this.#endpoint.connection === undefined) await this.#connect(giveUpAtMs, signal);
+      endpoint = this.#endpoint;
+      stream.open(this.#endpoint.connection, { path: pathOf(method), token, requireLeader });
+    };
+    const start = (): void => void open().catch((error: unknown) => stream.fail(toEtcdError(error)));
+    const stream = new RemoteStream(listener, {
+      reopen: () => defer(start),
+      ended: error => {
+        this.#enders.delete(stream.fail);
+        if (error !== undefined) this.isLoginRefusal(error, stream);
+        if (error?.code === GrpcCode.Unavailable && endpoint !== undefined) this.#leave(endpoint);
+      },
     });
     this.#enders.add(stream.fail);
-    this.#openStream(stream, method, options).catch((error: unknown) => stream.fail(asEtcdError(error)));
+    if (elsewhere === true) this.#leave(this.#endpoint);
+    start();
     return stream;
   }
 
   close(): void {
     if (this.#closing.signal.aborted) return;
     this.#closing.abort(new ClosedError());
-    // An error each: it will carry the stack of whoever made the call.
+    // Each call gets its own error, which will carry its caller's stack.
     for (const end of [...this.#enders]) end(new ClosedError());
     for (const endpoint of this.#endpoints) endpoint.close();
   }
 
+  /** The endpoint that new calls go to. */
+  get #endpoint(): Endpoint {
+    return this.#endpoints[this.#current] as Endpoint;
+  }
+
   async #logIn(name: string, password: string): Promise<string> {
-    const request = encode('etcdserverpb.AuthenticateRequest', { name, password });
-    const response = await this.#unary(Method.Authenticate, Buffer.from(request), undefined, undefined);
+    const request = frameMessage(encode('etcdserverpb.AuthenticateRequest', { name, password }));
+    const response = await this.#unary(Method.Authenticate, request, undefined, undefined);
     return decode('etcdserverpb.AuthenticateResponse', response).token;
   }
 
@@ -107,25 +123,32 @@ export class RemoteChannel implements Channel {
     login: Login | undefined,
   ): Promise<Uint8Array> {
     if (this.#closing.signal.aborted) throw new ClosedError();
+    const path = pathOf(method);
     const scope = new Scope(realClock, options);
-    // Not by the signal's own list of listeners: adding to that takes the longer, the more there are.
     const end = (error: EtcdError): void => scope.abort(error);
     this.#enders.add(end);
-    const deadlineMs = options?.timeoutMs === undefined ? undefined : Date.now() + options.timeoutMs;
+    const startMs = realClock.nowMs();
+    const giveUpAtMs = startMs + this.#connectTimeoutMs;
+    const deadlineMs = options?.timeoutMs === undefined ? undefined : startMs + options.timeoutMs;
     try {
-      // On a busy machine that alone can take seconds: the time to connect begins after it.
-      if (this.#endpoints.length === 0) await orAborted(this.#load(), scope.signal);
-      const giveUpAtMs = realClock.nowMs() + this.#connectTimeoutMs;
-      for (let attempt = 0, renewals = 0; ; attempt++) {
-        const token = await tokenOf(login, scope.signal);
-        const endpoint = await this.#connected(giveUpAtMs, scope.signal);
-        const outcome = await endpoint.unary(pathOf(method), request, token, deadlineMs, scope.signal);
-        if (!(outcome instanceof EtcdError)) return outcome;
-        if (login?.isRefusal(outcome, token) === true && renewals++ < renewalsMax) continue;
-        if (outcome.code !== GrpcCode.Unavailable) throw uniform(outcome);
+      for (let attempt = 0, logins = 0; ; attempt++) {
+        scope.throwIfAborted();
+        const pending = login?.token() ?? noToken;
+        const token = typeof pending === 'string' ? pending : await waitForToken(pending, scope.signal);
+        while (this.#endpoint.connection === undefined) await this.#connect(giveUpAtMs, scope.signal);
+        const endpoint = this.#endpoint;
+        const timeoutMs = deadlineMs === undefined ? undefined : deadlineMs - realClock.nowMs();
+        if (timeoutMs !== undefined && timeoutMs <= 0) throw tableError(EtcdErrorCode.ContextDeadlineExceeded);
+        const outcome = await exchange(this.#endpoint.connection, { path, token, timeoutMs }, request, scope);
+        if (!('code' in outcome)) return outcome;
+        const error = toCallError(outcome, deadlineMs);
+        if (login?.isRefusal(error, token) === true && logins++ < LOGINS_MAX) continue;
+        if (error.code !== GrpcCode.Unavailable) throw error;
+        // A server or proxy that recycles its connections refuses the calls in flight, but is healthy.
+        if (outcome.isUnprocessed === true && attempt === 0) continue;
         this.#leave(endpoint);
-        const again = outcome.neverSent || reads.has(method);
-        if (!again || realClock.nowMs() >= giveUpAtMs) throw uniform(outcome);
+        const isSafeToRetry = outcome.isUnprocessed === true || reads.has(method);
+        if (!isSafeToRetry || realClock.nowMs() >= giveUpAtMs) throw error;
         await sleep(realClock, backoffMs(realClock, attempt), { signal: scope.signal });
       }
     } finally {
@@ -134,69 +157,71 @@ export class RemoteChannel implements Channel {
     }
   }
 
-  async #openStream(stream: RemoteStream, method: Method, options: StreamOptions): Promise<void> {
-    const grpc = await this.#load();
-    if (options.elsewhere === true) this.#current = (this.#current + 1) % this.#endpoints.length;
-    const token = await tokenOf(this.#login, this.#closing.signal);
-    const endpoint = await this.#connected(realClock.nowMs() + this.#connectTimeoutMs, this.#closing.signal);
-    const metadata = new grpc.Metadata();
-    if (token !== noToken) metadata.set('token', token);
-    if (options.requireLeader === true) metadata.set('hasleader', 'true');
-    stream.open(endpoint, pathOf(method), token, metadata);
-  }
-
-  /** An endpoint that has a connection. Rejects with Unavailable when none could be had in time. */
-  async #connected(giveUpAtMs: number, signal: AbortSignal): Promise<Endpoint> {
-    if (signal.aborted) throw signal.reason;
+  /** Makes an endpoint that has a connection the current one. Rejects with Unavailable if none has one in time. */
+  async #connect(giveUpAtMs: number, signal: AbortSignal): Promise<void> {
     const count = this.#endpoints.length;
+    const endpointTimeoutMs = Math.max(this.#connectTimeoutMs / count, ENDPOINT_TIMEOUT_MIN_MS);
     for (;;) {
+      const first = this.#current;
       for (let i = 0; i < count; i++) {
-        const position = (this.#current + i) % count;
+        const position = (first + i) % count;
         const endpoint = this.#endpoints[position] as Endpoint;
-        if (endpoint.isConnected) {
-          this.#current = position;
-          return endpoint;
+        if (endpoint.connection === undefined) {
+          const leftMs = giveUpAtMs - realClock.nowMs();
+          if (i > 0 && leftMs <= 0) continue;
+          await endpoint.connect(Math.min(endpointTimeoutMs, leftMs), signal);
         }
-        if (i > 0 && realClock.nowMs() >= giveUpAtMs) break;
-        const waitMs = Math.max(this.#connectTimeoutMs / count, endpointTimeoutLeastMs);
-        const connected = endpoint.connect(Math.min(waitMs, Math.max(giveUpAtMs - realClock.nowMs(), 0)));
-        if (!(await orAborted(connected, signal))) continue;
+        if (endpoint.connection === undefined) continue;
         this.#current = position;
-        return endpoint;
+        return;
       }
       if (realClock.nowMs() >= giveUpAtMs) {
         const addresses = this.#endpoints.map(({ address }) => address).join(', ');
-        const reason = await orAborted((this.#endpoints[this.#current] as Endpoint).whyNot(), signal);
-        throw new EtcdError(GrpcCode.Unavailable, `no connection to ${addresses}: ${reason}`);
+        throw new EtcdError(GrpcCode.Unavailable, `no connection to ${addresses}: ${this.#endpoint.lastFailure}`);
       }
-      await sleep(realClock, roundPauseMs, { signal });
+      await sleep(realClock, ROUND_DELAY_MS, { signal });
     }
   }
 
-  /** Whoever has just failed is not asked next. */
+  /** Sends later calls to the next endpoint, unless they already go to another one. */
   #leave(endpoint: Endpoint): void {
-    if (this.#endpoints[this.#current] !== endpoint) return;
-    this.#current = (this.#current + 1) % this.#endpoints.length;
-  }
-
-  #load(): Promise<typeof Grpc> {
-    this.#loading ??= import('@grpc/grpc-js').then(grpc => {
-      if (this.#closing.signal.aborted) throw this.#closing.signal.reason;
-      const { tls } = this.#options;
-      this.#endpoints = endpointsOf(this.#options).map(address => new Endpoint(grpc, address, tls));
-      return grpc;
-    });
-    return this.#loading;
+    if (this.#endpoint === endpoint) this.#current = (this.#current + 1) % this.#endpoints.length;
   }
 }
 
-async function tokenOf(login: Login | undefined, signal: AbortSignal): Promise<string> {
-  const token = login?.token() ?? noToken;
-  if (typeof token === 'string') return token;
+/** Sends one request. Resolves with the response or the failed status; rejects if `scope` is aborted. */
+function exchange(
+  connection: Connection,
+  headers: CallHeaders,
+  request: Buffer,
+  scope: Scope,
+): Promise<Buffer | Status> {
+  return new Promise((resolve, reject) => {
+    scope.throwIfAborted();
+    let response: Buffer | undefined;
+    const call = connection.startCall(headers, {
+      message: message => {
+        if (response === undefined) response = message;
+        else call.finish({ code: GrpcCode.Unimplemented, message: 'Too many responses received' });
+      },
+      end: status => {
+        if (status.code !== GrpcCode.Ok) resolve(status);
+        else resolve(response ?? { code: GrpcCode.Unimplemented, message: 'No message received' });
+      },
+    });
+    scope.onAbort = reason => {
+      call.cancel();
+      reject(reason);
+    };
+    call.halfClose(request);
+  });
+}
+
+async function waitForToken(token: Promise<string>, signal: AbortSignal): Promise<string> {
   try {
     return await orAborted(token, signal);
   } catch (error) {
-    // One login fails for all calls that waited for it: each has an error of its own.
+    // One login fails for all calls that wait for it. Each call gets its own error.
     throw error instanceof EtcdError && error !== signal.reason ? new EtcdError(error.code, error.message) : error;
   }
 }
@@ -207,12 +232,16 @@ function pathOf(method: Method): string {
   return info.path;
 }
 
-/** gRPC for Node words a deadline that passed here in its own way; a deadline has one text, whoever noticed it. */
-function uniform({ code, message }: EtcdError): EtcdError {
-  const isOwn = code === GrpcCode.DeadlineExceeded && message.startsWith('Deadline exceeded');
-  return isOwn ? tableError(EtcdErrorCode.ContextDeadlineExceeded) : new EtcdError(code, message);
+/** A server may notice the deadline first and reset the stream. The error is the same, whichever side is first. */
+function toCallError({ code, message }: Status, deadlineMs: number | undefined): EtcdError {
+  const hasExpired = deadlineMs !== undefined && realClock.nowMs() >= deadlineMs;
+  const isDeadline =
+    code === GrpcCode.DeadlineExceeded
+      ? message.startsWith('Deadline exceeded')
+      : code === GrpcCode.Canceled && hasExpired;
+  return isDeadline ? tableError(EtcdErrorCode.ContextDeadlineExceeded) : new EtcdError(code, message);
 }
 
-function asEtcdError(error: unknown): EtcdError {
+function toEtcdError(error: unknown): EtcdError {
   return error instanceof EtcdError ? error : new EtcdError(GrpcCode.Internal, String(error));
 }

@@ -13,13 +13,16 @@ import type { CallOptions } from './channel.js';
 import { tableError } from './errors.js';
 
 export class Scope {
-  readonly #controller = new AbortController();
+  /** Called on abort. Cheaper than a listener on `signal`, which most calls then never need to create. */
+  onAbort: ((reason: unknown) => void) | undefined;
+  #controller: AbortController | undefined;
+  #aborted: { readonly reason: unknown } | undefined;
   readonly #sources: AbortSignal[] = [];
   readonly #timer: Timer | undefined;
 
   constructor(clock: Clock, options: CallOptions | undefined, ...others: readonly (AbortSignal | undefined)[]) {
     if (options?.timeoutMs !== undefined && options.timeoutMs <= TIMER_MS_MAX) {
-      const onTimeout = (): void => this.#controller.abort(tableError(EtcdErrorCode.ContextDeadlineExceeded));
+      const onTimeout = (): void => this.abort(tableError(EtcdErrorCode.ContextDeadlineExceeded));
       this.#timer = clock.setTimeout(onTimeout, Math.max(options.timeoutMs, 0));
     }
     for (const signal of [options?.signal, ...others]) {
@@ -32,12 +35,23 @@ export class Scope {
   }
 
   get signal(): AbortSignal {
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController();
+      if (this.#aborted !== undefined) this.#controller.abort(this.#aborted.reason);
+    }
     return this.#controller.signal;
   }
 
   /** Aborts the signal. */
-  abort(reason: Error): void {
-    this.#controller.abort(reason);
+  abort(reason: unknown): void {
+    if (this.#aborted !== undefined) return;
+    this.#aborted = { reason };
+    this.#controller?.abort(reason);
+    this.onAbort?.(reason);
+  }
+
+  throwIfAborted(): void {
+    if (this.#aborted !== undefined) throw this.#aborted.reason;
   }
 
   /** Cancels the timeout and stops following the sources. The signal keeps its state. */
@@ -49,7 +63,7 @@ export class Scope {
   /** Does not use `event.target`, which is not set when the event and the signal belong to different realms. */
   readonly #followSources = (): void => {
     const aborted = this.#sources.find(signal => signal.aborted);
-    if (aborted !== undefined) this.#controller.abort(aborted.reason);
+    if (aborted !== undefined) this.abort(aborted.reason);
   };
 }
 

@@ -54,13 +54,11 @@ const refuse =
   answer =>
     answer({ code, details });
 
-test('importing the library loads no gRPC package, a call does', async () => {
+test('importing the library does not load node:http2, a call does', async () => {
   const index = new URL('../../lib/src/index.js', import.meta.url).href;
   const script = `
     const { connect } = await import('${index}');
-    const { createRequire } = await import('node:module');
-    const { cache } = createRequire('${index}');
-    const loaded = () => Object.keys(cache).some(path => path.includes('grpc-js'));
+    const loaded = () => process.moduleLoadList.includes('NativeModule http2');
     const client = connect({ endpoints: '127.0.0.1:1', connectTimeoutMs: 1 });
     const before = loaded();
     await client.get('a').catch(() => {});

@@ -1,0 +1,153 @@
+/**
+ * One gRPC call on an HTTP/2 stream. Unary and streaming calls are the same on the wire.
+ *
+ * The listener receives the messages, then the status once. After `cancel` it receives nothing.
+ */
+import { realClock } from '../../runtime/real-clock.js';
+import type { ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
+import { defer } from '../../runtime/clock.js';
+import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
+import { GrpcCode } from '../../wire/errors.js';
+import { MessageReader } from './framing.js';
+import { Http2Code, type Status, statusFromHeaders, statusFromHttp, statusFromReset } from './status.js';
+
+export interface CallListener {
+  /** Receives a response message, which the listener may keep. */
+  message(message: Buffer): void;
+  end(status: Status): void;
+}
+
+/** The connection, as a call sees it. */
+export interface CallOwner {
+  /** Returns the status of a stream that has ended because of the connection, or undefined if that is not the cause. */
+  statusOfLostStream(streamId: number): Status | undefined;
+  /** Called once, when the call has ended or is cancelled. */
+  release(call: GrpcCall): void;
+}
+
+const INVALID_FRAMING: Status = {
+  code: GrpcCode.Internal,
+  message: 'the response is compressed, truncated or not gRPC',
+};
+
+export class GrpcCall {
+  readonly #stream: ClientHttp2Stream;
+  readonly #owner: CallOwner;
+  readonly #listener: CallListener;
+  readonly #reader = new MessageReader();
+  /** The status that the server has sent. It is reported after the last message. */
+  #status: Status | undefined;
+  #unsent: Buffer[] | undefined;
+  #isOver = false;
+
+  constructor(stream: ClientHttp2Stream, owner: CallOwner, listener: CallListener) {
+    this.#stream = stream;
+    this.#owner = owner;
+    this.#listener = listener;
+    const onEnd = (): void => this.#onEnd();
+    stream.on('response', headers => this.#onResponse(headers, Number(headers[':status'])));
+    stream.on('trailers', trailers => {
+      this.#status = statusFromHeaders(trailers);
+    });
+    stream.on('data', (chunk: Buffer) => this.#onData(chunk));
+    stream.on('end', onEnd);
+    stream.on('close', onEnd);
+    // 'close' follows, and the reset code or the connection tells the cause.
+    stream.on('error', ignore);
+  }
+
+  /** Sends a framed message. The messages of one microtask are written together. */
+  send(frame: Buffer): void {
+    if (this.#unsent === undefined) {
+      this.#unsent = [];
+      defer(() => this.#flush());
+    }
+    this.#unsent.push(frame);
+  }
+
+  /** Ends the request, with a last framed message if one is given. */
+  halfClose(frame?: Buffer): void {
+    this.#flush();
+    if (this.#stream.writable) this.#stream.end(frame);
+  }
+
+  /** Stops reading, so that the server's flow-control window runs out. */
+  pause(): void {
+    if (!this.#isOver) this.#stream.pause();
+  }
+
+  resume(): void {
+    keepNodeTicksRunning();
+    this.#stream.resume();
+  }
+
+  cancel(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#dispose();
+    this.#owner.release(this);
+  }
+
+  /** Ends the call and reports `status` to the listener. */
+  finish(status: Status): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    const stream = this.#stream;
+    // After a complete exchange, the stream closes without a reset.
+    if (!(stream.readableEnded && stream.writableFinished)) this.#dispose();
+    this.#owner.release(this);
+    this.#listener.end(status);
+  }
+
+  #flush(): void {
+    const frames = this.#unsent;
+    if (frames === undefined) return;
+    this.#unsent = undefined;
+    keepNodeTicksRunning();
+    if (this.#stream.writable) this.#stream.write(frames.length === 1 ? frames[0] : Buffer.concat(frames));
+  }
+
+  #onResponse(headers: IncomingHttpHeaders, httpStatus: number): void {
+    this.#status = statusFromHeaders(headers);
+    if (this.#status === undefined && httpStatus !== 200) this.finish(statusFromHttp(httpStatus));
+  }
+
+  #onData(chunk: Buffer): void {
+    if (this.#isOver) return;
+    const messages = this.#reader.read(chunk);
+    if (messages === undefined) return this.finish(this.#status?.code ? this.#status : INVALID_FRAMING);
+    for (const message of messages) if (!this.#isOver) this.#listener.message(message);
+  }
+
+  #onEnd(): void {
+    const stream = this.#stream;
+    if (this.#isOver) {
+      // Node would wait forever for an unfinished write.
+      if (stream.closed && !stream.destroyed && !stream.writableFinished) this.#dispose();
+      return;
+    }
+    const status = this.#status;
+    if (status !== undefined && status.code !== GrpcCode.Ok) return this.finish(status);
+    if (status !== undefined && stream.readableLength === 0) {
+      return this.finish(this.#reader.isInMessage ? INVALID_FRAMING : status);
+    }
+    this.finish(this.#owner.statusOfLostStream(stream.id ?? 0) ?? statusFromReset(stream.rstCode ?? Http2Code.NoError));
+  }
+
+  /**
+   * Frees the stream in an immediate. Promise continuations can run inside nghttp2's callbacks, where a reset is not
+   * memory-safe. The reset thereby also follows what other calls have sent before it.
+   */
+  #dispose(): void {
+    realClock.setImmediate(() => {
+      keepNodeTicksRunning();
+      const stream = this.#stream;
+      if (stream.closed) stream.destroy();
+      else stream.close(Http2Code.Cancel);
+      // A stream that the server has ended meanwhile is freed only after its data has been read.
+      stream.resume();
+    });
+  }
+}
+
+function ignore(): void {}

@@ -1,0 +1,135 @@
+/**
+ * An established HTTP/2 connection and its calls. It keeps the process alive only while a call is open.
+ *
+ *     ready ── GOAWAY ──> draining ── last call ends ──> destroyed
+ *       └───── socket error, missed ping, destroy() ────────┘
+ */
+import type { ClientHttp2Session, OutgoingHttpHeaders } from 'node:http2';
+import type { Socket } from 'node:net';
+import { realClock } from '../../runtime/real-clock.js';
+import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
+import { GrpcCode } from '../../wire/errors.js';
+import { type CallListener, type CallOwner, GrpcCall } from './call.js';
+import type { Dialed } from './dial.js';
+import { Keepalive } from './keepalive.js';
+import { Http2Code, REFUSED, type Status } from './status.js';
+
+/** Stream ids have 31 bits and are never reused, so a connection is replaced before they run out. */
+const STREAM_ID_MAX = 2 ** 31 - 3;
+/** `grpc-timeout` has at most eight digits. */
+const TIMEOUT_VALUE_MAX = 99_999_999;
+
+const DROPPED: Status = { code: GrpcCode.Unavailable, message: 'Connection dropped' };
+const PING_TIMED_OUT: Status = { code: GrpcCode.Unavailable, message: 'Connection dropped: no response to a ping' };
+
+/** The headers that differ between calls. */
+export interface CallHeaders {
+  readonly path: string;
+  /** Empty for none. */
+  readonly token: string;
+  readonly requireLeader?: boolean | undefined;
+  readonly timeoutMs?: number | undefined;
+}
+
+export interface ConnectionSettings {
+  readonly authority: string;
+  readonly pingIntervalMs: number;
+  /** Called if the server closes the connection because the pings are too frequent. */
+  onTooManyPings(): void;
+  onDestroyed(connection: Connection): void;
+}
+
+export class Connection implements CallOwner {
+  readonly #session: ClientHttp2Session;
+  readonly #socket: Socket;
+  readonly #settings: ConnectionSettings;
+  readonly #keepalive: Keepalive;
+  readonly #calls = new Set<GrpcCall>();
+  /** The last stream that the server may have processed, according to its GOAWAY. */
+  #lastStreamId = Number.POSITIVE_INFINITY;
+  #isDraining = false;
+  #isDestroyed = false;
+
+  constructor({ session, socket }: Dialed, settings: ConnectionSettings) {
+    this.#session = session;
+    this.#socket = socket;
+    this.#settings = settings;
+    this.#keepalive = new Keepalive(session, settings.pingIntervalMs, () => this.destroy(PING_TIMED_OUT));
+    session.on('goaway', (code: number, lastStreamId: number, data?: Buffer) => {
+      if (code === Http2Code.EnhanceYourCalm && data?.toString() === 'too_many_pings') settings.onTooManyPings();
+      this.#lastStreamId = lastStreamId;
+      this.#drain();
+    });
+    // Node has closed the streams by then, and each call finds its own status.
+    session.on('close', () => this.#drain());
+    session.unref();
+  }
+
+  /** True if the connection accepts new calls. */
+  get isReady(): boolean {
+    return !(this.#isDraining || this.#session.closed || this.#session.destroyed);
+  }
+
+  /** Starts a call. The connection must be ready. */
+  startCall({ path, token, requireLeader, timeoutMs }: CallHeaders, listener: CallListener): GrpcCall {
+    keepNodeTicksRunning();
+    const headers: OutgoingHttpHeaders = {
+      ':method': 'POST',
+      ':path': path,
+      ':authority': this.#settings.authority,
+      'content-type': 'application/grpc',
+      te: 'trailers',
+    };
+    if (token !== '') headers.token = token;
+    if (requireLeader === true) headers.hasleader = 'true';
+    if (timeoutMs !== undefined && timeoutMs < TIMEOUT_VALUE_MAX * 1000)
+      headers['grpc-timeout'] = formatTimeout(timeoutMs);
+    const stream = this.#session.request(headers);
+    const call = new GrpcCall(stream, this, listener);
+    this.#calls.add(call);
+    if (this.#calls.size === 1) {
+      this.#session.ref();
+      this.#keepalive.setHasCalls(true);
+    }
+    if ((stream.id ?? 0) >= STREAM_ID_MAX) this.#drain();
+    return call;
+  }
+
+  statusOfLostStream(streamId: number): Status | undefined {
+    if (streamId > this.#lastStreamId) return REFUSED;
+    return this.#session.destroyed || this.#socket.destroyed ? DROPPED : undefined;
+  }
+
+  release(call: GrpcCall): void {
+    this.#calls.delete(call);
+    if (this.#calls.size > 0) return;
+    this.#session.unref();
+    this.#keepalive.setHasCalls(false);
+    if (this.#isDraining) this.#drain();
+  }
+
+  /** Closes the socket in the next immediate, without waiting for the server, and ends the open calls with `status`. */
+  destroy(status = DROPPED): void {
+    if (this.#isDestroyed) return;
+    this.#isDestroyed = true;
+    this.#isDraining = true;
+    this.#keepalive.stop();
+    // The caller may be running inside a callback of nghttp2, where destroying the session corrupts the heap.
+    realClock.setImmediate(() => {
+      keepNodeTicksRunning();
+      this.#session.destroy();
+      this.#socket.destroy();
+    });
+    this.#settings.onDestroyed(this);
+    for (const call of [...this.#calls]) call.finish(status);
+  }
+
+  #drain(): void {
+    this.#isDraining = true;
+    if (this.#calls.size === 0) this.destroy();
+  }
+}
+
+function formatTimeout(timeoutMs: number): string {
+  return timeoutMs <= TIMEOUT_VALUE_MAX ? `${Math.ceil(timeoutMs)}m` : `${Math.ceil(timeoutMs / 1000)}S`;
+}

@@ -1,0 +1,57 @@
+/** Detects a server that has stopped responding, with HTTP/2 pings. Servers reject pings on an idle connection. */
+import type { ClientHttp2Session } from 'node:http2';
+import type { Timer } from '../../runtime/clock.js';
+import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
+import { realClock } from '../../runtime/real-clock.js';
+
+/** etcd rejects intervals below 5 s by default. */
+export const PING_INTERVAL_MS = 10_000;
+const PING_TIMEOUT_MS = 5_000;
+
+export class Keepalive {
+  readonly #session: ClientHttp2Session;
+  readonly #intervalMs: number;
+  readonly #onTimeout: () => void;
+  #timer: Timer | undefined;
+  #hasCalls = false;
+  /** True if the interval has elapsed while no call was open. */
+  #isDue = false;
+
+  constructor(session: ClientHttp2Session, intervalMs: number, onTimeout: () => void) {
+    this.#session = session;
+    this.#intervalMs = intervalMs;
+    this.#onTimeout = onTimeout;
+    this.#schedule();
+  }
+
+  setHasCalls(hasCalls: boolean): void {
+    this.#hasCalls = hasCalls;
+    if (this.#isDue) this.#ping();
+  }
+
+  stop(): void {
+    this.#timer?.close();
+    this.#timer = undefined;
+  }
+
+  #schedule(): void {
+    this.#timer = realClock.setTimeout(() => this.#ping(), this.#intervalMs).unref();
+  }
+
+  #ping(): void {
+    this.#isDue = !this.#hasCalls;
+    if (this.#isDue || this.#session.destroyed) return;
+    keepNodeTicksRunning();
+    // If this process was blocked, the response may be waiting in the socket, which is read before an immediate.
+    const expire = (): void => realClock.setImmediate(() => this.#timer === timer && this.#onTimeout());
+    const timer = realClock.setTimeout(expire, PING_TIMEOUT_MS).unref();
+    this.#timer = timer;
+    this.#session.ping(error => {
+      if (this.#timer !== timer) return;
+      // Node cancels pings after a GOAWAY, while the remaining calls go on.
+      if (error !== null && !this.#session.closed) return;
+      timer.close();
+      this.#schedule();
+    });
+  }
+}

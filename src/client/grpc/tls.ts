@@ -1,0 +1,40 @@
+/** Translates the client's TLS options into those of node:tls. */
+import { readFileSync } from 'node:fs';
+import type { ConnectionOptions } from 'node:tls';
+import { invalidOption } from '../arguments.js';
+import type { TlsOptions } from '../connect-options.js';
+import type { Address } from './address.js';
+import { loadNet, loadTls } from './built-ins.js';
+
+/** Returns the options for `tls.connect`. Throws a TypeError for an invalid certificate or key. */
+export function tlsConnectionOptions({ target }: Address, tls: TlsOptions): ConnectionOptions {
+  const host = tls.serverName || ('host' in target ? target.host : 'localhost');
+  return {
+    secureContext: createSecureContext(tls),
+    ALPNProtocols: ['h2'],
+    rejectUnauthorized: tls.insecureSkipVerify !== true,
+    // The certificate is checked against `host`. SNI must not be an IP address (RFC 6066, section 3).
+    host,
+    ...(loadNet().isIP(host) === 0 ? { servername: host } : {}),
+  };
+}
+
+function createSecureContext({ ca, cert, key }: TlsOptions): ConnectionOptions['secureContext'] {
+  // The variables that gRPC libraries read.
+  const { GRPC_DEFAULT_SSL_ROOTS_FILE_PATH: rootsFile, GRPC_SSL_CIPHER_SUITES: ciphers } = process.env;
+  try {
+    return loadTls().createSecureContext({
+      ca: toBuffer(ca) ?? (rootsFile ? readFileSync(rootsFile) : undefined),
+      cert: toBuffer(cert),
+      key: toBuffer(key),
+      ciphers,
+    });
+  } catch (error) {
+    const remedy = 'use a PEM certificate and its unencrypted key';
+    throw invalidOption(`invalid TLS settings: ${(error as Error).message}; ${remedy}`);
+  }
+}
+
+function toBuffer(pem: string | Uint8Array | undefined): Buffer | undefined {
+  return pem === undefined ? undefined : Buffer.from(pem);
+}
