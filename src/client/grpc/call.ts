@@ -3,10 +3,11 @@
  *
  * The listener receives the messages, then the status once. After `cancel` it receives nothing.
  */
-import { realClock } from '../../runtime/real-clock.js';
+
 import type { ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
 import { defer } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { MessageReader } from './framing.js';
 import { Http2Code, type Status, statusFromHeaders, statusFromHttp, statusFromReset } from './status.js';

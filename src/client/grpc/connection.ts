@@ -6,8 +6,8 @@
  */
 import type { ClientHttp2Session, OutgoingHttpHeaders } from 'node:http2';
 import type { Socket } from 'node:net';
-import { realClock } from '../../runtime/real-clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { type CallListener, type CallOwner, GrpcCall } from './call.js';
 import type { Dialed } from './dial.js';
