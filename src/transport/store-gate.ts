@@ -9,34 +9,42 @@
  * locks, in the same thread: the thread waits for itself, and the process for the thread, for good.
  *
  * One gate for each host thread and all threads that it starts; they find it in the environment data that Node hands on.
+ * All copies of the library in a host thread share it.
  */
-import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
+import { getEnvironmentData, setEnvironmentData, threadId } from 'node:worker_threads';
 import { assert } from '../base/assert.js';
+import { realClock } from '../runtime/real-clock.js';
 
 /** The state is how many are inside, and this bit once the gate is shut. */
 const SHUT = 1 << 30;
-/** The gate's name in the environment data. */
-export const storeGateKey = 'kvorum store gate';
+/** The cell with the id of the host thread. */
+const CELL_OWNER = 2;
+const GATE_BYTES = 12;
+/** The gate's name in the environment data. Not 'kvorum store gate', which older copies of the library overwrite. */
+export const storeGateKey = 'kvorum shared store gate';
 
 export class StoreGate {
-  /** The state, and a cell on which to wait for ever. */
+  /** The state, a cell on which to wait for ever, and the owner. */
   readonly #cells: Int32Array;
 
   private constructor(memory: SharedArrayBuffer) {
     this.#cells = new Int32Array(memory);
   }
 
-  /** A new gate for the threads that this one starts from now on. */
+  /** Returns the gate for the threads that this one starts from now on. */
   static forThreads(): StoreGate {
-    const memory = new SharedArrayBuffer(8);
+    const existing = findGateMemory();
+    // A gate inherited from a parent thread is not this thread's to shut.
+    if (existing !== undefined && new Int32Array(existing)[CELL_OWNER] === threadId) return new StoreGate(existing);
+    const memory = new SharedArrayBuffer(GATE_BYTES);
+    new Int32Array(memory)[CELL_OWNER] = threadId;
     setEnvironmentData(storeGateKey, memory);
     return new StoreGate(memory);
   }
 
   /** The gate of whoever started this thread; without one a gate that is always open. */
   static ofThisThread(): StoreGate {
-    const memory = getEnvironmentData(storeGateKey);
-    return new StoreGate(memory instanceof SharedArrayBuffer ? memory : new SharedArrayBuffer(8));
+    return new StoreGate(findGateMemory() ?? new SharedArrayBuffer(GATE_BYTES));
   }
 
   /** To be called before a store is used. Behind a shut gate the thread stands still until Node stops it. */
@@ -64,11 +72,16 @@ export class StoreGate {
 
   /** Blocks the calling thread until nobody is inside, at most so long. */
   shut(patienceMs: number): void {
-    const untilMs = performance.now() + patienceMs;
+    const untilMs = realClock.nowMs() + patienceMs;
     for (let state = Atomics.or(this.#cells, 0, SHUT) | SHUT; state !== SHUT; state = Atomics.load(this.#cells, 0)) {
-      const restMs = untilMs - performance.now();
+      const restMs = untilMs - realClock.nowMs();
       if (restMs <= 0) return;
       Atomics.wait(this.#cells, 0, state, restMs);
     }
   }
+}
+
+/** Does not test with `instanceof`, which fails for the memory of a copy of the library in another realm. */
+function findGateMemory(): SharedArrayBuffer | undefined {
+  return getEnvironmentData(storeGateKey) as SharedArrayBuffer | undefined;
 }
