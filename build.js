@@ -35,7 +35,6 @@ const types = join(root, 'dist', 'types');
 const stamp = join(library, 'package.json');
 
 const entries = [
-  'src/simulator/index',
   'src/cli/kvorum-etcd',
   'workers/task',
   ...['index', 'playwright', 'jest-environment', 'jest-preset', 'jest-setup', 'jest-worker', 'jest-globals'].map(
@@ -96,6 +95,22 @@ const oneLibrary = {
 };
 
 /**
+ * The simulator takes src/internal.ts from the library's bundle. It needs no lmdb, because its disks are in memory.
+ * @type {import('esbuild').Plugin}
+ */
+const simulatorImports = {
+  name: 'simulator imports',
+  setup(builder) {
+    const internal = "module.exports = require('kvorum').startCluster[Symbol.for('kvorum.internal')]();";
+    builder.onResolve({ filter: /^(\.\.\/)+internal\.js$/ }, () => ({ path: 'internal', namespace: 'simulator' }));
+    builder.onResolve({ filter: /^lmdb$/ }, ({ path }) => ({ path, namespace: 'simulator' }));
+    builder.onLoad({ filter: /./, namespace: 'simulator' }, ({ path }) => ({
+      contents: path === 'internal' ? internal : 'module.exports = {};',
+    }));
+  },
+};
+
+/**
  * lmdb gets its addon from src/loader/lmdb-addon.ts, and does without msgpackr: stores hold bytes.
  * @type {import('esbuild').Plugin}
  */
@@ -121,12 +136,19 @@ const recording = {
   },
 };
 
+/** Declarations that take the place of globals in a bundle. */
+const FIXED_GLOBALS = {
+  // These globals are getters. Nobody replaces them in a member's thread, as fake timers do elsewhere.
+  'workers/member': 'const { Buffer, performance } = globalThis; ',
+  // jsdom lacks them.
+  'src/simulator/index': "const { TextDecoder, TextEncoder } = require('node:util'); ",
+};
+
 /** @returns {Promise<string[]>} the paths of all files that went into the bundle */
 async function bundle(entry, output = entry, morePlugins = []) {
   const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const up = posix.relative(posix.dirname(output), '.');
-  // These globals are getters. Nobody replaces them in a member's thread, as fake timers do elsewhere.
-  const fixedGlobals = entry === 'workers/member' ? 'const { Buffer, performance } = globalThis; ' : '';
+  const fixedGlobals = FIXED_GLOBALS[entry] ?? '';
   const { metafile } = await build({
     absWorkingDir: root,
     entryPoints: [`${entry}.ts`],
@@ -254,7 +276,11 @@ if (!isCurrent()) {
   for (const project of ['src', 'src/console']) {
     execFileSync(process.execPath, [compiler, '-p', join(root, project)], { stdio: 'inherit' });
   }
-  const inputs = await Promise.all([...entries.map(entry => bundle(entry)), ...cachedEntries.map(bundleCached)]);
+  const inputs = await Promise.all([
+    ...entries.map(entry => bundle(entry)),
+    ...cachedEntries.map(bundleCached),
+    bundle('src/simulator/index', undefined, [simulatorImports]),
+  ]);
   writeLicences(library, inputs.flat());
   const commonJs = `${JSON.stringify({ type: 'commonjs' })}\n`;
   for (const folder of [library, types]) writeFileSync(join(folder, 'package.json'), commonJs);

@@ -24,6 +24,9 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   return await Cluster.start(options, threads);
 }
 
+// For the simulator's bundle (build.js). `require` keeps it unloaded until then, and only the bundle ever calls it.
+Object.defineProperty(startCluster, Symbol.for('kvorum.internal'), { value: () => require('./internal.js') });
+
 export { KvorumError, type KvorumErrorCode } from './base/errors.js';
 export type { Channel, ClientStream, StreamListener, StreamOptions } from './client/channel.js';
 export {

@@ -64,17 +64,9 @@ const walls: Record<string, readonly string[]> = {
     'src/wire',
     'src/base',
   ],
-  src: ['src/host', 'src/client', 'src/wire', 'src/base'],
-  'src/simulator': [
-    'src/simulator',
-    'src/member',
-    'src/host',
-    'src/client',
-    'src/transport',
-    'src/wire',
-    'src/runtime',
-    'src/base',
-  ],
+  src: ['src/host', 'src/client', 'src/transport', 'src/wire', 'src/runtime', 'src/base'],
+  // An import of src/host or src/client would put a second copy of it into the simulator's bundle.
+  'src/simulator': ['src/simulator', 'src/internal.ts', 'src/member', 'src/transport', 'src/wire', 'src/base'],
   workers: ['src/member', 'src/tasks', 'src/transport', 'src/base'],
 };
 

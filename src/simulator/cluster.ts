@@ -8,6 +8,7 @@
  * are timers of their own, never part of a turn or a drain.
  */
 import { Prng } from '../base/prng.js';
+import { createLink, KvorumError } from '../internal.js';
 import { Member, type MemberLimits } from '../member/member.js';
 import { isShortage, StorageError } from '../member/store/storage-error.js';
 import {
@@ -22,7 +23,7 @@ import {
 import { DiskFaultCells } from '../transport/disk-faults.js';
 import { createDoorbell, Doorbell, RUNG } from '../transport/doorbell.js';
 import { type Faults, LinkFaults } from '../transport/faults.js';
-import { CELL_TAIL, createLink, type LinkBuffers } from '../transport/layout.js';
+import { CELL_TAIL, type LinkBuffers } from '../transport/layout.js';
 import { MetricCells } from '../transport/metric-cells.js';
 import { PowerCut } from './disk/disk.js';
 import { SimulatedMember } from './member.js';
@@ -46,8 +47,12 @@ export interface ClusterOptions {
 }
 
 /** A member broke a law, or could not go on with what it found on its disk. */
-class MemberFailure extends Error {
+class MemberFailure extends KvorumError {
   override readonly name = 'MemberFailure';
+
+  constructor(message: string, options: ErrorOptions) {
+    super('KVORUM_ASSERTION_FAILED', message, options);
+  }
 }
 
 export class SimulatedCluster {
@@ -97,6 +102,21 @@ export class SimulatedCluster {
     return leaders.sort((a, b) => b.cells.get(Cell.term) - a.cells.get(Cell.term))[0];
   }
 
+  /** The leader, if it exchanges messages with a majority and all of those members follow it. */
+  get establishedLeader(): SimulatedMember | undefined {
+    const { leader } = this;
+    if (leader === undefined) return undefined;
+    const isOpen = (from: SimulatedMember, to: SimulatedMember): boolean => {
+      const { cut, dropPermille } = new LinkFaults(this.#links.get(`${from.position}>${to.position}`)!).get();
+      return !cut && dropPermille < 1_000;
+    };
+    const active = this.up.filter(({ pausedUntilMs }) => pausedUntilMs <= this.time.nowMs);
+    const connected = active.filter(other => other === leader || (isOpen(leader, other) && isOpen(other, leader)));
+    const hasQuorum = connected.includes(leader) && connected.length > this.present.length / 2;
+    const isFollowed = connected.every(({ cells }) => cells.get(Cell.leaderPosition) === leader.position);
+    return hasQuorum && isFollowed ? leader : undefined;
+  }
+
   tell(text: string): void {
     this.#options.tell?.(this.time.nowMs, text);
   }
@@ -125,13 +145,14 @@ export class SimulatedCluster {
     const boot: MemberBoot = {
       ...{ position: member.position, clusterId: 0xc1n, identity: member.identity, directory: member.directory },
       ...{ founding: member.joins ? [] : founders, mayFound: !member.wasFounded, settings: this.settings, session: 1n },
-      ...{ incarnation: member.incarnation, startTimeMs: Date.now(), seed: this.#seeds.nextUint32() },
+      ...{ incarnation: member.incarnation, startTimeMs: this.time.clock.wallMs(), seed: this.#seeds.nextUint32() },
       ...{ doorbell: member.bell, hostDoorbell: this.#hostBell, cells: member.cells.buffer },
       ...{ metrics: member.metrics.buffer, diskFaults: new DiskFaultCells().buffer, fromHost, toHost },
       peers: this.present.filter(other => other !== member).map(other => this.#connection(member, other)),
     };
     member.port.attach(fromHost, toHost, member.incarnation, new Doorbell(member.bell), member.metrics);
     member.busyMs = nowMs + 5 + this.#durations.nextBelow(50);
+    member.pausedUntilMs = 0;
     member.tickedMs = nowMs;
     member.wakeMs = nowMs;
     try {
@@ -162,11 +183,13 @@ export class SimulatedCluster {
   pause(member: SimulatedMember, forMs: number): void {
     this.tell(`${member.identity.name} stands still for ${forMs} ms`);
     member.busyMs = Math.max(member.busyMs, this.time.nowMs + forMs);
+    member.pausedUntilMs = member.busyMs;
   }
 
   /** It goes on where it stood. */
   resume(member: SimulatedMember): void {
     member.busyMs = this.time.nowMs;
+    member.pausedUntilMs = 0;
   }
 
   /** Wakes it: it was told something between two turns. */

@@ -1,8 +1,7 @@
 /** A member as the simulator keeps it: its disk and its place stay, the member on them comes and goes. */
 import { Prng } from '../base/prng.js';
-import { MemberPort, type PortEvents } from '../host/member/port.js';
+import { type Clock, MemberPort, type PortEvents } from '../internal.js';
 import type { Member } from '../member/member.js';
-import type { Clock } from '../runtime/clock.js';
 import { type MemberIdentity, StatusCells } from '../transport/control.js';
 import { createDoorbell, type DoorbellBuffer } from '../transport/doorbell.js';
 import { MetricCells } from '../transport/metric-cells.js';
@@ -35,6 +34,8 @@ export class SimulatedMember {
   wakeMs = 0;
   /** Until then it works, or stands still. */
   busyMs = 0;
+  /** The end of the latest pause. */
+  pausedUntilMs = 0;
   /** What a call of its disk takes, at most. */
   diskCallMs = 1;
 

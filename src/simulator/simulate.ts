@@ -1,110 +1,52 @@
-/**
- * A user's own asynchronous code against a simulated cluster, with the real client.
- *
- * Timers are the simulation's, promises are real: whenever something was said to the user's code, the members stand still
- * until its promises have run to their end. So a seed is one life, as long as the code waits for nothing outside.
- */
-import { Prng } from '../base/prng.js';
-import type { EtcdClient } from '../client/client.js';
-import { inProcessClient } from '../host/endpoint/in-process.js';
-import { serverContext } from '../host/member/call.js';
-import { SimulatedCluster } from './cluster.js';
-import { Weather } from './weather.js';
-import { WorldCluster } from './world-cluster.js';
+/** The entry point of the simulator. */
+import { awaited, KvorumError } from '../internal.js';
+import { withSimulatedNode } from './node/install.js';
+import { resolveSettings, type Settings, type SimulateOptions } from './options.js';
+import { Run, type Scenario } from './run.js';
+import { Trace } from './trace.js';
+import type { World } from './world.js';
 
-export interface SimulateOptions {
-  /** Any integer: it decides everything that happens beside your code. */
-  readonly seed: number;
-  /** Default 3. */
-  readonly members?: number;
-  /** Members lose power, stand still and are cut off from each other, one at a time. Default true. */
-  readonly faults?: boolean;
-  /** Told of what happens, a line each. */
-  readonly trace?: (line: string) => void;
-}
-
-export interface World {
-  readonly cluster: WorldCluster;
-  /** Simulated milliseconds since the beginning. */
-  readonly nowMs: number;
-  /** A client of the cluster, as `cluster.client()` of a real one. It goes to the leader if there is one. */
-  client(): EtcdClient;
-  /** As setTimeout, which is the simulation's too. */
-  sleep(ms: number): Promise<void>;
-  /** In [0, 1), by seed; so is Math.random(). */
-  random(): number;
-}
-
-/** A story that has not ended by then waits for something that never comes. */
-const simulatedMsMax = 3_600_000;
-const readyWithinMs = 30_000;
-const realSetImmediate = setImmediate;
-/** Nobody logs in here: passwords are compared in threads. */
-const auth = { tokens: undefined, bcryptCost: 4, commonNames: false, log: { warn: () => {} } };
 let isRunning = false;
 
 /**
- * Runs `story` to its end in a cluster of its own. Resolves with the hash of everything that happened: equal seeds and
- * equal stories have equal ones. Rejects with what the story throws. One at a time in a thread: while it runs, timers,
- * `Date.now`, `performance.now` and `Math.random` are the simulation's.
+ * Runs `scenario` against a simulated cluster, once for each seed. Inside the scenario, timers, clocks and random values
+ * follow the simulation, and real I/O is an error. Other code in the thread is not affected.
+ *
+ * @param options - The first seed, the number of runs and the shape of the cluster.
+ * @param scenario - The code under test. A run ends when its promise settles; pending timers and calls are dropped.
+ * @returns A hash of all events in the cluster. Equal options and scenarios have equal hashes.
+ * @throws The first error of a run, with the properties of `SimulationFailure`. That is the scenario's own error, an
+ * uncaught error of its timers and background tasks, `KVORUM_SIMULATION_REAL_IO` or `KVORUM_SIMULATION_TIMEOUT`.
+ * @throws `KVORUM_INVALID_OPTION` or `KVORUM_INVALID_ARGUMENT` for an invalid call, and `KVORUM_SIMULATION_IN_PROGRESS`
+ * while another simulation runs in this thread.
+ * @example
+ * await simulate({ seed: 1, runs: 100 }, async world => {
+ *   await runMyService(world.client());
+ * });
  */
-export async function simulate(options: SimulateOptions, story: (world: World) => Promise<void>): Promise<string> {
-  if (isRunning) throw new Error('one simulation at a time: await the one before');
+export async function simulate(options: SimulateOptions, scenario: (world: World) => unknown): Promise<string> {
+  const settings = resolveSettings(options, scenario);
+  if (isRunning) {
+    throw new KvorumError(
+      'KVORUM_SIMULATION_IN_PROGRESS',
+      'another simulation is running in this thread; await it first, or use the option runs for several seeds',
+    );
+  }
   isRunning = true;
-  const { seed, members = 3, faults = true, trace } = options;
-  const tell =
-    trace === undefined ? undefined : (nowMs: number, text: string) => trace(`${(nowMs / 1_000).toFixed(3)} ${text}`);
-  const cluster = new SimulatedCluster({ seed, members, tell });
-  const { time } = cluster;
-  time.install();
   try {
-    cluster.found();
-    const isReady = () => cluster.members.every(({ isReady }) => isReady);
-    if (!cluster.run(time.nowMs + readyWithinMs, isReady)) throw new Error('the cluster is not ready');
-    if (faults) new Weather(cluster, new Prng(seed + 6_000_003)).begin();
-    else cluster.onEnd = member => void time.after(500, () => cluster.start(member));
-    await live(cluster, story(worldOf(cluster, seed)));
-    return cluster.trace.hash;
+    return await withSimulatedNode(() => runSeeds(settings, scenario));
   } finally {
-    time.uninstall();
     isRunning = false;
   }
 }
 
-function worldOf(cluster: SimulatedCluster, seed: number): World {
-  const { time } = cluster;
-  const prng = new Prng(seed + 7_000_003);
-  const port = () => (cluster.leader ?? cluster.up[0] ?? cluster.members[0]!).port;
-  return {
-    cluster: new WorldCluster(cluster),
-    get nowMs() {
-      return time.nowMs;
-    },
-    client: () => inProcessClient(port, { context: serverContext, auth, clock: time.clock }),
-    sleep: ms => new Promise(resolve => void time.after(ms, resolve)),
-    random: () => prng.nextFloat(),
-  };
-}
-
-/** Turns of the cluster and of the story's promises, one after the other. */
-async function live(cluster: SimulatedCluster, story: Promise<void>): Promise<void> {
-  let hasSpoken = false;
-  let isOver = false;
-  const over = () => {
-    isOver = true;
-  };
-  story.then(over, over);
-  cluster.onHeard = () => {
-    hasSpoken = true;
-  };
-  cluster.time.onAction = cluster.onHeard;
-  const endMs = cluster.time.nowMs + simulatedMsMax;
-  for (;;) {
-    await new Promise(resolve => realSetImmediate(resolve));
-    if (isOver) return story;
-    hasSpoken = false;
-    if (!cluster.run(endMs, () => hasSpoken)) {
-      throw new Error('the story has not ended after a simulated hour: it waits for something that never comes');
-    }
+async function runSeeds(settings: Settings, scenario: Scenario): Promise<string> {
+  // Creates the timer that keeps the process alive during calls. Inside a run, it would count as real I/O.
+  await awaited(Promise.resolve());
+  if (settings.runs === 1) return await new Run(settings).execute(scenario);
+  const series = new Trace();
+  for (let seed = settings.seed; seed < settings.seed + settings.runs; seed += 1) {
+    series.addBytes(Buffer.from(await new Run({ ...settings, seed }).execute(scenario)));
   }
+  return series.hash;
 }

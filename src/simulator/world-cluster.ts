@@ -1,65 +1,212 @@
-/** A simulated cluster as a user's story has it: the words of a real one, without waiting. */
-import type { Faults } from '../transport/faults.js';
+/** The cluster as a scenario sees it. Its methods are named like those of a real cluster, but take effect at once. */
+import { StartError, sleep, TIMER_MS_MAX } from '../internal.js';
+import { type Faults, NO_FAULTS } from '../transport/faults.js';
 import type { SimulatedCluster } from './cluster.js';
+import type { FaultLog } from './fault-log.js';
 import type { SimulatedMember } from './member.js';
+import { checkNoArgument, checkOptions, invalidArgument, invalidValue } from './options.js';
 
-const foreverMs = 1e12;
+const FOREVER_MS = 1e12;
+const LEADER_POLL_MS = 10;
+const LEADER_TIMEOUT_MS = 10_000;
 
+/** A member of a simulated cluster. */
 export interface WorldMember {
+  /** `m1`, `m2` and so on. */
   readonly name: string;
+  /** False between `kill` or `cutPower` and `start`. */
   readonly running: boolean;
-  /** Ends it at once, as kill -9 would. It stays down until `start`. */
+  /** Stops the member at once, as `kill -9` does. It stays down until `start`. */
   kill(): void;
-  /** Its machine loses power: what was not synced is gone, or torn. It stays down until `start`. */
+  /** Cuts the power of its machine: writes that were not synced are lost or torn. It stays down until `start`. */
   cutPower(): void;
+  /** Starts the member from the contents of its disk. Does nothing if it is running. */
   start(): void;
-  /** It stands still until `resume`, and does not know it afterwards. */
+  /** Freezes the member until `resume`, as `SIGSTOP` does. */
   pause(): void;
+  /** Ends a pause. */
   resume(): void;
 }
 
+/** The options of {@link WorldCluster.waitForLeader}. */
+export interface WorldLeaderOptions {
+  /** A member that does not count as the leader, such as the one that was just partitioned. */
+  readonly not?: WorldMember | string | undefined;
+  /**
+   * Maximum wait in simulated milliseconds.
+   *
+   * @default 10000
+   */
+  readonly timeoutMs?: number | undefined;
+  /** Ends the wait, which then rejects with the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A simulated cluster. Every method that takes a member also accepts its name. */
 export class WorldCluster {
+  /** All members, whether they are running or not. */
   readonly members: readonly WorldMember[];
   readonly #cluster: SimulatedCluster;
+  readonly #log: FaultLog;
 
-  constructor(cluster: SimulatedCluster) {
+  /** @internal */
+  constructor(cluster: SimulatedCluster, log: FaultLog) {
     this.#cluster = cluster;
-    this.members = cluster.members.map(member => memberOf(cluster, member));
+    this.#log = log;
+    this.members = cluster.members.map(member => createMember(cluster, member, log));
   }
 
-  /** Undefined: nobody leads just now. */
+  /**
+   * Returns the member called `name`.
+   *
+   * @throws `KVORUM_UNKNOWN_MEMBER` if there is none.
+   */
+  member(name: WorldMember | string): WorldMember {
+    return this.members[this.resolve(name).position]!;
+  }
+
+  /** Returns the running member that leads the latest term, or undefined if there is none. */
   leader(): WorldMember | undefined {
     const { leader } = this.#cluster;
     return leader === undefined ? undefined : this.members[leader.position];
   }
 
-  /** Cuts the links between the groups; who is in none is together with all others in none. */
-  partition(...groups: readonly (readonly WorldMember[])[]): void {
-    const groupOf = this.members.map(member => groups.findIndex(group => group.includes(member)));
+  /**
+   * Waits until a leader has a quorum and the members that it reaches follow it. Returns the leader.
+   *
+   * @throws `KVORUM_NO_LEADER` when `options.timeoutMs` elapses.
+   * @example
+   * const previous = await world.cluster.waitForLeader();
+   * world.cluster.partition([previous]);
+   * const next = await world.cluster.waitForLeader({ not: previous });
+   */
+  async waitForLeader(options: WorldLeaderOptions = {}): Promise<WorldMember> {
+    const usage = 'call waitForLeader({ not: member })';
+    if (this.members.includes(options as WorldMember)) {
+      throw invalidArgument('the argument', 'an options object', options, usage);
+    }
+    checkOptions(options, ['not', 'timeoutMs', 'signal'], usage);
+    const { not, timeoutMs = LEADER_TIMEOUT_MS, signal } = options;
+    if (typeof timeoutMs !== 'number' || !(timeoutMs >= 0)) {
+      throw invalidValue('timeoutMs', 'a number of at least 0', timeoutMs, `omit it for ${LEADER_TIMEOUT_MS}`);
+    }
+    if (signal !== undefined && typeof signal?.addEventListener !== 'function') {
+      throw invalidValue('signal', 'an AbortSignal', signal, 'pass controller.signal');
+    }
+    const excluded = not === undefined ? undefined : this.resolve(not);
+    const { time } = this.#cluster;
+    for (const deadlineMs = time.nowMs + timeoutMs; ; ) {
+      const leader = this.#cluster.establishedLeader;
+      if (leader !== undefined && leader !== excluded) return this.members[leader.position]!;
+      if (time.nowMs >= deadlineMs) break;
+      await sleep(time.clock, Math.min(LEADER_POLL_MS, deadlineMs - time.nowMs), { signal });
+    }
+    const other = excluded === undefined ? '' : ` other than ${excluded.identity.name}`;
+    const remedy = 'check the faults, or raise timeoutMs';
+    throw new StartError(
+      'KVORUM_NO_LEADER',
+      `no leader${other} had a quorum within ${timeoutMs} simulated ms; ${remedy}`,
+    );
+  }
+
+  /**
+   * Cuts the links between the groups. Members that are not listed form one more group. Replaces all link faults.
+   *
+   * @throws `KVORUM_INVALID_ARGUMENT` if a group is not an array, or a member is in two groups.
+   */
+  partition(...groups: readonly (readonly (WorldMember | string)[])[]): void {
+    const resolved = groups.map(group => {
+      if (Array.isArray(group)) return group.map(member => this.resolve(member));
+      throw invalidArgument('a group', 'an array of members', group, "call partition(['m1'], ['m2', 'm3'])");
+    });
+    const listed = resolved.flatMap(group => [...new Set(group)]);
+    if (new Set(listed).size < listed.length) {
+      throw new StartError('KVORUM_INVALID_ARGUMENT', 'a member can only be in one group of a partition');
+    }
+    const names = resolved.map(group => `[${group.map(({ identity }) => identity.name).join(', ')}]`);
+    this.#log.record(`the network was partitioned: ${names.join(' ')}`);
+    const groupOf = this.#cluster.members.map(member => resolved.findIndex(group => group.includes(member)));
     this.#cluster.disturb((from, to) => ({ cut: groupOf[from] !== groupOf[to] }));
   }
 
-  /** The same faults for every link, one way and the other. */
+  /**
+   * Sets the same faults on every link, in both directions. Replaces a partition.
+   *
+   * @throws `KVORUM_INVALID_OPTION` if a fault is unknown or out of range.
+   */
   disturb(faults: Partial<Faults>): void {
-    this.#cluster.disturb(() => faults);
+    const usage = 'call disturb({ dropPermille: 100 }), which applies to every link';
+    if (this.members.includes(faults as WorldMember))
+      throw invalidArgument('the argument', 'link faults', faults, usage);
+    checkOptions(faults, Object.keys(NO_FAULTS), usage);
+    const resolved = resolveLinkFaults(faults);
+    this.#log.record(`link faults were set: ${JSON.stringify(faults)}`);
+    this.#cluster.disturb(() => resolved);
   }
 
-  /** No partition, no faults of links. */
-  heal(): void {
+  /** Ends the partition and all link faults. */
+  heal(): void;
+  heal(unexpected?: unknown): void {
+    checkNoArgument('heal()', unexpected, 'it heals all links');
+    this.#log.record('the network healed');
     this.#cluster.disturb(() => ({}));
+  }
+
+  /**
+   * Returns the simulator's state of a member that is given as an object or by name.
+   *
+   * @internal
+   */
+  resolve(member: WorldMember | string): SimulatedMember {
+    const position = this.members.findIndex(other => other === member || other.name === member);
+    if (position >= 0) return this.#cluster.members[position]!;
+    const names = this.members.map(({ name }) => name).join(', ');
+    if (typeof member === 'string') {
+      throw new StartError('KVORUM_UNKNOWN_MEMBER', `unknown member ${member}; the members are ${names}`);
+    }
+    if (typeof member?.kill === 'function') {
+      const message = `member ${member.name} belongs to another cluster or run; use its name`;
+      throw new StartError('KVORUM_UNKNOWN_MEMBER', message);
+    }
+    const remedy = `use one of ${names}, or the result of await waitForLeader()`;
+    throw invalidArgument('a member', 'a member object or a name', member, remedy);
   }
 }
 
-function memberOf(cluster: SimulatedCluster, member: SimulatedMember): WorldMember {
+function resolveLinkFaults(faults: Partial<Faults>): Faults {
+  const { cut = false, dropPermille = 0, duplicatePermille = 0, reorderPermille = 0 } = faults;
+  const { delayMsMin = 0, delayMsMax = delayMsMin } = faults;
+  const checkRange = (name: string, value: number, min: number, max: number): void => {
+    if (Number.isInteger(value) && value >= min && value <= max) return;
+    throw invalidValue(name, `an integer from ${min} to ${max}`, value, 'omit it to leave this fault out');
+  };
+  if (typeof cut !== 'boolean') throw invalidValue('cut', 'true or false', cut, 'use partition() to cut some links');
+  const rates = { dropPermille, duplicatePermille, reorderPermille };
+  for (const [name, value] of Object.entries(rates)) checkRange(name, value, 0, 1_000);
+  checkRange('delayMsMin', delayMsMin, 0, TIMER_MS_MAX);
+  checkRange('delayMsMax', delayMsMax, delayMsMin, TIMER_MS_MAX);
+  return { cut, delayMsMin, delayMsMax, ...rates };
+}
+
+function createMember(cluster: SimulatedCluster, member: SimulatedMember, log: FaultLog): WorldMember {
+  const { name } = member.identity;
+  const logged = (event: string, action: () => unknown) => (): void => {
+    log.record(`${name} ${event}`);
+    action();
+  };
   return {
-    name: member.identity.name,
+    name,
     get running() {
       return member.isUp;
     },
-    kill: () => cluster.kill(member),
-    cutPower: () => cluster.cutPower(member),
-    start: () => void cluster.start(member),
-    pause: () => cluster.pause(member, foreverMs),
-    resume: () => cluster.resume(member),
+    kill: logged('was killed', () => cluster.kill(member)),
+    cutPower: logged('lost power', () => cluster.cutPower(member)),
+    start: logged('started', () => cluster.start(member)),
+    pause(unexpected?: unknown) {
+      checkNoArgument('pause()', unexpected, 'call resume() after await world.sleep(ms)');
+      log.record(`${name} was paused`);
+      cluster.pause(member, FOREVER_MS);
+    },
+    resume: logged('resumed', () => cluster.resume(member)),
   };
 }

@@ -7,6 +7,7 @@ import type { SimulatedMember } from '../../src/simulator/member.js';
 import type { Message } from '../support/messages.js';
 import { Caller } from './caller.js';
 import { revisionOf } from './history.js';
+import { withVirtualGlobals } from './virtual-globals.js';
 import { Watchers } from './watchers.js';
 
 const key = Buffer.from('k');
@@ -14,12 +15,7 @@ const key = Buffer.from('k');
 /** Runs `story` on a cluster whose leader has taken so many puts, one at a time, that its followers doze. */
 function dozing(story: (stage: Stage) => void): void {
   const cluster = new SimulatedCluster({ seed: 1 });
-  cluster.time.install();
-  try {
-    story(new Stage(cluster));
-  } finally {
-    cluster.time.uninstall();
-  }
+  withVirtualGlobals(cluster.time, () => story(new Stage(cluster)));
 }
 
 class Stage {

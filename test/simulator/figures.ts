@@ -2,6 +2,7 @@
 import { SimulatedCluster } from '../../src/simulator/cluster.js';
 import { faultKinds, planOf } from './plan.js';
 import { live } from './story.js';
+import { withVirtualGlobals } from './virtual-globals.js';
 
 /** Lives that are not counted: everything is compiled meanwhile. */
 const warmUpLives = 50;
@@ -38,14 +39,11 @@ export function tellFigures(seed: number, count: number): number {
 function idle(seed: number): number {
   const cluster = new SimulatedCluster({ seed });
   const { time } = cluster;
-  time.install();
-  try {
+  return withVirtualGlobals(time, () => {
     cluster.found();
     cluster.run(time.nowMs + 30_000, () => cluster.members.every(({ isReady }) => isReady));
     return idleMs / cpuMsOf(() => void cluster.run(time.nowMs + idleMs, () => false));
-  } finally {
-    time.uninstall();
-  }
+  });
 }
 
 function cpuMsOf(work: () => void): number {

@@ -1,14 +1,27 @@
-/** What users get: their own code, the real client, virtual time, and one hash for one seed. */
+/** `simulate`: runs, failures, arguments and the world. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { simulate, type World } from '../../src/simulator/index.js';
+import { inspect } from 'node:util';
+import { ClosedError, type EtcdClient, GrpcCode } from '../../src/index.js';
+import { type SimulationFailure, simulate, type World } from '../../src/simulator/index.js';
+
+const CALM = { seed: 1, faults: false };
+const idle = async (): Promise<void> => {};
+
+/** Resolves with the error that `run` rejects with. */
+function failureOf(run: Promise<unknown>): Promise<Error & SimulationFailure & { code?: string }> {
+  return run.then(
+    () => assert.fail('the simulation passed'),
+    error => error,
+  );
+}
 
 async function greet({ client, sleep, cluster }: World): Promise<void> {
   const one = client();
   await one.put('greeting', 'hello');
   const watch = one.watch('greeting');
   await sleep(10);
-  const leader = cluster.leader() ?? assert.fail('somebody leads');
+  const leader = cluster.leader() ?? assert.fail('there is no leader');
   leader.cutPower();
   await sleep(5_000);
   leader.start();
@@ -20,24 +33,171 @@ async function greet({ client, sleep, cluster }: World): Promise<void> {
   assert.equal((await client().get('greeting'))?.value, 'good evening');
 }
 
-test('a story: client, watch, sleep, and a leader that loses its power', async () => {
-  const beganMs = performance.now();
-  const hash = await simulate({ seed: 1, faults: false }, greet);
+test('a scenario with a watch and a power cut has one hash for each seed', async () => {
+  const hash = await simulate(CALM, greet);
   assert.match(hash, /^[0-9a-f]{16}$/);
-  assert.equal(await simulate({ seed: 1, faults: false }, greet), hash);
+  assert.equal(await simulate({ ...CALM, runs: 1 }, greet), hash);
   assert.notEqual(await simulate({ seed: 2, faults: false }, greet), hash);
-  assert.ok(performance.now() > beganMs, 'the clock is the real one again');
 });
 
-test('what the story throws comes out, and one that waits for ever ends', async () => {
-  await assert.rejects(
-    simulate({ seed: 1 }, async () => {
-      throw new Error('a bug');
-    }),
-    /a bug/,
-  );
-  await assert.rejects(
-    simulate({ seed: 1, faults: false }, () => new Promise(() => {})),
-    /has not ended/,
-  );
+test('runs uses consecutive seeds and stops at the first failure, whose seed reproduces it', async () => {
+  const draws: number[] = [];
+  const draw = async (world: World): Promise<void> => void draws.push(world.random());
+  const hash = await simulate({ seed: 5, runs: 3 }, draw);
+  for (const seed of [5, 6, 7]) assert.notEqual(await simulate({ seed }, draw), hash);
+  assert.deepEqual(draws.slice(0, 3), draws.slice(3));
+
+  let count = 0;
+  const unlucky = async (world: World): Promise<void> => {
+    count += 1;
+    assert.notEqual(world.random(), draws[1]);
+  };
+  assert.equal((await failureOf(simulate({ seed: 5, runs: 3 }, unlucky))).seed, 6);
+  assert.equal(count, 2);
+});
+
+test("a failure is the scenario's own error, with the seed, the time and the recent faults", async () => {
+  const bug = Object.assign(new RangeError('a bug'), { code: 'MINE' });
+  let nowMs = 0;
+  const scenario = async (world: World): Promise<void> => {
+    await world.sleep(60_000);
+    world.cluster.member('m2').kill();
+    nowMs = world.nowMs;
+    throw bug;
+  };
+  await failureOf(simulate({ seed: 3 }, scenario));
+  const error = await failureOf(simulate({ seed: 4 }, scenario));
+  assert.equal(error, bug);
+  assert.deepEqual([error.message, error.code, error.seed, error.simulatedMs], ['a bug', 'MINE', 4, nowMs]);
+  assert.equal(error.recentFaults.length, 10);
+  assert.match(error.recentFaults.at(-1)!, /m2 was killed/);
+  assert.deepEqual(error.stack?.match(/seed \d+/g), ['seed 4']);
+  for (const fault of error.recentFaults) assert.ok(error.stack?.includes(fault));
+});
+
+test('a thrown string or frozen error also carries the seed', async () => {
+  const wrapped = await failureOf(simulate(CALM, () => Promise.reject('text')));
+  assert.deepEqual([wrapped.code, wrapped.cause, wrapped.seed], ['KVORUM_SIMULATION_FAILED', 'text', 1]);
+  const frozen = await failureOf(simulate(CALM, () => Promise.reject(Object.freeze(new RangeError('frozen')))));
+  assert.ok(frozen instanceof RangeError);
+  assert.match(inspect(frozen), /seed: 1/);
+});
+
+const backgroundFailures: Record<string, (fail: () => never, world: World) => unknown> = {
+  'a timer': fail => setTimeout(fail, 100),
+  'an immediate': fail => setImmediate(fail),
+  'a tick': fail => process.nextTick(fail),
+  'a microtask': fail => queueMicrotask(fail),
+  'a background task': (fail, world) => world.client().get('k').then(fail),
+  'an abort listener': fail => AbortSignal.timeout(100).addEventListener('abort', fail),
+};
+
+for (const [name, start] of Object.entries(backgroundFailures)) {
+  test(`an uncaught error in ${name} fails the run`, async () => {
+    const bug = new Error('a bug');
+    const fail = (): never => {
+      throw bug;
+    };
+    const run = simulate(CALM, async world => {
+      start(fail, world);
+      await world.sleep(1_000);
+    });
+    assert.equal(await failureOf(run), bug);
+  });
+}
+
+test('a scenario that never ends fails after a simulated hour', async () => {
+  const run = simulate({ ...CALM, members: 1 }, () => new Promise(() => {}));
+  await assert.rejects(run, { code: 'KVORUM_SIMULATION_TIMEOUT', seed: 1 });
+});
+
+test('invalid calls are rejected, and the next call runs', async () => {
+  const call = simulate as (...args: unknown[]) => Promise<string>;
+  const invalid = [{}, { seed: Number.NaN }, { seed: '1' }, { seed: 1.5 }, { seed: Number.MAX_SAFE_INTEGER }];
+  const others = [{ fault: false }, { runs: 0 }, { members: 0 }, { members: 1e6 }, { faults: 0 }, { trace: true }];
+  for (const options of [...invalid, ...others.map(other => ({ seed: 1, ...other }))]) {
+    await assert.rejects(call(options, idle), { code: 'KVORUM_INVALID_OPTION' }, inspect(options));
+  }
+  for (const args of [[], [idle], [1, idle], [null, idle], [CALM], [CALM, idle()]]) {
+    await assert.rejects(call(...args), { code: 'KVORUM_INVALID_ARGUMENT' }, inspect(args));
+  }
+  const running = simulate(CALM, idle);
+  await assert.rejects(simulate(CALM, idle), { code: 'KVORUM_SIMULATION_IN_PROGRESS' });
+  assert.equal(await running, await simulate(CALM, idle));
+});
+
+test('waitForLeader skips a leader that is partitioned, paused or excluded', async () => {
+  await simulate(CALM, async world => {
+    const { cluster } = world;
+    const first = await cluster.waitForLeader();
+    assert.equal(cluster.member(first.name), first);
+    const beganMs = world.nowMs;
+    await assert.rejects(cluster.waitForLeader({ not: first.name, timeoutMs: 500 }), { code: 'KVORUM_NO_LEADER' });
+    assert.equal(Math.round(world.nowMs - beganMs), 500);
+    cluster.partition([first.name]);
+    const second = await cluster.waitForLeader();
+    assert.notEqual(second, first);
+    cluster.heal();
+    second.pause();
+    assert.notEqual(await cluster.waitForLeader(), second);
+  });
+});
+
+test('a pinned client only calls its member', async () => {
+  await simulate(CALM, async ({ client, cluster }) => {
+    const leader = await cluster.waitForLeader();
+    const follower = cluster.members.find(member => member !== leader)!;
+    for (const member of [follower, follower.name]) await client({ member }).put('k', 'v');
+    follower.kill();
+    await assert.rejects(client({ member: follower }).get('k'), { code: GrpcCode.Unavailable });
+    assert.equal((await client().get('k'))?.value, 'v');
+  });
+});
+
+test('the world rejects invalid arguments', async () => {
+  let stale: unknown;
+  await simulate(CALM, async ({ cluster }) => {
+    stale = cluster.member('m1');
+  });
+  await simulate(CALM, async ({ client, cluster, sleep }) => {
+    const m1 = cluster.member('m1');
+    const calls: readonly [string, (...args: never[]) => unknown, ...unknown[]][] = [
+      ['KVORUM_UNKNOWN_MEMBER', cluster.member, 'm9'],
+      ['KVORUM_UNKNOWN_MEMBER', cluster.partition, [stale]],
+      ['KVORUM_UNKNOWN_MEMBER', cluster.waitForLeader, { not: 'm9' }],
+      ['KVORUM_UNKNOWN_MEMBER', client, { member: 'm9' }],
+      ['KVORUM_INVALID_ARGUMENT', cluster.partition, m1],
+      ['KVORUM_INVALID_ARGUMENT', cluster.partition, [undefined]],
+      ['KVORUM_INVALID_ARGUMENT', cluster.partition, [cluster.waitForLeader()]],
+      ['KVORUM_INVALID_ARGUMENT', cluster.partition, [m1], ['m1']],
+      ['KVORUM_INVALID_ARGUMENT', cluster.disturb, m1, 'm2', {}],
+      ['KVORUM_INVALID_ARGUMENT', cluster.heal, m1],
+      ['KVORUM_INVALID_ARGUMENT', cluster.waitForLeader, m1],
+      ['KVORUM_INVALID_ARGUMENT', m1.pause, 1_000],
+      ['KVORUM_INVALID_ARGUMENT', client, 'm1'],
+      ['KVORUM_INVALID_ARGUMENT', sleep, Number.NaN],
+      ['KVORUM_INVALID_OPTION', cluster.disturb, { drop: 1 }],
+      ['KVORUM_INVALID_OPTION', cluster.disturb, { dropPermille: 0.5 }],
+      ['KVORUM_INVALID_OPTION', cluster.disturb, { delayMsMin: 2, delayMsMax: 1 }],
+      ['KVORUM_INVALID_OPTION', cluster.waitForLeader, { timeoutMs: Number.NaN }],
+      ['KVORUM_INVALID_OPTION', client, { memebr: 'm1' }],
+    ];
+    for (const [code, method, ...args] of calls) {
+      await assert.rejects(async () => Reflect.apply(method, cluster, args), { code }, inspect([method, args]));
+    }
+  });
+});
+
+test('a call that is pending at the end of a run never settles, and a later call rejects', async () => {
+  let client: EtcdClient | undefined;
+  let hasSettled = false;
+  await simulate(CALM, async world => {
+    client = world.client();
+    void client.put('k', 'v').finally(() => {
+      hasSettled = true;
+    });
+  });
+  await assert.rejects(client!.get('k'), ClosedError);
+  await simulate(CALM, ({ sleep }) => sleep(10_000));
+  assert.equal(hasSettled, false);
 });

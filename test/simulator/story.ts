@@ -25,6 +25,7 @@ import { Logins } from './logins.js';
 import type { Plan } from './plan.js';
 import { Requests } from './requests.js';
 import { Snapshots } from './snapshots.js';
+import { withVirtualGlobals } from './virtual-globals.js';
 import { Watchers } from './watchers.js';
 
 export interface Outcome {
@@ -48,12 +49,7 @@ export type Tell = (nowMs: number, text: string) => void;
 /** Throws Broken, MemberFailure, or what else was wrong. */
 export function live(plan: Plan, tell?: Tell): Outcome {
   const cluster = new SimulatedCluster({ ...plan, tell });
-  cluster.time.install();
-  try {
-    return new Story(plan, cluster).run();
-  } finally {
-    cluster.time.uninstall();
-  }
+  return withVirtualGlobals(cluster.time, () => new Story(plan, cluster).run());
 }
 
 class Story {

@@ -1,0 +1,18 @@
+/**
+ * The parts of the library that `kvorum/simulator` uses. The simulator's bundle takes them from the library's bundle
+ * (build.js), so that a thread has one copy of each class and of all module state.
+ */
+export { KvorumError } from './base/errors.js';
+export { didYouMean } from './base/nearest.js';
+export type { Channel, ClientStream } from './client/channel.js';
+export { ClosedError, createClient, type EtcdClient } from './client/client.js';
+export { inProcessClient } from './host/endpoint/in-process.js';
+export { serverContext } from './host/member/call.js';
+export { MemberPort, type PortEvents } from './host/member/port.js';
+export { awaited } from './host/process.js';
+export { invalidOption, StartError } from './host/start-error.js';
+export { loadBuiltIn } from './runtime/built-in.js';
+export { type Clock, defer, nextRound, sleep, TIMER_MS_MAX } from './runtime/clock.js';
+export { realClock } from './runtime/real-clock.js';
+// Under jest the bundles are in different realms, and a port only recognizes shared memory of its own.
+export { createLink } from './transport/layout.js';

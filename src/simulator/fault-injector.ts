@@ -1,0 +1,73 @@
+/** The faults of `simulate({ faults: true })`: one after the other, so never at two members at a time. */
+import type { Prng } from '../base/prng.js';
+import type { SimulatedCluster } from './cluster.js';
+import type { FaultLog } from './fault-log.js';
+import type { SimulatedMember } from './member.js';
+
+const GAP_MS_MAX = 6_000;
+const FAULT_MS_MAX = 6_000;
+const LOSSY = { dropPermille: 50, delayMsMin: 0, delayMsMax: 30, duplicatePermille: 50, reorderPermille: 100 };
+
+export class FaultInjector {
+  readonly #cluster: SimulatedCluster;
+  readonly #log: FaultLog;
+  readonly #prng: Prng;
+
+  constructor(cluster: SimulatedCluster, log: FaultLog, prng: Prng) {
+    this.#cluster = cluster;
+    this.#log = log;
+    this.#prng = prng;
+  }
+
+  /** Schedules the next fault. The end of each fault schedules another. */
+  schedule(): void {
+    this.#cluster.time.after(this.#prng.nextBelow(GAP_MS_MAX), () => this.#injectNext());
+  }
+
+  #injectNext(): void {
+    const { members, leader, time } = this.#cluster;
+    const anyMember = members[this.#prng.nextBelow(members.length)]!;
+    // Faults of the leader find more bugs.
+    const member = leader !== undefined && this.#prng.nextBelow(2) === 0 ? leader : anyMember;
+    const durationMs = this.#prng.nextBelow(FAULT_MS_MAX);
+    const end = this.#begin(member, durationMs);
+    time.after(durationMs, () => {
+      end();
+      this.schedule();
+    });
+  }
+
+  /** Begins a random fault. Returns the function that ends it. */
+  #begin(member: SimulatedMember, durationMs: number): () => void {
+    const cluster = this.#cluster;
+    const log = this.#log;
+    const { name } = member.identity;
+    const subject = member === cluster.leader ? `${name} (the leader)` : name;
+    const heal = (): void => {
+      log.record('the network healed');
+      cluster.disturb(() => ({}));
+    };
+    switch (this.#prng.nextBelow(4)) {
+      case 0:
+        log.record(`${subject} lost power`);
+        cluster.cutPower(member);
+        return () => {
+          log.record(`${name} started`);
+          cluster.start(member);
+        };
+      case 1:
+        log.record(`${subject} was paused`);
+        cluster.pause(member, durationMs);
+        return () => log.record(`${name} resumed`);
+      case 2:
+        log.record(`${subject} was partitioned from the others`);
+        cluster.tell(`${name} is cut off`);
+        cluster.disturb((from, to) => ({ cut: from === member.position || to === member.position }));
+        return heal;
+      default:
+        log.record('all links became lossy');
+        cluster.disturb(() => LOSSY);
+        return heal;
+    }
+  }
+}
