@@ -29,6 +29,8 @@ export function describeFailure(thrown: unknown, failure: SimulationFailure): ob
     const framesAt = text.search(/\n {4}at |$/);
     define(error, 'stack', `${text.slice(0, framesAt)}\n${formatReport(failure)}${text.slice(framesAt)}`, false);
   }
+  // vitest prints only the message and the frames of an error, but it shows a test's output.
+  if (process.env.VITEST !== undefined) console.error(formatReport(failure));
   return error;
 }
 
