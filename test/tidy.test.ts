@@ -162,6 +162,17 @@ test('pure folders are pure', () => {
   }
 });
 
+test('code in the thread of a test uses no timer or clock that the test can fake', () => {
+  const folders = ['src/host/', 'src/client/', 'src/http2/', 'src/lab/', 'src/testing/'];
+  const timers = /(?<![.\w])(setTimeout|setInterval|setImmediate|queueMicrotask)\((?!\w+: )|node:timers/;
+  const others = /Date\.now|new Date\(\)|performance\.now|Math\.random|process\.(nextTick|hrtime)|Signal\.timeout/;
+  const isFakeable = (line: string): boolean => !isComment(line) && (timers.test(line) || others.test(line));
+  const found = files
+    .filter(({ path }) => folders.some(folder => path.startsWith(folder)))
+    .flatMap(({ path, lines }) => lines.filter(isFakeable).map(line => `${path}: ${line}`));
+  assert.deepEqual(found, [], 'use src/runtime/real-clock.ts');
+});
+
 test('lines fit the screen', () => {
   const long: string[] = [];
   for (const file of files) {

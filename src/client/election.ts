@@ -12,6 +12,8 @@
  * The same queue as a lock's, and the same for `etcdctl elect`, Go's concurrency package and the Election service.
  * `leadership.lost` is aborted when the lease is lost or someone deletes the key.
  */
+
+import { compareBytes } from '../base/bytes.js';
 import { GrpcCode } from '../wire/errors.js';
 import { CALL_OPTIONS, checkOptions } from './arguments.js';
 import { atCaller, traced } from './call.js';
@@ -122,7 +124,7 @@ export async function* observeLeader(
   name: Uint8Array,
   signal: AbortSignal,
 ): AsyncGenerator<Observed, void, undefined> {
-  let toldRevision = 0;
+  let reported: KeyValue | undefined;
   // The revision to look for a leader at; 0: now.
   let atRevision = 0;
   for (;;) {
@@ -133,10 +135,11 @@ export async function* observeLeader(
         kv === undefined
           ? await firstLeader(client, name, fromRevision, signal)
           : { header: headerOf(header), kv: keyValueOf(kv) };
-      // After a compaction the leader is read anew and may be the one that was told of last.
-      if (leader.kv.modRevision > toldRevision) yield leader;
-      toldRevision = leader.kv.modRevision;
-      const startRevision = Math.max(fromRevision, toldRevision) + 1;
+      // After a compaction, the leader that is read again may have been reported already. Its revision alone does not
+      // tell, because revisions repeat after a checkpoint is restored.
+      if (kv === undefined || !isSameWrite(leader.kv, reported)) yield leader;
+      reported = leader.kv;
+      const startRevision = Math.max(fromRevision, reported.modRevision) + 1;
       const watch = client.watch(leader.kv.keyBytes, { startRevision, signal });
       reign: for await (const { header, events } of watch.batches()) {
         for (const { type, kv, revision } of events) {
@@ -145,7 +148,7 @@ export async function* observeLeader(
             break reign;
           }
           yield { header, kv };
-          toldRevision = revision;
+          reported = kv;
         }
       }
     } catch (error) {
@@ -153,6 +156,11 @@ export async function* observeLeader(
       atRevision = 0;
     }
   }
+}
+
+function isSameWrite(kv: KeyValue, other: KeyValue | undefined): boolean {
+  if (kv.modRevision !== other?.modRevision) return false;
+  return compareBytes(kv.keyBytes, other.keyBytes) === 0 && compareBytes(kv.valueBytes, other.valueBytes) === 0;
 }
 
 /** Waits for somebody where nobody was at `revision`. */

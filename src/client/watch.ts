@@ -26,10 +26,10 @@ import { CALL_RULES, checkOptions, optionRules } from './arguments.js';
 import { atCaller } from './call.js';
 import { type CallOptions, type Channel, type ClientStream, clockOf, EtcdError } from './channel.js';
 import { withJson } from './display.js';
-import { ClosedError, fromDecodeError } from './errors.js';
-import { FLAG, REVISION } from './kv-requests.js';
+import { ClosedError, CompactedError, fromDecodeError } from './errors.js';
+import { encodeRange, FLAG, REVISION } from './kv-requests.js';
 import { boundsOf, type Range } from './ranges.js';
-import type { ResponseHeader } from './results.js';
+import { decodeRangeResult, type ResponseHeader } from './results.js';
 import { BOOLEAN, oneOf } from './rules.js';
 import { backoffMs, Scope } from './scope.js';
 import {
@@ -91,6 +91,8 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   #resolveCreated: (revision: number) => void = () => {};
   #rejectCreated: (error: Error) => void = () => {};
   #next: number;
+  /** The highest revision that a server has reported to this watch. */
+  #seenRevision = 0;
   #stream: ClientStream | undefined;
   #retry: Timer | undefined;
   #attempt = 0;
@@ -204,9 +206,27 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
       this.#attempt = 0;
       if (this.#next === 0) this.#next = header.revision + 1;
       this.#resolveCreated(this.#next - 1);
+      if (header.revision < this.#seenRevision) void this.#failIfRestored();
     }
+    this.#seenRevision = Math.max(this.#seenRevision, header.revision);
     if (response.events.length > 0) this.#events(response, bytes.length);
     else if (!response.isCreated) this.#progress(response);
+  }
+
+  /**
+   * The watch has resumed at a server whose revision is lower than one seen before. Either that member lags, or the store
+   * was restored while the watch was disconnected, and the watch would miss events. A linearizable read tells which.
+   */
+  async #failIfRestored(): Promise<void> {
+    const seenRevision = this.#seenRevision;
+    const { signal } = this.#scope;
+    try {
+      const request = encodeRange(this.#range, { countOnly: true });
+      const { revision } = decodeRangeResult(await this.#channel.unary(Method.KvRange, request, { signal }));
+      if (revision < seenRevision) this.#finish(new CompactedError(revision + 1));
+    } catch {
+      // The server has no quorum or is gone. The stream then ends, and the next one is checked again.
+    }
   }
 
   #events(response: WatchResponse, sizeBytes: number): void {

@@ -9,7 +9,14 @@ import { type MemberSettings, memberDefaults } from '../transport/control.js';
 import type { AuthSettings } from './auth/host-auth.js';
 import { parseTokenOptions, type TokenOptions } from './auth/token-options.js';
 import { checkClusterOptionTypes } from './cluster-option-types.js';
-import { type ClusterOptions, type ClusterTlsOptions, nameOf, threadChoices } from './cluster-options.js';
+import {
+  type ClusterOptions,
+  type ClusterTlsOptions,
+  logFormats,
+  logLevels,
+  nameOf,
+  threadChoices,
+} from './cluster-options.js';
 import { parseDurationMs } from './duration.js';
 import { edgeLimits } from './edge.js';
 import { type FoundingMember, namedFounders } from './founders.js';
@@ -93,6 +100,8 @@ export function memberName(position: number): string {
 /** Applies the defaults and checks the options. Throws StartError. */
 export function resolveOptions(options: ClusterOptions): ResolvedOptions {
   checkClusterOptionTypes(options);
+  checkChoice('logLevel', options.logLevel, logLevels);
+  checkChoice('logFormat', options.logFormat, logFormats);
   const named = options.founders === undefined ? undefined : namedFounders(options.founders);
   const members = named?.length ?? options.members ?? options.listenClientUrls?.length ?? options.ports?.length ?? 3;
   if (!Number.isInteger(members) || members < 1 || members > membersMax) {
@@ -343,4 +352,9 @@ export function addedMetricsAddresses({ listenMetrics }: ResolvedOptions, known?
   const { path, ...tcp } = first;
   if (known === undefined) return [{ ...tcp, host: path === undefined ? first.host : '127.0.0.1', port: 0 }];
   return [parseClientUrl(known, 'listenMetricsUrls')];
+}
+
+function checkChoice(name: 'logLevel' | 'logFormat', value: string | undefined, choices: readonly string[]): void {
+  if (value === undefined || value === null || choices.includes(value)) return;
+  throw invalidOption(`${nameOf(name)} must be one of ${choices.join(', ')}, not ${value}`);
 }

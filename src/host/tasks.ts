@@ -39,7 +39,8 @@ export async function runTask<Name extends keyof Tasks>(name: Name, task: Tasks[
   pool ??= taskPool(threadsMax, idleMs);
   const transferList = 'port' in task ? [task.port] : [];
   const outcome: TaskOutcome<Tasks[Name][1]> = await (await pool).run(task, { name, transferList });
-  if ('problem' in outcome) throw new StartError('KVORUM_SNAPSHOT_FAILED', outcome.problem);
+  const code = name === 'issueCertificates' ? 'KVORUM_INVALID_CERTIFICATE' : 'KVORUM_SNAPSHOT_FAILED';
+  if ('problem' in outcome) throw new StartError(code, outcome.problem);
   return outcome.value;
 }
 

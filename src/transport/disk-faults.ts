@@ -14,7 +14,7 @@ export interface DiskFaults {
   readonly full: boolean;
 }
 
-export const NO_DISK_FAULTS: DiskFaults = { delayMs: 0, failNextSync: false, full: false };
+const NO_DISK_FAULTS: DiskFaults = { delayMs: 0, failNextSync: false, full: false };
 
 const DELAY_MS = 0;
 const FAIL_NEXT_SYNC = 1;

@@ -35,7 +35,7 @@ import { type Log, openLog } from '../logger.js';
 import { type CallContext, serverContext } from '../member/call.js';
 import { type HandleCallbacks, MemberHandle } from '../member/handle.js';
 import type { MemberPort } from '../member/port.js';
-import { type SavedSnapshot, saveSnapshot } from '../member/snapshots.js';
+import { type SavedSnapshot, SnapshotFailure, saveSnapshot } from '../member/snapshots.js';
 import { MemberThreads } from '../member/thread.js';
 import { describeValue } from '../option-types.js';
 import { type BackupSettings, type ResolvedOptions, resolveOptions, unusedTlsWarnings } from '../options.js';
@@ -493,7 +493,12 @@ export class Cluster {
   async #snapshot(path: string, options: { readonly signal?: AbortSignal }): Promise<SavedSnapshot> {
     const port = this.#preferredPort();
     await this.#confirmApplied(port, options);
-    return await saveSnapshot(port, path, options.signal);
+    try {
+      return await saveSnapshot(port, path, options.signal);
+    } catch (cause) {
+      if (!(cause instanceof SnapshotFailure)) throw cause;
+      throw new StartError('KVORUM_SNAPSHOT_FAILED', cause.message, { cause });
+    }
   }
 
   /** Resolves when a member has applied everything that was committed before. */

@@ -144,13 +144,21 @@ test('watches are canceled with the revision from which they may go on, that of 
   const client = cluster.client();
   await client.put('k', '1');
   const checkpoint = await cluster.checkpoint();
-  const watches = cluster.members.map(({ endpoint }) => {
-    const remote = connect({ endpoints: [endpoint] });
-    t.after(() => remote.close());
-    return remote.watch('k');
-  });
+  const awayFrom = followerOf(cluster);
+  const watches = cluster.members
+    .filter(member => member !== awayFrom)
+    .map(({ endpoint }) => {
+      const remote = connect({ endpoints: [endpoint] });
+      t.after(() => remote.close());
+      return remote.watch('k');
+    });
   await Promise.all(watches.map(watch => watch.created));
-  const { revision: lost } = await client.put('k', 'of the lost future');
+  const away = cluster
+    .client({ member: awayFrom })
+    .watch('k', { startRevision: checkpoint.revision + 1 })
+    [Symbol.asyncIterator]();
+  await client.put('k', 'of the lost future');
+  assert.equal((await away.next()).value?.kv.value, 'of the lost future');
   const isTold = (error: unknown): boolean =>
     error instanceof CompactedError && error.compactRevision === checkpoint.revision + 1;
   const heard = watches.map(async watch => {
@@ -160,12 +168,11 @@ test('watches are canceled with the revision from which they may go on, that of 
     }, isTold);
     return values;
   });
+  await awayFrom.stop();
   await checkpoint.restore();
   for (const values of await Promise.all(heard)) assert.deepEqual(values, ['of the lost future']);
-  const away = client.watch('k', { startRevision: lost + 1 });
-  await assert.rejects(async () => {
-    for await (const event of away) assert.fail(`there is no ${event.type}`);
-  }, isTold);
+  await awayFrom.start();
+  await assert.rejects(away.next(), isTold);
   const again = client.watch('k', { startRevision: checkpoint.revision + 1 });
   await again.created;
   await client.put('k', 'new');

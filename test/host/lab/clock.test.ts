@@ -10,7 +10,7 @@ import { type TestContext, test } from 'node:test';
 import { connect, type EtcdClient, type Watch } from 'kvorum';
 import { controlPatience } from '../../support/patience.js';
 import { requirePeer, requirePython } from '../../support/peers.js';
-import { followerOf, leaderOf, startFor, until } from '../maintenance/stage.js';
+import { followerOf, leaderOf, startFor } from '../maintenance/stage.js';
 
 /** On a busy machine, too, nobody leads but the first and whom it makes its successor: with another all TTLs begin anew. */
 const steady = { heartbeatIntervalMs: 100, electionTimeoutMs: 5_000 } as const;
@@ -60,12 +60,11 @@ test('ten minutes pass: forgotten leases expire in their order, held ones live',
   // Once nobody holds them they go, too.
   held.release();
   follower.close();
-  await until(async () => {
-    const { expired } = await cluster.advance({ seconds: 60 });
-    return expired.includes(heldElsewhere.id) || !(await client.leases()).includes(heldElsewhere.id);
-  });
+  assert.deepEqual(
+    new Set((await cluster.advance({ seconds: 60 })).expired),
+    new Set([held.id, later, heldElsewhere.id]),
+  );
   assert.deepEqual(await client.leases(), []);
-  assert.ok(later > 0n);
 });
 
 test('a new leader gives a lease its whole TTL again; a lease that is kept alive does not expire', async t => {
@@ -157,12 +156,7 @@ for answer in client.leasestub.LeaseKeepAlive(asks()):
     child.kill('SIGKILL');
     await once(child, 'exit');
   }
-  const expired: bigint[] = [];
-  // Their member hears of it a moment later.
-  await until(async () => {
-    expired.push(...(await cluster.advance({ seconds: 60 })).expired);
-    return expired.length === 2;
-  });
+  const { expired } = await cluster.advance({ seconds: 60 });
   assert.deepEqual(new Set(expired), new Set([first, second]));
   assert.equal((await client.getAll({ prefix: '' })).kvs.length, 0);
 });
@@ -170,10 +164,10 @@ for answer in client.leasestub.LeaseKeepAlive(asks()):
 test('what is no time is refused with a word', async t => {
   const cluster = await startFor(t, { members: 1 });
   for (const seconds of [0, -1, Number.NaN, Number.POSITIVE_INFINITY, '5' as never]) {
-    await assert.rejects(cluster.advance({ seconds }), { name: 'StartError', message: /^seconds must be a number/ });
+    await assert.rejects(cluster.advance({ seconds }), { code: 'KVORUM_INVALID_OPTION' });
   }
   await assert.rejects(cluster.advance({ seconds: 1, minutes: 1 } as never), {
-    message: /^there is no option minutes/,
+    code: 'KVORUM_INVALID_OPTION',
   });
-  assert.deepEqual(await cluster.advance({ seconds: 0.5 }), { expired: [] });
+  assert.deepEqual(await cluster.advance({ seconds: 0.5 }), { expired: [], keptAlive: [] });
 });

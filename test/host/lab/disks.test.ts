@@ -57,7 +57,7 @@ test('a slow disk holds up what waits for it; its faults outlive a restart', asy
 test('what is no fault is refused with a word', async t => {
   const { members } = await startFor(t, { members: 1 });
   const [member] = members;
-  assert.throws(() => member?.disk({ delayMs: -1 }), { name: 'StartError', message: /^delayMs is a whole number/ });
-  assert.throws(() => member?.disk({ full: 1 as never }), { message: /true or false/ });
-  assert.throws(() => member?.disk({ slow: true } as never), { message: /^there is no option slow/ });
+  assert.throws(() => member?.disk({ delayMs: -1 }), { code: 'KVORUM_INVALID_OPTION' });
+  assert.throws(() => member?.disk({ full: 1 as never }), { code: 'KVORUM_INVALID_OPTION' });
+  assert.throws(() => member?.disk({ slow: true } as never), { code: 'KVORUM_INVALID_OPTION' });
 });

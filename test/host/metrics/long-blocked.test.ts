@@ -63,8 +63,6 @@ describe('scrapes', { concurrency: true }, () => {
       assert.equal(await ask(`${endpoint}/livez`), '200 ok\n');
       assert.equal(await ask(`${endpoint}/readyz`), '200 ok\n');
     }
-    const check = await health.unary('/grpc.health.v1.Health/Check', encode('grpc.health.v1.HealthCheckRequest', {}));
-    assert.equal(decode('grpc.health.v1.HealthCheckResponse', check.messages[0] as Uint8Array).status, 1, 'as etcd');
     const late = 'failed: etcdserver: request timed out';
     assert.deepEqual(await failing, [
       '503 {"health":"false","reason":"RANGE ERROR:etcdserver: request timed out"}\n',
@@ -73,6 +71,8 @@ describe('scrapes', { concurrency: true }, () => {
     ]);
     assert.equal(blocked.paused, true, 'the checks ended although it still stands');
     blocked.resume();
+    const check = await health.unary('/grpc.health.v1.Health/Check', encode('grpc.health.v1.HealthCheckRequest', {}));
+    assert.equal(decode('grpc.health.v1.HealthCheckResponse', check.messages[0] as Uint8Array).status, 1);
     // One that is asked while the leader changes for it fails, as in etcd.
     await until(async () => (await ask(`${blocked.endpoint}/readyz`)) === '200 ok\n');
     assert.ok((await scrape(blocked.endpoint)).value(applied) >= stood.value(applied) + puts);

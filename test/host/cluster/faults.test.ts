@@ -1,0 +1,109 @@
+/** Faults start and stop when they are told to. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect } from 'node:http2';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import { type ClusterMember, GrpcCode } from 'kvorum';
+import { Prng } from '../../../src/base/prng.js';
+import { call, clientFor, directoryFor, followerOf, leaderOf, startFor, until } from '../maintenance/stage.js';
+
+/** Longer than any test may take, so a delay that does not end fails the test. */
+const FOREVER_MS = 2 ** 30;
+
+test('heal() and a shorter delay deliver the messages that a link is delaying', async t => {
+  const cluster = await startFor(t);
+  for (const end of [() => cluster.heal(), () => cluster.disturb('m1', 'm2', { delayMsMin: 1 })]) {
+    await cluster.moveLeader('m1');
+    cluster.disturb('m1', 'm2', { delayMsMin: FOREVER_MS });
+    const { revision } = await cluster.client().put('k', 'v');
+    end();
+    assert.equal((await cluster.client({ member: 'm2' }).get('k'))?.modRevision, revision);
+  }
+});
+
+test('adding a member keeps a link cut', async t => {
+  const cluster = await startFor(t, { strictReconfigCheck: false });
+  const follower = followerOf(cluster);
+  for (const other of cluster.members) if (other !== follower) cluster.disturb(other, follower, { cut: true });
+  await cluster.addMember({ learner: true });
+  await cluster.client().put('k', 'v');
+  await assert.rejects(cluster.client({ member: follower }).get('k', { timeoutMs: 500 }), {
+    code: GrpcCode.DeadlineExceeded,
+  });
+});
+
+test('disk({}) ends a sync that is being delayed, before the request times out', async t => {
+  const cluster = await startFor(t, { members: 1 });
+  const [client, member] = [cluster.client(), cluster.member('m1')];
+  member.disk({ delayMs: 60_000 });
+  await assert.rejects(client.put('k', 'slow', { timeoutMs: 100 }), { code: GrpcCode.DeadlineExceeded });
+  member.disk({});
+  await client.put('k', 'fast', { timeoutMs: 50_000 });
+});
+
+test('start() during the restart after a failed sync leaves the member up with an open endpoint', async t => {
+  const cluster = await startFor(t, { dataDir: directoryFor(t) });
+  const member = followerOf(cluster);
+  member.disk({ failNextSync: true });
+  const died = until(() => !member.running);
+  await cluster.client().put('k', 'v');
+  await died;
+  await member.start();
+  await cluster.waitForLeader();
+  await call(await clientFor(t, member), 'Maintenance/Status');
+});
+
+test('of overlapping starts, stops and kills, the last one decides', async t => {
+  const cluster = await startFor(t, { members: 1 });
+  const member = cluster.member('m1');
+  const prng = new Prng(1);
+  const actions = ['start', 'start', 'stop', 'kill'] as const satisfies (keyof ClusterMember)[];
+  for (let round = 0; round < 10; round += 1) {
+    const chosen = Array.from({ length: 3 }, () => actions[prng.nextBelow(actions.length)] ?? 'start');
+    await Promise.all(chosen.map(action => member[action]()));
+    const isUp = chosen.at(-1) === 'start';
+    const responds = await fetch(`${member.endpoint}/version`, { headers: { connection: 'close' } }).then(
+      response => response.ok,
+      () => false,
+    );
+    assert.deepEqual([member.running, responds], [isUp, isUp], chosen.join(', '));
+  }
+  await cluster.close();
+  await assert.rejects(member.start(), { code: 'KVORUM_CLUSTER_CLOSED' });
+});
+
+test('a paused member acknowledges no ping and completes no handshake until it is resumed', async t => {
+  const cluster = await startFor(t);
+  const member = followerOf(cluster);
+  const open = ({ endpoint }: ClusterMember) => {
+    const session = connect(endpoint).on('error', () => {});
+    t.after(() => session.destroy());
+    return session;
+  };
+  const [session, control] = [open(member), open(leaderOf(cluster))];
+  await Promise.all([once(session, 'remoteSettings'), once(control, 'remoteSettings')]);
+  await member.pause();
+  let responses = 0;
+  const waiting = [promisify(session.ping).call(session), once(open(member), 'remoteSettings')];
+  for (const response of waiting) void response.then(() => (responses += 1));
+  // The same thread completes these later round trips meanwhile.
+  await promisify(control.ping).call(control);
+  await (await fetch(`${member.endpoint}/metrics`)).text();
+  await cluster.client().put('k', 'v');
+  assert.equal(responses, 0);
+  member.resume();
+  await Promise.all(waiting);
+});
+
+test('a watch of cluster.client() moves away from a paused leader', async t => {
+  const cluster = await startFor(t);
+  const client = cluster.client();
+  const watch = client.watch('k');
+  await watch.created;
+  await leaderOf(cluster).pause();
+  await cluster.waitForLeader();
+  await client.put('k', 'v');
+  assert.equal((await watch[Symbol.asyncIterator]().next()).value?.kv.value, 'v');
+  watch.cancel();
+});
