@@ -80,7 +80,8 @@ export function getOperation({ values, words }: Arguments): Extract<Operation, {
   return {
     get: rangeOf('get', values, words),
     serializable: consistency === 's',
-    limit: numberOf(values, 'limit'),
+    // As in etcd, a negative limit is none.
+    limit: Math.max(numberOf(values, 'limit'), 0),
     ...(revision > 0 ? { revision } : {}),
     ...(sortBy === undefined ? {} : { sortBy }),
     ...(descending === undefined ? {} : { descending }),

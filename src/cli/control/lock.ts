@@ -32,7 +32,7 @@ export const lockVerb: Verb = {
     const interrupted = new AbortController();
     const interrupt = (): void => interrupted.abort(new ControlError(ExitCode.Error, 'context canceled'));
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, interrupt);
-    const ttlSeconds = numberOf(values, 'ttl') || ttlDefaultSeconds;
+    const ttlSeconds = Math.max(numberOf(values, 'ttl'), 0) || ttlDefaultSeconds;
     const lock = await client.lock(name, { ttlSeconds, signal: interrupted.signal });
     if (program !== undefined) {
       try {

@@ -1,0 +1,174 @@
+/**
+ * Whatever a test does to its cluster, the next test gets one that equals a new cluster.
+ *
+ * A seed is a sequence of operations. Its first two go through all ordered pairs as the seeds ascend; the rest are
+ * random. The fixture is then reset, and its cluster compared with a new one. The seed decides the operations, but not
+ * the timing of the threads.
+ */
+import assert from 'node:assert/strict';
+import { describe, type TestContext, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
+import {
+  type Cluster,
+  type ClusterOptions,
+  type EtcdClient,
+  EtcdError,
+  GrpcCode,
+  KvorumError,
+  startCluster,
+} from 'kvorum';
+import { type Hook, useCluster } from 'kvorum/testing';
+import { Prng } from '../../src/base/prng.js';
+import type { Supervised } from '../../src/host/cluster/supervised.js';
+import { LinkFaults } from '../../src/transport/faults.js';
+import { seeds } from '../support/seeds.js';
+import { type Context, OPERATIONS } from './operations.js';
+
+const OPTIONS: ClusterOptions = {
+  heartbeatIntervalMs: 50,
+  electionTimeoutMs: 500,
+  strictReconfigCheck: false,
+  autoCompactionRetention: '1h',
+  bcryptCost: 4,
+  logLevel: 'silent',
+};
+const NAMES = Object.keys(OPERATIONS);
+const RANDOM_OPERATIONS = 3;
+/** An operation that takes longer, usually for lack of a quorum, is left running, as by a test that has timed out. */
+const OPERATION_MS_MAX = 400;
+/** Sequences mostly wait for elections, so several fixtures run side by side. */
+const FIXTURES_MAX = 6;
+const SEEDED_LEASE = 7n;
+
+async function setup({ client }: { readonly client: EtcdClient }): Promise<void> {
+  await client.leaseGrant({ id: SEEDED_LEASE, ttlSeconds: 1_000_000 });
+  await client.put('seed/plain', 'v');
+  await client.put('seed/leased', 'v', { lease: SEEDED_LEASE });
+  await client.user.add('seeded', 'secret');
+}
+
+/** Everything by which a test could tell two clusters apart. */
+async function observe(cluster: Cluster): Promise<unknown> {
+  const client = cluster.client();
+  const { kvs, revision } = await client.getAll({ prefix: '' });
+  const members = (cluster.members as readonly Supervised[]).map(({ name, running, paused, handle }) => ({
+    name,
+    running,
+    paused,
+    disk: [...new Int32Array(handle.diskFaults.buffer, 0, 3)],
+    links: handle.recipe.peers().map(({ toPeer }) => new LinkFaults(toPeer).get()),
+  }));
+  const state = {
+    kvs: kvs.map(({ key, value, createRevision, modRevision, version, lease }) => [
+      key,
+      value,
+      createRevision,
+      modRevision,
+      version,
+      lease,
+    ]),
+    revision,
+    firstRevision: (await client.getAll({ prefix: '' }, { revision: 1 })).count,
+    leases: await client.leases(),
+    users: await client.user.list(),
+    roles: await client.role.list(),
+    auth: await client.auth.status(),
+    alarms: (await client.status()).errors.filter(error => error.includes('alarm')),
+    listed: (await client.memberList()).map(({ id, name, isLearner }) => [id, name, isLearner]),
+    members,
+    hashes: await cluster.hashes(),
+  };
+  // The cluster also behaves like a new one.
+  const watch = client.watch('probe', { startRevision: revision + 2 });
+  await watch.created;
+  const checkpoint = await cluster.checkpoint();
+  for (const member of cluster.members) await putThrough(cluster.client({ member }));
+  const event = (await watch[Symbol.asyncIterator]().next()).value?.revision;
+  watch.cancel();
+  await checkpoint.restore();
+  await checkpoint.release();
+  return { ...state, event };
+}
+
+/** On a busy machine an election can fail a write. */
+async function putThrough(client: EtcdClient): Promise<void> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      await client.put('probe', 'v');
+      return;
+    } catch (error) {
+      if (attempt === 5 || !(error instanceof EtcdError && error.code === GrpcCode.Unavailable)) throw error;
+    }
+  }
+}
+
+function sequenceOf(seed: number, prng: Prng): string[] {
+  // 11 has no factor in common with the number of pairs, so consecutive seeds reach all pairs in a mixed order.
+  const pair = (seed * 11) % NAMES.length ** 2;
+  const random = Array.from({ length: RANDOM_OPERATIONS }, () => prng.nextBelow(NAMES.length));
+  return [pair % NAMES.length, Math.floor(pair / NAMES.length), ...random].map(at => NAMES[at] as string);
+}
+
+/** Applies a sequence. An operation may fail, but only with a coded error; other errors are added to `unexpected`. */
+async function apply(
+  names: readonly string[],
+  shared: Omit<Context, 'background'>,
+  unexpected: unknown[],
+): Promise<void> {
+  const settle = (work: Promise<unknown>): Promise<unknown> =>
+    work.catch(error => {
+      const isCoded =
+        error instanceof EtcdError || (error instanceof KvorumError && error.code !== 'KVORUM_START_FAILED');
+      if (!isCoded) unexpected.push(error);
+    });
+  const context: Context = { ...shared, background: work => void settle(work) };
+  for (const name of names) {
+    const work = (async () => await OPERATIONS[name]?.(context))();
+    await Promise.race([settle(work), delay(OPERATION_MS_MAX)]);
+  }
+}
+
+async function runSeeds(t: TestContext, own: readonly number[], expected: unknown): Promise<void> {
+  const hooks = new Map<string, Hook>();
+  const register = (name: string) => (hook: Hook) => void hooks.set(name, hook);
+  const run = (name: string) => hooks.get(name)?.call(undefined);
+  const [before, beforeEach, afterEach, after] = [
+    register('before'),
+    register('beforeEach'),
+    register('afterEach'),
+    register('after'),
+  ];
+  const etcd = useCluster({ ...OPTIONS, setup, hooks: { before, beforeEach, afterEach, after } });
+  await run('before');
+  t.after(() => run('after'));
+  await run('beforeEach');
+  const unexpected: unknown[] = [];
+  for (const seed of own) {
+    const prng = new Prng(seed);
+    const names = sequenceOf(seed, prng);
+    const label = `SEEDS=${seed}: ${names.join(', ')}`;
+    await apply(names, { cluster: etcd.cluster, client: etcd.client, prng, checkpoints: [] }, unexpected);
+    await run('afterEach');
+    await run('beforeEach');
+    const actual = await observe(etcd.cluster).catch(cause => assert.fail(new Error(label, { cause })));
+    assert.deepEqual({ label, actual, unexpected }, { label, actual: expected, unexpected: [] });
+  }
+}
+
+test('the sequences of consecutive seeds begin with every ordered pair of operations', () => {
+  const count = NAMES.length ** 2;
+  const pairs = Array.from({ length: count }, (_, seed) => sequenceOf(seed, new Prng(seed)).slice(0, 2).join());
+  assert.equal(new Set(pairs).size, count);
+});
+
+describe('after any sequence of operations, a reset fixture equals a new cluster', { concurrency: true }, async () => {
+  const fresh = await startCluster(OPTIONS);
+  await setup({ client: fresh.client() });
+  const expected = await observe(fresh).finally(() => fresh.close());
+  const all = seeds(8, 700);
+  const count = Math.min(FIXTURES_MAX, Math.ceil(all.length / 10));
+  for (let fixture = 0; fixture < count; fixture += 1) {
+    const own = all.filter((_, at) => at % count === fixture);
+    test(`fixture ${fixture + 1}: ${own.length} sequences`, t => runSeeds(t, own, expected));
+  }
+});
