@@ -42,7 +42,7 @@ test('the leader is removed while it leads: another leads, and it is gone', t =>
     assert.equal(leader.running, false);
     assert.equal(cluster.members.includes(leader), false);
     assert.notEqual(leaderOf(cluster), leader);
-    await assert.rejects(leader.start(), /was removed/);
+    await assert.rejects(leader.start(), { code: 'KVORUM_MEMBER_REMOVED' });
     await progress(load, 300);
   }));
 

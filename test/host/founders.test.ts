@@ -55,7 +55,7 @@ test('a taken further address is told, and the first one is free again', async c
   const [taken] = other.endpoints as [string];
   const free = taken.replace(/\d+$/, port => String(Number(port) - 1));
   const founders = [{ ...defaultMember, listenClientUrls: [free, taken] }];
-  await assert.rejects(startCluster({ founders }), /is in use/);
+  await assert.rejects(startCluster({ founders }), { code: 'KVORUM_ADDRESS_IN_USE' });
   await start(context, { founders: [{ ...defaultMember, listenClientUrls: [free] }] });
 });
 

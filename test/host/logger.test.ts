@@ -59,8 +59,8 @@ test('console: a line a person reads, without colours in a file; several targets
 test('outputs that cannot be are refused with one line', () => {
   const open = (...outputs: string[]) => openLog({ level: 'info', format: 'json', outputs });
   assert.throws(() => open('default', 'stdout'), /multi logoutput for "default" is not supported yet/);
-  assert.throws(() => open('systemd/journal'), /systemd\/journal is not supported/);
-  assert.throws(() => open(join(base, 'no', 'such', 'log')), /^StartError: cannot open the log output .*: ENOENT$/);
+  assert.throws(() => open('systemd/journal'), { code: 'KVORUM_INVALID_OPTION' });
+  assert.throws(() => open(join(base, 'no', 'such', 'log')), { code: 'KVORUM_FILE_ACCESS' });
 });
 
 test('a full disk costs log records, nothing else', { skip: !existsSync('/dev/full') }, () => {

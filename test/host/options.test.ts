@@ -9,6 +9,7 @@ function refusal(options: ClusterOptions): string {
     resolveOptions(options);
   } catch (error) {
     assert.ok(error instanceof StartError);
+    assert.equal(error.code, 'KVORUM_INVALID_OPTION');
     assert.ok(!error.message.includes('\n'), 'one line');
     return error.message;
   }
@@ -101,7 +102,7 @@ test('unknown options are refused, with a suggestion', () => {
   assert.equal(misspelt({ member: 1 }), 'there is no option member; did you mean members?');
   assert.equal(misspelt({ 'data-dir': 'x' }), 'there is no option data-dir; did you mean dataDir?');
   assert.equal(misspelt({ tls: { certfile: 'x' } }), 'there is no option tls.certfile; did you mean certFile?');
-  assert.match(misspelt({ qqq: 1 }), /^there is no option qqq; there are members, dataDir, /);
+  assert.match(misspelt({ qqq: 1 }), /^there is no option qqq; there are members, /);
   assert.equal(resolveOptions({ member: undefined } as ClusterOptions).members, 3);
 });
 

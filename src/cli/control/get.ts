@@ -77,20 +77,22 @@ export function getOperation({ values, words }: Arguments): Extract<Operation, {
   const descending = chosen(orders, values.order, 'order');
   const sortBy = chosen(targets, values['sort-by'], 'target');
   const revision = numberOf(values, 'rev');
+  // etcdctl accepts negative numbers, which the client rejects. No key has revision 1, so that bound excludes all, too.
+  const atLeastZero = (flag: string): number => Math.max(numberOf(values, flag), 0);
+  const upperBound = (flag: string): number => (numberOf(values, flag) < 0 ? 1 : numberOf(values, flag));
   return {
     get: rangeOf('get', values, words),
     serializable: consistency === 's',
-    // As in etcd, a negative limit is none.
-    limit: Math.max(numberOf(values, 'limit'), 0),
+    limit: atLeastZero('limit'),
     ...(revision > 0 ? { revision } : {}),
     ...(sortBy === undefined ? {} : { sortBy }),
     ...(descending === undefined ? {} : { descending }),
     keysOnly: values['keys-only'] === true,
     countOnly: values['count-only'] === true,
-    minCreateRevision: numberOf(values, 'min-create-rev'),
-    maxCreateRevision: numberOf(values, 'max-create-rev'),
-    minModRevision: numberOf(values, 'min-mod-rev'),
-    maxModRevision: numberOf(values, 'max-mod-rev'),
+    minCreateRevision: atLeastZero('min-create-rev'),
+    maxCreateRevision: upperBound('max-create-rev'),
+    minModRevision: atLeastZero('min-mod-rev'),
+    maxModRevision: upperBound('max-mod-rev'),
   };
 }
 

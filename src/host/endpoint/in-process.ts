@@ -79,20 +79,22 @@ export function inProcessClient(port: () => MemberPort, settings: InProcessSetti
   return createClient(untilClosed(readingAgain(channel, clock), isClosed, rejectClosed));
 }
 
-/** After this many calls, a closed client is taken to be used by a retry loop that will never stop. */
-const CLOSED_CALLS_MAX = 1_000;
-const CLOSED_RETRY_MS = 100;
+/** After this many calls, a closed client rejects in a later round of the event loop. */
+const IMMEDIATE_REJECTIONS_MAX = 100;
+/** After this many, the calls are taken to come from a retry loop that will never stop. */
+const PROMPT_REJECTIONS_MAX = 20_000;
+const SLOW_REJECTION_MS = 100;
 
 /**
- * Returns a function that rejects a call of a closed client. It does so in a later round of the event loop: a retry loop
- * that a test has left behind would otherwise block the thread. Such a loop is then slowed down, and no longer keeps the
- * process alive.
+ * Returns a function that rejects a call of a closed client. A retry loop that a test has left behind must neither block
+ * the thread nor keep the process alive, so the rejections become slower.
  */
 function closedRejections(clock: Clock): () => Promise<never> {
   let calls = 0;
   return async () => {
     calls += 1;
-    await (calls > CLOSED_CALLS_MAX ? sleep(clock, CLOSED_RETRY_MS, { ref: false }) : nextRound(clock));
+    if (calls > PROMPT_REJECTIONS_MAX) await sleep(clock, SLOW_REJECTION_MS, { ref: false });
+    else if (calls > IMMEDIATE_REJECTIONS_MAX) await nextRound(clock);
     throw new ClosedError();
   };
 }

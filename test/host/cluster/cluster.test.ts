@@ -144,9 +144,9 @@ test('a start that cannot work leaves nothing running', async () => {
   writeFileSync(join(base, 'file'), '');
   await assert.rejects(startCluster({ dataDir: join(base, 'file') }), StartError);
   const cluster = await start({ members: 1, dataDir: join(base, 'data') });
-  await assert.rejects(startCluster({ members: 1, dataDir: join(base, 'data') }), /in use by process/);
+  await assert.rejects(startCluster({ members: 1, dataDir: join(base, 'data') }), { code: 'KVORUM_DATA_DIR_IN_USE' });
   const port = Number(new URL(cluster.endpoints[0] as string).port);
-  await assert.rejects(startCluster({ ports: [0, 0, port] }), /is in use/);
+  await assert.rejects(startCluster({ ports: [0, 0, port] }), { code: 'KVORUM_ADDRESS_IN_USE' });
   await cluster.client().put('still', 'fine');
 });
 

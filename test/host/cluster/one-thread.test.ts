@@ -70,5 +70,5 @@ test('a member that dies of its disk, or cannot start, takes no other with it', 
 });
 
 test('another choice of threads is refused with a word', async () => {
-  await assert.rejects(startCluster({ threads: 1 as never }), { message: 'threads is each or one, not 1' });
+  await assert.rejects(startCluster({ threads: 1 as never }), { code: 'KVORUM_INVALID_OPTION' });
 });

@@ -123,11 +123,11 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
 
     assert.throws(() => cluster.disturb(leader, leader, {}), StartError);
     assert.throws(() => cluster.disturb(leader, follower, { drop: 10 } as object), /did you mean dropPermille\?$/);
-    assert.throws(() => cluster.disturb(leader, follower, { dropPermille: 1.5 }), /dropPermille is a whole number/);
-    assert.throws(() => cluster.disturb(leader, follower, { delayMsMin: 2, delayMsMax: 1 }), /whole milliseconds/);
-    assert.throws(() => cluster.partition([leader], [leader]), /one group/);
+    assert.throws(() => cluster.disturb(leader, follower, { dropPermille: 1.5 }), { code: 'KVORUM_INVALID_OPTION' });
+    assert.throws(() => cluster.disturb(leader, follower, { delayMsMin: 2, delayMsMax: 1 }), { code: 'KVORUM_INVALID_OPTION' });
+    assert.throws(() => cluster.partition([leader], [leader]), { code: 'KVORUM_INVALID_ARGUMENT' });
     const { members: strangers } = await startFor(t, { members: 1 });
-    assert.throws(() => cluster.partition(strangers), /not a member of this cluster/);
+    assert.throws(() => cluster.partition(strangers), { code: 'KVORUM_UNKNOWN_MEMBER' });
   });
 
   test('a paused member waits, the others go on; resumed it has everything', async t => {
@@ -175,7 +175,7 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
     await follower.pause();
     await follower.kill();
     assert.deepEqual([follower.paused, follower.running], [false, false]);
-    await assert.rejects(follower.pause(), /not running/);
+    await assert.rejects(follower.pause(), { code: 'KVORUM_MEMBER_NOT_RUNNING' });
     await follower.start();
     await follower.pause();
     await follower.stop();

@@ -36,7 +36,7 @@ test('a second host is refused while the first lives', () => {
   const directory = DataDirectory.open(base, { ephemeral: false });
   assert.throws(
     () => DataDirectory.open(base, { ephemeral: false }),
-    (error: Error) => error instanceof StartError && error.message.includes(`in use by process ${process.pid}`),
+    (error: Error) => error instanceof StartError && error.code === 'KVORUM_DATA_DIR_IN_USE' && error.message.includes(`in use by process ${process.pid}`),
   );
   directory.close();
   DataDirectory.open(base, { ephemeral: false }).close();
@@ -55,9 +55,9 @@ test('the lock of a dead process is taken over, that of a reused process id too'
 test('a newer format and a damaged description are refused with the reason', () => {
   writeFileSync(join(base, 'cluster.json'), JSON.stringify({ formatVersion: 99 }));
   const directory = DataDirectory.open(base, { ephemeral: false });
-  assert.throws(() => directory.describe(), /newer kvorum/);
+  assert.throws(() => directory.describe(), { code: 'KVORUM_DATA_DIR_MISMATCH' });
   writeFileSync(join(base, 'cluster.json'), '{');
-  assert.throws(() => directory.describe(), /not readable as a cluster description/);
+  assert.throws(() => directory.describe(), { code: 'KVORUM_DATA_DIR_CORRUPT' });
   directory.close();
 });
 

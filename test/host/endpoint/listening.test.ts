@@ -103,9 +103,9 @@ function urls(): void {
   }
   assert.equal(urlOf(parseClientUrl('unix:/run/a%20b')), 'unix:///run/a b');
   for (const none of ['unix:', 'unix://', 'unix:etcd.sock', 'unixx:///a', 'http:///run/a']) {
-    assert.throws(() => parseClientUrl(none), /is not a client URL; write http:/, none);
+    assert.throws(() => parseClientUrl(none), { code: 'KVORUM_INVALID_OPTION' }, none);
   }
-  assert.throws(() => parseClientUrl(`unix:///${'a'.repeat(200)}`), /is too long for a unix socket/);
+  assert.throws(() => parseClientUrl(`unix:///${'a'.repeat(200)}`), { code: 'KVORUM_INVALID_OPTION' });
 }
 
 async function everyInterface(): Promise<void> {

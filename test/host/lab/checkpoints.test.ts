@@ -94,7 +94,7 @@ test('one in another: restoring the outer one ends the inner one, which says so;
   await outer.restore();
   assert.equal((await client.get('k'))?.value, 'outer');
   const isGone = (error: unknown): boolean =>
-    error instanceof StartError && /this checkpoint is gone/.test(error.message);
+    error instanceof StartError && error.code === 'KVORUM_CHECKPOINT_RELEASED';
   await assert.rejects(inner.restore(), isGone);
   await outer.release();
   await assert.rejects(outer.restore(), isGone);

@@ -208,7 +208,7 @@ test('files that cannot be restored are refused with one line, and no data direc
   await assert.rejects(restoreSnapshot(options), /foreign\.db: bucket key.*its key is not a revision/);
   await assert.rejects(restoreSnapshot({ ...options, file: base }), /is not a file/);
   writeFileSync(dataDir, 'a file');
-  await assert.rejects(restoreSnapshot({ ...options, file: whole }), /not empty or could not be read/);
+  await assert.rejects(restoreSnapshot({ ...options, file: whole }), { code: 'KVORUM_DATA_DIR_MISMATCH' });
 });
 
 test('a start from a snapshot that finds its port in use leaves nothing, and can be tried again', async () => {

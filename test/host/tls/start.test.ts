@@ -113,14 +113,14 @@ test('what a start with TLS is refused for, in one line each', async t => {
   }
   const { certFile: oldCert, keyFile: oldKey } = of.expiredServer;
   const expired = openTls({ certFile: oldCert, keyFile: oldKey }, [], directory, silent);
-  await assert.rejects(expired, { name: 'StartError', message: /^certFile: .* has expired on .*; renew it$/ });
+  await assert.rejects(expired, { code: 'KVORUM_INVALID_CERTIFICATE' });
   await openTls({ ...pair, trustedCaFile: ca.certFile, clientCrlFile: crlFile }, [], directory, silent);
 });
 
 test('a cluster that is refused leaves no directory in use', async t => {
   const dataDir = join(await place(t), 'data');
   const tls = { certFile: join(dataDir, 'none'), keyFile: join(dataDir, 'none') };
-  await assert.rejects(startCluster({ members: 1, dataDir, tls }), /no such file or directory/);
+  await assert.rejects(startCluster({ members: 1, dataDir, tls }), { code: 'KVORUM_FILE_ACCESS' });
   await using cluster = await startCluster({ members: 1, dataDir, tls: true });
   assert.match(cluster.endpoints[0] ?? '', /^https:/);
 });
