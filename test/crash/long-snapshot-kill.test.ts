@@ -93,7 +93,9 @@ test('a restore that is killed at any step leaves no cluster or a whole one, and
       assert.ok(!existsSync(`${dir}.restoring`), step);
     }
     await checkRestored(dir);
-    await assert.rejects(restoreSnapshot({ file, dataDir: dir, members, token: 'etcd-cluster' }), { code: 'KVORUM_DATA_DIR_MISMATCH' });
+    await assert.rejects(restoreSnapshot({ file, dataDir: dir, members, token: 'etcd-cluster' }), {
+      code: 'KVORUM_DATA_DIR_MISMATCH',
+    });
   }
   assert.ok(killedEarly >= 5, `only ${killedEarly} restores were killed before they were done`);
 });

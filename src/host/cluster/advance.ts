@@ -5,7 +5,7 @@
  * Invariant: whether a lease is kept alive depends on everything that its client did before the call, even if that was
  * still on a socket.
  */
-import { sleep } from '../../runtime/clock.js';
+import { nextRound, sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { ClockOffset } from '../../transport/clock-offset.js';
 import type { HostAuth } from '../auth/host-auth.js';
@@ -94,7 +94,10 @@ export class ClusterClock {
     const interruptedMs = Math.max(...this.#members.map(({ handle }) => handle.port.interruptedMs));
     const reconnectMs = interruptedMs + RECONNECT_MS - realClock.nowMs();
     if (reconnectMs > 0) await sleep(realClock, reconnectMs);
-    const roundTrips = Promise.all(connected.map(member => member.roundTrip()));
+    // A client in this process may close a stream or its socket only in the next round of the event loop.
+    await nextRound(realClock);
+    // The first ack can overtake frames that the client had queued.
+    const roundTrips = Promise.all(connected.map(member => member.roundTrip().then(() => member.roundTrip())));
     await Promise.race([roundTrips, sleep(realClock, ROUND_TRIP_MS_MAX, { ref: false })]);
   }
 

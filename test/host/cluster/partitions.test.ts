@@ -124,7 +124,9 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
     assert.throws(() => cluster.disturb(leader, leader, {}), StartError);
     assert.throws(() => cluster.disturb(leader, follower, { drop: 10 } as object), /did you mean dropPermille\?$/);
     assert.throws(() => cluster.disturb(leader, follower, { dropPermille: 1.5 }), { code: 'KVORUM_INVALID_OPTION' });
-    assert.throws(() => cluster.disturb(leader, follower, { delayMsMin: 2, delayMsMax: 1 }), { code: 'KVORUM_INVALID_OPTION' });
+    assert.throws(() => cluster.disturb(leader, follower, { delayMsMin: 2, delayMsMax: 1 }), {
+      code: 'KVORUM_INVALID_OPTION',
+    });
     assert.throws(() => cluster.partition([leader], [leader]), { code: 'KVORUM_INVALID_ARGUMENT' });
     const { members: strangers } = await startFor(t, { members: 1 });
     assert.throws(() => cluster.partition(strangers), { code: 'KVORUM_UNKNOWN_MEMBER' });

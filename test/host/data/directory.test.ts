@@ -36,7 +36,10 @@ test('a second host is refused while the first lives', () => {
   const directory = DataDirectory.open(base, { ephemeral: false });
   assert.throws(
     () => DataDirectory.open(base, { ephemeral: false }),
-    (error: Error) => error instanceof StartError && error.code === 'KVORUM_DATA_DIR_IN_USE' && error.message.includes(`in use by process ${process.pid}`),
+    (error: Error) =>
+      error instanceof StartError &&
+      error.code === 'KVORUM_DATA_DIR_IN_USE' &&
+      error.message.includes(`in use by process ${process.pid}`),
   );
   directory.close();
   DataDirectory.open(base, { ephemeral: false }).close();
