@@ -4,59 +4,11 @@
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { type TestContext, test } from 'node:test';
-import { installPackage } from '../support/installed-package.js';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
 import { packageRoot } from '../support/package-root.js';
-import { packageName, requirePackage, requireRecentNode } from '../support/peers.js';
-import { ownDirectory } from '../support/server-process.js';
-
-/** A runner of npm's: its package and its program there. */
-type Runner = readonly [name: string, program: string];
-
-interface Project {
-  readonly directory: string;
-  /** Runs the project's files with a Node program; resolves when that has ended by itself. */
-  run(...args: readonly string[]): Promise<{ readonly code: number; readonly output: string }>;
-}
-
-/** A new project with kvorum, a runner and these files. Undefined after the test has been skipped. */
-async function projectOf(
-  t: TestContext,
-  type: 'module' | 'commonjs',
-  runner: Runner | undefined,
-  files: Readonly<Record<string, string>>,
-): Promise<Project | undefined> {
-  const node = runner?.[0] === 'vitest@5' ? requireRecentNode(t) : process.execPath;
-  if (node === undefined) return undefined;
-  const path = runner === undefined ? undefined : await requirePackage(t, ...runner);
-  if (runner !== undefined && path === undefined) return undefined;
-  const { path: directory, remove } = await ownDirectory('kvorum-runner-');
-  t.after(remove);
-  await installPackage(directory, type, ['@types/node']);
-  if (runner !== undefined && path !== undefined) {
-    const [name, program] = [packageName(runner[0]), runner[1]];
-    // Beside kvorum, too: there package managers put what it names as a peer.
-    for (const folder of ['node_modules', 'node_modules/.store/node_modules']) {
-      const place = join(directory, folder, name);
-      await mkdir(dirname(place), { recursive: true });
-      await symlink(path.slice(0, -program.length - 1), place);
-    }
-  }
-  for (const [name, text] of Object.entries(files)) await writeFile(join(directory, name), text);
-  const { NODE_TEST_CONTEXT: _, ...env }: NodeJS.ProcessEnv = { ...process.env, NO_COLOR: '1' };
-  return {
-    directory,
-    run: (...args) =>
-      new Promise(resolve => {
-        const program = path === undefined ? [] : [path];
-        execFile(node, [...program, ...args], { cwd: directory, env }, (error, stdout, stderr) => {
-          resolve({ code: error === null ? 0 : Number(error.code), output: stdout + stderr });
-        });
-      }),
-  };
-}
+import { assertPasses, concurrentTests, EXPECT_KEYS, projectOf, SETUP } from './runner-project.js';
 
 /** Two tests that would disturb each other: the first leaves what it has written. */
 const dirtyThenClean = (client: string, context: string): string => `
@@ -167,12 +119,6 @@ test('the types fit: strict, with the declarations checked', async t => {
   assert.equal(output, '');
 });
 
-const SETUP = "({ client }) => client.put('seed', '1')";
-const EXPECT_KEYS = `async function expectKeys(client, expected) {
-  const keys = (await client.getAll({ prefix: '' })).kvs.map(({ key }) => key).join();
-  if (keys !== expected) throw new Error('expected ' + expected + ', found ' + keys);
-}`;
-
 /** Two suites with four tests, which see the seed data and the data of their own suite's hook only. */
 const siblingSuites = (describe: string, beforeAll: string, client: string, context = ''): string => `
   for (const name of ['x', 'y']) ${describe}(name, () => {
@@ -182,22 +128,6 @@ const siblingSuites = (describe: string, beforeAll: string, client: string, cont
       await ${client}.put('left', '1');
     });
   });`;
-
-/** Two tests that have both written before either one reads. */
-const concurrentTests = (context: string): string => `
-  const waiting = [];
-  for (const name of ['x', 'y']) test.concurrent(name, async (${context}) => {
-    await client.put(name, '1');
-    await new Promise(resolve => waiting.push(resolve) === 2 && waiting.forEach(release => release()));
-    await expectKeys(client, 'seed,' + name);
-  });`;
-
-async function assertPasses(project: Project | undefined, args: readonly string[], summary: RegExp): Promise<void> {
-  if (project === undefined) return;
-  const { code, output } = await project.run(...args);
-  assert.equal(code, 0, output);
-  assert.match(output, summary);
-}
 
 for (const spec of ['vitest@3', 'vitest@4', 'vitest@5']) {
   test(`${spec}: seed data, test.extend, concurrent tests and the hooks of nested suites`, async t => {

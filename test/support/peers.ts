@@ -40,17 +40,22 @@ export function requirePython(t: TestContext): string | undefined {
 
 /**
  * A program of an npm package that this project does not install for everybody: fetched once into a cache below
- * node_modules. Its path, or undefined after the test has been skipped. Throws in CI.
+ * node_modules, next to the packages `companions`. Its path, or undefined after the test has been skipped. Throws in CI.
  */
-export async function requirePackage(t: TestContext, spec: string, program: string): Promise<string | undefined> {
+export async function requirePackage(
+  t: TestContext,
+  spec: string,
+  program: string,
+  companions: readonly string[] = [],
+): Promise<string | undefined> {
   const name = packageName(spec);
-  const cache = join(packageRoot, 'node_modules', '.cache', 'peers', spec);
+  const cache = join(packageRoot, 'node_modules', '.cache', 'peers', [spec, ...companions].join('+'));
   const path = join(cache, 'node_modules', name, program);
   if (existsSync(path)) return path;
   try {
     mkdirSync(cache, { recursive: true });
     const flags = ['--no-save', '--ignore-scripts', '--no-audit', '--no-fund'];
-    await promisify(execFile)('npm', ['install', '--prefix', cache, ...flags, spec]);
+    await promisify(execFile)('npm', ['install', '--prefix', cache, ...flags, spec, ...companions]);
     return path;
   } catch (error) {
     return goWithout(t, `npm could not fetch ${name}: ${(error as Error).message}`);

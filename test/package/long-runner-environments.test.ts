@@ -1,0 +1,121 @@
+/** The fixtures and `connect()` under fake timers, in DOM environments, and in each of vitest's ways to run a file. */
+import assert from 'node:assert/strict';
+import { readdir } from 'node:fs/promises';
+import { test } from 'node:test';
+import { assertPasses, EXPECT_KEYS, projectOf, SETUP } from './runner-project.js';
+
+const OPTIONS = `{ members: 1, setup: ${SETUP} }`;
+
+/**
+ * Three tests that use both clients, a restart, leases and the reset. `check` is a statement that throws unless the
+ * environment under test is active. The tests need `connect`, and `etcd` or the parameter `context`.
+ */
+const clientTests = (check: string, context = ''): string => `${EXPECT_KEYS}
+  async function exercise(client) {
+    ${check};
+    await expectKeys(client, 'seed');
+    const watch = client.watch('left');
+    await watch.created;
+    await client.put('left', Uint8Array.of(49));
+    for await (const { kv } of watch) {
+      if (kv.value !== '1') throw new Error('unexpected value ' + kv.value);
+      break;
+    }
+    const held = await client.lock('held');
+    const timeout = await client.lock('held', { timeoutMs: 50 }).catch(error => error);
+    if (timeout.code !== 4) throw new Error('unexpected result ' + timeout);
+    await held.unlock();
+  }
+  const valuesOf = ${context === '' ? '() => etcd' : 'values => values'};
+  test('in-process client', (${context}) => exercise(valuesOf(${context}).client));
+  test('connect()', async (${context}) => {
+    const remote = connect({ endpoints: valuesOf(${context}).endpoints });
+    await exercise(remote).finally(() => remote.close());
+  });
+  test('restart and advance', async (${context}) => {
+    const values = valuesOf(${context});
+    const member = await values.cluster.waitForLeader();
+    await member.kill();
+    await member.start();
+    const { id } = await values.client.leaseGrant({ ttlSeconds: 600 });
+    const { expired } = await values.cluster.advance({ seconds: 601 });
+    if (!expired.includes(id)) throw new Error('the lease did not expire');
+    await member.kill();
+  });`;
+
+const REQUIRE_FAKE_TIMERS = "if (setTimeout.clock === undefined) throw new Error('the timers are real')";
+const REQUIRE_DOM = "document.createElement('p')";
+
+const vitestFile = (check: string, beforeImport = '', afterImport = ''): string => `
+  import { vi } from 'vitest';
+  ${beforeImport};
+  const { connect } = await import('kvorum');
+  const { createTest } = await import('kvorum/testing/vitest');
+  ${afterImport};
+  const test = createTest(${OPTIONS});
+  ${clientTests(check, '{ cluster, client, endpoints }')}`;
+
+const VITEST = ['vitest@4', 'vitest.mjs', ['jsdom@26', 'happy-dom@21']] as const;
+const VITEST_FILES = {
+  'fake-before.test.js': vitestFile(REQUIRE_FAKE_TIMERS, 'vi.useFakeTimers()'),
+  'fake-after.test.js': vitestFile(REQUIRE_FAKE_TIMERS, '', 'vi.useFakeTimers()'),
+  'jsdom.test.js': `// @vitest-environment jsdom${vitestFile(REQUIRE_DOM)}`,
+  'happy-dom.test.js': `// @vitest-environment happy-dom${vitestFile(REQUIRE_DOM)}`,
+  'concurrent.test.js': `import { test } from 'vitest'; import { useCluster } from 'kvorum/testing'; ${EXPECT_KEYS}
+    const etcd = useCluster(${OPTIONS}), waiting = [];
+    for (const name of ['x', 'y']) test.concurrent(name, async () => {
+      await etcd.client.put(name, '1');
+      await new Promise(resolve => waiting.push(resolve) === 2 && waiting.forEach(release => release()));
+      await expectKeys(etcd.client, 'seed,' + name);
+    });`,
+};
+
+for (const flag of ['--pool=forks', '--pool=vmThreads', '--no-isolate']) {
+  test(`vitest ${flag}: fake timers, jsdom, happy-dom and concurrent tests with useCluster`, async t => {
+    const project = await projectOf(t, 'module', VITEST, VITEST_FILES);
+    await assertPasses(project, ['run', flag, '--maxWorkers=1', '--testTimeout=120000'], /Tests +14 passed/);
+  });
+}
+
+test('jest: fake timers and jsdom as the base environment; no data directory is left', async t => {
+  const file = (check: string, beforeImport = '', afterImport = ''): string => `
+    ${beforeImport};
+    const { connect } = require('kvorum'), etcd = globalThis;
+    ${afterImport};
+    ${clientTests(check)}`;
+  const project = await projectOf(t, 'commonjs', ['jest@30', 'bin/jest.js', ['jest-environment-jsdom@30']], {
+    'jest.config.json': JSON.stringify({
+      testEnvironment: 'kvorum/testing/jest-environment',
+      testEnvironmentOptions: { members: 1, setup: './seed.js' },
+      transform: {},
+    }),
+    'seed.js': `module.exports = ${SETUP};`,
+    'fake-before.test.js': file(REQUIRE_FAKE_TIMERS, 'jest.useFakeTimers()'),
+    'fake-after.test.js': file(REQUIRE_FAKE_TIMERS, '', 'jest.useFakeTimers()'),
+    'jsdom.test.js': `/** @jest-environment-options {"baseEnvironment": "jsdom"} */${file(REQUIRE_DOM)}`,
+  });
+  if (project === undefined) return;
+  for (const flag of ['--runInBand', '--maxWorkers=2']) {
+    // With cached durations below a second, jest would not start workers.
+    await assertPasses(project, ['--ci', '--no-cache', flag, '--testTimeout=120000'], /Tests: +9 passed, 9 total/);
+    const left: string[] = (await readdir(project.temporary)).filter(name => name.startsWith('kvorum'));
+    assert.deepEqual(left, [], flag);
+  }
+});
+
+test("mocha: sinon's fake timers, installed before and after the import", async t => {
+  const file = (beforeImport: string, afterImport: string): string => `
+    import sinon from 'sinon';
+    ${beforeImport};
+    const { connect } = await import('kvorum');
+    const { useCluster } = await import('kvorum/testing');
+    ${afterImport};
+    const test = it, etcd = useCluster(${OPTIONS});
+    after(() => sinon.restore());
+    ${clientTests(REQUIRE_FAKE_TIMERS)}`;
+  const project = await projectOf(t, 'module', ['mocha@12', 'bin/mocha.js', ['sinon@21']], {
+    'before.js': file('sinon.useFakeTimers()', ''),
+    'after.js': file('', 'sinon.useFakeTimers()'),
+  });
+  for (const name of ['before.js', 'after.js']) await assertPasses(project, [name, '--timeout=120000'], /3 passing/);
+});

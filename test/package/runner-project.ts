@@ -1,0 +1,90 @@
+/** Temporary projects with the packed package and a test runner, and source text that their test files share. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { mkdir, symlink, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import type { TestContext } from 'node:test';
+import { installPackage } from '../support/installed-package.js';
+import { packageName, requirePackage, requireRecentNode } from '../support/peers.js';
+import { ownDirectory } from '../support/server-process.js';
+
+/** A test runner: its package specifier, the path of its program there, and other packages that it loads. */
+type Runner = readonly [name: string, program: string, companions?: readonly string[]];
+
+interface Project {
+  readonly directory: string;
+  /** The temporary directory of the project's processes. */
+  readonly temporary: string;
+  /** Runs the project's files with a Node program; resolves when that has ended by itself. */
+  run(...args: readonly string[]): Promise<{ readonly code: number; readonly output: string }>;
+}
+
+/** A new project with kvorum, a runner and these files. Undefined after the test has been skipped. */
+export async function projectOf(
+  t: TestContext,
+  type: 'module' | 'commonjs',
+  runner: Runner | undefined,
+  files: Readonly<Record<string, string>>,
+): Promise<Project | undefined> {
+  const node = runner?.[0] === 'vitest@5' ? requireRecentNode(t) : process.execPath;
+  if (node === undefined) return undefined;
+  const path = runner === undefined ? undefined : await requirePackage(t, ...runner);
+  if (runner !== undefined && path === undefined) return undefined;
+  const { path: directory, remove } = await ownDirectory('kvorum-runner-');
+  t.after(remove);
+  await installPackage(directory, type, ['@types/node']);
+  if (runner !== undefined && path !== undefined) {
+    const [spec, program, companions = []] = runner;
+    const modules = path.slice(0, -join(packageName(spec), program).length);
+    // Beside kvorum, too: there package managers put what it names as a peer.
+    for (const folder of ['node_modules', 'node_modules/.store/node_modules']) {
+      for (const name of [spec, ...companions].map(packageName)) {
+        const link = join(directory, folder, name);
+        await mkdir(dirname(link), { recursive: true });
+        await symlink(join(modules, name), link);
+      }
+    }
+  }
+  for (const [name, text] of Object.entries(files)) await writeFile(join(directory, name), text);
+  const temporary = join(directory, 'tmp');
+  await mkdir(temporary);
+  const { NODE_TEST_CONTEXT: _, ...inherited } = process.env;
+  const env = { ...inherited, NO_COLOR: '1', TMPDIR: temporary };
+  return {
+    directory,
+    temporary,
+    run: (...args) =>
+      new Promise(resolve => {
+        const program = path === undefined ? [] : [path];
+        execFile(node, [...program, ...args], { cwd: directory, env }, (error, stdout, stderr) => {
+          resolve({ code: error === null ? 0 : Number(error.code), output: stdout + stderr });
+        });
+      }),
+  };
+}
+
+export const SETUP = "({ client }) => client.put('seed', '1')";
+export const EXPECT_KEYS = `async function expectKeys(client, expected) {
+  const keys = (await client.getAll({ prefix: '' })).kvs.map(({ key }) => key).join();
+  if (keys !== expected) throw new Error('expected ' + expected + ', found ' + keys);
+}`;
+
+/** Two tests that have both written before either one reads. */
+export const concurrentTests = (context: string): string => `
+  const waiting = [];
+  for (const name of ['x', 'y']) test.concurrent(name, async (${context}) => {
+    await client.put(name, '1');
+    await new Promise(resolve => waiting.push(resolve) === 2 && waiting.forEach(release => release()));
+    await expectKeys(client, 'seed,' + name);
+  });`;
+
+export async function assertPasses(
+  project: Project | undefined,
+  args: readonly string[],
+  summary: RegExp,
+): Promise<void> {
+  if (project === undefined) return;
+  const { code, output } = await project.run(...args);
+  assert.equal(code, 0, output);
+  assert.match(output, summary);
+}
