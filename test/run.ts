@@ -33,6 +33,7 @@ const longest = [
     'docs/long-go',
   ],
   ...['package/long-npm-install', 'crash/long-power-cuts', 'crash/long-defragmentations', 'interop/random-programs'],
+  'testing/random-pairs',
 ];
 /** Tests of clusters wait for much of their time. */
 const filesAtOnce = Math.min(16, 4 * availableParallelism());

@@ -23,6 +23,7 @@ import { campaign, type Place, prefixOf, proclaim, type QueueClient, readOwner, 
 import { type Bytes, toBytes } from './ranges.js';
 import { KeyValue, type ResponseHeader } from './results.js';
 import { Scope } from './scope.js';
+import type { Watch } from './watch.js';
 
 export type CampaignOptions = HoldOptions;
 
@@ -128,6 +129,7 @@ export async function* observeLeader(
   // The revision to look for a leader at; 0: now.
   let atRevision = 0;
   for (;;) {
+    let watch: Watch | undefined;
     try {
       const { header, kv } = await readOwner(client.channel, name, signal, atRevision);
       const fromRevision = atRevision === 0 ? Number(header.revision) : atRevision;
@@ -135,12 +137,14 @@ export async function* observeLeader(
         kv === undefined
           ? await firstLeader(client, name, fromRevision, signal)
           : { header: headerOf(header), kv: keyValueOf(kv) };
+      const startRevision = Math.max(fromRevision, leader.kv.modRevision) + 1;
+      // Created before the reader gets control, so that the watch is canceled if the reader restores a checkpoint.
+      watch = client.watch(leader.kv.keyBytes, { startRevision, signal });
+      await watch.created;
       // After a compaction, the leader that is read again may have been reported already. Its revision alone does not
       // tell, because revisions repeat after a checkpoint is restored.
       if (kv === undefined || !isSameWrite(leader.kv, reported)) yield leader;
       reported = leader.kv;
-      const startRevision = Math.max(fromRevision, reported.modRevision) + 1;
-      const watch = client.watch(leader.kv.keyBytes, { startRevision, signal });
       reign: for await (const { header, events } of watch.batches()) {
         for (const { type, kv, revision } of events) {
           if (type === 'delete') {
@@ -154,6 +158,8 @@ export async function* observeLeader(
     } catch (error) {
       if (!(error instanceof EtcdError && error.code === GrpcCode.OutOfRange)) throw error;
       atRevision = 0;
+    } finally {
+      watch?.cancel();
     }
   }
 }

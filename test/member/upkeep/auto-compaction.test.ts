@@ -126,11 +126,11 @@ test('a member that was held up catches up with one compaction', () => {
   assert.equal(stage.run(5).length, 1);
 });
 
-test('periodic: a jump of the clock compacts to the revision of one retention period before its end', () => {
+test('periodic: a jump of the clock compacts to the last sample that is older than the retention period', () => {
   const settings = { mode: 'periodic', retention: 30 * MINUTE_MS } as const;
   for (const [minutes, revision] of [
     [5, undefined],
-    [22, 13],
+    [22, 10],
     [365 * 24 * 60, 21],
   ] as const) {
     const stage = new Stage(settings);
