@@ -83,6 +83,7 @@ test('jest: fake timers and jsdom as the base environment; no data directory is 
     const { connect } = require('kvorum'), etcd = globalThis;
     ${afterImport};
     ${clientTests(check)}`;
+  const jsdom = { baseEnvironment: 'jsdom', baseOptions: { url: 'http://localhost:81/' } };
   const project = await projectOf(t, 'commonjs', ['jest@30', 'bin/jest.js', ['jest-environment-jsdom@30']], {
     'jest.config.json': JSON.stringify({
       testEnvironment: 'kvorum/testing/jest-environment',
@@ -92,7 +93,7 @@ test('jest: fake timers and jsdom as the base environment; no data directory is 
     'seed.js': `module.exports = ${SETUP};`,
     'fake-before.test.js': file(REQUIRE_FAKE_TIMERS, 'jest.useFakeTimers()'),
     'fake-after.test.js': file(REQUIRE_FAKE_TIMERS, '', 'jest.useFakeTimers()'),
-    'jsdom.test.js': `/** @jest-environment-options {"baseEnvironment": "jsdom"} */${file(REQUIRE_DOM)}`,
+    'jsdom.test.js': `/** @jest-environment-options ${JSON.stringify(jsdom)} */${file("expect(location.port).toBe('81')")}`,
   });
   if (project === undefined) return;
   for (const flag of ['--runInBand', '--maxWorkers=2']) {
@@ -118,4 +119,36 @@ test("mocha: sinon's fake timers, installed before and after the import", async 
     'after.js': file('', 'sinon.useFakeTimers()'),
   });
   for (const name of ['before.js', 'after.js']) await assertPasses(project, [name, '--timeout=120000'], /3 passing/);
+});
+
+test('vitest 3: useCluster rejects concurrent tests', async t => {
+  const project = await projectOf(t, 'module', ['vitest@3', 'vitest.mjs'], {
+    'a.test.js': VITEST_FILES['concurrent.test.js'],
+  });
+  if (project === undefined) return;
+  const { code, output } = await project.run('run');
+  assert.equal(code, 1, output);
+  assert.match(output, /does not support concurrent tests/);
+});
+
+test('jest 29: useCluster inside a describe block rejects concurrent tests', async t => {
+  const project = await projectOf(t, 'commonjs', ['jest@29', 'bin/jest.js'], {
+    'a.test.js': `describe('suite', () => {
+      require('kvorum/testing').useCluster({ members: 1 });
+      test.concurrent('concurrent', async () => {});
+    });`,
+  });
+  if (project === undefined) return;
+  const { code, output } = await project.run('--ci', '--transform={}');
+  assert.equal(code, 1, output);
+  assert.match(output, /call useCluster\(\) at the top level/);
+});
+
+test('jest: useCluster works without the environment, also under fake timers', async t => {
+  const project = await projectOf(t, 'commonjs', ['jest@30', 'bin/jest.js'], {
+    'a.test.js': `jest.useFakeTimers();
+      const { connect } = require('kvorum'), etcd = require('kvorum/testing').useCluster(${OPTIONS});
+      ${clientTests(REQUIRE_FAKE_TIMERS)}`,
+  });
+  await assertPasses(project, ['--ci', '--transform={}', '--testTimeout=120000'], /Tests: +3 passed, 3 total/);
 });
