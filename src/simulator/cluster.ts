@@ -219,6 +219,14 @@ export class SimulatedCluster {
     }
   }
 
+  /** Delivers the messages in transit on every link whose delay is above `delayMs`. */
+  endDelaysAbove(delayMs: number): void {
+    for (const link of this.#links.values()) {
+      const faults = new LinkFaults(link);
+      if (faults.get().delayMsMax > delayMs) faults.endDelays();
+    }
+  }
+
   /** Runs until `done` says so; false when `untilMs` has come before. */
   run(untilMs: number, done: () => boolean): boolean {
     while (!done()) if (!this.#step(untilMs)) return false;

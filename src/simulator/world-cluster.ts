@@ -126,6 +126,7 @@ export class WorldCluster {
     const names = resolved.map(group => `[${group.map(({ identity }) => identity.name).join(', ')}]`);
     this.#log.record(`the network was partitioned: ${names.join(' ')}`);
     const groupOf = this.#cluster.members.map(member => resolved.findIndex(group => group.includes(member)));
+    this.#cluster.endDelaysAbove(0);
     this.#cluster.disturb((from, to) => ({ cut: groupOf[from] !== groupOf[to] }));
   }
 
@@ -141,14 +142,16 @@ export class WorldCluster {
     checkOptions(faults, Object.keys(NO_FAULTS), usage);
     const resolved = resolveLinkFaults(faults);
     this.#log.record(`link faults were set: ${JSON.stringify(faults)}`);
+    this.#cluster.endDelaysAbove(resolved.delayMsMax);
     this.#cluster.disturb(() => resolved);
   }
 
-  /** Ends the partition and all link faults. */
+  /** Ends the partition and all link faults. Messages that are being delayed are delivered at once. */
   heal(): void;
   heal(unexpected?: unknown): void {
     checkNoArgument('heal()', unexpected, 'it heals all links');
     this.#log.record('the network healed');
+    this.#cluster.endDelaysAbove(0);
     this.#cluster.disturb(() => ({}));
   }
 

@@ -201,3 +201,12 @@ test('a call that is pending at the end of a run never settles, and a later call
   await simulate(CALM, ({ sleep }) => sleep(10_000));
   assert.equal(hasSettled, false);
 });
+
+test('heal() delivers the messages that the links are delaying', async () => {
+  await simulate(CALM, async ({ client, cluster, sleep }) => {
+    cluster.disturb({ delayMsMin: 600_000 });
+    await sleep(300);
+    cluster.heal();
+    await client().put('k', 'v', { timeoutMs: 5_000 });
+  });
+});
