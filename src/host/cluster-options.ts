@@ -1,3 +1,9 @@
+/**
+ * The options of a cluster with their types, and the command-line flag of each.
+ *
+ * Each part of the host takes its options from here and checks them; options.ts combines the results. If an option is
+ * missing in one of the tables below, the code does not compile.
+ */
 import type { ConnectOptions } from '../client/connect.js';
 
 export const logLevels = ['debug', 'info', 'warn', 'error', 'panic', 'fatal', 'silent'] as const;

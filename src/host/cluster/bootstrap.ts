@@ -1,3 +1,4 @@
+/** The steps of a cluster's start before its members run: initial data, addresses, TLS, and the cluster's identity. */
 import type { Logger } from 'pino';
 import { realClock } from '../../runtime/real-clock.js';
 import type { MemberIdentity } from '../../transport/control.js';

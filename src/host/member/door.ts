@@ -1,6 +1,3 @@
-import type { Timer } from '../../runtime/clock.js';
-import { realClock } from '../../runtime/real-clock.js';
-
 /**
  * Decides whether a member's clients are served.
  *
@@ -10,6 +7,9 @@ import { realClock } from '../../runtime/real-clock.js';
  * serve before it is ready either. An early error would be final for etcd's clients: "no leader" ends a watch, and so
  * does a failed login when a watch reconnects.
  */
+import type { Timer } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
+
 export class Door {
   #opened: Promise<void> | undefined;
   #open: () => void = () => undefined;
