@@ -30,7 +30,7 @@ const mayRun = ({ settings }: Block): boolean => !settings.has('not-run');
 /** Whether it needs no cluster but its own. */
 const standsAlone = (block: Block): boolean =>
   isProgram(block)
-    ? /\b(startCluster|simulate)\(/.test(block.text)
+    ? /\b(startCluster|useCluster|simulate)\(/.test(block.text)
     : block.settings.has('until') && block.settings.get('with') !== 'changes';
 
 test('the code blocks of the documentation run as they are written', {
