@@ -42,6 +42,8 @@ before = act('checkpoint')
 put('lost', '1')
 assert {item['key'] for item in read('keys')['items']} == {'kept', 'lost'}
 act('restore', checkpoint=before['checkpoint'])
+assert act('release')['checkpoint'] == before['checkpoint']
+assert read('state')['checkpoint'] is None
 assert [item['key'] for item in read('keys')['items']] == ['kept']
 assert [each['type'] for each in read('history', key='kept')['revisions']] == ['put']
 

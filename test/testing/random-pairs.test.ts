@@ -165,7 +165,8 @@ describe('after any sequence of operations, a reset fixture equals a new cluster
   const fresh = await startCluster(OPTIONS);
   await setup({ client: fresh.client() });
   const expected = await observe(fresh).finally(() => fresh.close());
-  const all = seeds(8, 1_000);
+  // The long run covers every ordered pair once.
+  const all = seeds(8, NAMES.length ** 2);
   const count = Math.min(FIXTURES_MAX, Math.ceil(all.length / 10));
   for (let fixture = 0; fixture < count; fixture += 1) {
     const own = all.filter((_, at) => at % count === fixture);

@@ -113,11 +113,17 @@ test('a cluster writes whole snapshots of itself', async () => {
     // Of two that are new, one has begun behind the last put.
     const early = saved();
     while (saved().filter(name => !early.includes(name)).length < 2) await delay(20);
+    // A file appears before it is counted, and a slow machine has written ten or more by now.
+    const countSaved = async (): Promise<number> => {
+      const metrics = await (await fetch(`${cluster.endpoints[0]}/metrics`)).text();
+      const [, count] = /^kvorum_backups_total\{cluster="[0-9a-f]+",result="saved"\} (\d+)$/m.exec(metrics) ?? [];
+      return Number(count ?? assert.fail('the metric is missing'));
+    };
+    while ((await countSaved()) < 2) await delay(20);
     const response = await fetch(`${cluster.endpoints[0]}/metrics`);
     assert.match(response.headers.get('content-type') ?? '', /^text\/plain; version=0\.0\.4/);
     const text = await response.text();
     assert.match(text, /^process_resident_memory_bytes \d+$/m);
-    assert.match(text, /^kvorum_backups_total\{cluster="[0-9a-f]+",result="saved"\} [2-9]/m);
     assert.match(text, /^kvorum_backup_last_bytes\{cluster="[0-9a-f]+"\} [1-9]\d+$/m);
   } finally {
     await cluster.close();
