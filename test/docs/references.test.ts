@@ -37,6 +37,9 @@ test('paths and scripts that are named exist', () => {
 
 /** Flags of other programs that the pages show. */
 const othersFlags = new Set([
+  // vitest
+  'pool',
+  'no-isolate',
   ...[
     'prefix',
     'user',
