@@ -138,7 +138,7 @@ const recording = {
 
 /** Declarations that take the place of globals in a bundle. */
 const FIXED_GLOBALS = {
-  // These globals are getters. Nobody replaces them in a member's thread, as fake timers do elsewhere.
+  // These globals are getters. Fake timers cannot replace them in a member's thread.
   'workers/member': 'const { Buffer, performance } = globalThis; ',
   // jsdom lacks them.
   'src/simulator/index': "const { TextDecoder, TextEncoder } = require('node:util'); ",

@@ -145,7 +145,9 @@ export class SimulatedCluster {
     const boot: MemberBoot = {
       ...{ position: member.position, clusterId: 0xc1n, identity: member.identity, directory: member.directory },
       ...{ founding: member.joins ? [] : founders, mayFound: !member.wasFounded, settings: this.settings, session: 1n },
-      ...{ incarnation: member.incarnation, startTimeMs: this.time.clock.wallMs(), seed: this.#seeds.nextUint32() },
+      incarnation: member.incarnation,
+      startTimeMs: this.time.clock.wallMs(),
+      seed: this.#seeds.nextUint32(),
       ...{ doorbell: member.bell, hostDoorbell: this.#hostBell, cells: member.cells.buffer },
       ...{ metrics: member.metrics.buffer, diskFaults: new DiskFaultCells().buffer, fromHost, toHost },
       peers: this.present.filter(other => other !== member).map(other => this.#connection(member, other)),

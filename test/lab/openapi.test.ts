@@ -98,7 +98,11 @@ test('every verb answers as described, also when it refuses', async () => {
   const bodies: Readonly<Partial<Record<keyof typeof verbs, object>>> = {
     ...{ pause: one, resume: one, stop: one, start: one, kill: one, 'move-leader': { member: 'm2' } },
     ...{ cut: link, delay: { ...link, ms: 1 }, drop: { ...link, permille: 1, oneWay: true }, mend: link },
-    ...{ partition: { groups: [['m1']] }, heal: {}, checkpoint: {}, restore: {}, release: {} },
+    partition: { groups: [['m1']] },
+    heal: {},
+    checkpoint: {},
+    restore: {},
+    release: {},
   };
   for (const [name, body] of Object.entries(bodies)) {
     const status = await check('post', `/lab/${name}`, body);

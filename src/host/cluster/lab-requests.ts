@@ -13,6 +13,7 @@ import { askMember, serverContext } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
 import { awaited } from '../process.js';
 import { StartError } from '../start-error.js';
+import { SerialQueue } from './serial-queue.js';
 import type { Supervised } from './supervised.js';
 import type { Topology } from './topology.js';
 
@@ -28,7 +29,7 @@ export class LabRequests {
   readonly topology: Topology;
   readonly #electionTimeoutMs: number;
   readonly #confirmApplied: ConfirmApplied;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #operations = new SerialQueue();
 
   constructor(topology: Topology, electionTimeoutMs: number, confirmApplied: ConfirmApplied) {
     this.topology = topology;
@@ -38,9 +39,7 @@ export class LabRequests {
 
   /** Runs `operation` after all earlier ones. The process stays alive until then. */
   enqueue<Result>(operation: () => Promise<Result>): Promise<Result> {
-    const result = this.#last.then(operation);
-    this.#last = result.catch(() => undefined);
-    return awaited(result);
+    return awaited(this.#operations.run(operation));
   }
 
   /** Runs `attempt` with the leader, and again after an EtcdError. Rejects with StartError at the timeout. */

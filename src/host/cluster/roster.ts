@@ -33,6 +33,7 @@ import { invalidOption, StartError } from '../start-error.js';
 import type { OpenTls } from '../tls/open.js';
 import { checkOptionsArgument, checkTimeout, findMember } from './arguments.js';
 import type { Mesh } from './mesh.js';
+import { SerialQueue } from './serial-queue.js';
 import type { MemberRef, Supervised } from './supervised.js';
 import { whenHealthy } from './when-healthy.js';
 
@@ -102,7 +103,7 @@ export class Roster {
   #listed: readonly Member[] = [];
   #membersIndex: number;
   #work: Promise<void> = Promise.resolve();
-  #adding: Promise<unknown> = Promise.resolve();
+  readonly #additions = new SerialQueue();
   #reservation: Reservation | undefined;
 
   constructor(context: RosterContext, description: Omit<ClusterDescription, 'formatVersion'>) {
@@ -152,9 +153,7 @@ export class Roster {
    */
   async add(options: AddMemberOptions = {}): Promise<Supervised> {
     checkOptionsArgument("addMember({ name: 'm4' })", options, ADD_MEMBER_TYPES);
-    const added = this.#adding.then(() => this.#add(options));
-    this.#adding = added.catch(() => undefined);
-    return await added;
+    return await this.#additions.run(() => this.#add(options));
   }
 
   /** Removes a member from the cluster. Resolves when its thread has ended. Rejects with EtcdError or StartError. */

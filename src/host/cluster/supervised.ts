@@ -26,6 +26,7 @@ import type { OptionTypes } from '../option-types.js';
 import { awaited } from '../process.js';
 import { invalidOption, StartError } from '../start-error.js';
 import { checkNoArgument, checkOptionsArgument } from './arguments.js';
+import { SerialQueue } from './serial-queue.js';
 
 /** The delays before a member that keeps dying is restarted. They double from the first to the last. */
 const restartPauseMs = { first: 100, last: 5_000 } as const;
@@ -110,8 +111,8 @@ export class Supervised implements ClusterMember {
   /** Whether the last request was for the member to be up. */
   #wanted = false;
   #isClosed = false;
-  /** Settles after the last start or stop that was requested. */
-  #transitions: Promise<unknown> = Promise.resolve();
+  /** The starts and stops that were requested. */
+  readonly #transitions = new SerialQueue();
   #deaths = 0;
   #upSinceMs = 0;
   #hasRetired: () => void = () => undefined;
@@ -167,7 +168,7 @@ export class Supervised implements ClusterMember {
   /** The first start, when the cluster starts. The endpoint is already open. */
   boot(): Promise<MemberReport> {
     this.#wanted = true;
-    return this.#enqueue(() => this.#startThread());
+    return this.#transitions.run(() => this.#startThread());
   }
 
   start(): Promise<void> {
@@ -183,7 +184,7 @@ export class Supervised implements ClusterMember {
     }
     this.#wanted = true;
     this.#deaths = 0;
-    await this.#enqueue(() => this.#up());
+    await this.#transitions.run(() => this.#up());
     if (!this.running || this.paused) return;
     // A member usually learns of the leader within a heartbeat. Without a quorum there is none to wait for.
     await Promise.race([this.handle.ready, sleep(realClock, startedReadyMs, { ref: false })]);
@@ -191,7 +192,7 @@ export class Supervised implements ClusterMember {
 
   stop(): Promise<void> {
     this.#wanted = false;
-    const stopped = this.#enqueue(async () => {
+    const stopped = this.#transitions.run(async () => {
       this.handle.port.endStreams();
       await this.#endpoint.suspend(closeGraceMs);
       await this.handle.stop(true);
@@ -204,7 +205,7 @@ export class Supervised implements ClusterMember {
     this.#wanted = false;
     // Not queued, so that it cuts a start or a graceful stop short.
     void this.handle.crash();
-    const killed = this.#enqueue(() => Promise.all([this.handle.crash(), this.#endpoint.suspend(0)]));
+    const killed = this.#transitions.run(() => Promise.all([this.handle.crash(), this.#endpoint.suspend(0)]));
     return awaited(killed.then(() => undefined));
   }
 
@@ -259,7 +260,7 @@ export class Supervised implements ClusterMember {
   async retire(): Promise<void> {
     this.#wanted = false;
     this.#isClosed = true;
-    await Promise.all([this.handle.stop(false), this.#enqueue(() => this.handle.stop(false))]);
+    await Promise.all([this.handle.stop(false), this.#transitions.run(() => this.handle.stop(false))]);
   }
 
   hasRetired(): void {
@@ -281,12 +282,6 @@ export class Supervised implements ClusterMember {
     if (!this.running) return 'down';
     if (this.paused) return 'paused';
     return this.handle.metrics.get(Scalar.isLearner) === 1 ? 'learner' : ROLE_NAMES[this.handle.cells.get(Cell.role)];
-  }
-
-  #enqueue<Result>(transition: () => Promise<Result>): Promise<Result> {
-    const result = this.#transitions.then(transition);
-    this.#transitions = result.catch(() => undefined);
-    return result;
   }
 
   async #startThread(): Promise<MemberReport> {
@@ -319,11 +314,11 @@ export class Supervised implements ClusterMember {
       const pauseMs = Math.min(restartPauseMs.first * 2 ** this.#deaths, restartPauseMs.last);
       this.#deaths += 1;
       this.#logger.error({ err: error, deaths: this.#deaths, pause: `${pauseMs}ms` }, 'member died; restarting it');
-      await this.#enqueue(() => this.#endpoint.suspend(0));
+      await this.#transitions.run(() => this.#endpoint.suspend(0));
       await sleep(realClock, pauseMs, { ref: false });
       if (this.removed) return;
       try {
-        return await this.#enqueue(() => this.#up());
+        return await this.#transitions.run(() => this.#up());
       } catch (failure) {
         error = failure as Error;
       }
