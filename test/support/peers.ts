@@ -5,8 +5,8 @@
  * skips the test and says which program to install.
  */
 import { execFile, execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { packageRoot } from './package-root.js';
@@ -52,13 +52,19 @@ export async function requirePackage(
   const cache = join(packageRoot, 'node_modules', '.cache', 'peers', [spec, ...companions].join('+'));
   const path = join(cache, 'node_modules', name, program);
   if (existsSync(path)) return path;
+  // Test files run in parallel. The rename keeps them from using or overwriting an installation that is in progress.
+  mkdirSync(dirname(cache), { recursive: true });
+  const staging = mkdtempSync(`${cache}.`);
   try {
-    mkdirSync(cache, { recursive: true });
     const flags = ['--no-save', '--ignore-scripts', '--no-audit', '--no-fund'];
-    await promisify(execFile)('npm', ['install', '--prefix', cache, ...flags, spec, ...companions]);
+    await promisify(execFile)('npm', ['install', '--prefix', staging, ...flags, spec, ...companions]);
+    renameSync(staging, cache);
     return path;
   } catch (error) {
-    return goWithout(t, `npm could not fetch ${name}: ${(error as Error).message}`);
+    // Another test file may have completed the same installation first.
+    return existsSync(path) ? path : goWithout(t, `npm could not fetch ${name}: ${(error as Error).message}`);
+  } finally {
+    rmSync(staging, { recursive: true, force: true });
   }
 }
 
