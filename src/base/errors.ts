@@ -42,6 +42,7 @@ export type KvorumErrorCode =
   | 'KVORUM_SIMULATION_FAILED'
   // Commands
   | 'KVORUM_COMMAND_FAILED'
+  | 'KVORUM_FILE_EXISTS'
   // A bug in kvorum
   | 'KVORUM_ASSERTION_FAILED';
 

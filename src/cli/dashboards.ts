@@ -14,7 +14,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { EtcdError, GrpcCode, type Member } from '../client/client.js';
-import { makeDirectories } from '../host/data/directory.js';
+import { makeDirectories } from '../host/data/files.js';
 import { invalidOption, StartError } from '../host/start-error.js';
 import { defaultEndpoints, type Printer, readArgs } from './arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';

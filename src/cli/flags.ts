@@ -13,7 +13,7 @@ import {
   logLevels,
   tlsFlags,
 } from '../host/cluster-options.js';
-import { foundingMembers } from '../host/data/directory.js';
+import { foundingMembers } from '../host/data/description.js';
 import { parseDurationMs } from '../host/duration.js';
 import { isForAll, membersMax } from '../host/options.js';
 import { invalidOption } from '../host/start-error.js';

@@ -3,7 +3,8 @@
  */
 
 import type { ClusterOptions } from '../../host/cluster-options.js';
-import { clusterIn, refuseEtcds } from '../../host/data/directory.js';
+import { clusterIn } from '../../host/data/description.js';
+import { refuseEtcds } from '../../host/data/directory.js';
 import { defaultClientPorts } from '../../host/options.js';
 import { invalidOption } from '../../host/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';

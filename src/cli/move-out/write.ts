@@ -3,7 +3,7 @@
  */
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { makeDirectories } from '../../host/data/directory.js';
+import { makeDirectories } from '../../host/data/files.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
 import type { Printer } from '../arguments.js';
 import type { Server } from '../server.js';

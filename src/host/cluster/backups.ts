@@ -13,7 +13,7 @@ import type { Logger } from 'pino';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { nameOf } from '../cluster-options.js';
-import { makeDirectories } from '../data/directory.js';
+import { makeDirectories } from '../data/files.js';
 import type { SavedSnapshot } from '../member/snapshots.js';
 import { type BackupCounts, backupCountsOf } from '../metrics/backup-counts.js';
 import type { BackupSettings } from '../options.js';

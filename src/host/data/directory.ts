@@ -12,65 +12,15 @@
  * one host may use it at a time, because two would write to the same stores. The directory of an ephemeral cluster is
  * removed with its host (temporary.ts).
  */
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import {
-  currentFolder,
-  decodeStamp,
-  FORMAT_VERSION,
-  STAMP_FILE,
-  type Stamp,
-  type StampFault,
-  stampFault,
-} from '../../base/format.js';
-import { sha1 } from '../../base/sha1.js';
+import { FORMAT_VERSION } from '../../base/format.js';
 import { nameOf } from '../cluster-options.js';
 import { StartError } from '../start-error.js';
+import { type ClusterDescription, folderOf, readDescription, writeDescription } from './description.js';
+import { makeDirectories, reason, syncPath } from './files.js';
 import { DirectoryLock, isLockedElsewhere } from './lock.js';
-import { migrationShortage } from './migration-room.js';
 import { sweepTemporaryDirectories } from './temporary.js';
-
-/** A member that was added after the founding. */
-export interface AddedMember {
-  readonly id: string;
-  readonly name: string;
-  readonly peerUrls: readonly string[];
-  /** The address of its endpoint. */
-  readonly clientUrl: string;
-  /** The additional address for its metrics; undefined if the cluster had no metrics URLs when it was added. */
-  readonly metricsUrl?: string;
-  /** The member has created its store. */
-  readonly complete: boolean;
-}
-
-/** The cluster of a data directory. Ids are lower-case hexadecimal without leading zeros, as etcd prints them. */
-export interface ClusterDescription {
-  /** No member's files have a newer format (base/format.ts). */
-  readonly formatVersion: number;
-  readonly clusterId: string;
-  readonly token: string;
-  readonly members: readonly { readonly id: string; readonly name: string; readonly peerUrls: readonly string[] }[];
-  /** The ids of founding members that were removed. */
-  readonly removed?: readonly string[];
-  readonly added?: readonly AddedMember[];
-  /** The log index up to which membership changes are included. */
-  readonly membersIndex?: number;
-  /** Every member has created its store. If one is missing after that, it was lost and is not created again. */
-  readonly complete: boolean;
-  /** The name of the only member whose store is here. The others have their own directories and processes. */
-  readonly standsFor?: string;
-}
 
 export class DataDirectory {
   readonly #lock: DirectoryLock;
@@ -153,26 +103,7 @@ export class DataDirectory {
    * format.
    */
   describe(): ClusterDescription | undefined {
-    const path = join(this.path, 'cluster.json');
-    if (!existsSync(path)) return undefined;
-    let description: ClusterDescription;
-    try {
-      description = JSON.parse(readFileSync(path, 'utf8')) as ClusterDescription;
-    } catch (error) {
-      throw new StartError(
-        'KVORUM_DATA_DIR_CORRUPT',
-        `${path} is not readable as a cluster description: ${reason(error)}; restore or remove it`,
-      );
-    }
-    if (description.formatVersion > FORMAT_VERSION) {
-      const versions = `format ${description.formatVersion}, this kvorum knows up to ${FORMAT_VERSION}`;
-      throw new StartError(
-        'KVORUM_DATA_DIR_MISMATCH',
-        `data directory ${this.path} was written by a newer kvorum (${versions}); upgrade kvorum`,
-      );
-    }
-    this.#checkMembers(description);
-    return description;
+    return readDescription(this.path);
   }
 
   /**
@@ -185,26 +116,7 @@ export class DataDirectory {
 
   /** Writes the description, durably and atomically: before any founding member is created, and again when all are. */
   record(description: Omit<ClusterDescription, 'formatVersion'>): void {
-    const path = join(this.path, 'cluster.json');
-    const text = `${JSON.stringify({ ...description, formatVersion: FORMAT_VERSION }, undefined, 2)}\n`;
-    writeFileSync(`${path}.new`, text, { mode: 0o600, flush: !this.#isEphemeral });
-    renameSync(`${path}.new`, path);
-    if (!this.#isEphemeral) syncPath(this.path);
-  }
-
-  #checkMembers({ clusterId, members, removed = [], added = [] }: ClusterDescription): void {
-    const older: string[] = [];
-    for (const { id, name } of [...members.filter(member => !removed.includes(member.id)), ...added]) {
-      const expected = { clusterId: fromHex(clusterId), memberId: fromHex(id), formatVersion: FORMAT_VERSION };
-      const directory = this.memberDirectory(name);
-      const found = memberStamp(directory);
-      if (found === undefined) continue;
-      const fault = 'fault' in found ? found : stampFault(expected, found, directory);
-      if (fault !== undefined) throw new StartError('KVORUM_DATA_DIR_MISMATCH', fault.text);
-      if ('formatVersion' in found && found.formatVersion < FORMAT_VERSION) older.push(directory);
-    }
-    const shortage = migrationShortage(this.path, older);
-    if (shortage !== undefined) throw new StartError('KVORUM_NO_SPACE', shortage);
+    writeDescription(this.path, description, !this.#isEphemeral);
   }
 
   /** Removes everything except the lock. */
@@ -240,21 +152,6 @@ export class DataDirectory {
   }
 }
 
-/** How many founding members the cluster in a data directory has; undefined if there is no readable description. */
-export function foundingMembers(path: string): number | undefined {
-  return clusterIn(path)?.members.length;
-}
-
-/** The description of the cluster in a data directory, without opening the directory; undefined likewise. */
-export function clusterIn(path: string): ClusterDescription | undefined {
-  try {
-    const description = JSON.parse(readFileSync(join(path, 'cluster.json'), 'utf8')) as ClusterDescription;
-    return description.members.length > 0 ? description : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
 /**
  * Throws StartError if a directory belongs to a real etcd. The error has the commands that take over the data.
  * `members` is the size of the cluster that is to have them, if it is not the default.
@@ -277,46 +174,4 @@ export function refuseEtcds(path: string, members?: number): void {
 /** Quotes a word for a shell, if necessary. */
 export function inShell(word: string): string {
   return /^[\w./:@%+=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-}
-
-/** The directory of a member: its name, if that can be a directory and is not used for something else here. */
-export function folderOf(name: string): string {
-  const isPlain =
-    /^[\w-][\w.-]{0,63}$/.test(name) && !['lock', 'tls', 'cluster.json', 'cluster.json.new'].includes(name);
-  return isPlain ? name : `member.${Buffer.from(sha1(Buffer.from(name))).toString('hex')}`;
-}
-
-/** The stamp of a member's files; undefined if there are none yet. */
-function memberStamp(directory: string): Stamp | StampFault | undefined {
-  if (!existsSync(directory)) return undefined;
-  const file = join(directory, currentFolder(readdirSync(directory)), STAMP_FILE);
-  if (!existsSync(file)) return undefined;
-  return decodeStamp(readFileSync(file), file);
-}
-
-function fromHex(id: string): bigint {
-  return BigInt(`0x${id}`);
-}
-
-/** Unlike mkdir's own `recursive`, this returns if a parent cannot have directories (/proc). */
-export function makeDirectories(path: string): void {
-  if (existsSync(path)) return;
-  const parent = dirname(path);
-  if (parent !== path) makeDirectories(parent);
-  mkdirSync(path, { mode: 0o700 });
-}
-
-/** Syncs a file or a directory. */
-function syncPath(path: string): void {
-  const descriptor = openSync(path, 'r');
-  try {
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
-}
-
-function reason(error: unknown): string {
-  const { code = String(error) } = error as NodeJS.ErrnoException;
-  return code === 'ENOSPC' ? 'no space left on its disk' : code;
 }

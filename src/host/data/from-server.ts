@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
 import { EtcdError } from '../../client/client.js';
 import { type ConnectOptions, connect } from '../../client/connect.js';
 import { StartError } from '../start-error.js';
-import { makeDirectories } from './directory.js';
+import { makeDirectories } from './files.js';
 
 /** Restores the snapshot of `server`. Rejects with StartError if the server does not provide it, and like `restore`. */
 export async function restoreFromServer(

@@ -5,7 +5,7 @@
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import type { ClusterOptions } from '../cluster-options.js';
-import type { ClusterDescription } from '../data/directory.js';
+import type { ClusterDescription } from '../data/description.js';
 import type { MemberRecord } from '../logger.js';
 
 /** A member's process asks the host to run its member. */

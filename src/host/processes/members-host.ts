@@ -31,7 +31,7 @@ import { realClock } from '../../runtime/real-clock.js';
 import { Cluster } from '../cluster/cluster.js';
 import type { Supervised } from '../cluster/supervised.js';
 import type { Founder } from '../cluster-options.js';
-import { clusterIn, folderOf } from '../data/directory.js';
+import { clusterIn, folderOf } from '../data/description.js';
 import type { MemberRecord } from '../logger.js';
 import { StartError } from '../start-error.js';
 import { Channel, type FromHost, type Join, type Sockets, type ToHost } from './channel.js';

@@ -1,0 +1,27 @@
+/** File system helpers for the data directory. */
+import { closeSync, existsSync, fsyncSync, mkdirSync, openSync } from 'node:fs';
+import { dirname } from 'node:path';
+
+/** Unlike mkdir's own `recursive`, this returns if a parent cannot have directories (/proc). */
+export function makeDirectories(path: string): void {
+  if (existsSync(path)) return;
+  const parent = dirname(path);
+  if (parent !== path) makeDirectories(parent);
+  mkdirSync(path, { mode: 0o700 });
+}
+
+/** Syncs a file or a directory. */
+export function syncPath(path: string): void {
+  const descriptor = openSync(path, 'r');
+  try {
+    fsyncSync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** Returns the cause of a failed file system call, for a message. */
+export function reason(error: unknown): string {
+  const { code = String(error) } = error as NodeJS.ErrnoException;
+  return code === 'ENOSPC' ? 'no space left on its disk' : code;
+}
