@@ -4,7 +4,7 @@
  * On a terminal it prints a short summary for people; otherwise its output is pino's JSON lines on stderr, the last of
  * the start being etcd's own `ready to serve client requests`.
  */
-import { Cluster } from '../host/cluster/cluster.js';
+import { Cluster, type ClusterMember } from '../host/cluster/cluster.js';
 import type { ClusterOptions } from '../host/cluster-options.js';
 import type { MemberThreads } from '../host/member/thread.js';
 import type { LabServer } from '../lab/server.js';
@@ -41,9 +41,11 @@ export async function start(values: FlagValues, options: ClusterOptions, threads
 
 function logReady(cluster: Cluster, warnings: readonly string[], tookMs: number): void {
   for (const warning of warnings) cluster.logger.warn(warning);
+  const damaged = cluster.members.filter(({ damage }) => damage !== undefined).map(({ name }) => name);
   cluster.logger.info(
     {
       members: cluster.members.map(({ name, id, endpoint }) => ({ name, id, endpoint })),
+      ...(damaged.length === 0 ? {} : { damaged }),
       leader: cluster.leader()?.name,
       'data-dir': cluster.dataDir,
       ...(cluster.tls === undefined ? {} : { tls: cluster.tls.files }),
@@ -61,14 +63,20 @@ function summary(
   lab: LabServer | undefined,
 ): string {
   const leader = cluster.leader();
-  const addresses = cluster.endpoints.map(endpoint => endpoint.replace('http://', ''));
+  const intact = cluster.members.filter(({ damage }) => damage === undefined);
+  const addresses = intact.map(({ endpoint }) => endpoint.replace('http://', ''));
+  const stateOf = (member: ClusterMember): string => {
+    if (!intact.includes(member)) return '  down (damaged)';
+    return member === leader ? '  leader' : '';
+  };
+  const degraded = intact.length < cluster.members.length;
   const files = cluster.tls?.files;
   const credentials = files === undefined ? '' : ` --cacert=${files.ca} --cert=${files.cert} --key=${files.key}`;
   return [
-    `kvorum is ready after ${tookMs} ms`,
+    `kvorum is ready after ${tookMs} ms${degraded ? `, with ${intact.length} of ${cluster.members.length} members` : ''}`,
     '',
     ...cluster.members.map(
-      member => `  ${member.name}  ${member.id.padStart(16)}  ${member.endpoint}${member === leader ? '  leader' : ''}`,
+      member => `  ${member.name}  ${member.id.padStart(16)}  ${member.endpoint}${stateOf(member)}`,
     ),
     '',
     `  data      ${cluster.dataDir}${ephemeral ? ' (removed on exit)' : ''}`,

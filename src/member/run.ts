@@ -20,6 +20,7 @@ import { Doorbell } from '../transport/doorbell.js';
 import { StoreGate } from '../transport/store-gate.js';
 import { Loop } from './loop.js';
 import { Member } from './member.js';
+import { classifyFailure, classifyOpenFailure } from './store/damage.js';
 import { faultyDisk } from './store/faulty-disk.js';
 import { lmdbDisk, lmdbDiskUnsynced } from './store/lmdb-disk.js';
 
@@ -58,7 +59,8 @@ export class MemberRun implements MemberControl {
       this.#loop = new Loop(member, new Doorbell(boot.doorbell), boot.settings.heartbeatIntervalMs, this.#sharesThread);
       void this.#live(member, this.#loop).then(this.#end);
       return member.report();
-    } catch (failure) {
+    } catch (error) {
+      const failure = classifyOpenFailure(error);
       this.#end({ isClosed: false, failure });
       throw failure;
     } finally {
@@ -124,7 +126,7 @@ export class MemberRun implements MemberControl {
       return { isClosed: !this.#crashes };
     } catch (failure) {
       member.lastWords();
-      return { isClosed: false, failure };
+      return { isClosed: false, failure: classifyFailure(failure) };
     }
   }
 }

@@ -28,7 +28,7 @@ export async function serve({ options, warnings }: Settings, threads: MemberThre
   stopOnSignals(cluster, forgetNpm, endBy);
   const { logger } = cluster;
   for (const warning of warnings) logger.warn(warning);
-  for (const { name, id, endpoint } of cluster.members) {
+  for (const { name, id, endpoint } of cluster.members.filter(({ damage }) => damage === undefined)) {
     logStarted(logger, name, id, cluster.dataDir);
     // Some harnesses look for `listening for peers on`, of etcd 3.3.
     for (const { peerUrls } of options.founders ?? []) logger.info(`not listening for peers on ${peerUrls.join(', ')}`);

@@ -16,16 +16,16 @@ import { type InspectOptions, inspect } from 'node:util';
 import type { Logger } from 'pino';
 import type { CallOptions } from '../../client/channel.js';
 import { ClosedError, type EtcdClient } from '../../client/client.js';
-import { nextRound, sleep } from '../../runtime/clock.js';
+import { nextRound } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { realClock } from '../../runtime/real-clock.js';
-import type { MemberIdentity, MemberReport } from '../../transport/control.js';
+import type { MemberIdentity } from '../../transport/control.js';
 import { createDoorbell, Doorbell, type DoorbellBuffer } from '../../transport/doorbell.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
 import { type HostAuth, prepareAuth } from '../auth/host-auth.js';
 import { principalOf } from '../auth/principals.js';
-import { type ClusterOptions, nameOf } from '../cluster-options.js';
+import type { ClusterOptions } from '../cluster-options.js';
 import { DataDirectory } from '../data/directory.js';
 import { temporaryPath } from '../data/temporary.js';
 import { exposureWarning } from '../edge.js';
@@ -49,12 +49,14 @@ import { checkNoArgument, checkOptionsArgument, checkTimeout, findMember, invali
 import { Backups, prepareBackups } from './backups.js';
 import { beginWith, type Founding, foundOrReopen, movedWarning, placesOf, tlsFor } from './bootstrap.js';
 import { type Checkpoint, Checkpoints } from './checkpoints.js';
+import { DamageReport } from './damage-report.js';
 import { forkedOptions, forkStores } from './fork.js';
 import { LabRequests } from './lab-requests.js';
 import { Mesh } from './mesh.js';
 import { type Faults, Partitions } from './partitions.js';
 import { ResourceScope } from './resource-scope.js';
 import { type AddMemberOptions, Roster } from './roster.js';
+import { startMembers } from './start-members.js';
 import { type ClusterMember, closeGraceMs, type MemberRef, Supervised } from './supervised.js';
 import { Topology } from './topology.js';
 
@@ -63,9 +65,6 @@ export type { Checkpoint } from './checkpoints.js';
 export type { Faults } from './partitions.js';
 export type { AddMemberOptions } from './roster.js';
 export type { ClusterMember, DiskFaults, MemberRef } from './supervised.js';
-
-/** How long a start waits for a leader and for the published attributes of every member. */
-const readyTimeoutMs = 30_000;
 
 /** Options of {@link Cluster.waitForLeader}. */
 export interface WaitForLeaderOptions {
@@ -108,6 +107,7 @@ export class Cluster {
   readonly #directory: DataDirectory;
   readonly #roster: Roster;
   readonly #supervised: readonly Supervised[];
+  readonly #damage: DamageReport;
   readonly #partitions: Partitions;
   readonly #doorbell: Doorbell;
   readonly #mesh: Mesh;
@@ -131,7 +131,7 @@ export class Cluster {
     const seat = (identity: MemberIdentity, endpoint: Endpoint): Supervised => {
       const clockOffset = this.#clock.offset.buffer;
       const seating = { directory, resolved, founding, mesh, hostDoorbell, clockOffset, logger, roster, threads };
-      return seatMember(seating, identity, endpoint);
+      return seatMember({ ...seating, damage: this.#damage }, identity, endpoint);
     };
     const roster = new Roster(
       { directory, resolved, auth, mesh, logger, tls, client: this.#clientWith(serverContext), seat },
@@ -142,6 +142,7 @@ export class Cluster {
     this.#directory = directory;
     this.#roster = roster;
     this.#supervised = roster.members;
+    this.#damage = new DamageReport(roster, directory);
     this.#mesh = mesh;
     this.#partitions = new Partitions(mesh, roster.members);
     this.#doorbell = new Doorbell(hostDoorbell);
@@ -531,50 +532,11 @@ export class Cluster {
   async #boot(members: readonly Supervised[]): Promise<void> {
     this.#draining = this.#drainLoop();
     try {
-      await this.#openMembers(members);
-      // A member that was removed just before the last stop learns of it now, and is not waited for.
-      const ready = Promise.all(this.#supervised.map(({ handle, retired }) => Promise.race([handle.ready, retired])));
-      const timeout = new AbortController();
-      const late = sleep(realClock, readyTimeoutMs, { signal: timeout.signal }).then(
-        () => 'late',
-        () => 'aborted',
-      );
-      if ((await Promise.race([ready, late])) === 'late') {
-        throw new StartError(
-          'KVORUM_NO_LEADER',
-          `no leader after ${readyTimeoutMs / 1000} s; run with ${nameOf('logLevel')} debug to see why`,
-        );
-      }
-      timeout.abort();
+      await startMembers(members, this.#supervised, this.#damage);
     } catch (error) {
       await this.#stopMembers();
       throw error instanceof StartError ? error : new StartError('KVORUM_START_FAILED', (error as Error).message);
     }
-  }
-
-  /**
-   * Starts the members and lets one of them campaign. In a new cluster all logs are equal, so it is the
-   * member that completes a majority, while the others still start. Otherwise it is the one with the best log, once all
-   * have started.
-   */
-  async #openMembers(members: readonly Supervised[]): Promise<void> {
-    const majority = Math.floor(this.#supervised.length / 2) + 1;
-    let founded = 0;
-    const open = async (member: Supervised): Promise<MemberReport> => {
-      const report = await member.boot();
-      if (report.founded) founded += 1;
-      if (report.founded && founded === majority) member.handle.campaign();
-      return report;
-    };
-    const reports = await Promise.all(members.map(open));
-    if (founded >= majority) return;
-    const best = reports.reduce((a, b, at) => {
-      const other = reports[a] as (typeof reports)[number];
-      if (b.isVoter !== other.isVoter) return b.isVoter ? at : a;
-      const newer = b.lastTerm > other.lastTerm || (b.lastTerm === other.lastTerm && b.lastIndex > other.lastIndex);
-      return newer ? at : a;
-    }, 0);
-    members[best]?.handle.campaign();
   }
 
   /**
@@ -673,6 +635,7 @@ interface Seating {
   readonly clockOffset: SharedArrayBuffer;
   readonly logger: Logger;
   readonly roster: Roster;
+  readonly damage: DamageReport;
   readonly threads: MemberThreads;
 }
 
@@ -702,6 +665,7 @@ function seatMember(seating: Seating, identity: MemberIdentity, endpoint: Endpoi
       for (const { handle } of roster.members) if (handle.position !== position) handle.port.peerGone(position);
     },
     members: (appliedIndex: number, list: Uint8Array) => roster.heard(identity.id, appliedIndex, list),
+    describeDamage: (): string => seating.damage.errorFor(member).message,
   };
   const createHandle = (all: HandleCallbacks) => new MemberHandle(recipe, threads, all);
   const member = new Supervised(identity, endpoint, logger, callbacks, createHandle);

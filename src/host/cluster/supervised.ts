@@ -4,6 +4,7 @@
  *
  *     boot / start ──> up ──stop, kill, close──> down
  *                       \ ──thread dies──> endpoint closed, a growing delay, up again
+ *                       \ ──files are damaged──> endpoint closed, down until the next start
  *
  * Starts and stops may be requested at any moment, also during a restart. They run one at a time, in their order, and
  * the last request decides whether the member stays up.
@@ -16,6 +17,7 @@ import type { Logger } from 'pino';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { Cell, type MemberIdentity, type MemberReport } from '../../transport/control.js';
+import { isDamagedFilesError } from '../../transport/damaged-files.js';
 import type { DiskFaults } from '../../transport/disk-faults.js';
 import { Scalar } from '../../transport/metric-cells.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
@@ -60,14 +62,16 @@ export interface ClusterMember {
   readonly metricsUrl: string | undefined;
   /** Whether the member's thread is running. */
   readonly running: boolean;
+  /** The damage to the member's files that keeps it down, with the file's path; undefined if none was found. */
+  readonly damage: string | undefined;
   /** Stops the member gracefully: its store is committed and its endpoint closed. It stays down until `start`. */
   stop(): Promise<void>;
   /**
    * Starts a stopped, killed or failed member on the same endpoint, and waits up to 2 s until it knows a leader. It may
    * be called at any moment, also while the member is stopping or restarting.
    *
-   * @throws {@link StartError} with `KVORUM_MEMBER_REMOVED`, `KVORUM_CLUSTER_CLOSED`, `KVORUM_ADDRESS_IN_USE` or
-   * `KVORUM_START_FAILED`.
+   * @throws {@link StartError} with `KVORUM_MEMBER_DAMAGED`, `KVORUM_MEMBER_REMOVED`, `KVORUM_CLUSTER_CLOSED`,
+   * `KVORUM_ADDRESS_IN_USE` or `KVORUM_START_FAILED`.
    */
   start(): Promise<void>;
   /** Ends the member at once, as kill -9 would end its process. It stays down until `start`. */
@@ -98,6 +102,12 @@ const DISK_FAULT_TYPES: OptionTypes<DiskFaults> = { delayMs: 'number', failNextS
 /** By the value of Cell.role. */
 const ROLE_NAMES = ['follower', 'pre-candidate', 'candidate', 'leader'];
 
+/** The cluster's callbacks for one member. */
+export interface SupervisorCallbacks extends Pick<HandleCallbacks, 'gone' | 'members'> {
+  /** Returns one line that describes the member's damage and the remedy. */
+  readonly describeDamage: () => string;
+}
+
 export class Supervised implements ClusterMember {
   readonly name: string;
   readonly id: string;
@@ -106,6 +116,8 @@ export class Supervised implements ClusterMember {
   readonly retired: Promise<void>;
   /** The member was removed from the cluster, or is being removed. */
   removed = false;
+  damage: string | undefined;
+  readonly #describeDamage: () => string;
   readonly #endpoint: Endpoint;
   readonly #logger: Logger;
   /** Whether the last request was for the member to be up. */
@@ -113,6 +125,8 @@ export class Supervised implements ClusterMember {
   #isClosed = false;
   /** The starts and stops that were requested. */
   readonly #transitions = new SerialQueue();
+  /** Whether damage is logged when it is found. */
+  #logsDamage = true;
   #deaths = 0;
   #upSinceMs = 0;
   #hasRetired: () => void = () => undefined;
@@ -121,16 +135,17 @@ export class Supervised implements ClusterMember {
     identity: MemberIdentity,
     endpoint: Endpoint,
     logger: Logger,
-    callbacks: Pick<HandleCallbacks, 'gone' | 'members'>,
+    { describeDamage, ...callbacks }: SupervisorCallbacks,
     createHandle: (callbacks: HandleCallbacks) => MemberHandle,
   ) {
     this.name = identity.name;
     this.id = identity.id.toString(16);
     this.#endpoint = endpoint;
+    this.#describeDamage = describeDamage;
     this.#logger = logger.child({ member: identity.name, 'local-member-id': identity.id.toString(16) });
     this.handle = createHandle({
       ...callbacks,
-      died: error => void this.#restart(error),
+      died: error => void (isDamagedFilesError(error) ? this.#stayDown(error) : this.#restart(error)),
       log: payload => logMemberRecord(this.#logger, payload),
     });
     this.retired = new Promise(resolve => {
@@ -165,8 +180,17 @@ export class Supervised implements ClusterMember {
     return this.handle.cells.get(Cell.term);
   }
 
-  /** The first start, when the cluster starts. The endpoint is already open. */
-  boot(): Promise<MemberReport> {
+  /** Does not log damage until the returned function is called. The remedy depends on the other members' starts. */
+  deferDamageLog(): () => void {
+    this.#logsDamage = false;
+    return () => {
+      this.#logsDamage = true;
+      this.#logDamage();
+    };
+  }
+
+  /** The first start, when the endpoint is already open. Resolves with undefined if the member's files are damaged. */
+  boot(): Promise<MemberReport | undefined> {
     this.#wanted = true;
     return this.#transitions.run(() => this.#startThread());
   }
@@ -185,9 +209,11 @@ export class Supervised implements ClusterMember {
     this.#wanted = true;
     this.#deaths = 0;
     await this.#transitions.run(() => this.#up());
-    if (!this.running || this.paused) return;
     // A member usually learns of the leader within a heartbeat. Without a quorum there is none to wait for.
-    await Promise.race([this.handle.ready, sleep(realClock, startedReadyMs, { ref: false })]);
+    if (this.running && !this.paused) {
+      await Promise.race([this.handle.ready, this.handle.exited, sleep(realClock, startedReadyMs, { ref: false })]);
+    }
+    if (this.damage !== undefined) throw new StartError('KVORUM_MEMBER_DAMAGED', this.#describeDamage());
   }
 
   stop(): Promise<void> {
@@ -279,15 +305,38 @@ export class Supervised implements ClusterMember {
   /** The member's Raft role, or why it has none. */
   get role(): string | undefined {
     if (this.removed) return 'removed';
-    if (!this.running) return 'down';
+    if (!this.running) return this.damage === undefined ? 'down' : 'damaged';
     if (this.paused) return 'paused';
     return this.handle.metrics.get(Scalar.isLearner) === 1 ? 'learner' : ROLE_NAMES[this.handle.cells.get(Cell.role)];
   }
 
-  async #startThread(): Promise<MemberReport> {
-    const report = await this.handle.start();
-    this.#upSinceMs = realClock.nowMs();
-    return report;
+  async #startThread(): Promise<MemberReport | undefined> {
+    try {
+      const report = await this.handle.start();
+      this.damage = undefined;
+      this.#upSinceMs = realClock.nowMs();
+      return report;
+    } catch (error) {
+      if (!isDamagedFilesError(error)) throw error;
+      this.#setDamage(error);
+      await this.#endpoint.suspend(0);
+      return undefined;
+    }
+  }
+
+  /** The running member has found damage. A restart would find it again. */
+  async #stayDown(error: Error): Promise<void> {
+    this.#setDamage(error);
+    await this.#transitions.run(() => this.#endpoint.suspend(0));
+  }
+
+  #setDamage({ message }: Error): void {
+    this.damage = message;
+    if (this.#logsDamage) this.#logDamage();
+  }
+
+  #logDamage(): void {
+    if (this.damage !== undefined) this.#logger.error(this.#describeDamage());
   }
 
   /** Starts the thread and opens the endpoint, as far as that is still wanted and not done. */

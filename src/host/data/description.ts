@@ -1,15 +1,7 @@
 /** `cluster.json`, which describes the cluster of a data directory, and the check that the members' files match it. */
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import {
-  currentFolder,
-  decodeStamp,
-  FORMAT_VERSION,
-  STAMP_FILE,
-  type Stamp,
-  type StampFault,
-  stampFault,
-} from '../../base/format.js';
+import { currentFolder, decodeStamp, FORMAT_VERSION, STAMP_FILE, type Stamp, stampFault } from '../../base/format.js';
 import { sha1 } from '../../base/sha1.js';
 import { StartError } from '../start-error.js';
 import { reason, syncPath } from './files.js';
@@ -90,9 +82,10 @@ function checkMembers(dataDir: string, { clusterId, members, removed = [], added
     const directory = join(dataDir, folderOf(name));
     const found = memberStamp(directory);
     if (found === undefined) continue;
-    const fault = 'fault' in found ? found : stampFault(expected, found, directory);
-    if (fault !== undefined) throw new StartError('KVORUM_DATA_DIR_MISMATCH', fault.text);
-    if ('formatVersion' in found && found.formatVersion < FORMAT_VERSION) older.push(directory);
+    const fault = stampFault(expected, found, directory);
+    // Any other fault only keeps this member down; the member reports it.
+    if (fault?.fault === 'format') throw new StartError('KVORUM_DATA_DIR_MISMATCH', fault.text);
+    if (fault === undefined && found.formatVersion < FORMAT_VERSION) older.push(directory);
   }
   const shortage = migrationShortage(dataDir, older);
   if (shortage !== undefined) throw new StartError('KVORUM_NO_SPACE', shortage);
@@ -120,12 +113,15 @@ export function folderOf(name: string): string {
   return isPlain ? name : `member.${Buffer.from(sha1(Buffer.from(name))).toString('hex')}`;
 }
 
-/** The stamp of a member's files; undefined if there are none yet. */
-function memberStamp(directory: string): Stamp | StampFault | undefined {
-  if (!existsSync(directory)) return undefined;
-  const file = join(directory, currentFolder(readdirSync(directory)), STAMP_FILE);
-  if (!existsSync(file)) return undefined;
-  return decodeStamp(readFileSync(file), file);
+/** The stamp of a member's files; undefined if it is missing or damaged. */
+function memberStamp(directory: string): Stamp | undefined {
+  try {
+    const file = join(directory, currentFolder(readdirSync(directory)), STAMP_FILE);
+    const stamp = decodeStamp(readFileSync(file), file);
+    return 'fault' in stamp ? undefined : stamp;
+  } catch {
+    return undefined;
+  }
 }
 
 function fromHex(id: string): bigint {

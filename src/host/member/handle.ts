@@ -108,6 +108,11 @@ export class MemberHandle {
     return this.#ready;
   }
 
+  /** Resolves when the thread of the last start has ended. */
+  get exited(): Promise<void> {
+    return this.#exited;
+  }
+
   /** The metric cells of the last start. */
   get metrics(): MetricCells {
     return this.#metrics;

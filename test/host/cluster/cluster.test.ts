@@ -174,7 +174,9 @@ test('a member whose directory is lost does not start empty under its old id', a
   await cluster.client().put('k', 'v');
   await cluster.close();
   rmSync(join(dataDir, 'm2'), { recursive: true });
-  await assert.rejects(startCluster({ dataDir, logLevel: 'silent' }), /the data of member m2 is gone from/);
+  const again = await start({ dataDir });
+  assert.equal(again.member('m2').running, false);
+  await assert.rejects(again.member('m2').start(), { code: 'KVORUM_MEMBER_DAMAGED' });
 });
 
 test('a closed cluster ends its clients’ watches, leases and waiting locks, and refuses what comes after', async () => {

@@ -68,19 +68,20 @@ test('a data directory of the first release opens whole, and stays one', async (
   assert.equal(JSON.parse(readFileSync(join(directory, 'cluster.json'), 'utf8')).formatVersion, 1);
 });
 
-test('what one member cannot read keeps every member from being written to', async () => {
-  const refusals: [change: Partial<Stamp>, text: RegExp][] = [
-    [{ formatVersion: 2 }, /m3 was written in format 2, newer than format 1 of this version: use the version that/],
-    [{ memberId: 5n }, /m3 belongs to member 5, not to member 628170c800dbcee/],
-  ];
-  for (const [change, text] of refusals) {
-    const former = readFileSync(join(directory, 'm3', 'stamp'));
-    restamp('m3', change);
-    const before = everything();
-    await assert.rejects(startCluster({ members: 3, dataDir: directory }), text);
-    assert.deepEqual(everything(), before);
-    writeFileSync(join(directory, 'm3', 'stamp'), former);
-  }
+test('a newer format in one member rejects the start before any member is written to', async () => {
+  restamp('m3', { formatVersion: 2 });
+  const before = everything();
+  await assert.rejects(startCluster({ members: 3, dataDir: directory }), {
+    code: 'KVORUM_DATA_DIR_MISMATCH',
+    message: /m3 was written in format 2, newer than format 1 of this version: use the version that/,
+  });
+  assert.deepEqual(everything(), before);
+});
+
+test('the stamp of another member keeps only that member down', async () => {
+  restamp('m3', { memberId: 5n });
+  await using cluster = await startCluster({ members: 3, dataDir: directory, logLevel: 'silent' });
+  assert.match(cluster.member('m3').damage ?? '', /m3 belongs to member 5, not to member 628170c800dbcee/);
 });
 
 test('before older files are migrated, the directory refuses releases that only know the older format', () => {

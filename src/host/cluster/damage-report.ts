@@ -1,0 +1,50 @@
+/** Describes members that are down because their files are damaged, with the command that recovers them. */
+import { type DataDirectory, inShell } from '../data/directory.js';
+import { StartError } from '../start-error.js';
+import type { Roster } from './roster.js';
+import type { Supervised } from './supervised.js';
+
+export class DamageReport {
+  readonly #roster: Roster;
+  readonly #directory: DataDirectory;
+
+  constructor(roster: Roster, directory: DataDirectory) {
+    this.#roster = roster;
+    this.#directory = directory;
+  }
+
+  /** Whether so many voters are damaged that the others cannot form a quorum. */
+  get isQuorumLost(): boolean {
+    const { members, voterIds, description } = this.#roster;
+    // Until a member has sent its member table, an added member that is damaged is assumed to be a learner.
+    const mayVote = ({ id, damage }: Supervised) =>
+      voterIds.length > 0
+        ? voterIds.includes(id)
+        : damage === undefined || description.members.some(initial => initial.id === id);
+    const voters = members.filter(mayVote);
+    return 2 * voters.filter(({ damage }) => damage !== undefined).length >= Math.max(1, voters.length);
+  }
+
+  /** Returns the error for a damaged member: one line with its name, the file and the remedy. */
+  errorFor(member: Supervised): StartError {
+    if (this.isQuorumLost) return this.noQuorumError();
+    const command = `kvorum member replace ${inShell(member.name)} --data-dir ${inShell(this.#directory.path)}`;
+    return new StartError(
+      'KVORUM_MEMBER_DAMAGED',
+      `member ${member.name} is damaged and stays down: ${member.damage}; to rebuild it from the others, run: ${command}`,
+    );
+  }
+
+  /** Returns the error for a cluster that has no quorum because of its damaged members. */
+  noQuorumError(): StartError {
+    const { members } = this.#roster;
+    const damaged = members.filter(({ damage }) => damage !== undefined);
+    const causes = damaged.map(({ name, damage }) => `member ${name} is damaged: ${damage}`).join('; ');
+    const remedy =
+      damaged.length === members.length
+        ? 'put the files back, or restore a backup into a new directory with: kvorum snapshot restore FILE --data-dir DIR'
+        : 'put the files back, or keep only the data of the remaining members: with kvorum stopped, run: ' +
+          `kvorum member recover --data-dir ${inShell(this.#directory.path)}`;
+    return new StartError('KVORUM_DATA_DIR_CORRUPT', `the cluster has no quorum: ${causes}; ${remedy}`);
+  }
+}
