@@ -80,6 +80,7 @@ import { publishApplied, publishLog, publishRaft } from './status-cells.js';
 import type { Disk } from './store/disk.js';
 import { type ReceivedSnapshot, SnapshotReceiver, SnapshotSender } from './transfer/snapshots.js';
 import { weightPerTurn } from './turn-limits.js';
+import { storeUncertainTerm, warnIfUncertain } from './uncertainty.js';
 import { IndexImages } from './upkeep/index-images.js';
 import { LeaseExpiry } from './upkeep/lease-expiry.js';
 import { Publisher } from './upkeep/publisher.js';
@@ -259,6 +260,7 @@ export class Member implements Turning {
     publishRaft(this.#cells, this.#open, this.#peers);
     publishApplied(this.#cells, this.#open, this.#host);
     this.#announceMembers();
+    warnIfUncertain(this.#open, this.#host);
     // Only a single voter campaigns at once, because it has no other member to wait for.
     if (this.#open.raft.confState.voters.length === 1) this.#open.raft.campaign();
   }
@@ -519,6 +521,7 @@ export class Member implements Turning {
 
   /** Does one batch of Raft's work, in the order that Raft requires (raft/types.ts). */
   #process(ready: Ready): void {
+    storeUncertainTerm(this.#open, this.#host);
     if (ready.softState !== undefined) this.#onSoftState(ready.softState.leader, ready.softState.role);
     if (ready.sendNow.length > 0) this.#send(ready.sendNow);
     // Flushed first, so that peers write to their disks at the same time as this member. With nothing to write, answers

@@ -126,6 +126,7 @@ function openRaft(boot: MemberBoot, log: RaftLog, state: OpenState, limits: Memb
     uncommittedBytesMax,
     appliedIndex: state.store.appliedIndex,
     confState,
+    uncertainTerm: log.uncertainTerm,
     prng: new Prng(boot.seed),
   });
 }

@@ -109,8 +109,10 @@ test('the log: entries and what stands beside them, write-ahead files, the stamp
   const header = sealed(0, 'vkwl', u32(1), u32(generation(wal)), u32(randomSeed), u64(1), stamp, new Uint8Array(8));
   assert.equal(hex(wal.subarray(0, 64)), header);
   assert.equal(hex(wal.subarray(4096, 4160)), header);
+  // The new term has a record of its own, ahead of the entry's.
+  const termRecord = led(randomSeed, [24, randomSeed, 1, generation(wal), 0].flatMap(u32), u64(1), promised(5));
   const payload = bytesOf(promised(5), u32(1), u64(2), u32(9 + second.data.length), [0], u64(5), second.data);
-  const place = [payload.length, randomSeed, 3, generation(wal), 0].flatMap(u32);
-  const record = led(randomSeed, place, u64(1), payload);
-  assert.equal(hex(wal.subarray(8192, 8192 + record.length / 2)), record);
+  const place = [payload.length, wal.readUInt32LE(8192), 3, generation(wal), 0].flatMap(u32);
+  const records = termRecord + led(randomSeed, place, u64(2), payload);
+  assert.equal(hex(wal.subarray(8192, 8192 + records.length / 2)), records);
 });

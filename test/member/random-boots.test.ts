@@ -14,6 +14,7 @@ import { setImmediate as nextRound } from 'node:timers/promises';
 import type { HostLink } from '../../src/member/host-link.js';
 import { applyConfChange, createImporter, type OpenMember, openMember, replaceState } from '../../src/member/open.js';
 import { OpenCalls } from '../../src/member/pending/open-calls.js';
+import { draftMessage } from '../../src/member/raft/outbox.js';
 import { type Entry, EntryType, MessageType, type Ready } from '../../src/member/raft/types.js';
 import { lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js';
 import { StateExporter } from '../../src/member/transfer/exporter.js';
@@ -147,9 +148,8 @@ function receive(member: OpenMember, promised: Promised, frames: readonly Uint8A
   importer.finish();
   const confState = { voters: [identity.id], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
   member.raft.step({
-    ...{ type: MessageType.Snap, to: identity.id, from: leaderId, term: snapshotAt.term },
-    ...{ logTerm: 0, index: 0, entries: [], commit: 0, reject: false, rejectHint: 0, context: 0 },
-    ...{ campaignTransfer: false, snapshot: { ...snapshotAt, confState } },
+    ...draftMessage(MessageType.Snap, leaderId, identity.id, snapshotAt.term),
+    snapshot: { ...snapshotAt, confState },
   });
   work(member, promised, importer);
   promised.note(member);

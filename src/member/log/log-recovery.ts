@@ -24,7 +24,7 @@ export function hardStateAfterSnapshot(state: HardState, { index, term }: Snapsh
 }
 
 /** The error of a log whose last entries are missing. */
-export function lostEntries(commit: number, last: number): StorageError {
-  const text = `the log ends at index ${last}, but index ${commit} was committed: a part of it is gone`;
+export function lostEntries(directory: string, commit: number, last: number): StorageError {
+  const text = `the log in ${directory} ends at index ${last}, but index ${commit} was committed: a part of it is gone`;
   return new StorageError(StorageErrorKind.Inconsistent, text);
 }

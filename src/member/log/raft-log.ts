@@ -6,7 +6,7 @@
  *                     └──── reused only after LMDB holds its records ────┘
  *
  * What is durable when:
- *   - append() returns: its entries and the hard state, together, in one record. Either both are there after a crash or
+ *   - append() returns: its entries and the commit index, together, in one record. Either both are there after a crash or
  *     neither is. Without entries and with mustSync false nothing is written: a hard state in which only `commit` moved
  *     travels with the next write.
  *   - defer() returns: nothing yet. Its entries are written by writeDeferred(), or before anything else is.
@@ -19,10 +19,14 @@
  *   - the state store's applied index may run ahead of the commit index stored here (that one may lag); reconcile()
  *     raises it at start: what was applied was committed.
  *
+ * A new term, vote or configuration is followed by another record before the call returns. An unreadable last record
+ * can therefore only cost entries of a term that is on disk, and a leader replaces those (raft/uncertain-log.ts).
+ *
  * Invariants: the entries from firstIndex() to lastIndex() have no gaps, and each is in memory or in LMDB
  * (log-tail.ts). Nothing at or below the commit index is ever replaced. After an error in a write, the log refuses all
  * further writes. Moves to LMDB wait for room on the disk as long as the write-ahead files have some.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { assert } from '../../base/assert.js';
 import {
   type ConfState,
@@ -42,6 +46,7 @@ import type { LogEnvironment, LogMeta } from './log-environment.js';
 import { type OpenedLog, openLog, type RaftLogOptions } from './log-open.js';
 import { hardStateAfterSnapshot, latestCompaction, lostEntries } from './log-recovery.js';
 import { LogTail } from './log-tail.js';
+import { UncertainTermFile } from './uncertain-term.js';
 import { WAL_RECORD_HEADER_BYTES } from './wal-file.js';
 import {
   type LogRecord,
@@ -94,6 +99,10 @@ const TAKEN_WHEN_FULL_BYTES = 48 << 10;
 
 export class RaftLog implements LogStorage {
   readonly stamp: Stamp;
+  /** The write-ahead file whose last record was unreadable at this open, if any. */
+  readonly uncertainFile: string | undefined;
+  readonly #directory: string;
+  readonly #uncertainTerm: UncertainTermFile;
   readonly #environment: LogEnvironment;
   readonly #wal: WriteAheadLog;
   readonly #moveEntriesMax: number;
@@ -143,6 +152,8 @@ export class RaftLog implements LogStorage {
 
   private constructor(options: RaftLogOptions, { environment, meta, recovered, wal }: OpenedLog) {
     this.stamp = meta.stamp;
+    this.uncertainFile = recovered.uncertainFile;
+    this.#directory = options.directory;
     this.#environment = environment;
     this.#wal = wal;
     this.#moveEntriesMax = options.moveEntriesMax ?? MOVE_ENTRIES_MAX_DEFAULT;
@@ -157,9 +168,14 @@ export class RaftLog implements LogStorage {
     this.#tail = new LogTail(compaction.index, meta.lastIndex, options.cacheBytesMax ?? CACHE_BYTES_DEFAULT);
     for (const record of recovered.records) this.#replay(readLogRecord(record, compaction.index));
     this.#confStates = confStatesFrom(this.#confStates, compaction.index);
-    if (this.#hardState.commit > this.lastIndex()) throw lostEntries(this.#hardState.commit, this.lastIndex());
+    const { term, commit } = this.#hardState;
+    if (commit > this.lastIndex()) throw lostEntries(options.directory, commit, this.lastIndex());
     // Later records and moves build on the last record, and must not outlive it.
     wal.secure(recovered);
+    this.#uncertainTerm = new UncertainTermFile(options.disk.files, options.directory, term);
+    // Before start(), after which no open looks at the unreadable record again.
+    if (recovered.uncertainFile !== undefined) this.#uncertainTerm.write(term);
+    else if (this.uncertainTerm > 0 && (this.term(commit) ?? 0) > this.uncertainTerm) this.#uncertainTerm.remove();
     while (wal.waitsForMove) this.#movePiece();
     wal.start();
   }
@@ -224,6 +240,11 @@ export class RaftLog implements LogStorage {
     return this.#bootstrapped;
   }
 
+  /** The log may have lost acknowledged entries of terms up to this one (raft/uncertain-log.ts); 0 for none. */
+  get uncertainTerm(): number {
+    return this.#uncertainTerm.term;
+  }
+
   /** The size of the log's environment on disk, without the two write-ahead files. */
   sizeBytes(): number {
     return this.#environment.sizeBytes();
@@ -277,7 +298,17 @@ export class RaftLog implements LogStorage {
     }
     const continuesDeferred = this.#deferred.length > 0 && this.defer(entries, hardState);
     this.writeDeferred();
-    if (!continuesDeferred) this.#write(entries, hardState);
+    if (continuesDeferred) return;
+    if (hardState !== undefined && this.#changesTermOrVote(hardState)) {
+      this.#write([], { ...hardState, commit: this.#hardState.commit });
+    }
+    this.#write(entries, hardState);
+  }
+
+  /** Stores {@link uncertainTerm}. Durable on return. A StorageError is final. */
+  setUncertainTerm(term: number): void {
+    this.#checkUsable();
+    this.#guard(() => this.#uncertainTerm.write(term));
   }
 
   /**
@@ -290,8 +321,7 @@ export class RaftLog implements LogStorage {
     const bytes = this.#deferredBytes + recordedBytes(entries);
     const hasRoom = this.#roomToGrow && bytes <= DEFERRED_BYTES_MAX && this.#wal.hasRoomFor(bytes + RECORD_PARTS_BYTES);
     const continues = entries.length > 0 ? entries[0]!.index > this.lastIndex() : this.#deferred.length > 0;
-    const { term, vote } = hardState ?? this.#hardState;
-    if (!hasRoom || !continues || term !== this.#hardState.term || vote !== this.#hardState.vote) return false;
+    if (!hasRoom || !continues || this.#changesTermOrVote(hardState ?? this.#hardState)) return false;
     this.#tail.acceptUnrecorded(entries);
     this.#deferred.push(...entries);
     this.#deferredBytes = bytes;
@@ -323,7 +353,9 @@ export class RaftLog implements LogStorage {
       this.#makeRoom(scratch.length - WAL_RECORD_HEADER_BYTES);
       this.#writeRecord(type, []);
     });
+    const isChange = !isDeepStrictEqual(confState, confStateAt(this.#confStates, index));
     this.#confStates = withConfState(this.#confStates, { index, confState });
+    if (isChange) this.#write([], this.#hardState);
   }
 
   /**
@@ -397,8 +429,8 @@ export class RaftLog implements LogStorage {
     if (term === undefined || (appliedTerm !== term && appliedIndex > 0)) {
       throw new StorageError(
         StorageErrorKind.Inconsistent,
-        `the state (applied to index ${appliedIndex}, term ${appliedTerm}) does not belong to the log (indexes ` +
-          `${this.firstIndex()} to ${this.lastIndex()}${term === undefined ? '' : `, there of term ${term}`})`,
+        `in ${this.#directory}, the state (applied to index ${appliedIndex}, term ${appliedTerm}) does not belong to ` +
+          `the log (indexes ${this.firstIndex()} to ${this.lastIndex()}${term === undefined ? '' : `, there of term ${term}`})`,
       );
     }
     if (appliedIndex > this.#hardState.commit) this.#setHardState({ ...this.#hardState, commit: appliedIndex });
@@ -644,6 +676,10 @@ export class RaftLog implements LogStorage {
   }
 
   // Checks.
+
+  #changesTermOrVote({ term, vote }: HardState): boolean {
+    return term !== this.#hardState.term || vote !== this.#hardState.vote;
+  }
 
   #setHardState(hardState: HardState): void {
     this.#hardState = hardState;

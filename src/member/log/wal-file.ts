@@ -17,10 +17,11 @@
  * Both copies of a header are on disk before the first record of its generation is written, and a record is on disk
  * before the next one is written. Reading therefore stops at the first invalid record, which is
  *
- *   torn    if no later record of the same generation exists: it was never acknowledged and is dropped;
- *   corrupt if one does: the invalid record was acknowledged. Reading reports an error, and nothing is dropped.
- *
- * A flipped bit in the last record looks like a torn write, because no later record confirms it.
+ *   corrupt    if a later record of the same generation exists: the invalid record was acknowledged. Reading reports an
+ *              error, and nothing is dropped;
+ *   unreadable if none does, but a part of its header is right. It was torn and never acknowledged, or acknowledged and
+ *              damaged later. It is dropped, and the member's log is uncertain (raft/uncertain-log.ts);
+ *   unwritten  otherwise.
  */
 import { assert, fail } from '../../base/assert.js';
 import { crc32c, crc32cAround } from '../../base/crc32c.js';
@@ -57,7 +58,14 @@ export interface WalContent {
   readonly capacityBytes: number;
   /** The last record as it lies in the file; no bytes if there is none. */
   readonly last: WalSpan;
+  readonly tail: WalTail;
 }
+
+/**
+ * The bytes after the last valid record: `unwritten`, an `unreadable` record, a record that is `cut` by the end of the
+ * file, or too few for a record in a `full` file.
+ */
+type WalTail = 'unwritten' | 'unreadable' | 'cut' | 'full';
 
 export interface WalSpan {
   readonly position: number;
@@ -104,11 +112,15 @@ export function readWalFile(files: Files, file: string, stamp: Stamp): WalConten
   const bytes = files.read(file);
   if (bytes === undefined) throw new StorageError(StorageErrorKind.Inconsistent, `the log file ${file} is missing`);
   const header = decodeHeader(bytes, stamp, file);
-  const records = readRecords(bytes, header, file);
+  if (bytes.length <= WAL_RECORDS_START) {
+    throw new StorageError(StorageErrorKind.Corrupt, `the log file ${file} is truncated to ${bytes.length} bytes`);
+  }
+  const { records, tail } = readRecords(bytes, header, file);
   const sizes = records.map(({ payload }) => walRecordBytes(payload.length));
   const end = sizes.reduce((sum, size) => sum + size, WAL_RECORDS_START);
   const position = end - (sizes.at(-1) ?? 0);
-  return { header, records, capacityBytes: bytes.length, last: { position, bytes: bytes.slice(position, end) } };
+  const last = { position, bytes: bytes.slice(position, end) };
+  return { header, records, capacityBytes: bytes.length, last, tail };
 }
 
 /** The file that is being written. After any failure it must not be used again. */
@@ -263,7 +275,7 @@ function decodeHeader(bytes: Uint8Array, stamp: Stamp, file: string): WalHeader 
   if (first !== undefined) return second !== undefined && second.generation > first.generation ? second : first;
   const [other] = copies;
   if (other === undefined || bytes.length < WAL_RECORDS_START) {
-    throw new StorageError(StorageErrorKind.Corrupt, `no header of the log file ${file} is whole`);
+    throw new StorageError(StorageErrorKind.Corrupt, `the log file ${file} has no valid header`);
   }
   const format = viewOf(other).getUint32(4, true);
   if (format !== FORMAT) {
@@ -295,7 +307,7 @@ function decodeHeaderCopy(copy: Uint8Array): WalHeader {
   };
 }
 
-function readRecords(bytes: Uint8Array, header: WalHeader, file: string): WalRecord[] {
+function readRecords(bytes: Uint8Array, header: WalHeader, file: string): Pick<WalContent, 'records' | 'tail'> {
   const view = viewOf(bytes);
   const records: WalRecord[] = [];
   let at = WAL_RECORDS_START;
@@ -314,11 +326,21 @@ function readRecords(bytes: Uint8Array, header: WalHeader, file: string): WalRec
     if (record === undefined || record.sequence < sequence) continue;
     throw new StorageError(
       StorageErrorKind.Corrupt,
-      `the log file ${file} is damaged: record ${sequence} at byte ${at} does not hold, record ${record.sequence} at ` +
-        `byte ${later} does`,
+      `the log file ${file} is damaged: record ${sequence} at byte ${at} is invalid, but record ` +
+        `${record.sequence} at byte ${later} is valid`,
     );
   }
-  return records;
+  return { records, tail: classifyTail(bytes.subarray(at), header.generation, sequence, previousCrc) };
+}
+
+function classifyTail(tail: Uint8Array, generation: number, sequence: number, previousCrc: number): WalTail {
+  if (tail.length < WAL_RECORD_HEADER_BYTES) return 'full';
+  const view = viewOf(tail);
+  // Either test alone identifies the next record, so damage to one field does not hide it.
+  const isLinked = view.getUint32(8, true) === previousCrc;
+  const isNumbered = view.getUint32(16, true) === generation && view.getBigUint64(24, true) === BigInt(sequence);
+  if (!isLinked && !isNumbered) return 'unwritten';
+  return WAL_RECORD_HEADER_BYTES + view.getUint32(4, true) > tail.length ? 'cut' : 'unreadable';
 }
 
 /** The places from `from` on at which a record of this generation may start. */

@@ -22,6 +22,7 @@ import {
   readWalFile,
   WAL_RECORD_HEADER_BYTES,
   WAL_RECORDS_START,
+  type WalContent,
   WalFile,
   type WalObserver,
   type WalRecord,
@@ -74,6 +75,8 @@ export interface Recovered {
   readonly newest: number;
   /** The last record of that file. */
   readonly last: WalSpan;
+  /** The path of that file, if acknowledged records may be missing from its end. */
+  readonly uncertainFile: string | undefined;
   /** The size of each file, and the last sequence in it. */
   readonly files: readonly { readonly fileBytes: number; readonly lastSequence: number }[];
 }
@@ -98,7 +101,19 @@ export function recoverWriteAheadLog(options: WriteAheadLogOptions, taken: numbe
     fileBytes: content.capacityBytes,
     lastSequence: content.records[content.records.length - 1]?.sequence ?? NO_RECORDS,
   }));
-  return { records, nextSequence: next, generation, newest, last: contents[newest]!.last, files };
+  const isUncertain = mayHaveLostRecords(contents[newest]!, taken, options.fileBytesMax);
+  const uncertainFile = isUncertain ? join(options.directory, NAMES[newest]) : undefined;
+  return { records, nextSequence: next, generation, newest, last: contents[newest]!.last, uncertainFile, files };
+}
+
+function mayHaveLostRecords(newest: WalContent, taken: number, fileBytesMax: number): boolean {
+  const { header, records, tail, capacityBytes } = newest;
+  const lacksTakenRecords = header.firstSequence + records.length < taken;
+  if (tail === 'unwritten') return lacksTakenRecords;
+  if (tail === 'unreadable') return true;
+  // shrink() cuts off records that LMDB has taken.
+  if (lacksTakenRecords) return capacityBytes !== FILE_BYTES_INITIAL;
+  return tail === 'cut' || capacityBytes < Math.min(FILE_BYTES_INITIAL, fileBytesMax);
 }
 
 export class WriteAheadLog {
@@ -230,8 +245,8 @@ export class WriteAheadLog {
   }
 
   /**
-   * Gives both files their first size again, if LMDB has taken all records. A record that is cut looks torn, and is
-   * dropped. Returns whether a file was longer. Throws the error of the disk.
+   * Gives both files their first size again, if LMDB has taken all records. A record that is cut is dropped at the next
+   * open. Returns whether a file was longer. Throws the error of the disk.
    */
   shrink(): boolean {
     if (this.#taken < this.#nextSequence) return false;
@@ -263,6 +278,6 @@ function newSeed(): number {
 function missing(directory: string, expected: number, found: number): StorageError {
   return new StorageError(
     StorageErrorKind.Corrupt,
-    `the log in ${directory} is damaged: record ${expected} is missing, the next one is ${found}`,
+    `the log files ${join(directory, 'wal-*')} are damaged: record ${expected} is missing, the next one is ${found}`,
   );
 }

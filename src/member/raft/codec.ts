@@ -2,7 +2,7 @@
  * Messages as bytes for the rings between members: our own little-endian format, lean because both ends are this code.
  *
  *     type u8 | flags u8 | to u64 | from u64
- *     varints: term logTerm index commit rejectHint context entryCount
+ *     varints: term logTerm index commit commitTerm rejectHint context entryCount
  *     per entry: type u8 | term varint | length varint | with HAS_CHECKSUM in the type: checksum varint | data
  *     with HAS_SNAPSHOT: index, term varints | autoLeave u8 | four lists of ids: count varint, each u64
  *
@@ -27,13 +27,14 @@ const FLAG_REJECT = 1;
 const FLAG_CAMPAIGN_TRANSFER = 2;
 const FLAG_SNAPSHOT = 4;
 const FLAG_ENTRIES_PLACED = 8;
+const FLAG_UNCERTAIN = 16;
 
 const HAS_CHECKSUM = 0x80;
 
 const FIXED_BYTES = 18;
 /** A safe integer needs at most this many bytes as a varint. */
 const VARINT_BYTES_MAX = 8;
-const HEAD_BYTES_MAX = FIXED_BYTES + 7 * VARINT_BYTES_MAX;
+const HEAD_BYTES_MAX = FIXED_BYTES + 8 * VARINT_BYTES_MAX;
 const ENTRY_HEAD_BYTES_MAX = 1 + 3 * VARINT_BYTES_MAX;
 const TWO_TO_28 = 2 ** 28;
 
@@ -51,6 +52,7 @@ export class MessageEncoder {
     let flags = placed ? FLAG_ENTRIES_PLACED : 0;
     if (message.reject) flags |= FLAG_REJECT;
     if (message.campaignTransfer) flags |= FLAG_CAMPAIGN_TRANSFER;
+    if (message.uncertain) flags |= FLAG_UNCERTAIN;
     if (snapshot !== undefined) flags |= FLAG_SNAPSHOT;
     this.#reserve(HEAD_BYTES_MAX);
     this.#byte(message.type);
@@ -61,6 +63,7 @@ export class MessageEncoder {
     this.#varint(message.logTerm);
     this.#varint(message.index);
     this.#varint(message.commit);
+    this.#varint(message.commitTerm);
     this.#varint(message.rejectHint);
     this.#varint(message.context);
     this.#varint(entries.length);
@@ -150,6 +153,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
   const logTerm = reader.varint();
   const index = reader.varint();
   const commit = reader.varint();
+  const commitTerm = reader.varint();
   const rejectHint = reader.varint();
   const context = reader.varint();
   const entryCount = reader.varint();
@@ -163,10 +167,12 @@ export function decodeMessage(bytes: Uint8Array): Message {
     index,
     entries: entryCount === 0 ? NO_ENTRIES : reader.entries(entryCount, firstIndex),
     commit,
+    commitTerm,
     reject: (flags & FLAG_REJECT) !== 0,
     rejectHint,
     context,
     campaignTransfer: (flags & FLAG_CAMPAIGN_TRANSFER) !== 0,
+    uncertain: (flags & FLAG_UNCERTAIN) !== 0,
     snapshot: (flags & FLAG_SNAPSHOT) === 0 ? undefined : reader.snapshot(),
   };
   assert(reader.isAtEnd, 'a message has no tail', { bytes: bytes.length });

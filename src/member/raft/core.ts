@@ -12,6 +12,7 @@
  */
 import { assert } from '../../base/assert.js';
 import { type Draft, draftMessage, Outbox } from './outbox.js';
+import type { Vote } from './quorum.js';
 import { LogView } from './raft-log.js';
 import { ReadIndexQueue } from './read-index.js';
 import { Tracker } from './tracker.js';
@@ -46,13 +47,15 @@ export class RaftCore {
   role: Role = Role.Follower;
   /** What is on disk, as far as term and vote go: moved by advance(). */
   persisted: HardState;
+  /** The log may have lost acknowledged entries of terms up to this one (uncertain-log.ts); 0 for none. */
+  uncertainTerm = 0;
 
   electionElapsedTicks = 0;
   heartbeatElapsedTicks = 0;
   randomizedElectionTicks = 0;
 
   /** Candidates: the answers so far. A candidate's own vote is missing until it is on disk (I9). */
-  readonly votes = new Map<MemberId, boolean>();
+  readonly votes = new Map<MemberId, Vote>();
   ownVotePending = false;
   /** Candidates: the old leader asked for this election. */
   campaignTransfer = false;

@@ -9,20 +9,26 @@
  * Requests are repeated every heartbeat interval to voters that have not answered: voting twice for the same
  * candidate is one vote, and the first election of a new cluster does not wait a timeout for a member that booted a
  * little later.
+ *
+ * Requests and rejections carry the sender's commit index. Without a leader, that is how a member learns that a
+ * configuration change is committed, and stops waiting for the vote of a member that the change has removed.
  */
 import { assert } from '../../base/assert.js';
 import type { RaftCore } from './core.js';
 import { NO_DATA } from './core.js';
 import { hasUnappliedConfChange } from './membership.js';
+import type { Draft } from './outbox.js';
+import type { Vote } from './quorum.js';
 import { appendAsLeader } from './replication.js';
 import { EntryType, type MemberId, type Message, MessageType, NO_MEMBER, Role } from './types.js';
+import { mayHaveLostMoreThan } from './uncertain-log.js';
 
 /** Starts an election, unless this member may not or need not. `transfer`: on behalf of the old leader, no pre-vote. */
 export function campaign(core: RaftCore, transfer: boolean): void {
   if (core.role === Role.Leader || !core.isPromotable() || hasUnappliedConfChange(core)) return;
   if (core.options.preVote && !transfer) {
     core.becomePreCandidate();
-    core.votes.set(core.id, true);
+    core.votes.set(core.id, ownVote(core));
     if (core.tracker.voteResult(core.votes) === 'won') startElection(core, false);
     else core.voteRequestDue = true;
     return;
@@ -59,6 +65,8 @@ export function handleVoteRequest(core: RaftCore, message: Message): void {
   // may be behind.
   response.term = granted ? message.term : core.term;
   response.reject = !granted;
+  response.uncertain = granted && mayHaveLostMoreThan(core, message.logTerm);
+  if (!granted) addCommit(core, response);
   core.outbox.put(response);
   if (!granted || preVote) return;
   assert(message.term === core.term, 'I9: a vote is cast in the own term', { term: message.term, own: core.term });
@@ -71,7 +79,7 @@ export function handleVoteResponse(core: RaftCore, message: Message): void {
   const preVote = message.type === MessageType.PreVoteResp;
   if (preVote !== (core.role === Role.PreCandidate)) return;
   if (preVote && !message.reject && message.term !== core.term + 1) return;
-  countVote(core, message.from, !message.reject);
+  countVote(core, message.from, message.uncertain ? 'uncertain' : !message.reject);
 }
 
 /** Asks the voters that have not answered yet. */
@@ -87,8 +95,20 @@ export function flushVoteRequests(core: RaftCore): void {
     message.index = core.log.lastIndex();
     message.logTerm = lastTerm;
     message.campaignTransfer = core.campaignTransfer;
+    addCommit(core, message);
     core.outbox.put(message);
   }
+}
+
+/** Takes the commit index from a vote request or rejection. It holds in every term. */
+export function learnCommit(core: RaftCore, { commit, commitTerm }: Message): void {
+  if (core.role === Role.Leader || !core.log.matches(commit, commitTerm) || !core.log.commitTo(commit)) return;
+  if (core.role !== Role.Follower && hasUnappliedConfChange(core)) core.becomeFollower(core.term, NO_MEMBER);
+}
+
+function addCommit({ log }: RaftCore, message: Draft): void {
+  message.commit = log.committed;
+  message.commitTerm = log.term(log.committed) ?? 0;
 }
 
 /** The candidate's vote for itself is on disk and counts (I9). */
@@ -96,7 +116,11 @@ export function countOwnVote(core: RaftCore): void {
   if (core.role !== Role.Candidate || !core.ownVotePending) return;
   if (core.persisted.term !== core.term || core.persisted.vote !== core.id) return;
   core.ownVotePending = false;
-  countVote(core, core.id, true);
+  countVote(core, core.id, ownVote(core));
+}
+
+function ownVote(core: RaftCore): Vote {
+  return mayHaveLostMoreThan(core, core.log.lastTerm()) ? 'uncertain' : true;
 }
 
 function startElection(core: RaftCore, transfer: boolean): void {
@@ -104,9 +128,9 @@ function startElection(core: RaftCore, transfer: boolean): void {
   core.voteRequestDue = true;
 }
 
-function countVote(core: RaftCore, from: MemberId, granted: boolean): void {
+function countVote(core: RaftCore, from: MemberId, vote: Vote): void {
   // The first answer counts: a member that voted does not change its mind within a term.
-  if (!core.votes.has(from)) core.votes.set(from, granted);
+  if (!core.votes.has(from)) core.votes.set(from, vote);
   const result = core.tracker.voteResult(core.votes);
   if (result === 'lost') core.becomeFollower(core.term, NO_MEMBER);
   if (result !== 'won') return;

@@ -4,6 +4,7 @@
 import { assert } from '../../base/assert.js';
 import type { RaftCore } from './core.js';
 import { entryOf, type Message, MessageType, NO_MEMBER, type Proposal, type SnapshotMetadata } from './types.js';
+import { hasLostEntries, markUncertain } from './uncertain-log.js';
 
 /**
  * Handles what only the leader of this term sends. Two leaders in one term would break Raft's guarantees, so the member
@@ -48,6 +49,12 @@ export function handleAppend(core: RaftCore, message: Message): void {
 }
 
 export function handleHeartbeat(core: RaftCore, message: Message): void {
+  if (hasLostEntries(core, message)) {
+    markUncertain(core, core.term);
+    // The higher term makes the leader step down.
+    core.outbox.put(core.draft(MessageType.AppResp, message.from));
+    return;
+  }
   core.log.commitTo(message.commit);
   const response = core.draft(MessageType.HeartbeatResp, message.from);
   response.context = message.context;

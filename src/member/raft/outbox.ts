@@ -23,10 +23,12 @@ export function draftMessage(type: MessageType, from: MemberId, to: MemberId, te
     index: 0,
     entries: NO_ENTRIES,
     commit: 0,
+    commitTerm: 0,
     reject: false,
     rejectHint: 0,
     context: 0,
     campaignTransfer: false,
+    uncertain: false,
     snapshot: undefined,
   };
 }

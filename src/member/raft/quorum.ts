@@ -7,6 +7,9 @@
  * not count.
  */
 
+/** A voter's response: granted, rejected, or granted by a member whose log is uncertain (uncertain-log.ts). */
+export type Vote = boolean | 'uncertain';
+
 export type VoteResult = 'pending' | 'won' | 'lost';
 
 /** Votes needed in a group of `count` voters. */
@@ -45,26 +48,30 @@ export function reachedByQuorum<Voter>(
   return index === Infinity ? 0 : index;
 }
 
-/** The outcome of a vote in one group; `voteOf` says undefined for a voter that has not answered. */
-function majorityVote<Voter>(voters: readonly Voter[], voteOf: (voter: Voter) => boolean | undefined): VoteResult {
-  if (voters.length === 0) return 'won';
+/**
+ * The outcome of a vote in one group; `voteOf` returns undefined for a voter that has not responded. An uncertain vote
+ * counts only if the group is unanimous (I25).
+ */
+function majorityVote<Voter>(voters: readonly Voter[], voteOf: (voter: Voter) => Vote | undefined): VoteResult {
   let granted = 0;
   let missing = 0;
+  let rejected = 0;
   for (const voter of voters) {
     const vote = voteOf(voter);
     if (vote === undefined) missing++;
-    else if (vote) granted++;
+    else if (vote === true) granted++;
+    else if (vote === false) rejected++;
   }
   const needed = majority(voters.length);
-  if (granted >= needed) return 'won';
-  return granted + missing >= needed ? 'pending' : 'lost';
+  if (granted >= needed || missing + rejected === 0) return 'won';
+  return granted + missing >= needed || rejected === 0 ? 'pending' : 'lost';
 }
 
 /** The outcome of a vote that both groups must win. */
 export function quorumVote<Voter>(
   incoming: readonly Voter[],
   outgoing: readonly Voter[],
-  voteOf: (voter: Voter) => boolean | undefined,
+  voteOf: (voter: Voter) => Vote | undefined,
 ): VoteResult {
   const a = majorityVote(incoming, voteOf);
   const b = majorityVote(outgoing, voteOf);

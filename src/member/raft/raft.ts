@@ -44,6 +44,7 @@ import {
   Role,
   type SoftState,
 } from './types.js';
+import { markUncertain, mayHaveLostMoreThan } from './uncertain-log.js';
 
 export class Raft {
   readonly #core: RaftCore;
@@ -56,6 +57,7 @@ export class Raft {
 
   constructor(options: RaftOptions) {
     this.#core = new RaftCore(options);
+    if (options.uncertainTerm) markUncertain(this.#core, options.uncertainTerm);
     this.#invariants = new Invariants(this.#core);
     this.#softState = { leader: NO_MEMBER, role: Role.Follower };
     this.#hardState = this.#core.persisted;
@@ -77,6 +79,16 @@ export class Raft {
   /** Who has this member's vote in the current term; 0n = nobody. */
   get vote(): MemberId {
     return this.#core.vote;
+  }
+
+  /** The log may have lost acknowledged entries of terms up to this one; 0 for none. It must survive a restart. */
+  get uncertainTerm(): number {
+    return this.#core.uncertainTerm;
+  }
+
+  /** Whether the log may lack entries that this member has acknowledged, and no leader has replaced them yet. */
+  get uncertain(): boolean {
+    return mayHaveLostMoreThan(this.#core, this.#core.log.lastTerm());
   }
 
   get role(): Role {

@@ -88,8 +88,12 @@ export function flushHeartbeats(core: RaftCore): void {
   for (const progress of core.tracker.members) {
     if (progress.id === core.id) continue;
     const message = core.draft(MessageType.Heartbeat, progress.id);
-    // Never beyond the match index, because the rest of the follower's log may differ.
-    message.commit = Math.min(progress.match, core.log.committed);
+    // The follower checks that it still has the last entry that it acknowledged (uncertain-log.ts).
+    const matchTerm = core.log.term(progress.match);
+    message.index = progress.match;
+    message.logTerm = matchTerm ?? 0;
+    // Never beyond that entry, because the rest of the follower's log may differ.
+    message.commit = matchTerm === undefined ? 0 : Math.min(progress.match, core.log.committed);
     message.context = context;
     core.outbox.put(message);
     progress.sentCommitUpTo(message.commit);

@@ -8,7 +8,7 @@
  */
 import { fail } from '../../base/assert.js';
 import type { RaftCore } from './core.js';
-import { campaign, handleVoteRequest, handleVoteResponse, isLeaseProtected } from './election.js';
+import { campaign, handleVoteRequest, handleVoteResponse, isLeaseProtected, learnCommit } from './election.js';
 import {
   forwardProposals,
   forwardToLeader,
@@ -24,6 +24,7 @@ import { startTransfer } from './transfer.js';
 import { type Message, MessageType, NO_MEMBER, Role } from './types.js';
 
 export function step(core: RaftCore, message: Message): void {
+  if (message.commitTerm > 0) learnCommit(core, message);
   if (message.term > core.term) {
     if (isVoteRequest(message) && isLeaseProtected(core, message)) return;
     if (changesTerm(message)) core.becomeFollower(message.term, isFromLeader(message) ? message.from : NO_MEMBER);

@@ -8,7 +8,7 @@
 import { checkConfState, EMPTY_CONF_STATE, normalizeConfState } from './conf-change.js';
 import { Inflights } from './inflights.js';
 import { Progress } from './progress.js';
-import { majority, quorumVote, reachedByQuorum, type VoteResult } from './quorum.js';
+import { majority, quorumVote, reachedByQuorum, type Vote, type VoteResult } from './quorum.js';
 import type { ConfState, MemberId } from './types.js';
 
 export class Tracker {
@@ -95,7 +95,7 @@ export class Tracker {
     return quorumVote(this.#incoming, this.#outgoing, activityOf) === 'won';
   }
 
-  voteResult(votes: ReadonlyMap<MemberId, boolean>): VoteResult {
+  voteResult(votes: ReadonlyMap<MemberId, Vote>): VoteResult {
     return quorumVote(this.#incoming, this.#outgoing, progress => votes.get(progress.id));
   }
 

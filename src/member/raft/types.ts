@@ -10,6 +10,7 @@
  *     while (raft.hasReady()) {
  *       const ready = raft.ready();
  *       send(ready.sendNow);                                         // needs nothing on disk (thesis §10.2.1)
+ *       storeUncertainTerm(raft.uncertainTerm);                      // durable, if it has changed
  *       if (ready.snapshot) installSnapshot(ready.snapshot);         // log and state both restart at its index
  *       log.append(ready.entries, ready.hardState, ready.mustSync);  // durable on return when mustSync
  *       send(ready.sendAfterPersist);                                // promises about what is now on disk
@@ -165,6 +166,8 @@ export interface Message {
   readonly index: number;
   readonly entries: readonly Entry[];
   readonly commit: number;
+  /** Vote requests and rejections only: the term of the entry at `commit`. */
+  readonly commitTerm: number;
   readonly reject: boolean;
   readonly rejectHint: number;
   /**
@@ -174,6 +177,8 @@ export interface Message {
   readonly context: number;
   /** Vote only: asked for by the leader in a transfer, so leases do not protect that leader. */
   readonly campaignTransfer: boolean;
+  /** Granted votes and pre-votes only: the voter may have lost entries that the candidate lacks (uncertain-log.ts). */
+  readonly uncertain: boolean;
   /**
    * Snap only. The state itself travels outside Raft and is complete before the message is stepped. The receiver
    * keeps it until Ready.snapshot names its index; where a Ready names another one or none, it was of no use.
@@ -265,6 +270,8 @@ export interface RaftOptions {
   readonly appliedIndex: number;
   /** The configuration as of appliedIndex where it is kept with the applied state; default: the storage's. */
   readonly confState?: ConfState;
+  /** The log may have lost acknowledged entries of terms up to this one (uncertain-log.ts); default 0, for none. */
+  readonly uncertainTerm?: number;
   readonly prng: RandomSource;
 }
 

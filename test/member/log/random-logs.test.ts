@@ -2,7 +2,7 @@
  * The log against a model of it, with power cuts. The write-ahead files live on a simulated disk that keeps, of what
  * was not synced, any choice of sectors; LMDB commits (unsynced, to be quick) are cut before or after they happen. What
  * append() and its siblings returned from must be there afterwards, exactly; what they threw from may be there whole,
- * or not at all.
+ * or not at all, except that a new term is written ahead of its entries.
  */
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs/promises';
@@ -85,7 +85,8 @@ function runSeed(seed: number, directory: string): void {
       files.crash(() => prng.nextBelow(2) === 0);
       writesUntilCut = Number.POSITIVE_INFINITY;
       log = open();
-      model = compare(log, [after, model], seed, step);
+      const termOnly = { ...model, hardState: { ...after.hardState, commit: model.hardState.commit } };
+      model = compare(log, [after, model, termOnly], seed, step);
     }
   }
   void log.abandon();

@@ -39,10 +39,12 @@ function drawMessage(prng: Prng): Message {
   message.logTerm = drawNumber(prng);
   message.index = prng.nextBelow(2 ** 32) * 1000;
   message.commit = drawNumber(prng);
+  message.commitTerm = drawNumber(prng);
   message.rejectHint = drawNumber(prng);
   message.context = drawNumber(prng);
   message.reject = prng.nextBelow(2) === 0;
   message.campaignTransfer = prng.nextBelow(2) === 0;
+  message.uncertain = prng.nextBelow(2) === 0;
   message.entries = drawEntries(prng, prng.nextBelow(2) === 0 ? undefined : message.index + 1);
   if (prng.nextBelow(2) === 0) {
     const confState = {

@@ -8,12 +8,14 @@ const clusters = seeds(50, 600);
 
 test(`${clusters.length} random clusters keep the laws and recover`, () => {
   const total = { applied: 0, readsAnswered: 0, snapshotsInstalled: 0, confChanges: 0 };
+  let recordsLost = 0;
   for (const seed of clusters) {
     try {
       const result = new Simulation(seed).run();
       total.applied += result.applied;
       total.readsAnswered += result.readsAnswered;
       total.snapshotsInstalled += result.snapshotsInstalled;
+      recordsLost += result.recordsLost;
       total.confChanges += result.confChanges;
     } catch (error) {
       throw new Error(`seed ${seed}`, { cause: error });
@@ -22,6 +24,7 @@ test(`${clusters.length} random clusters keep the laws and recover`, () => {
   if (clusters.length === 1) return;
   // A simulation in which nothing happens finds nothing.
   for (const [what, count] of Object.entries(total)) assert.ok(count > clusters.length, `${what}: only ${count}`);
+  assert.ok(recordsLost > clusters.length / 4, `records lost: only ${recordsLost}`);
 });
 
 test('the same seed is the same run (I24)', () => {

@@ -105,6 +105,8 @@ export class Checker {
     const { voters, votersOutgoing } = raft.confState;
     const outcome = quorumVote(voters, votersOutgoing, id => {
       const theirs = this.#members.get(id)?.log;
+      // An acknowledgement may arrive after its sender has lost the entry.
+      if (theirs !== undefined && theirs.uncertainTerm >= raft.term) return true;
       return theirs !== undefined && (theirs.firstIndex() > commit || theirs.term(commit) === term);
     });
     assert.equal(outcome, 'won', `I6: ${raft.id} commits ${commit} without a quorum that has it on disk`);

@@ -128,7 +128,7 @@ function messageDetails(message: Message): string[] {
       return [`last=${index}/${logTerm}`, ...(message.campaignTransfer ? ['transfer'] : [])];
     case MessageType.VoteResp:
     case MessageType.PreVoteResp:
-      return [message.reject ? 'refused' : 'granted'];
+      return [message.reject ? 'refused' : 'granted', ...(message.uncertain ? ['uncertain'] : [])];
     case MessageType.Heartbeat:
       return [`commit=${message.commit}`, ...context(message)];
     case MessageType.HeartbeatResp:

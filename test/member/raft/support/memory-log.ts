@@ -18,6 +18,10 @@ import {
 export class MemoryLog implements LogStorage {
   /** Its disk has no room for data. */
   isFull = false;
+  /** The stored value of `Raft.uncertainTerm`. */
+  uncertainTerm = 0;
+  /** The log before the last synced append, unless a later write has followed it. */
+  #beforeLastRecord: { entries: Entry[]; commit: number } | undefined;
   #snapshot: SnapshotMetadata = { index: 0, term: 0, confState: EMPTY_CONF_STATE };
   #entries: Entry[] = [];
   #hardState: HardState = { term: 0, vote: NO_MEMBER, commit: 0 };
@@ -71,6 +75,7 @@ export class MemoryLog implements LogStorage {
   }
 
   append(entries: readonly Entry[], hardState: HardState | undefined, mustSync: boolean): void {
+    if (mustSync) this.#beforeLastRecord = { entries: [...this.#entries], commit: this.#syncedHardState.commit };
     const first = entries[0];
     if (first !== undefined) {
       const kept = first.index - this.firstIndex();
@@ -83,6 +88,7 @@ export class MemoryLog implements LogStorage {
   }
 
   setConfState(confState: ConfState): void {
+    this.#beforeLastRecord = undefined;
     this.#confState = confState;
   }
 
@@ -90,11 +96,13 @@ export class MemoryLog implements LogStorage {
   compact(index: number, confState: ConfState): void {
     const term = this.term(index);
     assert(term !== undefined && index >= this.#snapshot.index, 'compacts what it has', { index });
+    this.#beforeLastRecord = undefined;
     this.#entries = this.#entries.slice(index - this.#snapshot.index);
     this.#snapshot = { index, term, confState };
   }
 
   installSnapshot(snapshot: SnapshotMetadata): void {
+    this.#beforeLastRecord = undefined;
     this.#snapshot = snapshot;
     this.#entries = [];
     this.#confState = snapshot.confState;
@@ -103,6 +111,25 @@ export class MemoryLog implements LogStorage {
   /** A crash: whatever was written without a sync is lost. */
   loseUnsynced(): void {
     this.#hardState = this.#syncedHardState;
+  }
+
+  /**
+   * Undoes the last synced append, except for its term and vote, which the real log writes twice. Returns false, and
+   * changes nothing, if a later write has followed it or if it wrote the entry at `appliedIndex`.
+   */
+  loseLastRecord(appliedIndex: number): boolean {
+    const before = this.#beforeLastRecord;
+    const at = appliedIndex - this.firstIndex();
+    if (before === undefined || before.entries[at] !== this.#entries[at]) return false;
+    this.#beforeLastRecord = undefined;
+    this.#entries = before.entries;
+    this.#syncedHardState = { ...this.#syncedHardState, commit: before.commit };
+    return true;
+  }
+
+  /** Does what the real log does when its last record is unreadable. */
+  markUncertain(): void {
+    this.uncertainTerm = Math.max(this.#syncedHardState.term, this.#snapshot.term);
   }
 
   /** All entries, for checkers. */

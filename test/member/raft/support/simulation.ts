@@ -2,7 +2,7 @@
  * A whole cluster of cores in one thread, with a network that loses, delays, duplicates and cuts, and members that
  * crash in the middle of their loop. Everything is drawn from one seed, in separate streams.
  *
- *     safety:    faults, full disks among them; the Checker watches every step
+ *     safety:    faults, with full disks and unreadable last records; the Checker watches every step
  *     liveness:  faults end, everybody is back; a leader must come, a write must commit, all must converge (I23)
  */
 import assert from 'node:assert/strict';
@@ -34,6 +34,7 @@ export interface SimulationResult {
   readonly elections: number;
   readonly snapshotsInstalled: number;
   readonly confChanges: number;
+  readonly recordsLost: number;
 }
 
 export class Simulation {
@@ -60,6 +61,9 @@ export class Simulation {
   #trace = 0;
   #snapshotsInstalled = 0;
   #confChanges = 0;
+  #recordsLost = 0;
+  /** The member that has lost a record last. */
+  #damaged: TestMember | undefined;
   #termMax = 1;
 
   constructor(seed: number) {
@@ -106,6 +110,7 @@ export class Simulation {
       elections: this.#termMax,
       snapshotsInstalled: this.#snapshotsInstalled,
       confChanges: this.#confChanges,
+      recordsLost: this.#recordsLost,
     };
   }
 
@@ -213,7 +218,18 @@ export class Simulation {
   #maybeRestart(member: TestMember): void {
     if (this.#faulty && this.#down.get(member.id)! > this.#now) return;
     this.#down.delete(member.id);
+    if (this.#disks.nextBelow(4) === 0) this.#makeLastRecordUnreadable(member);
     member.restart();
+  }
+
+  /** A torn write loses nothing that was acknowledged. Damage does, on one member at a time, if there is a copy. */
+  #makeLastRecordUnreadable(member: TestMember): void {
+    const hasCopy = member.raft.confState.voters.length > 1;
+    if (hasCopy && !this.#damaged?.raft.uncertain && member.loseLastRecord()) {
+      this.#damaged = member;
+      this.#recordsLost++;
+    }
+    member.log.markUncertain();
   }
 
   // ---- faults and work

@@ -13,6 +13,7 @@
  *     settle                   rounds and deliveries until nothing moves; quiet before a command hides its output
  *     drop / keep / replay     lose waiting messages, copy them, put the copies back
  *     cut 1 2 | heal           messages between them are lost from now on
+ *     lose-record 1 | unreadable 1     the next restart lacks the last log record; it finds an unreadable one
  *     stop 1 | restart 1 | save 1 | compact 1 INDEX | status [1 2] | log 1 | waiting | inject TYPE from= to= ...
  */
 import assert from 'node:assert/strict';
@@ -298,6 +299,8 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   heal: stage => stage.heal(),
   stop: (stage, args) => stage.stop(args.id()),
   restart: (stage, args) => stage.restart(args.id()),
+  'lose-record': (stage, args) => assert.ok(stage.member(args.id()).loseLastRecord()),
+  unreadable: (stage, args) => stage.member(args.id()).log.markUncertain(),
   save: (stage, args) => stage.member(args.id()).saveState(),
   compact: (stage, args) => stage.member(args.id()).compact(Number(args.word(1))),
   status: (stage, args) => {

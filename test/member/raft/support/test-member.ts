@@ -54,7 +54,7 @@ export interface MemberEvents {
   read?(read: ReadState): void;
 }
 
-export type MemberSettings = Omit<RaftOptions, 'id' | 'storage' | 'appliedIndex' | 'confState'>;
+export type MemberSettings = Omit<RaftOptions, 'id' | 'storage' | 'appliedIndex' | 'confState' | 'uncertainTerm'>;
 
 export class TestMember {
   readonly id: MemberId;
@@ -95,6 +95,7 @@ export class TestMember {
   processReady(crashPoint?: CrashPoint): boolean {
     const ready = this.raft.ready();
     this.#events.ready?.(ready);
+    this.log.uncertainTerm = this.raft.uncertainTerm;
     this.#send(ready.sendNow);
     if (crashPoint === CrashPoint.BeforePersist) return false;
     if (ready.snapshot !== undefined) this.#install(ready.snapshot);
@@ -124,6 +125,11 @@ export class TestMember {
     this.log.compact(index, this.state.confState);
   }
 
+  /** Makes the next restart lose the last log record. Returns whether that is possible. */
+  loseLastRecord(): boolean {
+    return this.log.loseLastRecord(this.#savedState.index);
+  }
+
   /** Loses what a crash loses and boots from the rest. */
   restart(): void {
     this.log.loseUnsynced();
@@ -139,6 +145,7 @@ export class TestMember {
       storage: this.log,
       appliedIndex: this.state.index,
       confState: this.state.confState,
+      uncertainTerm: this.log.uncertainTerm,
     });
   }
 
