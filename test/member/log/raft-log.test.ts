@@ -62,6 +62,7 @@ describe('raft log', () => {
       const open = () => openLog('/m1', { disk, moveEntriesMax: 1 });
       const first = open();
       first.append(former, hardState(1, 0), true);
+      first.append([], hardState(2, 0), true);
       disk.failAfter(1);
       assert.throws(() => first.append(replaced.slice(2), hardState(2, 4), true), /EIO/);
       disk.cutAfter(calls);

@@ -1,0 +1,84 @@
+/** Members with real threads whose logs have lost acknowledged entries. */
+import assert from 'node:assert/strict';
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { type Cluster, type ClusterMember, startCluster } from 'kvorum';
+import { directoryFor, followerOf, leaderOf, until } from '../maintenance/stage.js';
+
+/** Starts a cluster whose warnings and errors go to a file. */
+async function start(t: TestContext) {
+  let cluster: Cluster | undefined;
+  t.after(() => cluster?.close());
+  const directory = directoryFor(t);
+  const [dataDir, logFile] = [join(directory, 'data'), join(directory, 'log')];
+  cluster = await startCluster({ dataDir, logLevel: 'warn', logOutputs: [logFile] });
+  const logLines = (): string[] => readFileSync(logFile, 'utf8').split('\n');
+  return { cluster, directory, logLines, directoryOf: ({ name }: ClusterMember) => join(dataDir, name) };
+}
+
+/** Flips a bit of `text` in a member's WAL, and returns the file. */
+function damageWal(memberDirectory: string, text: string): string {
+  const files = ['wal-0', 'wal-1'].map(name => join(memberDirectory, name));
+  const file = files.find(path => readFileSync(path).includes(text)) ?? assert.fail(`no WAL has ${text}`);
+  const bytes = readFileSync(file);
+  bytes[bytes.indexOf(text)]! ^= 1;
+  writeFileSync(file, bytes);
+  return file;
+}
+
+const mentions = (path: string) => (line: string) => line.includes(JSON.stringify(path).slice(1, -1));
+
+test('an acknowledged write survives a damaged last WAL record while its other copy is down', async t => {
+  const { cluster, logLines, directoryOf } = await start(t);
+  const leader = leaderOf(cluster);
+  const [damaged, behind] = cluster.members.filter(member => member !== leader) as [ClusterMember, ClusterMember];
+  await cluster.client().put('a', 'old');
+  await cluster.hashes();
+  cluster.partition([behind]);
+  await cluster.client({ member: leader }).put('a', 'acknowledged');
+  await Promise.all([damaged.kill(), leader.kill()]);
+  const file = damageWal(directoryOf(damaged), 'acknowledged');
+  cluster.heal();
+  // Each start waits 2 s for a leader. The second one finds no damaged record any more.
+  await damaged.start();
+  await damaged.kill();
+  await damaged.start();
+  assert.equal(cluster.leader(), undefined);
+  assert.equal(logLines().filter(mentions(file)).length, 1);
+
+  await leader.start();
+  await cluster.waitForLeader();
+  for (const member of cluster.members)
+    assert.equal((await cluster.client({ member }).get('a'))?.value, 'acknowledged');
+
+  await leaderOf(cluster).kill();
+  await cluster.waitForLeader();
+  assert.equal((await cluster.client().get('a'))?.value, 'acknowledged');
+});
+
+test('a follower whose directory is replaced by an old copy warns once and catches up', async t => {
+  const { cluster, directory, logLines, directoryOf } = await start(t);
+  const follower = followerOf(cluster);
+  const [current, copy] = [directoryOf(follower), join(directory, 'copy')];
+  await follower.stop();
+  cpSync(current, copy, { recursive: true });
+  await follower.start();
+  for (let key = 0; key < 20; key += 1) await cluster.client().put(`k${key}`, 'v');
+  await cluster.hashes();
+  await follower.stop();
+  rmSync(current, { recursive: true });
+  cpSync(copy, current, { recursive: true });
+  await follower.start();
+
+  const client = cluster.client({ member: follower });
+  await until(async () => (await client.get('k19', { serializable: true })) !== undefined);
+  assert.equal(logLines().filter(mentions(current)).length, 1);
+  assert.deepEqual(
+    logLines().filter(line => line.includes('"error"')),
+    [],
+  );
+  await follower.stop();
+  await follower.start();
+  assert.equal(existsSync(join(current, 'uncertain-term')), false);
+});
