@@ -171,7 +171,7 @@ export class Member implements Turning {
     this.#streak = new Streak(limits?.streakWrites);
     this.#gathering = new Gathering(limits?.gatherMs);
     this.#spare = new Spare(this.#open.log, message => this.#send([message]), limits?.deferMs);
-    this.#indexImages = new IndexImages(this.#host, this.#open);
+    this.#indexImages = new IndexImages(this.#host, this.#open, limits);
     this.#openCalls = new OpenCalls(this.#host);
     const { cells } = this.#open;
     this.metrics = new MemberMetrics(cells, boot.settings.heartbeatIntervalMs);

@@ -11,6 +11,7 @@ import { Prng } from '../base/prng.js';
 import { createLink, KvorumError } from '../internal.js';
 import { Member, type MemberLimits } from '../member/member.js';
 import { isShortage, StorageError } from '../member/store/storage-error.js';
+import { ClockOffset } from '../transport/clock-offset.js';
 import {
   Cell,
   type MemberBoot,
@@ -59,6 +60,8 @@ export class SimulatedCluster {
   readonly members: SimulatedMember[] = [];
   readonly time: VirtualTime;
   readonly trace = new Trace();
+  /** How far the lab has advanced the clock of leases and tokens. */
+  readonly clockOffset = new ClockOffset();
   readonly settings: MemberSettings;
   readonly #options: ClusterOptions;
   readonly #links = new Map<string, LinkBuffers>();
@@ -146,6 +149,7 @@ export class SimulatedCluster {
       ...{ position: member.position, clusterId: 0xc1n, identity: member.identity, directory: member.directory },
       ...{ founding: member.joins ? [] : founders, mayFound: !member.wasFounded, settings: this.settings, session: 1n },
       incarnation: member.incarnation,
+      clockOffset: this.clockOffset.buffer,
       startTimeMs: this.time.clock.wallMs(),
       seed: this.#seeds.nextUint32(),
       ...{ doorbell: member.bell, hostDoorbell: this.#hostBell, cells: member.cells.buffer },

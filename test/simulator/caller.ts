@@ -6,6 +6,7 @@ import { Method } from '../../src/wire/methods.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
 import { methods } from '../support/programs.js';
 import { type Call, revisionOf } from './history.js';
+import { Timeline } from './timeline.js';
 
 const methodOf = {
   Range: Method.KvRange,
@@ -15,8 +16,8 @@ const methodOf = {
 } as const;
 
 export interface Ending {
-  /** The answer; the caller's to keep. */
-  readonly answered?: (reply: Uint8Array) => void;
+  /** The answer, the caller's to keep, and the epoch of the member that sent it. */
+  readonly answered?: (reply: Uint8Array, epoch: number) => void;
   /** There will be none: whether the call had an effect is unknown. `code`: of the product's errors. */
   readonly refused?: (code: number) => void;
   /** Whoever asks gives up then. */
@@ -25,7 +26,8 @@ export interface Ending {
 
 export class Caller {
   readonly calls: Call[] = [];
-  /** Greatest revision that anybody has seen. */
+  readonly timeline: Timeline;
+  /** Greatest revision that any client has seen since the last restore. */
   revision = 1n;
   /** Of the latest deletion that had an effect. */
   deletion = 1n;
@@ -34,9 +36,19 @@ export class Caller {
   /** The methods of the calls that have not ended, by their waiters. */
   readonly open = new Map<Waiter, Method>();
   readonly #cluster: SimulatedCluster;
+  /** The number of acknowledged restores. */
+  #epoch = 0;
 
   constructor(cluster: SimulatedCluster) {
     this.#cluster = cluster;
+    this.timeline = new Timeline(cluster);
+  }
+
+  /** A restore to `revision` was acknowledged. */
+  restored(revision: bigint): void {
+    this.#epoch += 1;
+    this.revision = revision;
+    if (this.deletion > revision) this.deletion = revision;
   }
 
   /** `principal`: who asks; undefined: somebody who may do everything. */
@@ -53,8 +65,9 @@ export class Caller {
         this.open.delete(waiter);
         trace.addBytes(bytes);
         const copy = Buffer.from(bytes);
+        const epoch = member.port.restores;
         // Never from within the drain: what follows may take a member down.
-        time.after(0, () => answered?.(copy));
+        time.after(0, () => answered?.(copy, epoch));
       },
       end: (code: number) => {
         this.open.delete(waiter);
@@ -77,21 +90,29 @@ export class Caller {
     member: SimulatedMember,
     method: Call['method'],
     fields: Message,
-    { answered, refused }: { answered?: (response: Message) => void; refused?: (code: number) => void } = {},
+    {
+      answered,
+      refused,
+    }: { answered?: (response: Message, epoch: number) => void; refused?: (code: number) => void } = {},
     principal?: Uint8Array,
   ): void {
     const { time } = this.#cluster;
     const names = methods[method];
     const bytes = encodeMessage(names.request, fields);
-    const call: Call = { method, request: decodeMessage(names.request, bytes), calledMs: time.nowMs };
+    const call: Call = {
+      method,
+      request: decodeMessage(names.request, bytes),
+      calledMs: time.nowMs,
+      epochMin: this.#epoch,
+    };
     this.calls.push(call);
-    const replied = (reply: Uint8Array): void => {
+    const replied = (reply: Uint8Array, epoch: number): void => {
       const response = decodeMessage(names.response, reply);
-      call.answer = { response, returnedMs: time.nowMs };
+      call.answer = { response, returnedMs: time.nowMs, epoch };
       const revision = revisionOf(response);
-      if (revision > this.revision) this.revision = revision;
+      if (epoch === this.#epoch && revision > this.revision) this.revision = revision;
       if (method === 'DeleteRange' && response.deleted !== 0n) this.deletion = revision;
-      answered?.(response);
+      answered?.(response, epoch);
     };
     this.ask(member, methodOf[method], bytes, { answered: replied, ...(refused && { refused }) }, principal);
   }

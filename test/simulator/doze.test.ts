@@ -7,6 +7,7 @@ import type { SimulatedMember } from '../../src/simulator/member.js';
 import type { Message } from '../support/messages.js';
 import { Caller } from './caller.js';
 import { revisionOf } from './history.js';
+import { Timeline } from './timeline.js';
 import { withVirtualGlobals } from './virtual-globals.js';
 import { Watchers } from './watchers.js';
 
@@ -77,7 +78,7 @@ test('a read at a follower that dozes sees the last put', () =>
 
 test('a follower with a watcher does not doze', () =>
   dozing(stage => {
-    const watchers = new Watchers(stage.cluster, new Prng(1));
+    const watchers = new Watchers(stage.cluster, new Timeline(stage.cluster), new Prng(1));
     watchers.follow(stage.spare.position, stage.puts(1));
     for (let round = 0; round < 5; round += 1) {
       const revision = stage.puts(50);

@@ -7,10 +7,10 @@ import { encodeMessage } from '../support/messages.js';
 import { duel, echoes, fork, relay, usurper } from './aimed.js';
 import type { Caller } from './caller.js';
 import { Broken } from './history.js';
+import type { Lab } from './lab.js';
 import { type Fault, type FaultKind, faultKinds } from './plan.js';
 import { Replacements } from './replacements.js';
-import type { Requests } from './requests.js';
-import { Trouble } from './trouble.js';
+import type { Trouble } from './trouble.js';
 import type { Watchers } from './watchers.js';
 
 const lossy = { dropPermille: 50, delayMsMin: 0, delayMsMax: 20, duplicatePermille: 50, reorderPermille: 100 };
@@ -22,17 +22,20 @@ export class Faults {
   readonly #caller: Caller;
   readonly #watchers: Watchers;
   readonly #trouble: Trouble;
+  readonly #lab: Lab;
   readonly #replacements: Replacements;
   /** A majority is left alone: nothing else happens meanwhile. */
   #isCalm = false;
   /** How many of each have begun. */
   readonly counts = new Map<string, number>();
 
-  constructor(cluster: SimulatedCluster, caller: Caller, requests: Requests, watchers: Watchers) {
+  constructor(trouble: Trouble, watchers: Watchers, lab: Lab) {
+    const { cluster, caller } = trouble;
+    this.#lab = lab;
     this.#cluster = cluster;
     this.#caller = caller;
     this.#watchers = watchers;
-    this.#trouble = new Trouble(cluster, caller, requests);
+    this.#trouble = trouble;
     this.#replacements = new Replacements(this.#trouble);
     cluster.onEnd = member => {
       if (member.isRetired) this.#replacements.replace(member);
@@ -177,6 +180,9 @@ export class Faults {
       // A change of the configuration takes a few calls of each disk.
       for (const { disk } of this.#cluster.up) if (prng.nextBelow(2) === 0) disk.cutAfter(prng.nextBelow(12));
     },
+    checkpoints: prng => this.#lab.checkpoints(prng),
+    'twin checkpoints': prng => this.#lab.twinCheckpoints(prng),
+    'clock jump': prng => this.#lab.jump(prng),
     storm: prng => {
       const kinds = faultKinds.filter(kind => kind !== 'storm' && !kind.endsWith('replacement'));
       for (let left = 2 + prng.nextBelow(3); left > 0; left -= 1) {

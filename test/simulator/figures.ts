@@ -2,6 +2,7 @@
 import { SimulatedCluster } from '../../src/simulator/cluster.js';
 import { faultKinds, planOf } from './plan.js';
 import { live } from './story.js';
+import { EVENTS } from './trouble.js';
 import { withVirtualGlobals } from './virtual-globals.js';
 
 /** Lives that are not counted: everything is compiled meanwhile. */
@@ -9,18 +10,22 @@ const warmUpLives = 50;
 const long = { lives: 10, calls: 2_000 } as const;
 const idleMs = 600_000;
 
-/** Returns the exit code: 1 when a fault was never reached, or a seed was two lives. */
+/** Returns the exit code: 1 when a fault or an event was never reached, or a seed was two lives. */
 export function tellFigures(seed: number, count: number): number {
   for (let at = 0; at < warmUpLives; at += 1) live(planOf(seed + at));
   const say = (text: string): void => void process.stdout.write(`${text}\n`);
   say(`idle: ${Math.round(idle(seed))} simulated s a CPU s`);
-  const reached = new Map<string, number>(faultKinds.map(kind => [kind, 0]));
+  const reached = new Map<string, number>([...faultKinds, ...EVENTS].map(kind => [kind, 0]));
+  let unchecked = 0;
   let simulatedMs = 0;
   const cpuMs = cpuMsOf(() => {
     for (let at = 0; at < count; at += 1) {
       const outcome = live(planOf(seed + at));
       simulatedMs += outcome.simulatedMs;
-      for (const [kind, times] of Object.entries(outcome.faults)) reached.set(kind, reached.get(kind)! + times);
+      if (!outcome.isWhole) unchecked += 1;
+      for (const [kind, times] of Object.entries({ ...outcome.faults, ...outcome.events })) {
+        reached.set(kind, reached.get(kind)! + times);
+      }
     }
   });
   say(`under load and faults: ${Math.round(simulatedMs / cpuMs)} simulated s a CPU s`);
@@ -29,7 +34,10 @@ export function tellFigures(seed: number, count: number): number {
     for (let at = 0; at < long.lives; at += 1) live(planOf(seed + at, long.calls));
   });
   say(`${Math.round((long.lives * 60_000) / longCpuMs)} lives of ${long.calls} calls a CPU minute`);
-  say(`faults: ${[...reached].map(([kind, times]) => `${kind} ${times}`).join(', ')}`);
+  const list = (names: readonly string[]): string => names.map(name => `${name} ${reached.get(name)}`).join(', ');
+  say(`faults in ${count} runs: ${list(faultKinds)}`);
+  say(`events in ${count} runs: ${list(EVENTS)}`);
+  say(`runs with responses that could not be checked, because a compaction overtook all watchers: ${unchecked}`);
   const hashes = [live(planOf(seed)).hash, live(planOf(seed)).hash];
   say(`seed ${seed} twice: ${hashes.join(' and ')}`);
   return hashes[0] === hashes[1] && [...reached.values()].every(times => times > 0) ? 0 : 1;

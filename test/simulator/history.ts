@@ -10,12 +10,15 @@ export interface Call {
   readonly method: Extract<MethodName, 'Range' | 'Put' | 'DeleteRange' | 'Txn'>;
   readonly request: Message;
   readonly calledMs: number;
+  /** The number of restores that had been acknowledged when the call began. */
+  readonly epochMin: number;
   /** Undefined: nobody knows whether it had an effect. */
-  answer?: { readonly response: Message; readonly returnedMs: number };
+  answer?: { readonly response: Message; readonly returnedMs: number; readonly epoch: number };
 }
 
 /** One message of a watch, and when it came. */
 export interface Heard {
+  /** On the clock of leases. */
   readonly atMs: number;
   readonly response: Message;
 }
@@ -29,11 +32,14 @@ export interface Watched {
   readonly end: string;
   readonly previous: boolean;
   readonly heard: Heard[];
+  /** The member's epoch when it created the watcher. A restore cancels all watchers. */
+  epoch: number;
 }
 
 export interface Leased {
   readonly id: bigint;
   readonly key: string;
+  readonly ttlMs: number;
   /** It must not end before, as far as its client knows: the last renewal that was answered. */
   notBeforeMs: number;
   revoked: boolean;
@@ -42,6 +48,7 @@ export interface Leased {
 /** Somebody has the lock and knows it. */
 export interface Held {
   readonly by: string;
+  readonly epoch: number;
   readonly fromMs: number;
   untilMs: number;
 }
@@ -49,6 +56,7 @@ export interface Held {
 /** A snapshot that a client has received whole. */
 export interface Snapshot {
   readonly member: string;
+  readonly epoch: number;
   /** The member had answered with this revision before the snapshot was asked for. */
   readonly revisionMin: bigint;
   /** No compaction beyond this revision had been asked for. */

@@ -5,14 +5,18 @@ import type { SimulatedMember } from '../../src/simulator/member.js';
 import { Method } from '../../src/wire/methods.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
 import type { Caller } from './caller.js';
-import { type Held, type Leased, latin } from './history.js';
+import { Broken, type Held, type Leased, latin } from './history.js';
 
 /** Whoever has waited so often for a lock gives up. */
 const looksMax = 40;
+/** Lease ids are signed 64-bit integers. These ranges set the sign bit of neither, either or both of their halves. */
+const FIRST_LEASE_IDS = [1_000_001n, -2_000_001n, 0x7123_4567_8000_0000n, -0x7123_4567_f000_0000n] as const;
 
 export class Holders {
   readonly leases: Leased[] = [];
   readonly held: Held[] = [];
+  /** The leases as they were at the end of each earlier epoch. */
+  readonly earlierLeases: Leased[][] = [];
   readonly #cluster: SimulatedCluster;
   readonly #caller: Caller;
   readonly #prng: Prng;
@@ -23,12 +27,43 @@ export class Holders {
     this.#prng = prng;
   }
 
+  /** Call before requesting a checkpoint. The result, called with the response, returns each lease's minimum time left. */
+  beginCheckpoint(): () => Map<bigint, number> {
+    const deadlines = this.leases.map(({ id, notBeforeMs }) => [id, notBeforeMs] as const);
+    return () => new Map(deadlines.map(([id, notBeforeMs]) => [id, notBeforeMs - this.#caller.timeline.nowMs]));
+  }
+
+  /** A restore that was requested at `askedMs` has given the leases the time that they had left at its checkpoint. */
+  restored(timesLeft: ReadonlyMap<bigint, number>, askedMs: number): void {
+    this.earlierLeases.push(this.leases.map(lease => ({ ...lease })));
+    // The checkpoint has whole milliseconds.
+    for (const lease of this.leases) lease.notBeforeMs = askedMs + (timesLeft.get(lease.id) ?? 0) - 1;
+  }
+
+  /** Call before requesting a clock jump. Call the result with the leases that the jump has renewed and expired. */
+  beginJump(): (renewed: readonly bigint[], expired: readonly bigint[]) => void {
+    const { time, clockOffset } = this.#cluster;
+    const [askedMs, offsetMs] = [time.nowMs, clockOffset.ms];
+    const deadlines = this.leases.map(lease => [lease, lease.notBeforeMs] as const);
+    return (renewed, expired) => {
+      // A lease that may have expired before the jump is not renewed.
+      for (const [lease, notBeforeMs] of deadlines) {
+        if (!renewed.includes(lease.id) || notBeforeMs <= time.nowMs + offsetMs) continue;
+        lease.notBeforeMs = Math.max(lease.notBeforeMs, askedMs + clockOffset.ms + lease.ttlMs);
+      }
+      const early = this.leases.find(
+        ({ id, revoked, notBeforeMs }) => expired.includes(id) && !revoked && notBeforeMs > this.#caller.timeline.nowMs,
+      );
+      if (early !== undefined) throw new Broken('leases', `a clock jump expired ${early.key} early`);
+    };
+  }
+
   /** A key that lives as long as its lease, which is renewed a few times or given back. */
   lease(member: SimulatedMember, ended: () => void): void {
-    const attach = (lease: Leased, ttlMs: number): void => {
+    const attach = (lease: Leased): void => {
       const answered = (): void => {
         ended();
-        this.#renew(lease, ttlMs, this.#prng.nextBelow(4));
+        this.#renew(lease, this.#prng.nextBelow(4));
       };
       const request = { key: Buffer.from(lease.key), value: Buffer.from('leased'), lease: lease.id };
       this.#caller.call(member, 'Put', request, { answered, refused: ended });
@@ -50,27 +85,38 @@ export class Holders {
     this.#grant(member, 'mutex-', enter, ended);
   }
 
-  #grant(member: SimulatedMember, prefix: string, granted: (lease: Leased, ttlMs: number) => void, ended: () => void) {
-    const { time } = this.#cluster;
-    const id = BigInt(1_000_001 + this.leases.length);
+  #grant(member: SimulatedMember, prefix: string, granted: (lease: Leased) => void, ended: () => void) {
+    const { length } = this.leases;
+    const id = FIRST_LEASE_IDS[length % FIRST_LEASE_IDS.length]! + BigInt(length);
     const ttlMs = (2 + this.#prng.nextBelow(4)) * 1_000;
-    const lease: Leased = { id, key: `${prefix}${id}`, notBeforeMs: 0, revoked: false };
+    const lease: Leased = { id, key: `${prefix}${1_000_001 + length}`, ttlMs, notBeforeMs: 0, revoked: false };
     this.leases.push(lease);
     const request = encodeMessage('LeaseGrantRequest', { TTL: BigInt(ttlMs / 1_000), ID: id });
-    const askedMs = time.nowMs;
+    const extend = this.#beginRenewal(lease);
     const answered = (): void => {
-      lease.notBeforeMs = askedMs + ttlMs;
-      granted(lease, ttlMs);
+      extend();
+      granted(lease);
     };
     this.#caller.ask(member, Method.LeaseGrant, request, { answered, refused: ended });
+  }
+
+  /** Call before a grant or renewal, and call the result when it succeeds. A concurrent restore may have undone it. */
+  #beginRenewal(lease: Leased): () => void {
+    const { timeline } = this.#caller;
+    const [askedMs, isSameEpoch] = [timeline.nowMs, timeline.mark()];
+    return () => {
+      if (isSameEpoch()) lease.notBeforeMs = Math.max(lease.notBeforeMs, askedMs + lease.ttlMs);
+    };
   }
 
   /** The oldest key has the lock. */
   #await(lease: Leased, looks: number): void {
     const { time } = this.#cluster;
+    const { timeline } = this.#caller;
+    const isSameEpoch = timeline.mark();
     const member = this.#some();
     const again = (): void => {
-      if (looks > 0 && time.nowMs < lease.notBeforeMs) time.after(50, () => this.#await(lease, looks - 1));
+      if (looks > 0 && timeline.nowMs < lease.notBeforeMs) time.after(50, () => this.#await(lease, looks - 1));
     };
     if (member === undefined) {
       again();
@@ -79,14 +125,14 @@ export class Holders {
     const range = { key: Buffer.from('mutex-'), range_end: Buffer.from('mutex.'), limit: 1n };
     const answered = ({ kvs }: Message): void => {
       const [first] = kvs as Message[];
-      if (first === undefined || latin(first.key) !== lease.key) {
+      if (first === undefined || latin(first.key) !== lease.key || !isSameEpoch()) {
         again();
         return;
       }
-      const held: Held = { by: lease.key, fromMs: time.nowMs, untilMs: lease.notBeforeMs };
+      const held: Held = { by: lease.key, epoch: timeline.epoch, fromMs: timeline.nowMs, untilMs: lease.notBeforeMs };
       this.held.push(held);
       time.after(this.#prng.nextBelow(2_000), () => {
-        held.untilMs = Math.min(held.untilMs, time.nowMs);
+        held.untilMs = Math.min(held.untilMs, timeline.nowMs);
         lease.revoked = true;
         const at = this.#some();
         if (at !== undefined) this.#caller.call(at, 'DeleteRange', { key: Buffer.from(lease.key) });
@@ -96,9 +142,9 @@ export class Holders {
     this.#caller.call(member, 'Range', request, { answered, refused: again });
   }
 
-  #renew(lease: Leased, ttlMs: number, times: number): void {
+  #renew(lease: Leased, times: number): void {
     const { time } = this.#cluster;
-    time.after(this.#prng.nextBelow(ttlMs), () => {
+    time.after(this.#prng.nextBelow(lease.ttlMs), () => {
       const member = this.#some();
       if (member === undefined) return;
       if (times === 0) {
@@ -107,12 +153,12 @@ export class Holders {
         this.#caller.ask(member, Method.LeaseRevoke, encodeMessage('LeaseRevokeRequest', { ID: lease.id }));
         return;
       }
-      const askedMs = time.nowMs;
+      const extend = this.#beginRenewal(lease);
       const received = (body: Uint8Array): void => {
         const { TTL } = decodeMessage('LeaseKeepAliveResponse', body.slice());
         if ((TTL as bigint) <= 0n) return;
-        lease.notBeforeMs = Math.max(lease.notBeforeMs, askedMs + ttlMs);
-        this.#renew(lease, ttlMs, times - 1);
+        extend();
+        this.#renew(lease, times - 1);
       };
       const waiter = { received, ended: () => {} };
       const stream = member.port.openStream(Method.LeaseKeepAlive, false, waiter, undefined, true);

@@ -20,13 +20,20 @@ function put(value: string, calledMs: number, returnedMs?: number, revision = 0n
     method: 'Put',
     request,
     calledMs,
-    ...(returnedMs === undefined ? {} : { answer: { response, returnedMs } }),
+    epochMin: 0,
+    ...(returnedMs === undefined ? {} : { answer: { response, returnedMs, epoch: 0 } }),
   };
 }
 
 function get(value: string | undefined, calledMs: number, returnedMs: number, revision = 0n): Call {
   const response = full('RangeResponse', { header: { revision }, kvs: value === undefined ? [] : [kv(value)] });
-  return { method: 'Range', request: full('RangeRequest', { key }), calledMs, answer: { response, returnedMs } };
+  return {
+    method: 'Range',
+    request: full('RangeRequest', { key }),
+    calledMs,
+    epochMin: 0,
+    answer: { response, returnedMs, epoch: 0 },
+  };
 }
 
 const history = (...calls: Call[]): History => ({ calls, watched: [], leases: [], held: [], snapshots: [] });
@@ -99,7 +106,7 @@ test('a snapshot has all that was read before, less what was compacted, and noth
   };
   const changes = [change(2n, 'a'), change(3n, 'b'), change(4n, 'c')];
   const judge = (records: typeof changes, compactedMax = 0n): void => {
-    const snapshots = [{ member: 'm1', revisionMin: 3n, compactedMax, records }];
+    const snapshots = [{ member: 'm1', epoch: 0, revisionMin: 3n, compactedMax, records }];
     judgeSnapshots({ ...history(), snapshots }, { changes, isWhole: true });
   };
   judge(changes.slice(0, 2));

@@ -25,8 +25,10 @@ export class Logins {
   #principal: Uint8Array | undefined;
   #logins = 0;
   /** What holds for sure, and since when; undefined: it is being changed. */
-  #right: { readonly isGranted: boolean; readonly sinceMs: number } | undefined;
+  #right: { readonly isGranted: boolean; readonly isUnchanged: () => boolean } | undefined;
   #isOver = false;
+  /** Whether users and roles are still being created. */
+  isSettingUp = false;
 
   constructor(cluster: SimulatedCluster, caller: Caller, prng: Prng) {
     this.#cluster = cluster;
@@ -45,9 +47,11 @@ export class Logins {
       [Method.UserGrantRole, 'AuthUserGrantRoleRequest', { user: 'guest', role: 'guests' }],
       [Method.AuthEnable, 'AuthEnableRequest', {}],
     ];
+    this.isSettingUp = true;
     const next = (): void => {
       const step = steps.shift();
       if (step === undefined) {
+        this.isSettingUp = false;
         this.#change(true);
         this.#write();
       } else {
@@ -82,8 +86,10 @@ export class Logins {
     if (this.#isOver) return;
     const { time } = this.#cluster;
     this.#right = undefined;
+    // A restore also changes the permission.
+    const isUnchanged = this.#caller.timeline.mark();
     const changed = (): void => {
-      this.#right = { isGranted, sinceMs: time.nowMs };
+      this.#right = { isGranted, isUnchanged };
       time.after(this.#prng.nextBelow(2_000), () => this.#change(!isGranted));
     };
     if (isGranted) {
@@ -111,7 +117,7 @@ export class Logins {
     const right = this.#right;
     /** Nothing was changed between the question and its answer. */
     const judge = (isRight: boolean): void => {
-      if (right !== undefined && right === this.#right && right.isGranted !== isRight) {
+      if (right?.isUnchanged() === true && right === this.#right && right.isGranted !== isRight) {
         const what = isRight ? 'may write without a right' : 'is refused with a right';
         throw new Broken('logins', `the guest ${what}, at ${member.identity.name}`);
       }

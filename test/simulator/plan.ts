@@ -3,12 +3,15 @@ import { Prng } from '../../src/base/prng.js';
 import type { SimulatedLimits } from '../../src/simulator/cluster.js';
 import type { MemberSettings } from '../../src/transport/control.js';
 
-export const faultKinds = [
+const COMMON_FAULTS = [
   ...(['power', 'power in a call', 'kill', 'pause', 'isolated', 'deaf', 'mute', 'halves', 'lossy'] as const),
   ...(['slow disk', 'failing disk', 'full disk', 'lying disk', 'rot', 'clock', 'blackout', 'storm'] as const),
   ...(['duel', 'relay', 'fork', 'usurper', 'echoes', 'hand-over'] as const),
   ...(['defragmentation', 'compaction', 'replacement', 'power in a replacement'] as const),
 ];
+/** Faults that are drawn in addition to the common ones, so that they do not make those rarer. */
+const EXTRA_FAULTS = ['checkpoints', 'twin checkpoints', 'clock jump'] as const;
+export const faultKinds = [...COMMON_FAULTS, ...EXTRA_FAULTS];
 export type FaultKind = (typeof faultKinds)[number];
 
 export interface Fault {
@@ -39,15 +42,17 @@ export function planOf(seed: number, calls = 200): Plan {
   const prng = new Prng(seed + 4_000_003);
   const oneOf = <T>(...choices: readonly T[]): T => choices[prng.nextBelow(choices.length)]!;
   const isSmall = prng.nextBelow(4) > 0;
-  const faults = Array.from({ length: 2 + prng.nextBelow(Math.ceil(calls / 25)) }, () => ({
-    kind: oneOf(...faultKinds),
-    after: 1 + prng.nextBelow(Math.max(1, calls - 10)),
-    seed: prng.nextUint32(),
-  }));
-  return {
+  const draw = (length: number, kinds: readonly FaultKind[]): Fault[] =>
+    Array.from({ length }, () => ({
+      kind: oneOf(...kinds),
+      after: 1 + prng.nextBelow(Math.max(1, calls - 10)),
+      seed: prng.nextUint32(),
+    }));
+  const faults = draw(2 + prng.nextBelow(Math.ceil(calls / 25)), COMMON_FAULTS);
+  const plan: Plan = {
     ...{ seed, members: oneOf(3, 3, 3, 5), calls, clients: 1 + prng.nextBelow(6), keys: oneOf(1, 4, 10) },
     ...{ restMs: oneOf(1, 20, 200), logins: prng.nextBelow(5) === 0 },
-    faults: faults.sort((a, b) => a.after - b.after),
+    faults,
     settings: isSmall
       ? {
           snapshotCount: oneOf(5, 20, 100),
@@ -68,5 +73,12 @@ export function planOf(seed: number, calls = 200): Plan {
           ...oneOf({ deferMs: 0, gatherMs: 0 }, {}, { deferMs: 300, gatherMs: 30 }),
         }
       : {},
+  };
+  const extraFaults = draw(prng.nextBelow(2 + Math.ceil(calls / 100)), EXTRA_FAULTS);
+  const images = { imageRecordsMin: oneOf(1, 3, 5_000, 5_000), imageBytesPerTurn: oneOf(32 << 10, 1 << 20) };
+  return {
+    ...plan,
+    faults: [...faults, ...extraFaults].sort((a, b) => a.after - b.after),
+    limits: isSmall ? { ...plan.limits, ...images } : {},
   };
 }

@@ -34,6 +34,7 @@ type Finder =
   | 'locks'
   | 'logins'
   | 'snapshots'
+  | 'checkpoints'
   | 'logs'
   | 'leaks';
 
@@ -339,5 +340,29 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: 'batch.index = index;',
     to: 'batch.index = 0;',
     by: anyRead,
+  },
+  'a rollback keeps the old index image': {
+    file: 'store/state-store',
+    from: 'if (this.#image !== undefined && this.#image.revision > main)',
+    to: 'if (false)',
+    by: anyLoss,
+  },
+  'an index image loses the sign of a lease id': {
+    file: 'mvcc/index-image',
+    from: 'BigInt(attached[at + 1]) << 32n',
+    to: 'BigInt(attached[at + 1] >>> 0) << 32n',
+    by: anyLoss,
+  },
+  'only the newest checkpoint holds back compaction': {
+    file: 'lab/checkpoints',
+    from: '...[...this.#kept.values()].map(',
+    to: '...[...this.#kept.values()].slice(-1).map(',
+    by: ['law'],
+  },
+  'a restore keeps a checkpoint of the same revision with a later compaction': {
+    file: 'lab/checkpoints',
+    from: ' || other.compactRevision > kept.compactRevision',
+    to: '',
+    by: ['hashes'],
   },
 };

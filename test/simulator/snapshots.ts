@@ -10,6 +10,7 @@ import type { ModelChange } from '../support/kv-model.js';
 import { decodeMessage, type Message } from '../support/messages.js';
 import type { Caller } from './caller.js';
 import { kvOf, revisionOf, type Snapshot } from './history.js';
+import { commonRevision } from './timeline.js';
 
 export class Snapshots {
   readonly taken: Snapshot[] = [];
@@ -26,23 +27,34 @@ export class Snapshots {
   /** Begins with a linearizable read, as `cluster.snapshot()` does: the snapshot must have what that has seen. */
   take(member: SimulatedMember): void {
     const { incarnation } = member;
-    const answered = (response: Message): void => {
-      if (member.incarnation === incarnation && !member.disk.isRotten) this.#receive(member, revisionOf(response));
+    const answered = (response: Message, epoch: number): void => {
+      if (member.incarnation !== incarnation || member.disk.isRotten) return;
+      this.#receive(member, revisionOf(response), epoch);
     };
     this.#caller.call(member, 'Range', { key: Buffer.from('snapshot') }, { answered });
   }
 
-  #receive({ port, identity }: SimulatedMember, revisionMin: bigint): void {
+  #receive({ port, identity }: SimulatedMember, readRevision: bigint, readEpoch: number): void {
     const messages: Uint8Array[] = [];
+    let epoch = readEpoch;
     const received = (message: Uint8Array): void => {
+      if (messages.length === 0) epoch = port.restores;
       messages.push(Buffer.from(message));
       port.credit(stream, message.length + messageOverheadBytes);
     };
     const ended = (code: number): void => {
       if (code !== 0) return;
-      const { compaction: compactedMax } = this.#caller;
+      const { compaction: compactedMax, timeline } = this.#caller;
+      const restoredRevision = commonRevision(timeline.restoredRevisions, readEpoch, epoch) ?? readRevision;
+      const revisionMin = restoredRevision < readRevision ? restoredRevision : readRevision;
       // The first message is the head of the stream.
-      this.taken.push({ member: identity.name, revisionMin, compactedMax, records: recordsOf(messages.slice(1)) });
+      this.taken.push({
+        member: identity.name,
+        epoch,
+        revisionMin,
+        compactedMax,
+        records: recordsOf(messages.slice(1)),
+      });
     };
     const stream: number = port.openStream(Method.Snapshot, false, { received, ended }, undefined, true);
     const givesUp = stream !== -1 && this.#prng.nextBelow(4) === 0;

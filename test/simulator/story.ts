@@ -11,20 +11,16 @@ import { Method } from '../../src/wire/methods.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
 import { Caller } from './caller.js';
 import { Faults } from './faults.js';
-import { Broken, type History, revisionOf } from './history.js';
+import { Broken, revisionOf } from './history.js';
 import { Holders } from './holders.js';
-import { judgeAnswers } from './judges/answers.js';
-import { judgeWatches, truthOf } from './judges/events.js';
-import { judgeLeases } from './judges/leases.js';
-import { judgeLocks } from './judges/locks.js';
+import { judgeEpochs } from './judges/epochs.js';
 import { judgeLogs, leakOf } from './judges/members.js';
-import { judgeRealTime } from './judges/real-time.js';
-import { judgeBySearch } from './judges/search.js';
-import { judgeSnapshots } from './judges/snapshots.js';
+import { Lab } from './lab.js';
 import { Logins } from './logins.js';
 import type { Plan } from './plan.js';
 import { Requests } from './requests.js';
 import { Snapshots } from './snapshots.js';
+import { type EventName, Trouble } from './trouble.js';
 import { withVirtualGlobals } from './virtual-globals.js';
 import { Watchers } from './watchers.js';
 
@@ -39,6 +35,7 @@ export interface Outcome {
   readonly isWhole: boolean;
   /** How many faults of each kind there were. */
   readonly faults: Readonly<Record<string, number>>;
+  readonly events: Readonly<Partial<Record<EventName, number>>>;
 }
 
 /** Members that take so many turns for one step of the story answer each other for ever. An idle minute has 5,000. */
@@ -61,6 +58,8 @@ class Story {
   readonly #holders: Holders;
   readonly #logins: Logins;
   readonly #snapshots: Snapshots;
+  readonly #trouble: Trouble;
+  readonly #lab: Lab;
   readonly #faults: Faults;
   readonly #prng: Prng;
   #begun = 0;
@@ -73,11 +72,13 @@ class Story {
     this.#prng = prng;
     this.#caller = new Caller(cluster);
     this.#requests = new Requests(prng, plan.keys);
-    this.#watchers = new Watchers(cluster, prng);
+    this.#watchers = new Watchers(cluster, this.#caller.timeline, prng);
     this.#holders = new Holders(cluster, this.#caller, prng);
     this.#logins = new Logins(cluster, this.#caller, prng);
     this.#snapshots = new Snapshots(cluster, this.#caller, prng);
-    this.#faults = new Faults(cluster, this.#caller, this.#requests, this.#watchers);
+    this.#trouble = new Trouble(cluster, this.#caller, this.#requests);
+    this.#lab = new Lab(this.#trouble, this.#holders, this.#logins);
+    this.#faults = new Faults(this.#trouble, this.#watchers, this.#lab);
   }
 
   run(): Outcome {
@@ -85,7 +86,7 @@ class Story {
     const { calls, clients, logins } = this.#plan;
     cluster.found();
     this.#until(30_000, 'the cluster is not ready', () => cluster.members.every(({ isReady }) => isReady));
-    for (const { position } of cluster.members) this.#watchers.follow(position, 1n);
+    for (const { position } of cluster.members) this.#watchers.follow(position);
     if (logins) this.#logins.begin();
     for (let client = 0; client < clients; client += 1) this.#next();
     while (this.#ended < calls) {
@@ -95,16 +96,28 @@ class Story {
     cluster.tell('everything heals');
     this.#logins.end();
     this.#faults.heal();
+    this.#until(120_000, 'checkpoint operations or clock jumps do not end', () => this.#lab.isIdle);
     const isWell = () => this.#faults.areOver && cluster.present.every(({ isUp, isReady }) => isUp && isReady);
     this.#until(60_000, 'not all members are ready although everything is healed', isWell);
     const last = this.#settle();
     const isWhole = this.#judge(last);
     judgeLogs(cluster.present);
+    this.#compareStores();
     this.#leave();
+    for (const { disk } of cluster.members) {
+      this.#trouble.count('index images written', disk.indexImages.written);
+      this.#trouble.count('index images reopened', disk.indexImages.read);
+    }
     const answered = this.#caller.calls.filter(({ answer }) => answer !== undefined).length;
     return {
-      ...{ hash: cluster.trace.hash, simulatedMs: cluster.time.nowMs - 1_000, turns: cluster.turns, answered },
-      ...{ unknown: this.#caller.calls.length - answered, isWhole, faults: Object.fromEntries(this.#faults.counts) },
+      hash: cluster.trace.hash,
+      simulatedMs: cluster.time.nowMs - 1_000,
+      turns: cluster.turns,
+      answered,
+      unknown: this.#caller.calls.length - answered,
+      isWhole,
+      faults: Object.fromEntries(this.#faults.counts),
+      events: this.#trouble.events,
     };
   }
 
@@ -121,8 +134,12 @@ class Story {
   /** What a client does next. */
   #next(): void {
     if (this.#begun >= this.#plan.calls) return;
-    this.#begun += 1;
     const { time, up } = this.#cluster;
+    if (time.nowMs < this.#lab.clientsWaitUntilMs) {
+      time.after(10, () => this.#next());
+      return;
+    }
+    this.#begun += 1;
     const member = up[this.#prng.nextBelow(Math.max(1, up.length))];
     const ended = (): void => {
       this.#ended += 1;
@@ -176,8 +193,29 @@ class Story {
     for (const member of cluster.present) ask(member);
     this.#until(60_000, 'not all members tell their hash', () => hashes.size === cluster.present.length);
     if (new Set(hashes.values()).size > 1) throw new Broken('hashes', [...hashes].join('; '));
+    // Hashes are computed from the records. A read also goes through the member's key index.
+    let reads = 0;
+    const everything = { key: Buffer.from([0]), range_end: Buffer.from([0]), serializable: true };
+    for (const member of cluster.present) this.#caller.call(member, 'Range', everything, { answered: () => reads++ });
+    this.#until(60_000, 'not all members serve a read', () => reads === cluster.present.length);
     this.#until(60_000, 'a watcher has not heard of the last revision', () => this.#watchers.haveHeardOf(last));
     return { revision: last, atMs };
+  }
+
+  /** Once checkpoints no longer hold back compactions, all members end up with the same records and tables. */
+  #compareStores(): void {
+    const { time, present } = this.#cluster;
+    this.#lab.releaseAll();
+    this.#until(60_000, 'checkpoints are not released', () => this.#lab.isIdle);
+    // Hashes differ for a moment while a lease expires or a compaction runs.
+    for (const untilMs = time.nowMs + 20_000; ; this.#cluster.run(time.nowMs + 230, () => false)) {
+      const hashes: unknown[] = [];
+      const answered = (reply: Uint8Array): void => void hashes.push(decodeMessage('HashResponse', reply).hash);
+      for (const member of present) this.#caller.ask(member, Method.Hash, new Uint8Array(), { answered });
+      this.#until(60_000, 'not all members report the hash of their store', () => hashes.length === present.length);
+      if (new Set(hashes).size === 1) return;
+      if (time.nowMs > untilMs) throw new Broken('hashes', `the stores differ: ${hashes.join(', ')}`);
+    }
   }
 
   /** B2: every call ends, and nothing of calls, watchers and transfers stays behind. */
@@ -198,22 +236,15 @@ class Story {
   /** Returns whether everything could be judged: up to the last write, although leases go on ending. */
   #judge({ revision, atMs }: { readonly revision: bigint; readonly atMs: number }): boolean {
     const { watched } = this.#watchers;
-    const { leases, held } = this.#holders;
+    const { earlierLeases, leases, held } = this.#holders;
     const calls = this.#caller.calls.map(call => {
-      const { answer, method, request, calledMs } = call;
+      const { answer, ...unanswered } = call;
       const isLater = answer !== undefined && answer.returnedMs >= atMs && revisionOf(answer.response) > revision;
-      return isLater ? { method, request, calledMs } : call;
+      return isLater ? unanswered : call;
     });
-    const history: History = { calls, watched, leases, held, snapshots: this.#snapshots.taken };
-    judgeRealTime(history);
-    judgeBySearch(history);
-    judgeLeases(history);
-    judgeLocks(history);
-    const truth = truthOf(history, revision);
-    if (!truth.isWhole) return false;
-    judgeWatches(history, truth);
-    judgeAnswers(history, truth);
-    judgeSnapshots(history, truth);
-    return true;
+    const { restoredRevisions } = this.#caller.timeline;
+    const snapshots = this.#snapshots.taken;
+    const history = { calls, watched, leases: [...earlierLeases, leases], held, snapshots, restoredRevisions };
+    return judgeEpochs(history, revision);
   }
 }

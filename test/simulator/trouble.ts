@@ -6,6 +6,18 @@ import type { Faults as LinkFault } from '../../src/transport/faults.js';
 import type { Caller } from './caller.js';
 import type { Requests } from './requests.js';
 
+/** What `--figures` counts besides faults. A fault may have no effect; these events have happened. */
+export const EVENTS = [
+  'index images written',
+  'index images reopened',
+  'checkpoints taken',
+  'checkpoints at the revision of another',
+  'checkpoints restored',
+  'checkpoints released',
+  'clock jumps',
+] as const;
+export type EventName = (typeof EVENTS)[number];
+
 export class Trouble {
   readonly cluster: SimulatedCluster;
   readonly caller: Caller;
@@ -14,11 +26,16 @@ export class Trouble {
   prng = new Prng(0);
   /** Nothing happens any more. */
   isOver = false;
+  readonly events: Partial<Record<EventName, number>> = {};
 
   constructor(cluster: SimulatedCluster, caller: Caller, requests: Requests) {
     this.cluster = cluster;
     this.caller = caller;
     this.#requests = requests;
+  }
+
+  count(event: EventName, times = 1): void {
+    this.events[event] = (this.events[event] ?? 0) + times;
   }
 
   some(): SimulatedMember | undefined {

@@ -6,25 +6,34 @@ import type { SimulatedMember } from '../../src/simulator/member.js';
 import { Method } from '../../src/wire/methods.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
 import { Broken, type Watched } from './history.js';
+import { commonRevision, type Timeline } from './timeline.js';
+
+/** The next revision that a series of watchers waits for, and the epoch of that revision. */
+interface Progress {
+  next: bigint;
+  epoch: number;
+}
 
 export class Watchers {
   readonly watched: Watched[] = [];
   readonly #cluster: SimulatedCluster;
   readonly #prng: Prng;
-  /** The next revision that each place of everything waits for. */
-  readonly #next = new Map<number, bigint>();
+  readonly #timeline: Timeline;
+  /** Of the watchers of all keys, by position. */
+  readonly #progress = new Map<number, Progress>();
   /** What ends each stream, unless it is over. */
   readonly #cancels = new Set<() => void>();
   #hasLeft = false;
 
-  constructor(cluster: SimulatedCluster, prng: Prng) {
+  constructor(cluster: SimulatedCluster, timeline: Timeline, prng: Prng) {
+    this.#timeline = timeline;
     this.#cluster = cluster;
     this.#prng = prng;
   }
 
   /** Whether each of those that watch everything has heard of the revision. */
   haveHeardOf(revision: bigint): boolean {
-    return [...this.#next.values()].every(next => next > revision);
+    return [...this.#progress.values()].every(({ next, epoch }) => next > revision && epoch === this.#timeline.epoch);
   }
 
   /** All watchers hang up, and no more come. */
@@ -33,16 +42,15 @@ export class Watchers {
     for (const cancel of this.#cancels) cancel();
   }
 
-  /** At this place, from `from` on: another one goes on when its member has gone. */
-  follow(position: number, from: bigint): void {
+  /** Watches all keys at this position. A new watcher continues when the member stops or a checkpoint is restored. */
+  follow(position: number, from = 1n): void {
     const { members, present, time } = this.#cluster;
     const member = members[position]!.isRemoved ? present[0]! : members[position]!;
-    this.#next.set(position, from);
-    const goOn = (delayMs: number): void => {
-      time.after(delayMs, () => this.follow(position, this.#next.get(position)!));
-    };
-    const watched = { member: member.identity.name, from, key: '\0', end: '\0', previous: position % 2 === 1 };
-    this.#watch(member, { ...watched, heard: [] }, next => this.#next.set(position, next), goOn);
+    const progress = this.#progress.get(position) ?? { next: from, epoch: 0 };
+    this.#progress.set(position, progress);
+    const previous = position % 2 === 1;
+    const watched = { member: member.identity.name, from: progress.next, key: '\0', end: '\0', previous };
+    this.#watch(member, watched, progress, delayMs => time.after(delayMs, () => this.follow(position)));
   }
 
   /** Of one key or of a few, from a revision around that of now on, which may not be there yet. */
@@ -51,53 +59,56 @@ export class Watchers {
     const from = revision + BigInt(prng.nextBelow(16) - 6);
     const key = `key-${prng.nextBelow(5)}`;
     const watched = {
-      ...{ member: member.identity.name, from: from < 1n ? 1n : from, heard: [] },
+      ...{ member: member.identity.name, from: from < 1n ? 1n : from },
       ...{ key: prng.nextBelow(3) === 0 ? '\0' : key, end: prng.nextBelow(2) === 0 ? '\0' : 'key-5' },
       previous: prng.nextBelow(2) === 0,
     };
-    this.#watch(
-      member,
-      watched,
-      () => {},
-      () => {},
-    );
+    this.#watch(member, watched);
   }
 
   /** Of everything from a revision on. */
   lookFrom(member: SimulatedMember, from: bigint): void {
-    const watched = { member: member.identity.name, from, key: '\0', end: '\0', previous: false, heard: [] };
-    this.#watch(
-      member,
-      watched,
-      () => {},
-      () => {},
-    );
+    this.#watch(member, { member: member.identity.name, from, key: '\0', end: '\0', previous: false });
   }
 
   #watch(
     member: SimulatedMember,
-    watched: Watched,
-    moved: (next: bigint) => void,
-    ended: (delayMs: number) => void,
+    wanted: Omit<Watched, 'heard' | 'epoch'>,
+    progress: Progress = { next: wanted.from, epoch: 0 },
+    ended?: (delayMs: number) => void,
   ): void {
     if (this.#hasLeft) return;
     const { port } = member;
+    const watched: Watched = { ...wanted, heard: [], epoch: 0 };
     const { from, key, end, previous, heard } = watched;
+    const cancel = (): void => {
+      port.cancel(stream);
+      ended?.(1);
+    };
     const received = (body: Uint8Array, _given: boolean, head: Uint8Array | undefined): void => {
       const bytes = Buffer.concat([head ?? EMPTY_BYTES, body]);
       port.credit(stream, bytes.length + 64);
       const response = decodeMessage('WatchResponse', bytes);
-      heard.push({ atMs: this.#cluster.time.nowMs, response });
+      if (heard.length === 0) watched.epoch = port.restores;
+      heard.push({ atMs: this.#timeline.nowMs, response });
+      const common = commonRevision(this.#timeline.restoredRevisions, progress.epoch, watched.epoch);
+      progress.epoch = watched.epoch;
+      if (ended !== undefined && common !== undefined && common + 1n < from) {
+        // The revisions between were received in another epoch.
+        progress.next = common + 1n;
+        cancel();
+        return;
+      }
       const last = (response.events as Message[]).at(-1)?.kv as Message | undefined;
-      if (last !== undefined) moved((last.mod_revision as bigint) + 1n);
+      if (last !== undefined) progress.next = (last.mod_revision as bigint) + 1n;
       if (response.canceled !== true) return;
       const compacted = response.compact_revision as bigint;
       if (compacted === 0n) throw new Broken('watches', `cancelled: ${response.cancel_reason}`);
-      moved(compacted);
-      port.cancel(stream);
-      ended(1);
+      // Only a restore gives a reason.
+      if (response.cancel_reason === '') progress.next = compacted;
+      cancel();
     };
-    const waiter = { received, ended: () => ended(100) };
+    const waiter = { received, ended: () => ended?.(100) };
     const stream: number = port.openStream(Method.Watch, false, waiter, undefined, true);
     if (stream === -1) return;
     this.#cancels.add(() => port.cancel(stream));

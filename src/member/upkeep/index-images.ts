@@ -12,7 +12,7 @@
  */
 import type { HostLink } from '../host-link.js';
 import type { IndexImage } from '../mvcc/index-image.js';
-import type { OpenMember } from '../open.js';
+import type { MemberLimits, OpenMember } from '../open.js';
 import { ImageFile, type ImageName, removeOtherImages } from '../store/image-file.js';
 import { stateDirectory } from '../store/state-directory.js';
 import type { StateStore } from '../store/state-store.js';
@@ -32,8 +32,8 @@ const recordsShareMin = 1 / 16;
 /** The share when writes have paused or the member stops: no writer waits for that image. */
 const restingShareMin = 1 / 128;
 const intervalMs = 10_000;
-/** So many records end an interval early. A start reads them in a quarter of a second. */
-const intervalRecords = 50_000;
+/** This multiple of `recordsMin` ends an interval early. A start reads so many records in a quarter of a second. */
+const INTERVAL_RECORDS_FACTOR = 10;
 const pauseMs = 1_000;
 
 interface Copying {
@@ -44,6 +44,8 @@ interface Copying {
 export class IndexImages {
   readonly #host: HostLink;
   readonly #open: OpenMember;
+  readonly #recordsMin: number;
+  readonly #bytesPerTurn: number;
   #store: StateStore | undefined;
   /** The directory of the current state. Defragmentation changes it. */
   #directory = '';
@@ -57,9 +59,11 @@ export class IndexImages {
   /** When the pause since the last record makes an image due. */
   #pausedMs = Number.POSITIVE_INFINITY;
 
-  constructor(host: HostLink, open: OpenMember) {
+  constructor(host: HostLink, open: OpenMember, limits: MemberLimits = {}) {
     this.#host = host;
     this.#open = open;
+    this.#recordsMin = limits.imageRecordsMin ?? recordsMin;
+    this.#bytesPerTurn = limits.imageBytesPerTurn ?? bytesPerTurn;
   }
 
   /** Writes a slice of an image, if one is due. Returns whether there is more of it. */
@@ -72,13 +76,14 @@ export class IndexImages {
     this.#records.seen = addedRecords;
     if (newRecords > 0) this.#pausedMs = nowMs + pauseMs;
     const isResting = nowMs >= this.#pausedMs;
+    const intervalRecords = INTERVAL_RECORDS_FACTOR * this.#recordsMin;
     const isDue = isResting || nowMs >= this.#dueMs || addedRecords - this.#records.begun >= intervalRecords;
     if (this.#copying === undefined && isDue && this.#isWorthIt(isResting ? restingShareMin : recordsShareMin)) {
       this.#dueMs = nowMs + intervalMs;
       this.#pausedMs = Number.POSITIVE_INFINITY;
       this.#begin();
     }
-    return this.#copy(Math.min(bytesPerTurn + newRecords * bytesPerRecord, bytesPerTurnMax));
+    return this.#copy(Math.min(this.#bytesPerTurn + newRecords * bytesPerRecord, bytesPerTurnMax));
   }
 
   /** Called when the member stops and everything is committed: writes an image if it is worth it. */
@@ -97,7 +102,7 @@ export class IndexImages {
    */
   take(): IndexImage | undefined {
     const { store, applier } = this.#open.state;
-    const isSmall = store.treeEntries() < recordsMin;
+    const isSmall = store.treeEntries() < this.#recordsMin;
     if (isSmall || store.image !== undefined || applier.mvcc.listsRemoved) return undefined;
     this.abandon();
     return applier.mvcc.createImage();
@@ -125,7 +130,7 @@ export class IndexImages {
     if (store.image !== undefined) {
       this.#host.log('warn', 'rebuilt the key index from all records: its image is damaged or missing', fields);
       store.nameImage(undefined);
-    } else if (fields.records >= recordsMin) {
+    } else if (fields.records >= this.#recordsMin) {
       this.#host.log('info', 'rebuilt the key index from all records: it has no image', fields);
     }
   }
@@ -136,7 +141,7 @@ export class IndexImages {
     if (applier.mvcc.listsRemoved) return false;
     const records = store.treeEntries();
     const behind = store.image === undefined ? records : applier.mvcc.addedRecords - this.#records.named;
-    return behind >= Math.max(recordsMin, records * shareMin);
+    return behind >= Math.max(this.#recordsMin, records * shareMin);
   }
 
   #begin(): void {

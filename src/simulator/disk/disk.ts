@@ -10,6 +10,7 @@
  */
 import * as path from 'node:path';
 import { concatBytes } from '../../base/bytes.js';
+import { crc32c } from '../../base/crc32c.js';
 import type { Prng } from '../../base/prng.js';
 import type { Disk, Environment, EnvironmentOptions } from '../../member/store/disk.js';
 import type { Files } from '../../member/store/files.js';
@@ -28,6 +29,8 @@ const MARGIN_BYTES = 64 << 10;
 /** What clients leave to them; each of their bytes is written several times. */
 const RESERVE_BYTES = 256 << 10;
 const WRITES_OF_A_BYTE = 16;
+/** The name of a complete index image ends with its checksum (member/store/image-file.ts). */
+const INDEX_IMAGE = /index-([0-9a-f]{8})$/;
 
 type Content = SimulatedFile | SimulatedTree;
 
@@ -46,8 +49,12 @@ export class SimulatedDisk implements Disk {
   #changes: NameChange[] = [];
   readonly #handles = new Map<number, SimulatedFile>();
   #nextHandle = 1;
+  /** The handle of the index image that was opened last. */
+  #imageHandle = 0;
   /** Calls that change something, since the disk was new. */
   calls = 0;
+  /** Number of index images that were completed, and that were read back exactly as they were written. */
+  readonly indexImages = { written: 0, read: 0 };
   /** The call in which the power goes, and the one that fails. */
   #cutAtCall = Number.POSITIVE_INFINITY;
   #failAtCall = Number.POSITIVE_INFINITY;
@@ -72,11 +79,13 @@ export class SimulatedDisk implements Disk {
       if (!(found instanceof SimulatedFile)) throw systemError('ENOENT', `no such file, open '${file}'`);
       const handle = this.#nextHandle++;
       this.#handles.set(handle, found);
+      if (file.endsWith('index-new')) this.#imageHandle = handle;
       return handle;
     },
     write: (handle, bytes, length, position) => {
       const file = this.#fileOf(handle);
-      const isCut = this.#counts();
+      // An image is written in hundreds of pieces and never synced. Only the first takes time and can fail.
+      const isCut = (handle !== this.#imageHandle || position === 0) && this.#counts();
       const longer = position + length - file.length;
       if (longer > 0 && longer > this.#freeBytes()) {
         throw systemError('ENOSPC', 'no space left on device, write');
@@ -109,12 +118,17 @@ export class SimulatedDisk implements Disk {
     },
     read: file => {
       const found = this.#names.get(file);
-      return found instanceof SimulatedFile ? found.read() : undefined;
+      if (!(found instanceof SimulatedFile)) return undefined;
+      const bytes = found.read();
+      const [, checksum] = INDEX_IMAGE.exec(file) ?? [];
+      if (checksum !== undefined && Number.parseInt(checksum, 16) === crc32c(bytes)) this.indexImages.read += 1;
+      return bytes;
     },
     rename: (from, to) => {
       this.#call();
       const content = this.#names.get(from);
       if (content !== undefined) {
+        if (INDEX_IMAGE.test(to)) this.indexImages.written += 1;
         this.#change({ directory: path.dirname(to), remove: from, set: [to, content] });
         return;
       }

@@ -14,20 +14,28 @@ export interface Truth {
   readonly isWhole: boolean;
 }
 
-/** Throws Broken when watchers disagree. `last`: the revision of now. */
-export function truthOf({ watched }: History, last: bigint): Truth {
-  const revisions = new Map<bigint, { changes: ModelChange[]; from: Watched }>();
+/**
+ * Returns the changes up to `until`, by default up to the last one received. `inherited` are the changes of earlier
+ * epochs that were not undone. Throws Broken when watchers disagree.
+ */
+export function truthOf({ watched }: History, until: bigint | undefined, inherited: readonly ModelChange[]): Truth {
+  const revisions = new Map<bigint, { changes: ModelChange[]; from: string }>();
+  for (const change of inherited) {
+    const changes = [...(revisions.get(change.main)?.changes ?? []), change];
+    revisions.set(change.main, { changes, from: 'before the restore' });
+  }
   for (const watcher of watched) {
     if (watcher.end !== '\0') continue;
     for (const [main, changes] of byRevision(watcher)) {
       const known = revisions.get(main);
-      if (known === undefined) revisions.set(main, { changes, from: watcher });
+      if (known === undefined) revisions.set(main, { changes, from: watcher.member });
       else if (!isSame(known.changes, changes)) {
-        const both = `${known.from.member}: ${textOf(known.changes)}, ${watcher.member}: ${textOf(changes)}`;
+        const both = `${known.from}: ${textOf(known.changes)}, ${watcher.member}: ${textOf(changes)}`;
         throw new Broken('events', `members tell revision ${main} differently: ${both}`);
       }
     }
   }
+  const last = until ?? [...revisions.keys()].reduce((max, main) => (main > max ? main : max), 1n);
   let isWhole = true;
   for (let main = 2n; main <= last; main += 1n) isWhole &&= revisions.has(main);
   const sorted = [...revisions.keys()].filter(main => main <= last).sort((a, b) => Number(a - b));

@@ -1,0 +1,258 @@
+/**
+ * Checkpoints and clock jumps. Like the host, the simulator runs these operations one at a time and retries each at the
+ * current leader. Clients and other faults continue meanwhile.
+ */
+import type { Prng } from '../../src/base/prng.js';
+import { Method } from '../../src/wire/methods.js';
+import { decode, encode, type Message, type MessageInput } from '../../src/wire/schema.js';
+import { encodeMessage } from '../support/messages.js';
+import { Broken } from './history.js';
+import type { Holders } from './holders.js';
+import type { Logins } from './logins.js';
+import type { Trouble } from './trouble.js';
+
+type LabRequest = MessageInput<'kvorumpb.LabRequest'>;
+type LabResponse = Message<'kvorumpb.LabResponse'>;
+/** An operation. It calls `done` exactly once. */
+type Step = (done: () => void) => void;
+
+interface Checkpoint {
+  readonly number: number;
+  readonly revision: bigint;
+  /** The time that each lease had left, at least. */
+  readonly leaseTimes: ReadonlyMap<bigint, number>;
+  /** `unknown`: an older checkpoint of the same revision was restored, which releases this one after a compaction. */
+  state: 'exists' | 'released' | 'unknown';
+}
+
+const SESSION = 1n;
+const TIMEOUT_MS = 2_000;
+const RETRY_MS = 100;
+const JUMPS_MS = [300, 2_500, 6_000, 400_000] as const;
+
+export class Lab {
+  readonly #trouble: Trouble;
+  readonly #holders: Holders;
+  readonly #logins: Logins;
+  readonly #checkpoints: Checkpoint[] = [];
+  readonly #queue: Step[] = [];
+  #number = 0;
+  /** Clients start no calls before this time, so that two checkpoints get the same revision. */
+  clientsWaitUntilMs = 0;
+
+  constructor(trouble: Trouble, holders: Holders, logins: Logins) {
+    this.#trouble = trouble;
+    this.#holders = holders;
+    this.#logins = logins;
+  }
+
+  get isIdle(): boolean {
+    return this.#queue.length === 0;
+  }
+
+  /** Takes a checkpoint, runs random operations, and restores a checkpoint. */
+  checkpoints(prng: Prng): void {
+    const choices = [
+      () => [this.#take],
+      () => [this.#compact(prng)],
+      () => [this.#write(prng)],
+      () => [this.#write(prng), this.#restore(prng), this.#restart(prng)],
+      () => [this.#restart(prng)],
+      () => [this.#release(prng)],
+    ];
+    const middle = Array.from({ length: 1 + prng.nextBelow(5) }, () => choices[prng.nextBelow(choices.length)]!());
+    this.#enqueue(this.#take, ...middle.flat(), this.#restore(prng), this.#restart(prng));
+  }
+
+  /** Takes two checkpoints of one revision with a compaction between them, and restores both in either order. */
+  twinCheckpoints(prng: Prng): void {
+    const clientsWait =
+      (forMs: number): Step =>
+      done => {
+        this.clientsWaitUntilMs = this.#trouble.cluster.time.nowMs + forMs;
+        done();
+      };
+    const first = prng.nextBelow(3) === 0 ? -1 : -2;
+    this.#enqueue(clientsWait(1_000), this.#write(prng), this.#take, this.#compact(prng), this.#take, clientsWait(0));
+    if (prng.nextBelow(2) === 0) this.#enqueue(this.#restart(prng));
+    this.#enqueue(this.#restoreAt(first), this.#restoreAt(-3 - first), this.#restart(prng));
+  }
+
+  /** Advances the clock of leases and tokens in steps, as `cluster.advance()` does. */
+  jump(prng: Prng): void {
+    const { cluster } = this.#trouble;
+    const durationMs = JUMPS_MS[prng.nextBelow(JUMPS_MS.length)]!;
+    this.#enqueue(done => {
+      const untilMs = cluster.clockOffset.ms + durationMs;
+      // Stands for the leases of clients with an open keep-alive stream.
+      const held = this.#holders.leases.filter(() => prng.nextBelow(3) === 0).map(({ id }) => id);
+      const step = (): void => {
+        if (cluster.clockOffset.ms >= untilMs) {
+          this.#trouble.count('clock jumps');
+          done();
+          return;
+        }
+        const jumped = this.#holders.beginJump();
+        this.#send({ pass: { until_ms: untilMs, held } }, response => {
+          jumped(response.held, response.expired);
+          cluster.time.after(Number(response.wait_ms), step);
+        });
+      };
+      step();
+    });
+  }
+
+  /** Releases all checkpoints, so that compactions can finish. */
+  releaseAll(): void {
+    const kept = this.#checkpoints.filter(({ state }) => state !== 'released');
+    this.#enqueue(...kept.map(checkpoint => (done: () => void) => this.#releaseOne(checkpoint, done)));
+  }
+
+  readonly #take: Step = done => {
+    // A restore must not undo a part of the users and roles.
+    if (this.#logins.isSettingUp) {
+      done();
+      return;
+    }
+    const { caller } = this.#trouble;
+    const seenRevision = caller.revision;
+    const leaseTimes = this.#holders.beginCheckpoint();
+    this.#propose({ keep: true }, ({ revision, refusal }) => {
+      if (refusal !== '') throw new Broken('checkpoints', `cannot take a checkpoint: ${refusal}`);
+      if (revision < seenRevision) throw new Broken('checkpoints', `a new checkpoint lacks revision ${seenRevision}`);
+      const isTwin = this.#checkpoints.some(other => other.state === 'exists' && other.revision === revision);
+      this.#trouble.count('checkpoints taken');
+      if (isTwin) this.#trouble.count('checkpoints at the revision of another');
+      this.#checkpoints.push({ number: this.#number, revision, leaseTimes: leaseTimes(), state: 'exists' });
+      done();
+    });
+  };
+
+  /** Restores one of the last three checkpoints, which may have been released. */
+  #restore(prng: Prng): Step {
+    return done => this.#restoreAt(-1 - prng.nextBelow(Math.min(3, this.#checkpoints.length) || 1))(done);
+  }
+
+  #restoreAt(position: number): Step {
+    return done => {
+      const checkpoint = this.#checkpoints.at(position);
+      if (checkpoint === undefined) {
+        done();
+        return;
+      }
+      const { timeline } = this.#trouble.caller;
+      const askedMs = timeline.nowMs;
+      timeline.beginRestore(checkpoint.revision);
+      this.#propose({ restore: checkpoint.number }, ({ refusal, is_gone: isGone }) => {
+        if (checkpoint.state === (isGone ? 'exists' : 'released')) {
+          throw new Broken('checkpoints', `checkpoint ${checkpoint.number} is ${isGone ? 'gone' : 'not released'}`);
+        }
+        checkpoint.state = isGone ? 'released' : 'exists';
+        // A restore is also rejected if a member was removed since.
+        timeline.endRestore(refusal === '');
+        if (refusal === '') this.#restored(checkpoint, askedMs);
+        done();
+      });
+    };
+  }
+
+  #restored({ number, revision, leaseTimes }: Checkpoint, askedMs: number): void {
+    this.#trouble.count('checkpoints restored');
+    this.#trouble.caller.restored(revision);
+    this.#holders.restored(leaseTimes, askedMs);
+    for (const other of this.#checkpoints) {
+      if (other.revision > revision) other.state = 'released';
+      else if (other.number > number && other.state === 'exists') other.state = 'unknown';
+    }
+  }
+
+  #release(prng: Prng): Step {
+    return done => {
+      const checkpoint = this.#checkpoints[prng.nextBelow(this.#checkpoints.length || 1)];
+      if (checkpoint === undefined) done();
+      else this.#releaseOne(checkpoint, done);
+    };
+  }
+
+  #releaseOne(checkpoint: Checkpoint, done: () => void): void {
+    this.#propose({ release: checkpoint.number }, () => {
+      this.#trouble.count('checkpoints released');
+      checkpoint.state = 'released';
+      done();
+    });
+  }
+
+  #compact(prng: Prng): Step {
+    return done => {
+      const { cluster, caller } = this.#trouble;
+      const { leader } = cluster;
+      const revision = caller.revision - BigInt(prng.nextBelow(3));
+      if (leader === undefined || revision < 1n) {
+        done();
+        return;
+      }
+      if (revision > caller.compaction) caller.compaction = revision;
+      const request = encodeMessage('CompactionRequest', { revision, physical: prng.nextBelow(2) === 0 });
+      caller.ask(leader, Method.KvCompact, request, { answered: done, refused: done, withinMs: TIMEOUT_MS });
+    };
+  }
+
+  /** Writes, and waits either briefly or until the members have committed their state. */
+  #write(prng: Prng): Step {
+    return done => {
+      const { leader, time } = this.#trouble.cluster;
+      if (leader !== undefined) this.#trouble.write(leader, 1 + prng.nextBelow(6));
+      time.after(prng.nextBelow(2) === 0 ? 10 : 210, done);
+    };
+  }
+
+  /** Kills a member and starts it again, before or after its next commit of the state. */
+  #restart(prng: Prng): Step {
+    return done => {
+      const { cluster } = this.#trouble;
+      cluster.time.after(prng.nextBelow(3) === 0 ? 0 : 210, () => {
+        const member = cluster.up[prng.nextBelow(cluster.up.length || 1)];
+        if (member !== undefined && !member.isRetired) {
+          cluster.kill(member);
+          cluster.start(member);
+        }
+        done();
+      });
+    };
+  }
+
+  #enqueue(...steps: Step[]): void {
+    const wasIdle = this.isIdle;
+    this.#queue.push(...steps);
+    if (wasIdle) this.#runNext();
+  }
+
+  #runNext(): void {
+    this.#queue[0]?.(() => {
+      this.#queue.shift();
+      this.#runNext();
+    });
+  }
+
+  /** Sends a request that goes through the log. Its number makes retries idempotent. */
+  #propose(action: LabRequest, answered: (response: LabResponse) => void): void {
+    this.#number += 1;
+    this.#trouble.cluster.tell(`lab request ${this.#number}: ${JSON.stringify(action)}`);
+    this.#send({ session: SESSION, number: this.#number, ...action }, answered);
+  }
+
+  #send(request: LabRequest, answered: (response: LabResponse) => void): void {
+    const { cluster, caller } = this.#trouble;
+    const retry = (): void => void cluster.time.after(RETRY_MS, () => this.#send(request, answered));
+    const { leader } = cluster;
+    if (leader === undefined) {
+      retry();
+      return;
+    }
+    caller.ask(leader, Method.Lab, encode('kvorumpb.LabRequest', request), {
+      answered: reply => answered(decode('kvorumpb.LabResponse', reply)),
+      refused: retry,
+      withinMs: TIMEOUT_MS,
+    });
+  }
+}
