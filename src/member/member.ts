@@ -217,9 +217,9 @@ export class Member implements Turning {
       progressNotifyIntervalMs: boot.settings.watchProgressNotifyIntervalMs,
       responseBytesMax: boot.settings.maxRequestBytes + grpcOverheadBytes,
       prng: new Prng(boot.seed),
-      rights: {
-        refuseWatch: (streamId, key, rangeEnd) => this.#streams.refuseWatch(streamId, key, rangeEnd),
-        refuseWatcher: (streamId, key, rangeEnd) => this.#streams.refuseWatcher(streamId, key, rangeEnd),
+      permissions: {
+        checkWatch: (streamId, key, rangeEnd) => this.#streams.checkWatch(streamId, key, rangeEnd),
+        recheckWatch: (streamId, key, rangeEnd) => this.#streams.recheckWatch(streamId, key, rangeEnd),
       },
     } satisfies WatchOptions;
     const { applier, checkpoints } = this.#open.state;
@@ -643,7 +643,7 @@ export class Member implements Turning {
     this.#lab.advanceClocks(this.#nowMs);
     const { applier, checkpoints } = this.#open.state;
     this.#watches.replaceStore(applier.mvcc, checkpoints.restores);
-    if (this.#principals.changed()) this.#watches.rightsChanged();
+    if (this.#principals.changed()) this.#watches.permissionsChanged();
     this.#maintenance.stateReplaced();
     this.#upkeep.stateReplaced();
     publishApplied(this.#cells, this.#open, this.#host);
@@ -733,7 +733,7 @@ export class Member implements Turning {
     const isPublic = field === InternalField.Alarm || field === InternalField.ClusterVersionSet || isAuthField(field);
     if (isPublic) publishApplied(this.#cells, this.#open, this.#host);
     if (field === InternalField.ClusterMemberAttrSet) this.#announceMembers();
-    if (isAuthField(field) && this.#principals.changed()) this.#watches.rightsChanged();
+    if (isAuthField(field) && this.#principals.changed()) this.#watches.permissionsChanged();
     return reply;
   }
 

@@ -18,7 +18,7 @@ import type { PeerLinks } from './peer-links.js';
 import type { Proposals } from './pending/proposals.js';
 import type { Reads } from './pending/reads.js';
 import { type Entry, NO_MEMBER } from './raft/types.js';
-import type { SendTimes, WatchSend } from './watch/outlet.js';
+import type { SendTimes, WatchSend } from './watch/response-writer.js';
 import type { WatchHub } from './watch/watch-hub.js';
 import { WriteProbe } from './write-probe.js';
 

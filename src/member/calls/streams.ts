@@ -111,7 +111,7 @@ export class Streams {
    * Checks whether a stream's client may watch a range. Returns the cancel_reason for the answer, or undefined if it
    * may.
    */
-  refuseWatch(streamId: number, key: Uint8Array, rangeEnd: Uint8Array): string | undefined {
+  checkWatch(streamId: number, key: Uint8Array, rangeEnd: Uint8Array): string | undefined {
     const { principals } = this.#context;
     if (!principals.enabled) return undefined;
     const stream = this.#watchStream(streamId);
@@ -126,9 +126,9 @@ export class Streams {
    * Checks an existing watcher again after users or roles have changed. The stream keeps the user who opened it, even
    * if the token has expired since. A client that connected while auth was off is identified now.
    */
-  refuseWatcher(streamId: number, key: Uint8Array, rangeEnd: Uint8Array): string | undefined {
+  recheckWatch(streamId: number, key: Uint8Array, rangeEnd: Uint8Array): string | undefined {
     const stream = this.#watchStream(streamId);
-    if (stream?.userName === undefined) return this.refuseWatch(streamId, key, rangeEnd);
+    if (stream?.userName === undefined) return this.checkWatch(streamId, key, rangeEnd);
     const { userName } = stream;
     const error = this.#context.principals.refuse(stream.principal, auth => auth.refuseReader(userName, key, rangeEnd));
     return error === undefined ? undefined : statusText(error);

@@ -1,7 +1,7 @@
 /**
- * Brings unsynced watchers up to date from the store, a slice at a time.
+ * Brings unsynced watchers up to date from the store, in bounded steps.
  *
- *   one key   the index lists the key's revisions; a visit reads as many as fit into a slice
+ *   one key   the index lists the key's revisions; a visit reads as many as fit into a step
  *   range     a scan reads all records from `next` on into a window, which serves every watcher whose `next` lies in it
  *
  *       window   from ............ to        all records of these revisions
@@ -9,31 +9,31 @@
  *
  * Streams with credit take turns, and so do the watchers of a stream. Watchers at the same revision thus stay together
  * and share windows. A watcher that has reached the current revision becomes synced at once, so that it neither misses
- * an event nor gets one twice. A watcher that needs compacted revisions is cancelled.
+ * an event nor gets one twice. A watcher that needs compacted revisions is canceled.
  *
- * Invariants: every visit raises a watcher's `next`. A response never contains a part of a revision. Between steps,
- * `next` is all that is kept for a watcher.
+ * Invariants: every visit increases a watcher's `next`. A response never contains a partial revision. Between steps,
+ * `next` is the only state retained for a watcher.
  */
 import { assert } from '../../base/assert.js';
 import type { Mvcc } from '../mvcc/mvcc.js';
 import { copyRecord } from '../mvcc/record.js';
 import { Changes, encodeEvent } from './changes.js';
-import { type Outlet, REVISIONS_MAX } from './outlet.js';
+import { REVISIONS_MAX, type WatchResponseWriter } from './response-writer.js';
 import type { Watcher, WatcherGroup } from './watcher.js';
 import { advance, type Watchers } from './watchers.js';
 
-/** The work that a slice may do for each record that it may read. Work is measured in records read. */
+/** Work that a step may do for each record that it may read. The unit of work is one record read. */
 const WORK_PER_RECORD = 2;
-/** The work of finding a watcher's events and writing a response. */
+/** Cost of finding a watcher's events and writing a response. */
 const VISIT_WORK = 8;
-/** The work of an event that was read for another watcher before. */
+/** Cost of an event that was already read for another watcher. */
 const HIT_WORK = 0.25;
-/** The work of sending a byte, which is copied a few times. */
+/** Cost of sending one byte, which is copied several times. */
 const BYTE_WORK = 1 / 1024;
 
 export class CatchUp {
   readonly #watchers: Watchers;
-  readonly #outlet: Outlet;
+  readonly #writer: WatchResponseWriter;
   readonly #window = new Changes();
   #windowFrom = 0;
   #windowTo = 0;
@@ -45,9 +45,9 @@ export class CatchUp {
   #collectedFor: WatcherGroup | undefined;
   #collectedFrom = 0;
 
-  constructor(watchers: Watchers, outlet: Outlet) {
+  constructor(watchers: Watchers, writer: WatchResponseWriter) {
     this.#watchers = watchers;
-    this.#outlet = outlet;
+    this.#writer = writer;
   }
 
   /** Drops the records that were read. */
@@ -55,12 +55,12 @@ export class CatchUp {
     this.#window.clear();
     this.#windowFrom = 0;
     this.#windowTo = 0;
-    this.#forgetCollected();
+    this.#clearCollected();
   }
 
   /**
-   * Does one slice: reads up to `recordsMax` records, and more only to complete a revision. Returns whether there is
-   * more to do at once.
+   * Runs one step: reads up to `recordsMax` records, and more only to complete a revision. Returns whether more work is
+   * ready.
    */
   step(mvcc: Mvcc, recordsMax: number): boolean {
     const { ready } = this.#watchers;
@@ -72,17 +72,17 @@ export class CatchUp {
       if (stream === undefined) break;
       const watcher = stream.unsynced.first!;
       if (stream.credit <= 0) {
-        // Live events or answers have used up the credit.
-        this.#watchers.settle(stream);
+        // Live events or control responses have used up the credit.
+        this.#watchers.updateReady(stream);
         continue;
       }
       const creditBefore = stream.credit;
       if (watcher.next > mvcc.currentRevision) {
-        this.#watchers.join(watcher);
+        this.#watchers.markSynced(watcher);
       } else if (watcher.next < mvcc.compactRevision) {
-        this.#watchers.overtaken(watcher);
+        this.#watchers.markCompacted(watcher);
         const { compactRevision } = mvcc;
-        this.#outlet.answer(stream, 0, { watchId: watcher.id, canceled: true, compactRevision });
+        this.#writer.sendNotice(stream, 0, { watchId: watcher.id, canceled: true, compactRevision });
       } else if (watcher.group.to === undefined) {
         work += this.#readKey(mvcc, watcher, recordsMax);
       } else if (this.#inWindow(watcher) || !scanned) {
@@ -105,7 +105,7 @@ export class CatchUp {
     return next >= this.#windowFrom && next < this.#windowTo;
   }
 
-  /** Reads whole revisions from `from` on into the window. */
+  /** Reads complete revisions into the window, starting at `from`. */
   #scan(mvcc: Mvcc, from: number, recordsMax: number): void {
     this.restart();
     this.#windowFrom = from;
@@ -113,7 +113,7 @@ export class CatchUp {
     const { mains } = this.#window;
     let bytes = 0;
     mvcc.storage.scanRecords({ main: from, sub: 0 }, (main, _sub, tombstone, record) => {
-      const full = mains.length >= recordsMax || bytes >= this.#outlet.bytesAimed;
+      const full = mains.length >= recordsMax || bytes >= this.#writer.targetBytes;
       if (full && main !== mains[mains.length - 1]) {
         this.#windowTo = main;
         return false;
@@ -129,11 +129,11 @@ export class CatchUp {
     const { group, next } = watcher;
     let found = 0;
     if (this.#collectedFor !== group || this.#collectedFrom !== next) {
-      this.#forgetCollected();
+      this.#clearCollected();
       const window = this.#window;
       window.select(group.key, to, window.positionOf(next), this.#found);
       for (const at of this.#found) {
-        if (!group.wants(window.tombstones[at]!)) continue;
+        if (!group.accepts(window.tombstones[at]!)) continue;
         this.#events.push(window.event(at, group.prevKv, mvcc));
         this.#mains.push(window.mains[at]!);
       }
@@ -147,7 +147,7 @@ export class CatchUp {
 
   /** Serves a watcher of one key from the index. Returns the number of revisions that were examined. */
   #readKey(mvcc: Mvcc, watcher: Watcher, recordsMax: number): number {
-    this.#forgetCollected();
+    this.#clearCollected();
     const { group, next } = watcher;
     const { table } = mvcc.index;
     const slot = mvcc.index.find(group.key);
@@ -157,7 +157,7 @@ export class CatchUp {
     let at = start;
     let bytes = 0;
     for (; at < count; at += 1) {
-      const full = at - start >= revisionsMax || bytes >= this.#outlet.bytesAimed;
+      const full = at - start >= revisionsMax || bytes >= this.#writer.targetBytes;
       if (full && table.mainAt(slot, at) !== table.mainAt(slot, at - 1)) break;
       bytes += this.#readRevision(mvcc, group, slot, at);
     }
@@ -165,16 +165,16 @@ export class CatchUp {
     return at - start;
   }
 
-  /** Collects one revision of a key. Returns the size of the event, or 0 if the watcher does not want it. */
+  /** Collects one revision of a key. Returns the size of the event, or 0 if the group filters it out. */
   #readRevision(mvcc: Mvcc, group: WatcherGroup, slot: number, at: number): number {
     const { table } = mvcc.index;
     const tombstone = table.tombstoneAt(slot, at);
-    if (!group.wants(tombstone)) return 0;
+    if (!group.accepts(tombstone)) return 0;
     const main = table.mainAt(slot, at);
     const record = tombstone ? group.key : mvcc.storage.getRecord(main, table.subAt(slot, at));
     if (record === undefined) {
       // Of the compact revision, only the last change to each key is kept.
-      assert(main === mvcc.compactRevision, 'an indexed revision has a record', { main });
+      assert(main === mvcc.compactRevision, 'indexed revision must have a record', { main });
       return 0;
     }
     const event = encodeEvent(mvcc, group.key, main, tombstone, record, group.prevKv);
@@ -183,30 +183,28 @@ export class CatchUp {
     return event.length;
   }
 
-  /**
-   * Sends the collected events as far as the credit allows. If all are sent, the watcher has everything below `end`.
-   */
+  /** Sends as many collected events as the credit allows. If all are sent, advances the watcher to `end`. */
   #send(mvcc: Mvcc, watcher: Watcher, end: number): void {
     const { stream } = watcher;
-    assert(end > watcher.next, 'a visit raises next', { end, next: watcher.next });
+    assert(end > watcher.next, 'a visit must increase next', { end, next: watcher.next });
     let from = 0;
     while (from < this.#events.length) {
       if (stream.credit <= 0) {
         advance(watcher, this.#mains[from]!);
-        this.#watchers.settle(stream);
+        this.#watchers.updateReady(stream);
         return;
       }
-      const to = this.#outlet.responseEnd(this.#mains, this.#events, from);
-      this.#outlet.events(watcher, mvcc.currentRevision, this.#events, from, to);
+      const to = this.#writer.responseEnd(this.#mains, this.#events, from);
+      this.#writer.sendEvents(watcher, mvcc.currentRevision, this.#events, from, to);
       watcher.active = true;
       from = to;
     }
     advance(watcher, end);
-    if (end > mvcc.currentRevision) this.#watchers.join(watcher);
-    this.#watchers.settle(stream);
+    if (end > mvcc.currentRevision) this.#watchers.markSynced(watcher);
+    this.#watchers.updateReady(stream);
   }
 
-  #forgetCollected(): void {
+  #clearCollected(): void {
     this.#events.length = 0;
     this.#mains.length = 0;
     this.#collectedFor = undefined;

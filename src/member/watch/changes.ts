@@ -1,9 +1,9 @@
 /**
- * A part of the key space's history in memory. Each of its events is encoded once, however many watchers get it.
+ * A slice of the key space's history, in memory. Each event is encoded once, however many watchers receive it.
  *
  *   position 0, 1, 2, ...   revision, whether it is a deletion, stored record      ascending by (main, sub)
  *
- * It holds the changes of a turn, or what a scan of the store has found. All changes of a revision are in it, or none.
+ * Holds either the changes of one turn or the result of a store scan. A revision is never included partially.
  */
 import { compareBytes } from '../../base/bytes.js';
 import { beginDeleteEvent, beginPutEvent, finishEvent } from '../../wire/watch.js';
@@ -16,7 +16,7 @@ export class Changes {
   readonly #records: Uint8Array[] = [];
   #plain: (Uint8Array | undefined)[] = [];
   #withPrevious: (Uint8Array | undefined)[] = [];
-  /** The keys, and the positions sorted by key. Both are built when a range is first asked for. */
+  /** The keys, and the positions sorted by key. Both are built on the first range query. */
   #keys: Uint8Array[] = [];
   #byKey: number[] = [];
 
@@ -24,7 +24,7 @@ export class Changes {
     return this.mains.length;
   }
 
-  /** `record` is kept without a copy. */
+  /** Appends a change. Retains `record` without copying it. */
   push(main: number, tombstone: boolean, record: Uint8Array): void {
     this.mains.push(main);
     this.tombstones.push(tombstone);
@@ -46,7 +46,7 @@ export class Changes {
     return recordKey(this.#records[at]!);
   }
 
-  /** The position of the first change at revision `main` or later. */
+  /** Returns the position of the first change at revision `main` or later. */
   positionOf(main: number): number {
     let low = 0;
     let high = this.mains.length;
@@ -58,11 +58,13 @@ export class Changes {
     return low;
   }
 
-  /** Writes the positions of all changes from `start` on with a key in [from, to) to `found`, ascending. */
+  /**
+   * Fills `found` with the positions, `start` or later, of all changes with a key in [from, to), in ascending order.
+   */
   select(from: Uint8Array, to: Uint8Array | null, start: number, found: number[]): void {
     if (this.#byKey.length !== this.length) this.#sortByKey();
     found.length = 0;
-    for (let at = this.#firstKey(from); at < this.#byKey.length; at += 1) {
+    for (let at = this.#lowerBound(from); at < this.#byKey.length; at += 1) {
       const position = this.#byKey[at]!;
       if (to !== null && compareBytes(this.#keys[position]!, to) >= 0) break;
       if (position >= start) found.push(position);
@@ -70,7 +72,7 @@ export class Changes {
     found.sort((left, right) => left - right);
   }
 
-  /** The encoded event. With `prevKv` it includes the previous value, if there is one. */
+  /** Returns the encoded event. With `prevKv` it includes the previous value, if there is one. */
   event(at: number, prevKv: boolean, mvcc: Mvcc): Uint8Array {
     const events = prevKv ? this.#withPrevious : this.#plain;
     let event = events[at];
@@ -87,8 +89,8 @@ export class Changes {
     this.#byKey = keys.map((_key, at) => at).sort((left, right) => compareBytes(keys[left]!, keys[right]!));
   }
 
-  /** The position in #byKey of the first key that is not below `from`. */
-  #firstKey(from: Uint8Array): number {
+  /** Returns the position in #byKey of the first key that is not less than `from`. */
+  #lowerBound(from: Uint8Array): number {
     let low = 0;
     let high = this.#byKey.length;
     while (low < high) {
@@ -117,8 +119,8 @@ export function encodeEvent(
 }
 
 /**
- * The key's record at revision main - 1, as a view. Undefined if the key did not exist then or that revision is
- * compacted.
+ * Returns a view of the key's record at revision main - 1, or undefined if the key did not exist then or that revision
+ * is compacted.
  */
 function recordBefore(
   { index, compactRevision, storage }: Mvcc,

@@ -1,5 +1,5 @@
 /**
- * The changes of a batch that each watcher group wants, while the batch is being sent.
+ * The changes that match each watcher group, for the batch that is being sent.
  *
  *   group -> firstHit -> ... -> lastHit       linked lists in two arrays, so that a group without a hit costs nothing
  */
@@ -34,7 +34,7 @@ export class Hits {
     group.lastHit = NONE;
   }
 
-  /** Ends the batch after all lists were taken. */
+  /** Resets the lists. Call after `take` was called for every touched group. */
   clear(): void {
     this.touched.length = 0;
     this.#change.length = 0;

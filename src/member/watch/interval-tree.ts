@@ -1,16 +1,16 @@
 /**
- * Finds all ranges that contain a key. Every change of a key asks for this.
+ * An interval tree that finds all ranges containing a key. It is queried for every change.
  *
- * It is a balanced (AVL) tree, ordered by (from, to). Each node knows the greatest end in its subtree, so that a search
- * skips the subtrees that end before the key:
+ * It is a balanced (AVL) tree, ordered by (from, to). Each node stores the greatest end in its subtree, so that a
+ * search skips the subtrees that end before the key:
  *
  *          [d, f) ..k                 ".." is the greatest end in the subtree
  *         /         \                 stab('h'): the left subtree ends at g and is skipped;
  *    [a, g) ..g    [e, k) ..k         [d, f) does not contain h, [e, k) does
  *
- * A range is [from, to); with `to` null it has no end. Adding and removing take O(log n).
+ * A range is [from, to); it is unbounded if `to` is null. Adding and removing take O(log n).
  *
- * Invariants: heights of siblings differ by at most one; `reach` is the greatest `to` of the subtree.
+ * Invariants: heights of siblings differ by at most one; `maxEnd` is the greatest `to` of the subtree.
  */
 import { compareBytes } from '../../base/bytes.js';
 
@@ -19,14 +19,14 @@ class RangeNode<Value> {
   left: RangeNode<Value> | undefined;
   right: RangeNode<Value> | undefined;
   /** The greatest `to` of this subtree. */
-  reach: Uint8Array | null;
+  maxEnd: Uint8Array | null;
 
   constructor(
     readonly from: Uint8Array,
     readonly to: Uint8Array | null,
     public value: Value,
   ) {
-    this.reach = to;
+    this.maxEnd = to;
   }
 }
 
@@ -39,7 +39,7 @@ export class IntervalTree<Value> {
     return heightOf(this.#root);
   }
 
-  /** The node with exactly this range. */
+  /** Returns the node with exactly this range. */
   find(from: Uint8Array, to: Uint8Array | null): RangeNode<Value> | undefined {
     let node = this.#root;
     while (node !== undefined) {
@@ -50,12 +50,12 @@ export class IntervalTree<Value> {
     return undefined;
   }
 
-  /** Adds a range that the tree does not have. */
+  /** Adds a range, which must not be in the tree yet. */
   add(from: Uint8Array, to: Uint8Array | null, value: Value): void {
     this.#root = insert(this.#root, new RangeNode(from, to, value));
   }
 
-  /** Removes exactly this range, if the tree has it. */
+  /** Removes exactly this range, if present. */
   remove(from: Uint8Array, to: Uint8Array | null): void {
     this.#root = erase(this.#root, from, to);
   }
@@ -68,15 +68,15 @@ export class IntervalTree<Value> {
 
 function collect<Value>(start: Tree<Value>, key: Uint8Array, found: Value[]): void {
   let node = start;
-  while (node !== undefined && endsBehind(node.reach, key)) {
+  while (node !== undefined && endsAfter(node.maxEnd, key)) {
     collect(node.left, key, found);
     if (compareBytes(node.from, key) > 0) return;
-    if (endsBehind(node.to, key)) found.push(node.value);
+    if (endsAfter(node.to, key)) found.push(node.value);
     node = node.right;
   }
 }
 
-function endsBehind(end: Uint8Array | null, key: Uint8Array): boolean {
+function endsAfter(end: Uint8Array | null, key: Uint8Array): boolean {
   return end === null || compareBytes(key, end) < 0;
 }
 
@@ -119,13 +119,13 @@ function withoutLeftmost<Value>(tree: RangeNode<Value>): Tree<Value> {
 
 /** Restores the balance of a subtree after one of its children has changed its height by one. */
 function balance<Value>(tree: RangeNode<Value>): RangeNode<Value> {
-  const lean = heightOf(tree.left) - heightOf(tree.right);
-  if (lean > 1) {
+  const balanceFactor = heightOf(tree.left) - heightOf(tree.right);
+  if (balanceFactor > 1) {
     const left = tree.left!;
     if (heightOf(left.left) < heightOf(left.right)) tree.left = rotateLeft(left);
     return rotateRight(tree);
   }
-  if (lean < -1) {
+  if (balanceFactor < -1) {
     const right = tree.right!;
     if (heightOf(right.right) < heightOf(right.left)) tree.right = rotateRight(right);
     return rotateLeft(tree);
@@ -156,17 +156,17 @@ function rotateLeft<Value>(tree: RangeNode<Value>): RangeNode<Value> {
 function refresh<Value>(node: RangeNode<Value>): void {
   const { left, right } = node;
   node.height = 1 + Math.max(heightOf(left), heightOf(right));
-  let reach = node.to;
-  if (left !== undefined) reach = later(reach, left.reach);
-  if (right !== undefined) reach = later(reach, right.reach);
-  node.reach = reach;
+  let maxEnd = node.to;
+  if (left !== undefined) maxEnd = maxOfEnds(maxEnd, left.maxEnd);
+  if (right !== undefined) maxEnd = maxOfEnds(maxEnd, right.maxEnd);
+  node.maxEnd = maxEnd;
 }
 
 function heightOf<Value>(tree: Tree<Value>): number {
   return tree === undefined ? 0 : tree.height;
 }
 
-function later(left: Uint8Array | null, right: Uint8Array | null): Uint8Array | null {
+function maxOfEnds(left: Uint8Array | null, right: Uint8Array | null): Uint8Array | null {
   return compareEnds(left, right) >= 0 ? left : right;
 }
 

@@ -1,16 +1,15 @@
 /**
- * A first-in, first-out queue whose links are fields of its elements, so that any element can be removed in constant
- * time.
+ * An intrusive FIFO queue: the links are fields of the elements, so any element can be removed in constant time.
  *
- * Invariant: an element is in at most one queue; `queue` names it.
+ * Invariant: an element is in at most one queue, which its `queue` field points to.
  */
 import { assert } from '../../base/assert.js';
 
 /** The fields that an element needs. */
 export interface Linked<Element extends Linked<Element>> {
   queue: LinkedQueue<Element> | undefined;
-  before: Element | undefined;
-  after: Element | undefined;
+  previousInQueue: Element | undefined;
+  nextInQueue: Element | undefined;
 }
 
 export class LinkedQueue<Element extends Linked<Element>> {
@@ -27,24 +26,24 @@ export class LinkedQueue<Element extends Linked<Element>> {
   }
 
   push(element: Element): void {
-    assert(element.queue === undefined, 'an element waits in one queue');
+    assert(element.queue === undefined, 'element must not already be in a queue');
     element.queue = this;
-    element.before = this.#last;
+    element.previousInQueue = this.#last;
     if (this.#last === undefined) this.#first = element;
-    else this.#last.after = element;
+    else this.#last.nextInQueue = element;
     this.#last = element;
     this.#size += 1;
   }
 
   remove(element: Element): void {
-    assert(element.queue === this, 'only what waits here is removed');
-    if (element.before === undefined) this.#first = element.after;
-    else element.before.after = element.after;
-    if (element.after === undefined) this.#last = element.before;
-    else element.after.before = element.before;
+    assert(element.queue === this, 'element must be in this queue');
+    if (element.previousInQueue === undefined) this.#first = element.nextInQueue;
+    else element.previousInQueue.nextInQueue = element.nextInQueue;
+    if (element.nextInQueue === undefined) this.#last = element.previousInQueue;
+    else element.nextInQueue.previousInQueue = element.previousInQueue;
     element.queue = undefined;
-    element.before = undefined;
-    element.after = undefined;
+    element.previousInQueue = undefined;
+    element.nextInQueue = undefined;
     this.#size -= 1;
   }
 

@@ -8,35 +8,35 @@
  * served one by one, and so are those that start within the batch or later. A watcher whose stream has no credit
  * becomes unsynced at the first revision that it could not be sent.
  *
- * Invariant: after deliver(), every synced watcher has been sent all events up to `delivered` that it wants.
+ * Invariant: after deliver(), every synced watcher has been sent all matching events up to `delivered`.
  */
 import { ProtoWriter } from '../../wire/proto.js';
 import type { Mvcc } from '../mvcc/mvcc.js';
 import { Changes } from './changes.js';
 import { Hits } from './hits.js';
-import type { Outlet } from './outlet.js';
+import type { WatchResponseWriter } from './response-writer.js';
 import type { Watcher, WatcherGroup } from './watcher.js';
 import { advance, type Watchers } from './watchers.js';
 
-/** Small copies share their memory, which is far cheaper than an array for each. */
+/** Allocates small copies from a shared buffer, which is much cheaper than one array per copy. */
 const copies = new ProtoWriter();
 
 export class Live {
   readonly #watchers: Watchers;
-  readonly #outlet: Outlet;
+  readonly #writer: WatchResponseWriter;
   readonly #changes = new Changes();
   readonly #hits = new Hits();
   // The events of the group being served, with their revisions.
   #events: Uint8Array[] = [];
   #mains: number[] = [];
-  readonly #wanted: number[] = [];
+  readonly #matched: number[] = [];
   readonly #found: WatcherGroup[] = [];
-  readonly #left: Watcher[] = [];
+  readonly #lagging: Watcher[] = [];
   #delivered = 0;
 
-  constructor(watchers: Watchers, outlet: Outlet) {
+  constructor(watchers: Watchers, writer: WatchResponseWriter) {
     this.#watchers = watchers;
-    this.#outlet = outlet;
+    this.#writer = writer;
   }
 
   /** The first revision that synced watchers have not been sent. */
@@ -44,7 +44,7 @@ export class Live {
     return this.#changes.length > 0 ? this.#changes.mains[0]! : this.#delivered + 1;
   }
 
-  /** Adds a change. Changes come in ascending order, and `record` is copied if there is a watcher. */
+  /** Adds a change. Changes arrive in ascending order. Copies `record` if there is a synced watcher. */
   changed(main: number, tombstone: boolean, record: Uint8Array): void {
     if (this.#watchers.synced === 0) return;
     copies.reset().raw(record);
@@ -61,36 +61,36 @@ export class Live {
     this.#delivered = mvcc.currentRevision;
     if (this.#changes.length === 0) return;
     for (let at = 0; at < this.#changes.length; at += 1) this.#match(at);
-    for (const group of this.#hits.touched) this.#tell(group, mvcc);
+    for (const group of this.#hits.touched) this.#deliverToGroup(group, mvcc);
     this.#hits.clear();
     this.#changes.clear();
     this.#events = [];
     this.#mains = [];
   }
 
-  /** Adds the change to every watcher group that wants it and has synced watchers. */
+  /** Adds the change to every matching watcher group that has synced watchers. */
   #match(at: number): void {
     this.#found.length = 0;
     this.#watchers.groups.find(this.#changes.key(at), this.#found);
     for (const head of this.#found) {
       for (let group: WatcherGroup | undefined = head; group !== undefined; group = group.sibling) {
-        const wants = group.watchers.length > 0 && group.wants(this.#changes.tombstones[at]!);
-        if (wants) this.#hits.add(group, at);
+        const accepts = group.watchers.length > 0 && group.accepts(this.#changes.tombstones[at]!);
+        if (accepts) this.#hits.add(group, at);
       }
     }
   }
 
-  #tell(group: WatcherGroup, mvcc: Mvcc): void {
-    this.#hits.take(group, this.#wanted);
+  #deliverToGroup(group: WatcherGroup, mvcc: Mvcc): void {
+    this.#hits.take(group, this.#matched);
     this.#events.length = 0;
     this.#mains.length = 0;
-    for (const at of this.#wanted) {
+    for (const at of this.#matched) {
       this.#events.push(this.#changes.event(at, group.prevKv, mvcc));
       this.#mains.push(this.#changes.mains[at]!);
     }
     let from = 0;
     while (from < this.#events.length) {
-      const to = this.#outlet.responseEnd(this.#mains, this.#events, from);
+      const to = this.#writer.responseEnd(this.#mains, this.#events, from);
       this.#respond(group, from, to);
       from = to;
     }
@@ -104,28 +104,28 @@ export class Live {
     for (const watcher of group.watchers) {
       if (watcher.next > lastMain) continue;
       if (watcher.stream.credit <= 0) {
-        this.#left.push(watcher);
+        this.#lagging.push(watcher);
       } else if (watcher.fragment || watcher.next > firstMain) {
-        this.#single(watcher, from, to);
+        this.#sendToWatcher(watcher, from, to);
       } else {
-        body ??= this.#outlet.body(lastMain, this.#events, from, to);
-        this.#outlet.collect(watcher, body.length);
-        this.#outlet.eventsSent += to - from;
+        body ??= this.#writer.encodeBody(lastMain, this.#events, from, to);
+        this.#writer.collect(watcher, body.length);
+        this.#writer.eventsSent += to - from;
         advance(watcher, lastMain + 1);
         watcher.active = true;
       }
     }
-    if (body !== undefined) this.#outlet.fanOut(body, to - from);
-    // Only now, because this changes the list that the loop reads.
-    for (const watcher of this.#left) this.#watchers.fallBehind(watcher, Math.max(firstMain, watcher.next));
-    this.#left.length = 0;
+    if (body !== undefined) this.#writer.fanOut(body, to - from);
+    // Deferred until after the loop, because fallBehind() modifies group.watchers.
+    for (const watcher of this.#lagging) this.#watchers.fallBehind(watcher, Math.max(firstMain, watcher.next));
+    this.#lagging.length = 0;
   }
 
-  #single(watcher: Watcher, from: number, to: number): void {
+  #sendToWatcher(watcher: Watcher, from: number, to: number): void {
     let first = from;
     while (this.#mains[first]! < watcher.next) first += 1;
     const lastMain = this.#mains[to - 1]!;
-    this.#outlet.events(watcher, lastMain, this.#events, first, to);
+    this.#writer.sendEvents(watcher, lastMain, this.#events, first, to);
     advance(watcher, lastMain + 1);
     watcher.active = true;
   }

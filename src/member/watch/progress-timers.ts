@@ -1,10 +1,10 @@
 /**
- * Tells for which streams a progress notification is due. The timers are in a wheel of coarse slots.
+ * Tracks which streams are due for a progress notification, using a timer wheel with coarse slots.
  *
- *   slots   [ s s ][ ][ s ][ ] ...       a slot is 1/128 of the interval; the wheel has an interval and a tenth
+ *   slots   [ s s ][ ][ s ][ ] ...       a slot is 1/128 of the interval; the wheel spans 1.1 intervals
  *                   ^ cursor             moves with the clock; only the slots that it passes are examined
  *
- * Every stream has its own period, which is up to a tenth longer than the interval. This spreads the notifications.
+ * Every stream has its own period, up to 10% longer than the interval. This jitter spreads out the notifications.
  *
  * Invariant: a stream is in exactly one slot while it has watchers to notify, and in none otherwise. After a long pause
  * the cursor may be more than a lap behind; a stream that is not due yet then stays in its slot for the next lap.
@@ -13,11 +13,11 @@ import type { Prng } from '../../base/prng.js';
 import type { Stream } from './watcher.js';
 
 const SLOTS_PER_INTERVAL = 128;
-/** One interval, the jitter, and room for rounding. */
+/** Covers one interval, the jitter, and a margin for rounding. */
 const SLOTS = 144;
-/** Below a tenth, because a slot adds its own width to the delay. */
+/** Less than 10%, because a slot adds its own width to the delay. */
 const JITTER = 0.09;
-/** The number of streams that one call notifies at most. */
+/** Maximum number of streams that one call of `due` notifies. */
 const STREAMS_MAX = 256;
 
 export class ProgressTimers {

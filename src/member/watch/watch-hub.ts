@@ -1,15 +1,15 @@
 /**
- * The watch engine of one member: pure code between its key space and its clients' Watch streams.
+ * The watch engine of one member: connects its key space to its clients' Watch streams, without doing any I/O.
  *
- *   request ──> answers: created, canceled, progress
+ *   request ──> responses: created, canceled, progress
  *   changes of the turn ──> deliver() ──> Live: synced watchers; each event is encoded once for all watchers of a group
- *   step() ──> CatchUp: unsynced watchers read the store;  ProgressTimers: notifications for quiet watchers
+ *   step() ──> CatchUp: unsynced watchers read the store;  ProgressTimers: notifications for idle watchers
  *
- * What a watcher can rely on (W1-W12): it gets every event once, in order, and whole revisions at a time. A progress
- * response with revision r follows every event up to r. Nothing follows the end of a watcher. A client that reads
- * slowly uses up the credit of its own stream and catches up from the store.
+ * Guarantees (W1-W12): a watcher receives every event exactly once, in order, in complete revisions. A progress
+ * response with revision r follows every event up to r. Nothing is sent to a watcher after it is canceled. A slow
+ * client only uses up the credit of its own stream, and later catches up from the store.
  *
- * Every request first delivers the changes made before it. An answer with revision r is therefore correct at r.
+ * Every request first delivers the changes made before it. A response with revision r is therefore correct at r.
  */
 import { compareBytes, EMPTY_BYTES } from '../../base/bytes.js';
 import type { Prng } from '../../base/prng.js';
@@ -22,25 +22,25 @@ import type { Mvcc } from '../mvcc/mvcc.js';
 import { rangeEndOf } from '../mvcc/range.js';
 import { CatchUp } from './catch-up.js';
 import { Live } from './live.js';
-import { Outlet, type OutletOptions } from './outlet.js';
 import { ProgressTimers } from './progress-timers.js';
+import { WatchResponseWriter, type WatchResponseWriterOptions } from './response-writer.js';
 import { Stream, Watcher, WatcherState } from './watcher.js';
 import { Watchers } from './watchers.js';
 
-export type { WatchSink } from './outlet.js';
+export type { WatchSink } from './response-writer.js';
 
-/** Decides what the clients of streams may watch. */
-export interface WatchRights {
+/** Authorizes the clients of watch streams. */
+export interface WatchPermissions {
   /**
    * Returns the cancel_reason if the stream's client may not watch the range. An empty `rangeEnd` means the key alone.
    */
-  refuseWatch(streamId: number, key: Uint8Array, rangeEnd: Uint8Array): string | undefined;
-  /** The same for an existing watcher, whose client may have lost its permission. */
-  refuseWatcher(streamId: number, key: Uint8Array, rangeEnd: Uint8Array): string | undefined;
+  checkWatch(streamId: number, key: Uint8Array, rangeEnd: Uint8Array): string | undefined;
+  /** Like `checkWatch`, but for an existing watcher, whose client may have lost its permission. */
+  recheckWatch(streamId: number, key: Uint8Array, rangeEnd: Uint8Array): string | undefined;
 }
 
-export interface WatchOptions extends OutletOptions {
-  readonly rights: WatchRights;
+export interface WatchOptions extends WatchResponseWriterOptions {
+  readonly permissions: WatchPermissions;
   readonly progressNotifyIntervalMs: number;
   readonly prng: Prng;
 }
@@ -49,28 +49,28 @@ type CreateRequest = Message<'etcdserverpb.WatchCreateRequest'>;
 
 const FILTER_NO_PUT = 0;
 const FILTER_NO_DELETE = 1;
-const wentBackReason = 'the cluster went back to a checkpoint: read again, and watch from there';
+const RESTORED_REASON = 'the cluster was restored to a checkpoint: read the keys again and watch from that revision';
 
-/** The key that an empty key in a request stands for. */
+/** The key that an empty key in a request represents. */
 const FIRST_KEY = new Uint8Array(1);
 
 export class WatchHub {
   readonly #streams = new Map<number, Stream>();
   readonly #watchers = new Watchers();
-  readonly #outlet: Outlet;
+  readonly #writer: WatchResponseWriter;
   readonly #live: Live;
   readonly #catchUp: CatchUp;
   readonly #timers: ProgressTimers;
-  readonly #rights: WatchRights;
+  readonly #permissions: WatchPermissions;
   #mvcc: Mvcc;
-  /** How often the store was restored to a checkpoint. */
+  /** Number of times the store was restored to a checkpoint. */
   #restores: number;
 
   constructor(mvcc: Mvcc, options: WatchOptions, restores = 0) {
-    this.#rights = options.rights;
-    this.#outlet = new Outlet(options);
-    this.#live = new Live(this.#watchers, this.#outlet);
-    this.#catchUp = new CatchUp(this.#watchers, this.#outlet);
+    this.#permissions = options.permissions;
+    this.#writer = new WatchResponseWriter(options);
+    this.#live = new Live(this.#watchers, this.#writer);
+    this.#catchUp = new CatchUp(this.#watchers, this.#writer);
     this.#timers = new ProgressTimers(options.progressNotifyIntervalMs, options.prng);
     this.#mvcc = mvcc;
     this.#restores = restores;
@@ -85,15 +85,15 @@ export class WatchHub {
     readonly eventsSent: number;
   } {
     const { total: watchers, unsynced } = this.#watchers;
-    return { streams: this.#streams.size, watchers, unsynced, eventsSent: this.#outlet.eventsSent };
+    return { streams: this.#streams.size, watchers, unsynced, eventsSent: this.#writer.eventsSent };
   }
 
-  /** Up to `limit` watchers, those that are furthest behind first. */
+  /** Returns up to `limit` watchers, ordered by descending lag. */
   slowest(limit: number): WatcherView[] {
     const { currentRevision } = this.#mvcc;
     const all = [...this.#streams.values()].flatMap(stream => [...stream.watchers.values()]);
     const views = all
-      .filter(({ state }) => state !== WatcherState.Cancelled)
+      .filter(({ state }) => state !== WatcherState.Canceled)
       .map(({ stream, group, start, next, state }) => {
         const revision = state === WatcherState.Synced ? currentRevision : next - 1;
         return { stream, group, start, revision, behind: Math.max(0, currentRevision - revision) };
@@ -111,7 +111,7 @@ export class WatchHub {
       }));
   }
 
-  /** A client has opened a stream. */
+  /** Registers a stream that a client has opened. */
   open(streamId: number): void {
     this.#streams.set(streamId, new Stream(streamId, streamCreditBytes));
   }
@@ -127,44 +127,44 @@ export class WatchHub {
     else if (request.progress_request !== undefined) this.#progress(stream);
   }
 
-  /** The client has disconnected: removes the stream and its watchers. Unknown ids are ignored. */
+  /** Removes the stream and its watchers after the client has disconnected. Ignores unknown ids. */
   close(streamId: number): void {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) return;
     this.#streams.delete(streamId);
-    this.#outlet.closed(stream);
+    this.#writer.releaseStream(stream);
     this.#timers.remove(stream);
     for (const watcher of stream.watchers.values()) this.#watchers.remove(watcher);
   }
 
-  /** The client has read this many bytes of the stream. */
+  /** Returns credit to the stream for `bytes` that its client has read. */
   credit(streamId: number, bytes: number): void {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) return;
-    this.#outlet.taken(stream, bytes);
-    this.#watchers.settle(stream);
+    this.#writer.addCredit(stream, bytes);
+    this.#watchers.updateReady(stream);
   }
 
   /**
-   * Users or roles have changed. Delivers the events up to now, then cancels the watchers that may no longer see their
-   * keys.
+   * Handles a change of users or roles: delivers all pending events, then cancels the watchers that may no longer read
+   * their keys.
    */
-  rightsChanged(): void {
+  permissionsChanged(): void {
     this.deliver();
     for (const stream of this.#streams.values()) {
       for (const watcher of [...stream.watchers.values()]) {
-        if (watcher.state === WatcherState.Cancelled) continue;
+        if (watcher.state === WatcherState.Canceled) continue;
         const { key, to } = watcher.group;
-        const cancelReason = this.#rights.refuseWatcher(stream.id, key, rangeEndBytes(to));
-        if (cancelReason !== undefined) this.#end(stream, watcher, cancelReason);
+        const cancelReason = this.#permissions.recheckWatch(stream.id, key, rangeEndBytes(to));
+        if (cancelReason !== undefined) this.#cancelWatcher(stream, watcher, cancelReason);
       }
     }
   }
 
   /**
-   * The store was replaced. Watchers continue where they were. If the state has gone back to a checkpoint, they cannot:
-   * the same revisions will come again with other contents. They are then cancelled as if a compaction had overtaken
-   * them, which clients can handle, and told the revision from which they can watch again.
+   * Switches to a new store. Watchers resume where they were, unless the state was restored to a checkpoint, after
+   * which the same revisions recur with different contents. In that case they are canceled as if by a compaction, which
+   * clients can handle, with the revision from which they can watch again.
    */
   replaceStore(mvcc: Mvcc, restores = 0): void {
     if (restores !== this.#restores) this.#cancelAll(mvcc.currentRevision);
@@ -189,8 +189,8 @@ export class WatchHub {
   }
 
   /**
-   * Does a bounded part of the catching up, and sends the progress notifications that are due. Returns whether there is
-   * more to do at once.
+   * Does a bounded amount of catch-up work and sends the progress notifications that are due. Returns whether more work
+   * is ready.
    */
   step(nowMs: number, recordsMax: number): boolean {
     this.deliver();
@@ -207,13 +207,14 @@ export class WatchHub {
   #create(stream: Stream, request: CreateRequest, nowMs: number): void {
     const { currentRevision } = this.#mvcc;
     const key = request.key.length === 0 ? FIRST_KEY : request.key;
-    const cancelReason = this.#rights.refuseWatch(stream.id, key, request.range_end) ?? refusal(stream, key, request);
+    const cancelReason =
+      this.#permissions.checkWatch(stream.id, key, request.range_end) ?? validateCreateRequest(stream, key, request);
     if (cancelReason !== undefined) {
       const watchId = INVALID_WATCH_ID;
-      this.#outlet.answer(stream, currentRevision, { watchId, created: true, canceled: true, cancelReason });
+      this.#writer.sendNotice(stream, currentRevision, { watchId, created: true, canceled: true, cancelReason });
       return;
     }
-    const watchId = request.watch_id === 0n ? freeWatchId(stream) : request.watch_id;
+    const watchId = request.watch_id === 0n ? allocateWatchId(stream) : request.watch_id;
     const start = Number(request.start_revision);
     const synced = start === 0 || start > currentRevision;
     const next = start === 0 ? currentRevision + 1 : start;
@@ -226,80 +227,80 @@ export class WatchHub {
     );
     const watcher = new Watcher(stream, watchId, group, start, next, request.fragment, request.progress_notify);
     stream.startMax = Math.max(stream.startMax, start);
-    this.#outlet.answer(stream, currentRevision, { watchId, created: true });
+    this.#writer.sendNotice(stream, currentRevision, { watchId, created: true });
     this.#watchers.add(watcher, synced);
     if (watcher.progressNotify) {
-      stream.notified += 1;
-      if (stream.notified === 1) this.#timers.add(stream, nowMs);
+      stream.progressWatchers += 1;
+      if (stream.progressWatchers === 1) this.#timers.add(stream, nowMs);
     }
   }
 
   #cancel(stream: Stream, watchId: bigint): void {
     const watcher = stream.watchers.get(watchId);
-    if (watcher !== undefined) this.#end(stream, watcher, undefined);
+    if (watcher !== undefined) this.#cancelWatcher(stream, watcher, undefined);
   }
 
-  #end(stream: Stream, watcher: Watcher, cancelReason: string | undefined): void {
+  #cancelWatcher(stream: Stream, watcher: Watcher, cancelReason: string | undefined): void {
     const { currentRevision } = this.#mvcc;
     this.#remove(watcher);
-    this.#outlet.answer(stream, currentRevision, { watchId: watcher.id, canceled: true, cancelReason });
+    this.#writer.sendNotice(stream, currentRevision, { watchId: watcher.id, canceled: true, cancelReason });
   }
 
   #remove(watcher: Watcher): void {
     const { stream } = watcher;
     this.#watchers.remove(watcher);
     if (!watcher.progressNotify) return;
-    stream.notified -= 1;
-    if (stream.notified === 0) this.#timers.remove(stream);
+    stream.progressWatchers -= 1;
+    if (stream.progressWatchers === 0) this.#timers.remove(stream);
   }
 
-  /** Cancels all watchers because the state has gone back to `revision`. */
+  /** Cancels all watchers because the state was rolled back to `revision`. */
   #cancelAll(revision: number): void {
     for (const stream of this.#streams.values()) {
       for (const watcher of [...stream.watchers.values()]) {
-        if (watcher.state === WatcherState.Cancelled) this.#remove(watcher);
-        else this.#endAsWentBack(watcher, revision);
+        if (watcher.state === WatcherState.Canceled) this.#remove(watcher);
+        else this.#cancelAfterRestore(watcher, revision);
       }
       stream.startMax = 0;
     }
   }
 
-  /** Names a compact revision, from which the client can watch again without missing anything. */
-  #endAsWentBack(watcher: Watcher, revision: number): void {
+  /** Cancels a watcher with a compact revision from which its client can watch again without missing events. */
+  #cancelAfterRestore(watcher: Watcher, revision: number): void {
     this.#remove(watcher);
-    const notice = { watchId: watcher.id, compactRevision: revision + 1, cancelReason: wentBackReason };
-    this.#outlet.answer(watcher.stream, revision, { ...notice, canceled: true });
+    const notice = { watchId: watcher.id, compactRevision: revision + 1, cancelReason: RESTORED_REASON };
+    this.#writer.sendNotice(watcher.stream, revision, { ...notice, canceled: true });
   }
 
-  /** Answers only if all the stream's watchers are synced. Otherwise the client has to ask again, as with etcd. */
+  /** Responds only if all of the stream's watchers are synced. Otherwise the client has to retry, as with etcd. */
   #progress(stream: Stream): void {
     const { currentRevision } = this.#mvcc;
-    if (stream.watchers.size === 0 || stream.unsynced.size > 0 || stream.cancelled > 0) return;
+    if (stream.watchers.size === 0 || stream.unsynced.size > 0 || stream.canceled > 0) return;
     if (stream.startMax > currentRevision) {
       // The watcher with the latest start may have been removed.
       stream.startMax = 0;
       for (const { start } of stream.watchers.values()) stream.startMax = Math.max(stream.startMax, start);
       if (stream.startMax > currentRevision) return;
     }
-    this.#outlet.answer(stream, currentRevision, { watchId: INVALID_WATCH_ID });
+    this.#writer.sendNotice(stream, currentRevision, { watchId: INVALID_WATCH_ID });
   }
 
   /** Sends a progress notification to the stream's watchers that have had no event since the last one. */
   readonly #notify = (stream: Stream): void => {
     const { currentRevision } = this.#mvcc;
-    const body = this.#outlet.body(currentRevision, [], 0, 0);
+    const body = this.#writer.encodeBody(currentRevision, [], 0, 0);
     for (const watcher of stream.watchers.values()) {
       if (!watcher.progressNotify) continue;
-      const quiet = !watcher.active && watcher.state === WatcherState.Synced && watcher.start <= currentRevision;
-      if (quiet) this.#outlet.collect(watcher, body.length);
+      const idle = !watcher.active && watcher.state === WatcherState.Synced && watcher.start <= currentRevision;
+      if (idle) this.#writer.collect(watcher, body.length);
       watcher.active = false;
     }
-    this.#outlet.fanOut(body, 0);
+    this.#writer.fanOut(body, 0);
   };
 }
 
-/** The reason why a watcher cannot be created; undefined if it can. */
-function refusal(stream: Stream, key: Uint8Array, request: CreateRequest): WatchCancelReason | undefined {
+/** Returns the reason why the watcher cannot be created, or undefined if the request is valid. */
+function validateCreateRequest(stream: Stream, key: Uint8Array, request: CreateRequest): WatchCancelReason | undefined {
   if (request.start_revision < 0n) return WatchCancelReason.NegativeStart;
   const to = rangeEndOf(request.range_end);
   if (to !== undefined && to !== null && compareBytes(key, to) >= 0) return WatchCancelReason.EmptyRange;
@@ -307,14 +308,14 @@ function refusal(stream: Stream, key: Uint8Array, request: CreateRequest): Watch
   return taken ? WatchCancelReason.DuplicateId : undefined;
 }
 
-/** The range_end that encodes `to`. */
+/** Returns the range_end that encodes `to`. */
 function rangeEndBytes(to: RangeEnd): Uint8Array {
   if (to === undefined) return EMPTY_BYTES;
   return to ?? FIRST_KEY;
 }
 
-/** The next free watch id. Ids are not used again. */
-function freeWatchId(stream: Stream): bigint {
+/** Allocates the next free watch id. Allocated ids are never reused. */
+function allocateWatchId(stream: Stream): bigint {
   while (stream.watchers.has(stream.nextWatchId)) stream.nextWatchId += 1n;
   stream.nextWatchId += 1n;
   return stream.nextWatchId - 1n;

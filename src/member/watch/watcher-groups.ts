@@ -1,18 +1,18 @@
 /**
- * All watcher groups of a member, found by the key of a change.
+ * All watcher groups of a member, indexed by key.
  *
  *   one key   a map by the key's bytes         ranges   an interval tree
  *
- * Only one group of the same key or range is listed. Groups with other filters or prev_kv are linked to it as siblings.
+ * Only one group per key or range is indexed. Groups with other filters or prev_kv are linked to it as siblings.
  *
- * Invariant: a group is found here exactly as long as it has references.
+ * Invariant: a group is reachable here if and only if it has references.
  */
 import { assert } from '../../base/assert.js';
 import type { RangeEnd } from '../mvcc/key-index.js';
 import { IntervalTree } from './interval-tree.js';
 import { WatcherGroup } from './watcher.js';
 
-/** The number of arguments for one function call, which engines limit. */
+/** Maximum number of arguments for one call of String.fromCharCode; engines limit the argument count. */
 const CHARACTERS_MAX = 4096;
 
 export class WatcherGroups {
@@ -30,7 +30,7 @@ export class WatcherGroups {
     if (group === undefined) {
       group = new WatcherGroup(key.slice(), to?.slice() ?? to, noPut, noDelete, prevKv);
       if (head === undefined) {
-        this.#list(group);
+        this.#addToIndex(group);
       } else {
         group.sibling = head.sibling;
         head.sibling = group;
@@ -44,16 +44,16 @@ export class WatcherGroups {
   release(group: WatcherGroup): void {
     group.references -= 1;
     if (group.references > 0) return;
-    assert(group.watchers.length === 0, 'a group ends after its watchers');
+    assert(group.watchers.length === 0, 'released group must have no watchers');
     const head = this.#head(group.key, group.to);
-    assert(head !== undefined, 'a group can be found');
+    assert(head !== undefined, 'released group must be indexed');
     if (head !== group) {
-      let former = head;
-      while (former.sibling !== group) former = former.sibling!;
-      former.sibling = group.sibling;
+      let previous = head;
+      while (previous.sibling !== group) previous = previous.sibling!;
+      previous.sibling = group.sibling;
     } else {
-      this.#unlist(group);
-      if (group.sibling !== undefined) this.#list(group.sibling);
+      this.#removeFromIndex(group);
+      if (group.sibling !== undefined) this.#addToIndex(group.sibling);
     }
     group.sibling = undefined;
   }
@@ -61,30 +61,30 @@ export class WatcherGroups {
   /** Appends all groups whose range contains `key` to `found`. Groups of the same range follow as siblings. */
   find(key: Uint8Array, found: WatcherGroup[]): void {
     if (this.#exact.size > 0) {
-      const exact = this.#exact.get(nameOf(key));
+      const exact = this.#exact.get(toMapKey(key));
       if (exact !== undefined) found.push(exact);
     }
     this.#ranges.stab(key, found);
   }
 
   #head(key: Uint8Array, to: RangeEnd): WatcherGroup | undefined {
-    return to === undefined ? this.#exact.get(nameOf(key)) : this.#ranges.find(key, to)?.value;
+    return to === undefined ? this.#exact.get(toMapKey(key)) : this.#ranges.find(key, to)?.value;
   }
 
-  #list(group: WatcherGroup): void {
+  #addToIndex(group: WatcherGroup): void {
     const { key, to } = group;
-    if (to === undefined) this.#exact.set(nameOf(key), group);
+    if (to === undefined) this.#exact.set(toMapKey(key), group);
     else this.#ranges.add(key, to, group);
   }
 
-  #unlist({ key, to }: WatcherGroup): void {
-    if (to === undefined) this.#exact.delete(nameOf(key));
+  #removeFromIndex({ key, to }: WatcherGroup): void {
+    if (to === undefined) this.#exact.delete(toMapKey(key));
     else this.#ranges.remove(key, to);
   }
 }
 
-/** The bytes as a string of the same length, with one character for each byte. */
-function nameOf(key: Uint8Array): string {
+/** Converts the key to a string with one character per byte. */
+function toMapKey(key: Uint8Array): string {
   if (key.length <= CHARACTERS_MAX) return String.fromCharCode.apply(null, key as unknown as number[]);
   let name = '';
   for (let at = 0; at < key.length; at += CHARACTERS_MAX) {

@@ -1,5 +1,5 @@
 /**
- * The data of watches: streams, their watchers, and the groups of watchers that want the same events.
+ * The data structures for watches: streams, their watchers, and groups of watchers that match the same events.
  *
  *   stream ──< watcher >── group        a group shares keys, filters and prev_kv
  *
@@ -7,25 +7,25 @@
  *
  *   synced     It is in its group's list, has every event delivered so far, and gets the next one live.
  *   unsynced   It waits in its stream's queue. `next` is the first revision that it may lack.
- *   cancelled  A compaction has removed revisions that it needed. Its id stays in use until the client cancels it.
+ *   canceled   A compaction has removed revisions that it needed. Its id stays in use until the client cancels it.
  *
- * There may be very many watchers, so a watcher has no closures, maps or lists of its own.
+ * There may be very many watchers, so a watcher allocates no closures, maps or lists.
  */
 import type { RangeEnd } from '../mvcc/key-index.js';
 import { type Linked, LinkedQueue } from './linked-queue.js';
 
-export const WatcherState = { Synced: 0, Unsynced: 1, Cancelled: 2 } as const;
+export const WatcherState = { Synced: 0, Unsynced: 1, Canceled: 2 } as const;
 export type WatcherState = (typeof WatcherState)[keyof typeof WatcherState];
 
-/** The watchers that want the same events. As in etcd, a change finds groups and not single watchers. */
+/** The watchers that match the same events. As in etcd, a change is matched against groups, not single watchers. */
 export class WatcherGroup {
-  /** The synced watchers, in no particular order. Each knows its position. */
+  /** The synced watchers, in no particular order. Each stores its position. */
   watchers: Watcher[] = NO_WATCHERS;
-  /** The number of watchers in any state except cancelled. */
+  /** The number of watchers in any state except canceled. */
   references = 0;
   /** Another group with the same key or range. */
   sibling: WatcherGroup | undefined;
-  /** The list of events in the present batch that the group wants (hits.ts); -1 if there are none. */
+  /** Head of the group's list of matching events in the current batch (hits.ts); -1 if there are none. */
   firstHit = -1;
   lastHit = -1;
 
@@ -37,7 +37,7 @@ export class WatcherGroup {
     readonly prevKv: boolean,
   ) {}
 
-  wants(tombstone: boolean): boolean {
+  accepts(tombstone: boolean): boolean {
     return tombstone ? !this.noDelete : !this.noPut;
   }
 }
@@ -47,8 +47,8 @@ const NO_WATCHERS: Watcher[] = [];
 
 export class Watcher implements Linked<Watcher> {
   queue: LinkedQueue<Watcher> | undefined;
-  before: Watcher | undefined;
-  after: Watcher | undefined;
+  previousInQueue: Watcher | undefined;
+  nextInQueue: Watcher | undefined;
   state: WatcherState = WatcherState.Unsynced;
   /** The position in its group's list while it is synced. */
   position = -1;
@@ -57,14 +57,14 @@ export class Watcher implements Linked<Watcher> {
    * For a synced one it may lie before what was delivered, or in the future.
    */
   next: number;
-  /** Whether the watcher has got an event since its last progress notification was due. */
+  /** Whether the watcher has received an event since its last progress notification was due. */
   active = false;
 
   constructor(
     readonly stream: Stream,
     readonly id: bigint,
     readonly group: WatcherGroup,
-    /** The start revision that the client asked for; 0 means from the watcher's creation on. */
+    /** The requested start revision; 0 means from the watcher's creation on. */
     readonly start: number,
     next: number,
     readonly fragment: boolean,
@@ -76,19 +76,19 @@ export class Watcher implements Linked<Watcher> {
 
 export class Stream implements Linked<Stream> {
   queue: LinkedQueue<Stream> | undefined;
-  before: Stream | undefined;
-  after: Stream | undefined;
+  previousInQueue: Stream | undefined;
+  nextInQueue: Stream | undefined;
   readonly watchers = new Map<bigint, Watcher>();
   /** The unsynced watchers. */
   readonly unsynced = new LinkedQueue<Watcher>();
-  /** The number of watchers that a compaction has cancelled. */
-  cancelled = 0;
+  /** The number of watchers that a compaction has canceled. */
+  canceled = 0;
   /** The next id to try for a watcher whose client leaves the id to the server. */
   nextWatchId = 0n;
-  /** At least the highest start revision of its watchers. */
+  /** Upper bound on the start revisions of the stream's watchers. */
   startMax = 0;
   /** The number of watchers that want progress notifications. */
-  notified = 0;
+  progressWatchers = 0;
   /** The period of its progress notifications; 0 until there are any. */
   notifyIntervalMs = 0;
   /** The slot of the timer wheel in which the next notification is due; -1 without a timer. */
@@ -102,11 +102,11 @@ export class Stream implements Linked<Stream> {
 }
 
 /** Adds a watcher to its group's list of synced watchers. */
-export function enlist(watcher: Watcher): void {
+export function addToGroup(watcher: Watcher): void {
   const { group } = watcher;
   watcher.state = WatcherState.Synced;
   if (group.watchers === NO_WATCHERS) {
-    // An array literal has room for one element, and most groups never have more.
+    // An array literal has a capacity of exactly one element, and most groups never need more.
     group.watchers = [watcher];
     watcher.position = 0;
   } else {
@@ -115,7 +115,7 @@ export function enlist(watcher: Watcher): void {
 }
 
 /** Removes a watcher from its group's list. The last element takes its position. */
-export function delist(watcher: Watcher): void {
+export function removeFromGroup(watcher: Watcher): void {
   const { watchers } = watcher.group;
   const last = watchers.pop()!;
   if (last !== watcher) {

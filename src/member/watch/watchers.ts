@@ -1,11 +1,11 @@
 /**
- * All watchers of a member, and every change of their state.
+ * All watchers of a member, and their state transitions.
  *
- *            add              join, when it has caught up
+ *            add              markSynced, when it has caught up
  *   created ─────> unsynced ────────────────────────────────> synced
  *      │             │  ^                                        │
  *      │ add         │  └────────────────────────────────────────┘  fallBehind: no credit, or a new store
- *      └─> synced    └─> cancelled   overtaken by a compaction                  remove: from any state
+ *      └─> synced    └─> canceled    markCompacted                              remove: from any state
  *
  * A stream is ready if it has credit and unsynced watchers. CatchUp only examines ready streams.
  *
@@ -15,7 +15,7 @@
  */
 import { assert } from '../../base/assert.js';
 import { LinkedQueue } from './linked-queue.js';
-import { delist, enlist, type Stream, type Watcher, WatcherState } from './watcher.js';
+import { addToGroup, removeFromGroup, type Stream, type Watcher, WatcherState } from './watcher.js';
 import { WatcherGroups } from './watcher-groups.js';
 
 export class Watchers {
@@ -24,7 +24,7 @@ export class Watchers {
   #total = 0;
   #synced = 0;
   #unsynced = 0;
-  #cancelled = 0;
+  #canceled = 0;
 
   get synced(): number {
     return this.#synced;
@@ -45,44 +45,44 @@ export class Watchers {
     this.#total += 1;
     if (synced) {
       this.#synced += 1;
-      enlist(watcher);
+      addToGroup(watcher);
     } else {
       this.#unsynced += 1;
       stream.unsynced.push(watcher);
-      this.settle(stream);
+      this.updateReady(stream);
     }
     this.#check();
   }
 
-  /** An unsynced watcher has caught up and becomes synced. */
-  join(watcher: Watcher): void {
-    assert(watcher.state === WatcherState.Unsynced, 'only an unsynced watcher catches up');
+  /** Marks an unsynced watcher that has caught up as synced. */
+  markSynced(watcher: Watcher): void {
+    assert(watcher.state === WatcherState.Unsynced, 'only an unsynced watcher can become synced');
     this.#leaveQueue(watcher);
     this.#synced += 1;
-    enlist(watcher);
+    addToGroup(watcher);
     this.#check();
   }
 
-  /** A synced watcher becomes unsynced: it lacks revision `next` and what follows. */
+  /** Marks a synced watcher as unsynced: it is missing revision `next` and all later ones. */
   fallBehind(watcher: Watcher, next: number): void {
-    assert(watcher.state === WatcherState.Synced, 'only a synced watcher falls behind');
-    delist(watcher);
+    assert(watcher.state === WatcherState.Synced, 'only a synced watcher can fall behind');
+    removeFromGroup(watcher);
     this.#synced -= 1;
     watcher.state = WatcherState.Unsynced;
     this.#unsynced += 1;
     advance(watcher, next);
     watcher.stream.unsynced.push(watcher);
-    this.settle(watcher.stream);
+    this.updateReady(watcher.stream);
     this.#check();
   }
 
-  /** An unsynced watcher needs revisions that are compacted. Only its id stays in use. */
-  overtaken(watcher: Watcher): void {
-    assert(watcher.state === WatcherState.Unsynced, 'only an unsynced watcher is overtaken');
+  /** Cancels an unsynced watcher that needs compacted revisions. Only its id stays in use. */
+  markCompacted(watcher: Watcher): void {
+    assert(watcher.state === WatcherState.Unsynced, 'only an unsynced watcher can be canceled by a compaction');
     this.#leaveQueue(watcher);
-    watcher.state = WatcherState.Cancelled;
-    this.#cancelled += 1;
-    watcher.stream.cancelled += 1;
+    watcher.state = WatcherState.Canceled;
+    this.#canceled += 1;
+    watcher.stream.canceled += 1;
     this.groups.release(watcher.group);
     this.#check();
   }
@@ -92,14 +92,14 @@ export class Watchers {
     const { stream } = watcher;
     stream.watchers.delete(watcher.id);
     this.#total -= 1;
-    if (watcher.state === WatcherState.Cancelled) {
-      this.#cancelled -= 1;
-      stream.cancelled -= 1;
+    if (watcher.state === WatcherState.Canceled) {
+      this.#canceled -= 1;
+      stream.canceled -= 1;
     } else {
       if (watcher.state === WatcherState.Unsynced) {
         this.#leaveQueue(watcher);
       } else {
-        delist(watcher);
+        removeFromGroup(watcher);
         this.#synced -= 1;
       }
       this.groups.release(watcher.group);
@@ -108,7 +108,7 @@ export class Watchers {
   }
 
   /** Updates whether the stream is ready, after its credit or its unsynced watchers have changed. */
-  settle(stream: Stream): void {
+  updateReady(stream: Stream): void {
     const isReady = stream.credit > 0 && stream.unsynced.size > 0;
     if (isReady === (stream.queue !== undefined)) return;
     if (isReady) this.ready.push(stream);
@@ -118,18 +118,19 @@ export class Watchers {
   #leaveQueue(watcher: Watcher): void {
     watcher.stream.unsynced.remove(watcher);
     this.#unsynced -= 1;
-    this.settle(watcher.stream);
+    this.updateReady(watcher.stream);
   }
 
   #check(): void {
-    if (this.#synced + this.#unsynced + this.#cancelled === this.#total) return;
-    const counts = { synced: this.#synced, unsynced: this.#unsynced, cancelled: this.#cancelled, total: this.#total };
-    assert(false, 'a watcher is in exactly one state', counts);
+    if (this.#synced + this.#unsynced + this.#canceled === this.#total) return;
+    const counts = { synced: this.#synced, unsynced: this.#unsynced, canceled: this.#canceled, total: this.#total };
+    assert(false, 'watcher counts by state must add up to the total', counts);
   }
 }
 
-/** Nothing below `next` is sent to the watcher from now on. */
+/** Advances the watcher, so that no revision below `next` is sent to it from now on. */
 export function advance(watcher: Watcher, next: number): void {
-  if (next < watcher.next) assert(false, 'a watcher never goes back', { next, former: watcher.next });
+  if (next < watcher.next)
+    assert(false, 'next revision of a watcher must not decrease', { next, previous: watcher.next });
   watcher.next = next;
 }

@@ -12,21 +12,21 @@ interface Range {
 
 const nameOf = ({ from, to }: Range): string => `${Buffer.from(from)}..${to === null ? '' : Buffer.from(to)}`;
 
-function stabbed(tree: IntervalTree<string>, key: Uint8Array): string[] {
+function stab(tree: IntervalTree<string>, key: Uint8Array): string[] {
   const found: string[] = [];
   tree.stab(key, found);
   return found.sort();
 }
 
-test('the ranges that hold a key, against a list, with ranges coming and going', () => {
+test('IntervalTree.stab matches a naive list under random insertions and removals', () => {
   for (let seed = 1; seed <= 40; seed += 1) {
     const prng = new Prng(seed);
     const tree = new IntervalTree<string>();
     const model = new Map<string, Range>();
-    const someKey = (): Uint8Array =>
+    const randomKey = (): Uint8Array =>
       bytesOf(Array.from({ length: 1 + prng.nextBelow(2) }, () => 'abcdefgh'[prng.nextBelow(8)]).join(''));
     for (let step = 0; step < 400; step += 1) {
-      const range: Range = { from: someKey(), to: prng.nextBelow(6) === 0 ? null : someKey() };
+      const range: Range = { from: randomKey(), to: prng.nextBelow(6) === 0 ? null : randomKey() };
       const name = nameOf(range);
       if (model.has(name)) {
         assert.equal(tree.find(range.from, range.to)?.value, name);
@@ -37,18 +37,18 @@ test('the ranges that hold a key, against a list, with ranges coming and going',
         model.set(name, range);
       }
       assert.equal(tree.find(range.from, range.to)?.value, model.has(name) ? name : undefined);
-      const key = someKey();
+      const key = randomKey();
       const expected = [...model.values()].filter(
         ({ from, to }) => compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0),
       );
-      assert.deepEqual(stabbed(tree, key), expected.map(nameOf).sort());
+      assert.deepEqual(stab(tree, key), expected.map(nameOf).sort());
     }
     for (const { from, to } of model.values()) tree.remove(from, to);
     assert.equal(tree.height, 0);
   }
 });
 
-test('ascending, descending and churning ranges leave the tree flat', () => {
+test('IntervalTree stays balanced under ascending and descending insertions and bulk removals', () => {
   const tree = new IntervalTree<number>();
   const count = 10_000;
   const key = (at: number): Uint8Array => bytesOf(`${100_000 + at}`);

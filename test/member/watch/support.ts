@@ -1,12 +1,12 @@
 /**
- * A watch hub over a real key space in memory, with a sink that notes what every stream was sent.
+ * Test fixture: a watch hub over a real in-memory key space, with a sink that records the responses of every stream.
  */
 import assert from 'node:assert/strict';
 import { Prng } from '../../../src/base/prng.js';
 import { Background } from '../../../src/member/mvcc/background.js';
 import type { RangeEnd } from '../../../src/member/mvcc/key-index.js';
 import { Mvcc } from '../../../src/member/mvcc/mvcc.js';
-import { WatchHub, type WatchRights } from '../../../src/member/watch/watch-hub.js';
+import { WatchHub, type WatchPermissions } from '../../../src/member/watch/watch-hub.js';
 import { messageOverheadBytes } from '../../../src/transport/stream-credit.js';
 import { ResponseHeaderTemplate } from '../../../src/wire/header.js';
 import { decode, encode, type Message, type MessageInput } from '../../../src/wire/schema.js';
@@ -16,56 +16,56 @@ export type WatchResponse = Message<'etcdserverpb.WatchResponse'>;
 export type CreateRequest = MessageInput<'etcdserverpb.WatchCreateRequest'>;
 export type Observer = (streamId: number, response: WatchResponse) => void;
 
-export interface SubjectOptions {
-  /** Who may watch what; default: everybody everything. */
-  readonly rights?: WatchRights;
+export interface FixtureOptions {
+  /** Authorizes watches. By default every watch is allowed. */
+  readonly permissions?: WatchPermissions;
   readonly progressNotifyIntervalMs?: number;
-  /** With one, no more is put together than half of it. */
+  /** If set, events are batched only up to half of this size. */
   readonly responseBytesMax?: number;
   readonly observe?: Observer;
 }
 
 export const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1');
 export const bytesOf = (value: string): Buffer => Buffer.from(value, 'latin1');
-/** range_end of everything from a key on. */
-export const fromKey = bytesOf('\0');
+/** The range_end that selects all keys from a given key on. */
+export const FROM_KEY = bytesOf('\0');
 
-export class WatchSubject {
+export class WatchFixture {
   store = new MemoryStateStore();
   mvcc = new Mvcc(this.store);
   background = new Background(this.mvcc);
   readonly hub: WatchHub;
   nowMs = 1_000;
-  /** Bytes that streams were sent and have not given back. */
+  /** Bytes sent to each stream for which no credit has been returned. */
   readonly outstanding = new Map<number, number>();
   /** Number of calls of the sink. */
   sent = 0;
-  readonly #noted: { readonly streamId: number; readonly response: WatchResponse }[] = [];
+  readonly #recorded: { readonly streamId: number; readonly response: WatchResponse }[] = [];
   readonly #observe: Observer | undefined;
 
-  constructor(options: SubjectOptions = {}) {
+  constructor(options: FixtureOptions = {}) {
     this.#observe = options.observe;
     this.hub = new WatchHub(this.mvcc, {
       header: new ResponseHeaderTemplate(0xc1n, 0xa1n),
       raftTerm: () => 7,
-      rights: options.rights ?? { refuseWatch: () => undefined, refuseWatcher: () => undefined },
+      permissions: options.permissions ?? { checkWatch: () => undefined, recheckWatch: () => undefined },
       sink: {
         message: (streamId, response) =>
-          this.#note(streamId, decode('etcdserverpb.WatchResponse', response.slice()), response.length),
+          this.#record(streamId, decode('etcdserverpb.WatchResponse', response.slice()), response.length),
         fanOut: (streamIds, watchIds, body) => {
           this.sent -= streamIds.length - 1;
           streamIds.forEach((streamId, at) => {
             const response = decode('etcdserverpb.WatchResponse', body.slice());
-            assert.equal(response.watch_id, 0n, 'a body has no watch id');
+            assert.equal(response.watch_id, 0n, 'a fan-out body must not have a watch id');
             const watchId = watchIds[at]!;
             const idBytes = encode('etcdserverpb.WatchCancelRequest', { watch_id: watchId }).length;
-            this.#note(streamId, { ...response, watch_id: watchId }, body.length + idBytes);
+            this.#record(streamId, { ...response, watch_id: watchId }, body.length + idBytes);
           });
         },
       },
       progressNotifyIntervalMs: options.progressNotifyIntervalMs ?? 600_000,
       responseBytesMax: options.responseBytesMax ?? 2 << 20,
-      ...(options.responseBytesMax === undefined ? {} : { togetherBytesMax: 0 }),
+      ...(options.responseBytesMax === undefined ? {} : { batchBytesMax: 0 }),
       prng: new Prng(1),
     });
   }
@@ -80,7 +80,7 @@ export class WatchSubject {
     return this.write(() => void this.mvcc.deleteRange(bytesOf(from), to));
   }
 
-  /** One revision. */
+  /** Runs `change` in one write transaction and returns the revision. */
   write(change: () => void): number {
     this.mvcc.begin();
     change();
@@ -111,20 +111,20 @@ export class WatchSubject {
     this.#request(streamId, { progress_request: {} });
   }
 
-  /** The client takes everything it was sent, or `bytes` of it. */
+  /** Simulates the client reading `bytes` of its stream, by default all outstanding bytes. */
   take(streamId: number, bytes = this.outstanding.get(streamId)!): void {
     this.outstanding.set(streamId, this.outstanding.get(streamId)! - bytes);
     this.hub.credit(streamId, bytes);
   }
 
-  /** Steps until nothing more can be done at once; returns the number of steps. */
+  /** Steps until no more work is ready. Returns the number of steps. */
   settle(recordsMax = 100): number {
     let steps = 1;
     while (this.hub.step(this.nowMs, recordsMax)) steps += 1;
     return steps;
   }
 
-  /** Goes on with another store object that holds the same, and whatever `missed` writes unseen. */
+  /** Replaces the store with a copy that also contains the writes of `missed`, which the hub does not see. */
   replace(missed: () => void = () => {}): void {
     this.mvcc.listener = undefined;
     missed();
@@ -135,10 +135,10 @@ export class WatchSubject {
     this.hub.replaceStore(this.mvcc);
   }
 
-  /** What was sent since the last call, a line a response. */
+  /** Returns the responses sent since the last call, one line each. */
   lines(streamId?: number): string[] {
-    const noted = this.#noted.splice(0);
-    return noted
+    const recorded = this.#recorded.splice(0);
+    return recorded
       .filter(entry => streamId === undefined || entry.streamId === streamId)
       .map(entry => `${streamId === undefined ? `${entry.streamId}/` : ''}${describe(entry.response)}`);
   }
@@ -147,21 +147,21 @@ export class WatchSubject {
     const bytes = encode('etcdserverpb.WatchRequest', request);
     const given = bytes.slice();
     this.hub.request(streamId, given, this.nowMs);
-    // The hub may not keep views of what it was given.
+    // The hub must not retain views of the request buffer.
     given.fill(0xee);
   }
 
-  #note(streamId: number, response: WatchResponse, bytes: number): void {
+  #record(streamId: number, response: WatchResponse, bytes: number): void {
     this.sent += 1;
     this.outstanding.set(streamId, this.outstanding.get(streamId)! + bytes + messageOverheadBytes);
     const { header } = response;
     assert.deepEqual([header?.cluster_id, header?.member_id, header?.raft_term], [0xc1n, 0xa1n, 7n]);
     if (this.#observe !== undefined) this.#observe(streamId, response);
-    else this.#noted.push({ streamId, response });
+    else this.#recorded.push({ streamId, response });
   }
 }
 
-/** `0@5 created`, `0@7 a=x b=y(was z) -c`, `-1@9`, `0@0 canceled compact=5`. */
+/** Formats a response, such as `0@5 created`, `0@7 a=x b=y(was z) -c`, `-1@9` or `0@0 canceled compact=5`. */
 export function describe(response: WatchResponse): string {
   const words = [`${response.watch_id}@${response.header?.revision}`];
   if (response.created) words.push('created');

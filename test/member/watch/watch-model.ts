@@ -1,6 +1,6 @@
 /**
- * What watchers may be sent, said as plainly as possible: the whole history in a list, and a place in it for each
- * watcher. Every response is checked as it arrives, against W1-W12.
+ * A naive reference model for watches: the whole history in a list, and a position in it for each watcher. Every
+ * response is checked against W1-W12 as it arrives.
  */
 import assert from 'node:assert/strict';
 import type { WatchResponse } from './support.js';
@@ -9,18 +9,18 @@ import { text } from './support.js';
 export interface ModelChange {
   readonly main: number;
   readonly key: string;
-  /** Undefined: deleted. */
+  /** Undefined for a deletion. */
   readonly value: string | undefined;
   readonly version: number;
   readonly createRevision: number;
-  readonly former: ModelChange | undefined;
+  readonly previous: ModelChange | undefined;
 }
 
 export interface ModelWatcher {
   readonly streamId: number;
   readonly id: bigint;
   readonly from: string;
-  /** Undefined: the key alone; '': everything from it on. */
+  /** Undefined for a single key; '' for all keys from `from` on. */
   readonly to: string | undefined;
   readonly noPut: boolean;
   readonly noDelete: boolean;
@@ -29,11 +29,11 @@ export interface ModelWatcher {
   readonly start: number;
   readonly firstMain: number;
   created: boolean;
-  cancelled: boolean;
-  /** Position in the history of the next change to look at. */
+  canceled: boolean;
+  /** Position in the history of the next change to examine. */
   at: number;
   lastMain: number;
-  /** The last response was a fragment that others follow. */
+  /** Whether the last response was a non-final fragment. */
   open: boolean;
   progress: number;
 }
@@ -56,18 +56,18 @@ export class WatchModel {
   }
 
   change(main: number, key: string, value: string | undefined): void {
-    const former = this.#newest.get(key);
-    const live = former !== undefined && former.value !== undefined ? former : undefined;
+    const previous = this.#newest.get(key);
+    const live = previous !== undefined && previous.value !== undefined ? previous : undefined;
     const version = value === undefined ? 0 : (live?.version ?? 0) + 1;
-    const change = { main, key, value, version, createRevision: live?.createRevision ?? main, former: live };
+    const change = { main, key, value, version, createRevision: live?.createRevision ?? main, previous: live };
     this.#newest.set(key, change);
     this.history.push(change);
     this.current = main;
   }
 
-  create(watcher: Omit<ModelWatcher, 'firstMain' | 'created' | 'cancelled' | 'at' | 'lastMain' | 'open' | 'progress'>) {
+  create(watcher: Omit<ModelWatcher, 'firstMain' | 'created' | 'canceled' | 'at' | 'lastMain' | 'open' | 'progress'>) {
     const firstMain = watcher.start === 0 ? this.current + 1 : watcher.start;
-    const rest = { firstMain, created: false, cancelled: false, at: 0, lastMain: 0, open: false, progress: 0 };
+    const rest = { firstMain, created: false, canceled: false, at: 0, lastMain: 0, open: false, progress: 0 };
     this.watchers.set(`${watcher.streamId}/${watcher.id}`, { ...watcher, ...rest });
   }
 
@@ -75,7 +75,7 @@ export class WatchModel {
     return [...this.watchers.values()].filter(watcher => watcher.streamId === streamId);
   }
 
-  /** The next change that the watcher must be sent, or undefined. */
+  /** Returns the next change that the watcher must be sent, or undefined. */
   next(watcher: ModelWatcher): ModelChange | undefined {
     for (; watcher.at < this.history.length; watcher.at += 1) {
       const change = this.history[watcher.at]!;
@@ -92,15 +92,15 @@ export class WatchModel {
       if (response.created) return;
       assert.equal(revision, this.current);
       const watchers = this.of(streamId);
-      assert.ok(watchers.length > 0, 'progress of somebody');
+      assert.ok(watchers.length > 0, 'progress requires at least one watcher');
       for (const watcher of watchers) this.#checkProgress(watcher, revision);
       return;
     }
     const watcher = this.watchers.get(`${streamId}/${response.watch_id}`);
-    assert.ok(watcher !== undefined, 'W10: a response to somebody who exists');
+    assert.ok(watcher !== undefined, 'W10: response must be for an existing watcher');
     assert.ok(
-      !watcher.cancelled || (response.canceled && response.compact_revision === 0n),
-      'W10: nothing after the end',
+      !watcher.canceled || (response.canceled && response.compact_revision === 0n),
+      'W10: no response after cancellation',
     );
     if (response.created) {
       assert.ok(!watcher.created && revision === this.current && response.events.length === 0);
@@ -113,7 +113,7 @@ export class WatchModel {
     else this.#checkEvents(watcher, response, revision);
   }
 
-  /** Whether the watcher has everything. */
+  /** Returns whether the watcher has received all of its events. */
   complete(watcher: ModelWatcher): boolean {
     return this.next(watcher) === undefined;
   }
@@ -127,13 +127,13 @@ export class WatchModel {
     assert.equal(Number(response.compact_revision), this.compacted);
     assert.equal(response.header!.revision, 0n);
     const next = Math.max(watcher.firstMain, watcher.lastMain + 1);
-    assert.ok(next < this.compacted, 'W5: cancelled only by a compaction of what it may lack');
-    watcher.cancelled = true;
+    assert.ok(next < this.compacted, 'W5: canceled only if revisions that it may need were compacted');
+    watcher.canceled = true;
   }
 
   #checkProgress(watcher: ModelWatcher, revision: number): void {
     this.progresses += 1;
-    assert.ok(watcher.created && !watcher.cancelled && !watcher.open, 'progress of a watcher that goes on');
+    assert.ok(watcher.created && !watcher.canceled && !watcher.open, 'progress requires an active watcher');
     assert.equal(this.next(watcher), undefined, 'W6: all events come before the progress');
     assert.ok(revision >= watcher.progress && revision >= watcher.lastMain && revision >= watcher.start, 'W6, W12');
     watcher.progress = revision;
@@ -142,16 +142,16 @@ export class WatchModel {
   #checkEvents(watcher: ModelWatcher, response: WatchResponse, revision: number): void {
     assert.ok(
       watcher.open || Number(response.events[0]!.kv!.mod_revision) > watcher.lastMain,
-      'W3: revisions are whole',
+      'W3: revisions must not be split',
     );
     for (const event of response.events) {
       const change = this.next(watcher);
-      assert.ok(change !== undefined, 'W4: nothing extra');
+      assert.ok(change !== undefined, 'W4: no extra events');
       assert.ok(change.main >= watcher.lastMain && change.main > watcher.progress, 'W1, W6');
       assert.deepEqual(
-        facts(event.kv!, event.type),
-        expectedFacts(change),
-        'W2, W4, W5, W9, W11: the very next change',
+        eventFields(event.kv!, event.type),
+        expectedFields(change),
+        'W2, W4, W5, W9, W11: event must be the next change',
       );
       this.#checkPrevious(watcher, change, event.prev_kv);
       watcher.at += 1;
@@ -160,32 +160,32 @@ export class WatchModel {
     }
     assert.ok(revision >= watcher.lastMain && revision <= this.current);
     watcher.open = response.fragment;
-    if (response.fragment) assert.ok(watcher.fragment, 'only who asked gets fragments');
-    else assert.notEqual(this.next(watcher)?.main, watcher.lastMain, 'W3: revisions are whole');
+    if (response.fragment) assert.ok(watcher.fragment, 'fragments must have been requested');
+    else assert.notEqual(this.next(watcher)?.main, watcher.lastMain, 'W3: revisions must not be split');
   }
 
   #checkPrevious(
     watcher: ModelWatcher,
-    { main, former }: ModelChange,
+    { main, previous }: ModelChange,
     found: WatchResponse['events'][0]['prev_kv'],
   ): void {
-    if (!watcher.prevKv || former === undefined) {
+    if (!watcher.prevKv || previous === undefined) {
       assert.equal(found, undefined);
     } else if (found === undefined) {
-      assert.ok(main - 1 < this.compacted, 'W8: prev_kv is there unless it is compacted');
+      assert.ok(main - 1 < this.compacted, 'W8: prev_kv must be present unless it is compacted');
     } else {
-      assert.deepEqual(facts(found, 0), expectedFacts(former), 'W8');
+      assert.deepEqual(eventFields(found, 0), expectedFields(previous), 'W8');
     }
   }
 }
 
 type KeyValue = NonNullable<WatchResponse['events'][0]['kv']>;
 
-function facts(kv: KeyValue, type: number): unknown[] {
+function eventFields(kv: KeyValue, type: number): unknown[] {
   return [type, text(kv.key), text(kv.value), ...[kv.mod_revision, kv.create_revision, kv.version].map(Number)];
 }
 
-function expectedFacts({ key, value, main, createRevision, version }: ModelChange): unknown[] {
+function expectedFields({ key, value, main, createRevision, version }: ModelChange): unknown[] {
   return value === undefined ? [1, key, '', main, 0, 0] : [0, key, value, main, createRevision, version];
 }
 

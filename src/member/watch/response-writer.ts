@@ -1,10 +1,10 @@
 /**
- * Writes the responses of watch streams and keeps the credit of each stream.
+ * Writes the responses of watch streams and tracks the credit of each stream.
  *
  *   credit of a stream = initial credit - bytes sent (plus an overhead for each message) + bytes that its client has read
  *
  * A stream without credit gets no events. Its watchers then fall behind in the store, which costs no memory (V9).
- * Answers to requests are always sent, because a client waits for each of them.
+ * Responses to requests are always sent, because the client waits for each of them.
  *
  * Bytes sent beyond a credit stay in memory until the client reads them. Events are combined into large responses, as
  * in etcd, as long as all streams together have not overdrawn much.
@@ -25,37 +25,37 @@ export interface WatchSink {
   fanOut(streamIds: readonly number[], watchIds: readonly bigint[], body: Uint8Array): void;
 }
 
-/** The content of a response: events, the answer to a create or cancel request, or a progress notification. */
+/** Kind of response: events, the response to a create or cancel request, or a progress notification. */
 export type WatchSend = 'events' | 'control' | 'progress';
 
 /** Measures the time that the sink takes. */
 export interface SendTimes {
   sending(): void;
-  /** `responses` were sent at once, with `events` each. */
-  sent(what: WatchSend, responses: number, events: number): void;
+  /** Reports that `responses` responses were sent together, with `events` events each. */
+  sent(kind: WatchSend, responses: number, events: number): void;
 }
 
-export interface OutletOptions {
+export interface WatchResponseWriterOptions {
   readonly header: ResponseHeaderTemplate;
   readonly raftTerm: () => number;
   readonly sink: WatchSink;
   readonly times?: SendTimes;
-  /** A larger response is split into fragments if its watcher asked for fragments. */
+  /** Responses of this size or larger are split into fragments if the watcher requested fragments. */
   readonly responseBytesMax: number;
   /** The size up to which events are combined into one response; 12 MiB by default. */
-  readonly togetherBytesMax?: number;
+  readonly batchBytesMax?: number;
 }
 
-/** Room for ten values of a megabyte, and not more than a turn can handle. */
-const TOGETHER_BYTES_MAX_DEFAULT = 12 * 1024 * 1024;
-/** If all streams together have overdrawn this much, responses become small. */
+/** Large enough for ten 1 MiB values, and small enough to handle in one turn. */
+const BATCH_BYTES_MAX_DEFAULT = 12 * 1024 * 1024;
+/** Total overdraft of all streams at which responses are limited to half of `responseBytesMax`. */
 const OVERDRAWN_BYTES_MAX = 64 * 1024 * 1024;
 
-/** A response has events of at most this many revisions, as in etcd. */
+/** Maximum number of revisions in one response, as in etcd. */
 export const REVISIONS_MAX = 1000;
 
-export class Outlet {
-  readonly #options: OutletOptions;
+export class WatchResponseWriter {
+  readonly #options: WatchResponseWriterOptions;
   /** The watchers that get the next body. */
   readonly #streamIds: number[] = [];
   readonly #watchIds: bigint[] = [];
@@ -64,35 +64,35 @@ export class Outlet {
   /** The bytes sent beyond the credit of their streams. */
   #overdrawnBytes = 0;
 
-  constructor(options: OutletOptions) {
+  constructor(options: WatchResponseWriterOptions) {
     this.#options = options;
   }
 
-  /** A response ends at the first revision after this size. */
-  get bytesAimed(): number {
-    const { responseBytesMax, togetherBytesMax = TOGETHER_BYTES_MAX_DEFAULT } = this.#options;
+  /** Target size of a response: it ends at the first revision boundary after this many bytes. */
+  get targetBytes(): number {
+    const { responseBytesMax, batchBytesMax = BATCH_BYTES_MAX_DEFAULT } = this.#options;
     const small = responseBytesMax / 2;
-    return this.#overdrawnBytes < OVERDRAWN_BYTES_MAX ? Math.max(small, togetherBytesMax) : small;
+    return this.#overdrawnBytes < OVERDRAWN_BYTES_MAX ? Math.max(small, batchBytesMax) : small;
   }
 
-  /** The stream's client has read this many bytes. The credit never exceeds its initial value. */
-  taken(stream: Stream, bytes: number): void {
+  /** Returns credit for `bytes` that the client has read. The credit never exceeds its initial value. */
+  addCredit(stream: Stream, bytes: number): void {
     this.#setCredit(stream, Math.min(stream.credit + bytes, streamCreditBytes));
   }
 
-  /** The stream was closed, and what was sent to it is no longer in memory. */
-  closed(stream: Stream): void {
+  /** Clears the overdraft of a closed stream, whose unread responses have been freed. */
+  releaseStream(stream: Stream): void {
     this.#setCredit(stream, 0);
   }
 
   /** Sends a response without events. */
-  answer(stream: Stream, revision: number, notice: WatchNotice): void {
+  sendNotice(stream: Stream, revision: number, notice: WatchNotice): void {
     const isControl = notice.created === true || notice.canceled === true;
     this.#send(stream, this.#encode(revision, notice), isControl ? 'control' : 'progress');
   }
 
   /** Encodes events [from, to) as a response for many watchers. */
-  body(revision: number, events: readonly Uint8Array[], from: number, to: number): Uint8Array {
+  encodeBody(revision: number, events: readonly Uint8Array[], from: number, to: number): Uint8Array {
     return this.#encode(revision, {}, events, from, to);
   }
 
@@ -116,9 +116,9 @@ export class Outlet {
   }
 
   /**
-   * Sends the encoded events [from, to) to one watcher, in fragments if they are large and the watcher asked for that.
+   * Sends the encoded events [from, to) to one watcher, in fragments if they are large and the watcher requested that.
    */
-  events(watcher: Watcher, revision: number, events: readonly Uint8Array[], from: number, to: number): void {
+  sendEvents(watcher: Watcher, revision: number, events: readonly Uint8Array[], from: number, to: number): void {
     const { stream, id: watchId, fragment } = watcher;
     this.eventsSent += to - from;
     const whole = this.#encode(revision, { watchId }, events, from, to);
@@ -126,10 +126,10 @@ export class Outlet {
       this.#send(stream, whole, 'events', to - from);
       return;
     }
-    const bareBytes = this.#encode(revision, { watchId, fragment }).length;
+    const headerBytes = this.#encode(revision, { watchId, fragment }).length;
     let first = from;
     while (first < to) {
-      const end = this.#fragmentEnd(bareBytes, events, first, to);
+      const end = this.#fragmentEnd(headerBytes, events, first, to);
       const response = this.#encode(revision, { watchId, fragment: end < to }, events, first, end);
       this.#send(stream, response, 'events', end - first);
       first = end;
@@ -139,8 +139,8 @@ export class Outlet {
   /**
    * Finds the end of the fragment that begins at `first`. It stays below the limit unless one event alone exceeds it.
    */
-  #fragmentEnd(bareBytes: number, events: readonly Uint8Array[], first: number, to: number): number {
-    let bytes = bareBytes + eventSize(events[first]!);
+  #fragmentEnd(headerBytes: number, events: readonly Uint8Array[], first: number, to: number): number {
+    let bytes = headerBytes + eventSize(events[first]!);
     let end = first + 1;
     while (end < to) {
       bytes += eventSize(events[end]!);
@@ -160,8 +160,8 @@ export class Outlet {
     let end = from;
     while (end < events.length) {
       if (end === from || mains[end] !== mains[end - 1]) {
-        if (revisions === REVISIONS_MAX || bytes >= this.bytesAimed) break;
-        if (end > from && bytes + eventSize(events[end]!) > this.bytesAimed) break;
+        if (revisions === REVISIONS_MAX || bytes >= this.targetBytes) break;
+        if (end > from && bytes + eventSize(events[end]!) > this.targetBytes) break;
         revisions += 1;
       }
       bytes += eventSize(events[end]!);
@@ -170,12 +170,12 @@ export class Outlet {
     return end;
   }
 
-  #send(stream: Stream, response: Uint8Array, what: WatchSend, events = 0): void {
+  #send(stream: Stream, response: Uint8Array, kind: WatchSend, events = 0): void {
     this.#setCredit(stream, stream.credit - response.length - messageOverheadBytes);
     const { sink, times } = this.#options;
     times?.sending();
     sink.message(stream.id, response);
-    times?.sent(what, 1, events);
+    times?.sent(kind, 1, events);
   }
 
   #setCredit(stream: Stream, credit: number): void {
