@@ -88,14 +88,14 @@ export class LabCalls {
     }
     this.advanceClocks(this.#realMs);
     const held = new Set([...request.held, ...leases.held(this.#realMs)].filter(id => lessor.has(id)));
-    const { passMs, waitMs } = lessor.foresee(Math.max(0, Number(request.until_ms) - this.#offsetMs), held);
+    const { passMs, waitMs } = lessor.planTimeJump(Math.max(0, Number(request.until_ms) - this.#offsetMs), held);
     if (waitMs > 0) {
       call.reply(encode('kvorumpb.LabResponse', { wait_ms: Math.ceil(waitMs) }));
       return;
     }
     this.#offset.add(passMs);
     this.advanceClocks(this.#realMs);
-    lessor.hurry();
+    lessor.forceScan();
     this.#jump = { call, held: [...held] };
   }
 
@@ -126,7 +126,7 @@ export class LabCalls {
     if (this.#jump === undefined) return false;
     const { call, held } = this.#jump;
     const { lessor } = this.#context.open.state.applier;
-    if (lessor.hurry()) return true;
+    if (lessor.forceScan()) return true;
     if ((lessor.isRevoking || this.#context.upkeep.isCompacting) && !call.over) return false;
     this.#jump = undefined;
     const expired = lessor.takeExpired();

@@ -1,12 +1,12 @@
 /**
- * Which keys are attached to which lease, according to the latest record of every existing key.
+ * Tracks which keys are attached to which lease, according to the latest record of every existing key.
  *
  *     lease id ──> group ──> slots of its keys        a slot is the number of a key in the key index
  *     slot     ──> group
  *
- * Attachments follow the records alone, whether the lease exists or not. A restored store may hold keys of leases that
- * are gone, and all members must agree on them even if some have restarted since. Such keys are attached to the next
- * lease with that id, on every member.
+ * Attachments depend only on the records, not on whether the lease exists. A restored store may hold keys of leases
+ * that no longer exist, and all members must agree on them even if some have restarted since. Such keys are attached to
+ * the next lease with that id, on every member.
  *
  * Most leases hold one key, so a group starts with a number, which becomes a set with the second key.
  *
@@ -23,18 +23,18 @@ export class Attachments {
   readonly #groups = new Map<bigint, Group>();
   readonly #groupOf = new Map<number, Group>();
 
-  /** Attaches a key to a lease and detaches it from its former one. With 0n the key is only detached. */
+  /** Attaches a key to a lease and detaches it from its previous one. With 0n the key is only detached. */
   attach(slot: number, id: bigint): void {
     if (id === 0n && this.#groupOf.size === 0) return;
-    const former = this.#groupOf.get(slot);
-    if (former !== undefined) {
-      if (former.id === id) return;
-      this.#leave(former, slot);
+    const previous = this.#groupOf.get(slot);
+    if (previous !== undefined) {
+      if (previous.id === id) return;
+      this.#removeFromGroup(previous, slot);
     }
-    if (id !== 0n) this.#join(slot, id);
+    if (id !== 0n) this.#addToGroup(slot, id);
   }
 
-  /** The slots of a lease's keys, in no particular order, as a new array. */
+  /** Returns a new array with the slots of a lease's keys, in no particular order. */
   slotsOf(id: bigint): number[] {
     const slots = this.#groups.get(id)?.slots;
     if (slots === undefined) return [];
@@ -51,14 +51,16 @@ export class Attachments {
     let count = 0;
     for (const [id, group] of this.#groups) {
       const slots = this.slotsOf(id);
-      assert(group.id === id && id !== 0n && slots.length > 0, 'a group has its id and a key', { id });
-      for (const slot of slots) assert(this.#groupOf.get(slot) === group, 'both directions agree', { id, slot });
+      assert(group.id === id && id !== 0n && slots.length > 0, 'group must have its lease id and at least one key', {
+        id,
+      });
+      for (const slot of slots) assert(this.#groupOf.get(slot) === group, 'slot must map to its group', { id, slot });
       count += slots.length;
     }
-    assert(count === this.#groupOf.size, 'every attached key is in a group', { count, size: this.#groupOf.size });
+    assert(count === this.#groupOf.size, 'attached key must be in a group', { count, size: this.#groupOf.size });
   }
 
-  #join(slot: number, id: bigint): void {
+  #addToGroup(slot: number, id: bigint): void {
     let group = this.#groups.get(id);
     if (group === undefined) {
       group = { id, slots: slot };
@@ -71,7 +73,7 @@ export class Attachments {
     this.#groupOf.set(slot, group);
   }
 
-  #leave(group: Group, slot: number): void {
+  #removeFromGroup(group: Group, slot: number): void {
     this.#groupOf.delete(slot);
     const { slots } = group;
     if (typeof slots === 'number' || (slots.delete(slot) && slots.size === 0)) this.#groups.delete(group.id);

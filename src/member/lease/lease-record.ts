@@ -2,10 +2,10 @@
  * The stored form of a lease. Key and value are those of etcd's bucket `lease`, byte for byte.
  *
  *   key    id, 8 bytes, most significant first; a negative id as its two's complement
- *   value  leasepb.Lease: [08 id] [10 ttl] [18 remaining ttl], zero fields left out; seconds
+ *   value  leasepb.Lease: [08 id] [10 ttl] [18 remaining ttl], zero fields omitted; seconds
  *
- * The keys of a lease are not stored here, because every record of a key names its lease. Neither is the expiry, which
- * only the leader's clock knows.
+ * The keys of a lease are not stored here, because every key record contains its lease id. Nor is the expiry, which is
+ * relative to the leader's clock.
  */
 import { writeBigUint64BE } from '../../base/bytes.js';
 import { ProtoReader, ProtoWriter } from '../../wire/proto.js';
@@ -17,14 +17,14 @@ export interface LeaseRecord {
   readonly remainingSeconds: number;
 }
 
-/** The key of a lease's record, as a new array. */
+/** Returns the key of a lease's record, as a new array. */
 export function leaseKey(id: bigint): Uint8Array {
   const key = new Uint8Array(8);
   writeBigUint64BE(key, 0, id);
   return key;
 }
 
-/** The value of a lease's record. */
+/** Encodes the value of a lease's record. */
 export function encodeLeaseRecord({ id, ttlSeconds, remainingSeconds }: LeaseRecord): Uint8Array {
   const writer = scratch.reset();
   writer.bigint64Field(1, id);

@@ -7,10 +7,10 @@
  *   expiry passes ─> dueRevocations() ─> the leader proposes a revocation ─> applied everywhere: keys deleted, remove()
  *                        └─ repeated after 3 s while the lease still exists
  *
- * Nothing in this file ends a lease by itself. An expired lease cannot be renewed (L6) but exists until its revocation
- * is applied. A new leader gives every lease its full TTL again, or the time that its last checkpoint left.
+ * The lessor never deletes a lease on its own. An expired lease cannot be renewed (L6) but exists until its revocation
+ * is applied. A new leader resets every lease to its full TTL, or to the remaining time of its last checkpoint.
  *
- * The time is that of the turn, in monotonic milliseconds. `advance` sets it.
+ * The current time is that of the turn, in monotonic milliseconds, and is set by `advance`.
  *
  * Invariants. L1: a lease is not due before its TTL has passed since its grant, last renewal or promotion on this
  * clock. L2: a promotion never leaves less time than the checkpoint or the TTL. L3: no TTL is below the minimum. L7,
@@ -34,13 +34,13 @@ export interface LessorOptions {
   readonly minimumTtlSeconds: number;
   /** Whether checkpoints are stored. etcd does so from cluster version 3.6 on. */
   readonly checkpointPersist: boolean;
-  /** The attachments, if they are known already. */
+  /** Preloaded attachments, if available. */
   readonly attachments?: Attachments;
 }
 
-/** The answer to a LeaseTimeToLive request. */
+/** The result of a LeaseTimeToLive request. */
 export interface TimeToLive {
-  /** Whole seconds, rounded towards zero; -1 from one second after the expiry. */
+  /** Seconds, truncated toward zero; -1 from one second after the expiry. */
   readonly remainingSeconds: number;
   readonly grantedSeconds: number;
   /** The slots of its keys, in no particular order. */
@@ -65,8 +65,8 @@ const SPREAD_PER_SECOND = 750;
 const CHECKPOINT_REMAINING_MS_MIN = 300_000;
 const CHECKPOINTS_PER_CALL_MAX = 1_000;
 const NEVER = Number.POSITIVE_INFINITY;
-/** A lease that has just been granted or renewed may have a client that is about to open its keep-alive stream. */
-const HOLDER_COMES_MS = 50;
+/** Time allowed for a client to open its keep-alive stream after its lease was granted or renewed. */
+const KEEP_ALIVE_GRACE_MS = 50;
 
 class Lease implements HeapItem {
   readonly id: bigint;
@@ -74,13 +74,13 @@ class Lease implements HeapItem {
   /** The remaining time at the last checkpoint; 0 without one. */
   remainingSeconds: number;
   expiryMs = NEVER;
-  /** The expiry, or the time at which its revocation is proposed again. */
+  /** The expiry, or the time at which the revocation is retried. */
   dueMs = NEVER;
-  heapAt = -1;
-  /** When it was last considered for a checkpoint. */
+  heapIndex = -1;
+  /** When the lease was last scheduled for a checkpoint. */
   checkpointMs = 0;
-  /** A checkpoint was proposed and may be applied at any time until it is cleared. */
-  checkpointAsked = false;
+  /** True from when a checkpoint is proposed until it is cleared. It may be applied at any time in between. */
+  checkpointProposed = false;
 
   constructor(id: bigint, ttlSeconds: number, remainingSeconds: number) {
     this.id = id;
@@ -103,7 +103,7 @@ export class Lessor {
   #lastScanMs = Number.NEGATIVE_INFINITY;
   /** On the primary: the leases whose revocation was proposed but not applied yet. */
   readonly #revoking = new Set<bigint>();
-  /** The revoked leases since `foresee`; undefined unless the lab is advancing time. */
+  /** Leases revoked on expiry since `planTimeJump`; undefined unless the lab is advancing time. */
   #expired: bigint[] | undefined;
 
   /** Reads the leases from the store. Their keys are attached later, when the records are read. */
@@ -116,12 +116,12 @@ export class Lessor {
     }
   }
 
-  /** Sets the time of the turn. It never goes back. */
+  /** Sets the time of the turn. Ignores a time earlier than the current one. */
   advance(nowMs: number): void {
     if (nowMs > this.#nowMs) this.#nowMs = nowMs;
   }
 
-  // The replicated part, which is the same on every member.
+  // Replicated state, which is the same on every member.
 
   has(id: bigint): boolean {
     return this.#leases.has(id);
@@ -139,7 +139,7 @@ export class Lessor {
     return { ttlSeconds: lease.ttlSeconds };
   }
 
-  /** The index slots of a lease's keys, in no particular order. */
+  /** Returns the index slots of a lease's keys, in no particular order. */
   slotsOf(id: bigint): number[] {
     return this.attachments.slotsOf(id);
   }
@@ -147,7 +147,7 @@ export class Lessor {
   /** Removes an existing lease whose keys are deleted: the last step of its revocation. */
   remove(id: bigint): void {
     const lease = this.#leases.get(id);
-    assert(lease !== undefined && this.slotsOf(id).length === 0, 'a lease is revoked once, after its keys', { id });
+    assert(lease !== undefined && this.slotsOf(id).length === 0, 'a removed lease must exist and have no keys', { id });
     this.#leases.delete(id);
     if (this.#revoking.delete(id)) this.#expired?.push(id);
     this.#expiries.delete(lease);
@@ -156,9 +156,9 @@ export class Lessor {
   }
 
   /**
-   * Stores the remaining time of a lease for the next leader; 0 clears it. An unknown lease is ignored. A primary may
-   * have counted from a checkpoint that is only cleared now, after the former leader promised the client its whole TTL.
-   * The lease is then extended to its whole TTL.
+   * Stores the remaining time of a lease for the next leader; 0 clears it. Ignores an unknown lease. A primary may have
+   * computed the expiry from a checkpoint that is only cleared now, after the previous leader promised the client its
+   * full TTL. The lease is then extended to its full TTL.
    */
   checkpoint(id: bigint, remainingTtlSeconds: number): void {
     const lease = this.#leases.get(id);
@@ -166,25 +166,25 @@ export class Lessor {
     lease.remainingSeconds = remainingTtlSeconds;
     if (this.#options.checkpointPersist) this.#persist(lease);
     if (remainingTtlSeconds > 0) return;
-    lease.checkpointAsked = false;
+    lease.checkpointProposed = false;
     const expiryMs = this.#nowMs + lease.ttlSeconds * 1_000;
     if (this.#primary && lease.expiryMs > this.#nowMs && lease.expiryMs < expiryMs) this.#extend(lease, expiryMs);
   }
 
-  // The part of the primary, which is not replicated.
+  // State of the primary, which is not replicated.
 
   get isPrimary(): boolean {
     return this.#primary;
   }
 
-  /** On the primary: the remaining time of each lease in milliseconds. */
+  /** Returns the remaining time of each lease in milliseconds. Primary only. */
   timesLeft(): ReadonlyMap<bigint, number> {
     return new Map([...this.#leases.values()].map(({ id, expiryMs }) => [id, expiryMs - this.#nowMs]));
   }
 
   /**
-   * This member leads and has applied all earlier entries. Every lease gets its TTL again plus `extendMs`, except that
-   * a lease in `timesLeft` gets exactly that time.
+   * Makes this lessor the primary. Call once this member is the leader and has applied all earlier entries. Every lease
+   * gets its TTL again plus `extendMs`, except that a lease in `timesLeft` gets exactly that time.
    */
   promote(extendMs: number, timesLeft?: ReadonlyMap<bigint, number>): void {
     this.#primary = true;
@@ -193,48 +193,49 @@ export class Lessor {
     const leases = [...this.#leases.values()];
     for (const lease of leases) {
       const { remainingSeconds, ttlSeconds } = lease;
-      const wholeMs = (remainingSeconds > 0 ? remainingSeconds : ttlSeconds) * 1_000 + extendMs;
-      lease.expiryMs = this.#nowMs + (timesLeft?.get(lease.id) ?? wholeMs);
+      const fullMs = (remainingSeconds > 0 ? remainingSeconds : ttlSeconds) * 1_000 + extendMs;
+      lease.expiryMs = this.#nowMs + (timesLeft?.get(lease.id) ?? fullMs);
     }
     leases.sort(bySoonestExpiry);
-    if (leases.length >= SPREAD_LEASES_MIN) spread(leases);
+    if (leases.length >= SPREAD_LEASES_MIN) spreadExpiries(leases);
     for (const lease of leases) this.#extend(lease, lease.expiryMs);
   }
 
   /**
-   * The thread of this leader stood still, so that no client could renew its leases. Like `promote`, but not for leases
-   * whose revocation was proposed: it may be in the log, and such a lease must not be renewed (L6).
+   * Resets the expiries after the leader's thread was paused, during which no client could renew. Works like `promote`,
+   * but skips leases whose revocation was proposed: it may be in the log, so they must not be renewed (L6).
    */
-  startOver(extendMs: number): void {
-    const asked = [...this.#leases.values()].filter(({ dueMs, expiryMs }) => dueMs > expiryMs);
-    const former = asked.map(({ dueMs, expiryMs }) => ({ dueMs, expiryMs }));
+  resetAfterPause(extendMs: number): void {
+    const revoking = [...this.#leases.values()].filter(({ dueMs, expiryMs }) => dueMs > expiryMs);
+    const previous = revoking.map(({ dueMs, expiryMs }) => ({ dueMs, expiryMs }));
     this.promote(extendMs);
-    asked.forEach((lease, at) => {
-      const { dueMs, expiryMs } = former[at]!;
+    revoking.forEach((lease, at) => {
+      const { dueMs, expiryMs } = previous[at]!;
       lease.expiryMs = expiryMs;
       this.#expiries.set(lease, dueMs);
     });
   }
 
   /**
-   * On the primary: the lab is about to advance time by up to `mostMs`. Returns how much may pass: until the next lease
-   * is due that is not in `held`. The leases in `held` are renewed, as their clients would have done meanwhile. If
-   * another lease was granted or renewed just now, `waitMs` tells how long to wait for a client that keeps it alive.
+   * Prepares the primary for the lab advancing time by up to `maxMs`. Returns in `passMs` how much time may pass: until
+   * the next lease that is not in `keptAlive` is due. The leases in `keptAlive` are renewed, as their clients would
+   * have done meanwhile. If another lease was just granted or renewed, `waitMs` is how long to wait for its client to
+   * open a keep-alive stream.
    */
-  foresee(mostMs: number, held: ReadonlySet<bigint>): { readonly passMs: number; readonly waitMs: number } {
-    assert(this.#primary, 'only a primary knows what is due');
+  planTimeJump(maxMs: number, keptAlive: ReadonlySet<bigint>): { readonly passMs: number; readonly waitMs: number } {
+    assert(this.#primary, 'planTimeJump requires a primary lessor');
     const nowMs = this.#nowMs;
-    let passMs = mostMs;
+    let passMs = maxMs;
     let waitMs = 0;
     for (const { id, expiryMs, ttlSeconds } of this.#leases.values()) {
-      // Whole milliseconds: with fractions, rounding could end the jump just before the expiry.
+      // Round up: with fractional milliseconds, the jump could end just before the expiry.
       const dueMs = Math.max(Math.ceil(expiryMs - nowMs), SCAN_INTERVAL_MS);
-      if (expiryMs <= nowMs || held.has(id) || dueMs > mostMs) continue;
+      if (expiryMs <= nowMs || keptAlive.has(id) || dueMs > maxMs) continue;
       passMs = Math.min(passMs, dueMs);
-      waitMs = Math.max(waitMs, HOLDER_COMES_MS - (nowMs - (expiryMs - ttlSeconds * 1_000)));
+      waitMs = Math.max(waitMs, KEEP_ALIVE_GRACE_MS - (nowMs - (expiryMs - ttlSeconds * 1_000)));
     }
     if (waitMs > 0) return { passMs: 0, waitMs };
-    for (const id of held) {
+    for (const id of keptAlive) {
       const lease = this.#leases.get(id);
       if (lease === undefined || lease.expiryMs <= nowMs) continue;
       this.#extend(lease, nowMs + passMs + lease.ttlSeconds * 1_000);
@@ -243,8 +244,8 @@ export class Lessor {
     return { passMs, waitMs: 0 };
   }
 
-  /** Makes the next `dueRevocations` look for leases even if it has just done so. Returns whether any are due. */
-  hurry(): boolean {
+  /** Makes the next `dueRevocations` scan regardless of the scan interval. Returns whether any lease is due. */
+  forceScan(): boolean {
     this.#lastScanMs = Number.NEGATIVE_INFINITY;
     return (this.#expiries.peek()?.dueMs ?? NEVER) <= this.#nowMs;
   }
@@ -254,14 +255,14 @@ export class Lessor {
     return this.#revoking.size > 0;
   }
 
-  /** The leases that have expired since `foresee`, in their order. */
+  /** Returns the leases that have expired since `planTimeJump`, in order, and stops recording them. */
   takeExpired(): bigint[] {
     const expired = this.#expired ?? [];
     this.#expired = undefined;
     return expired;
   }
 
-  /** This member no longer leads, so it no longer tracks when leases expire. */
+  /** Stops tracking expiries, because this member is no longer the leader. */
   demote(): void {
     this.#primary = false;
     this.#revoking.clear();
@@ -271,23 +272,23 @@ export class Lessor {
   }
 
   /**
-   * On the primary: gives a lease its whole TTL again. With `clearsCheckpoint`, the next leader would still count from
-   * the lease's checkpoint: the caller must propose to clear it and answer the client after that. After `expired`, the
-   * caller must wait until the lease is revoked and then answer that it does not exist.
+   * Resets a lease to its full TTL. Primary only. If `clearsCheckpoint` is true, the next leader would still use the
+   * lease's checkpoint: the caller must propose to clear it before responding to the client. On `expired`, the caller
+   * must wait until the lease is revoked and then respond that it does not exist.
    */
   renew(id: bigint): { ttlSeconds: number; clearsCheckpoint: boolean } | 'unknown' | 'expired' {
-    assert(this.#primary, 'only a primary renews');
+    assert(this.#primary, 'renew requires a primary lessor');
     const lease = this.#leases.get(id);
     if (lease === undefined) return 'unknown';
     if (lease.expiryMs <= this.#nowMs) return 'expired';
     this.#extend(lease, this.#nowMs + lease.ttlSeconds * 1_000);
-    const clearsCheckpoint = lease.remainingSeconds > 0 || lease.checkpointAsked;
+    const clearsCheckpoint = lease.remainingSeconds > 0 || lease.checkpointProposed;
     return { ttlSeconds: lease.ttlSeconds, clearsCheckpoint };
   }
 
-  /** On the primary: the remaining time of a lease. Undefined if there is no such lease. */
+  /** Returns the remaining time of a lease, or undefined if there is no such lease. Primary only. */
   timeToLive(id: bigint): TimeToLive | undefined {
-    assert(this.#primary, 'only a primary knows what is left');
+    assert(this.#primary, 'timeToLive requires a primary lessor');
     const lease = this.#leases.get(id);
     if (lease === undefined) return undefined;
     const remaining = Math.trunc((lease.expiryMs - this.#nowMs) / 1_000);
@@ -296,14 +297,14 @@ export class Lessor {
     return { remainingSeconds, grantedSeconds: lease.ttlSeconds, slots: this.slotsOf(id) };
   }
 
-  /** All leases, the next to expire first. Members that do not know the expiries list the oldest first. */
+  /** Returns all lease ids in order of expiry. Members other than the primary list the oldest first. */
   list(): bigint[] {
     return [...this.#leases.values()].sort(bySoonestExpiry).map(({ id }) => id);
   }
 
   /**
-   * The leases whose revocation is to be proposed now, the first to expire first. Called every turn. It costs nothing
-   * between scans and while no lease is due.
+   * Returns the leases whose revocation should be proposed now, earliest first. Called every turn; it is cheap between
+   * scans and while no lease is due.
    */
   dueRevocations(): bigint[] {
     const nowMs = this.#nowMs;
@@ -322,11 +323,11 @@ export class Lessor {
   }
 
   /**
-   * The checkpoints to be proposed now: of leases that had more than five minutes left when they were considered,
-   * `intervalMs` ago. Called every turn. It costs nothing while none is due.
+   * Returns the checkpoints to propose now, for leases that had more than five minutes left when they were scheduled,
+   * `intervalMs` ago. Called every turn; it is cheap while none is due.
    */
   dueCheckpoints(intervalMs: number): DueCheckpoint[] {
-    assert(intervalMs > 0, 'checkpoints have an interval');
+    assert(intervalMs > 0, 'checkpoint interval must be positive');
     const due: DueCheckpoint[] = [];
     for (const lease of this.#checkpoints) {
       if (lease.checkpointMs + intervalMs > this.#nowMs || due.length === CHECKPOINTS_PER_CALL_MAX) break;
@@ -334,10 +335,10 @@ export class Lessor {
       const remainingTtlSeconds = Math.ceil((lease.expiryMs - this.#nowMs) / 1_000);
       if (remainingTtlSeconds <= 0) continue;
       if (remainingTtlSeconds < lease.ttlSeconds) {
-        lease.checkpointAsked = true;
+        lease.checkpointProposed = true;
         due.push({ id: lease.id, remainingTtlSeconds });
       }
-      this.#considerCheckpoint(lease);
+      this.#scheduleCheckpoint(lease);
     }
     return due;
   }
@@ -346,10 +347,10 @@ export class Lessor {
   check(): void {
     this.attachments.check();
     this.#expiries.check();
-    assert(this.#expiries.size === (this.#primary ? this.#leases.size : 0), 'a primary watches every lease');
+    assert(this.#expiries.size === (this.#primary ? this.#leases.size : 0), 'expiry heap size must match the role');
     for (const lease of this.#leases.values()) {
-      assert(this.#primary ? lease.dueMs >= lease.expiryMs : lease.expiryMs === NEVER, 'nothing is due early');
-      assert(lease.ttlSeconds >= this.#options.minimumTtlSeconds, 'no TTL is below the minimum');
+      assert(this.#primary ? lease.dueMs >= lease.expiryMs : lease.expiryMs === NEVER, 'lease must not be due early');
+      assert(lease.ttlSeconds >= this.#options.minimumTtlSeconds, 'TTL must not be below the minimum');
     }
   }
 
@@ -360,13 +361,11 @@ export class Lessor {
   #extend(lease: Lease, expiryMs: number): void {
     lease.expiryMs = expiryMs;
     this.#expiries.set(lease, expiryMs);
-    this.#considerCheckpoint(lease);
+    this.#scheduleCheckpoint(lease);
   }
 
-  /**
-   * Considers the lease for a checkpoint after an interval, if it has enough time left and is not considered already.
-   */
-  #considerCheckpoint(lease: Lease): void {
+  /** Schedules the lease for a checkpoint after one interval, if it has enough time left and is not scheduled yet. */
+  #scheduleCheckpoint(lease: Lease): void {
     if (lease.expiryMs - this.#nowMs <= CHECKPOINT_REMAINING_MS_MIN || this.#checkpoints.has(lease)) return;
     lease.checkpointMs = this.#nowMs;
     this.#checkpoints.add(lease);
@@ -379,11 +378,11 @@ function bySoonestExpiry(left: Lease, right: Lease): number {
 }
 
 /**
- * Delays expiries, in their order, so that at most SPREAD_PER_SECOND leases expire in any second. After a leader's
- * death many clients may not have renewed yet. Without the delay they would all lose their leases at once, and renewals
- * would wait behind the revocations.
+ * Delays expiries, preserving their order, so that at most SPREAD_PER_SECOND leases expire in any second. After a
+ * leader failure many clients may not have renewed yet. Without the delay they would all lose their leases at once, and
+ * renewals would queue up behind the revocations.
  */
-function spread(leases: readonly Lease[]): void {
+function spreadExpiries(leases: readonly Lease[]): void {
   for (let at = SPREAD_PER_SECOND; at < leases.length; at += 1) {
     const earliestMs = leases[at - SPREAD_PER_SECOND]!.expiryMs + 1_000;
     if (leases[at]!.expiryMs < earliestMs) leases[at]!.expiryMs = earliestMs;

@@ -51,7 +51,7 @@ export class LeaseExpiry {
     const heldUp = nowMs - this.#turnMs > this.#extendMs;
     this.#turnMs = nowMs;
     if (!raft.isLeader || !lessor.isPrimary) return;
-    if (heldUp) lessor.startOver(this.#extendMs);
+    if (heldUp) lessor.resetAfterPause(this.#extendMs);
     const revocations = lessor.dueRevocations();
     if (revocations.length > 0) {
       const restores = state.checkpoints.presentState;

@@ -1,4 +1,4 @@
-/** The primary's clock: what is due when, at which rate, and what a change of leader does to it. */
+/** Tests for lease expiry on the primary: due times, rate limits and leader changes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AssertionError } from '../../../src/base/assert.js';
@@ -7,16 +7,16 @@ import { Lessor } from '../../../src/member/lease/lessor.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 
-const extendMs = 1_000;
+const EXTEND_MS = 1_000;
 
-function lessorOf(storage = new MemoryStateStore(), checkpointPersist = true): Lessor {
+function createLessor(storage = new MemoryStateStore(), checkpointPersist = true): Lessor {
   return new Lessor({ storage, minimumTtlSeconds: 2, checkpointPersist });
 }
 
-/** A primary since 0 ms, whose promotion came before any lease. */
-function primary(): Lessor {
-  const lessor = lessorOf();
-  lessor.promote(extendMs);
+/** Returns a lessor without leases that was promoted at 0 ms. */
+function createPrimary(): Lessor {
+  const lessor = createLessor();
+  lessor.promote(EXTEND_MS);
   return lessor;
 }
 
@@ -31,8 +31,8 @@ function dueAt(lessor: Lessor, nowMs: number): bigint[] {
   return due;
 }
 
-test('a lease is due when its TTL has passed, not before, and again every 3 s until it is gone', () => {
-  const lessor = primary();
+test('a lease is due for revocation once its TTL has passed, and again every 3 s until it is removed', () => {
+  const lessor = createPrimary();
   lessor.advance(100.25);
   lessor.grant(5n, 10n);
   for (const nowMs of [100.25, 5_000, 10_100, 10_100.2]) assert.deepEqual(dueAt(lessor, nowMs), []);
@@ -45,8 +45,8 @@ test('a lease is due when its TTL has passed, not before, and again every 3 s un
   assert.throws(() => lessor.remove(5n), AssertionError);
 });
 
-test('at most 500 are due in a scan, soonest first, and a scan is 500 ms after the one before', () => {
-  const lessor = primary();
+test('dueRevocations returns at most 500 leases per scan, earliest first, with 500 ms between scans', () => {
+  const lessor = createPrimary();
   grantAll(lessor, 1_200, number => 3_000 - number);
   lessor.advance(1e7);
   const scans: bigint[][] = [];
@@ -61,8 +61,8 @@ test('at most 500 are due in a scan, soonest first, and a scan is 500 ms after t
   ]);
 });
 
-test('renewing gives the whole TTL again, but not to a lease that is past its expiry', () => {
-  const lessor = primary();
+test('renew resets the full TTL unless the lease has expired', () => {
+  const lessor = createPrimary();
   lessor.grant(5n, 10n);
   lessor.grant(6n, 1n);
   assert.equal(lessor.renew(7n), 'unknown');
@@ -84,8 +84,8 @@ test('renewing gives the whole TTL again, but not to a lease that is past its ex
   assert.deepEqual(dueAt(lessor, 19_999.5), [5n]);
 });
 
-test('what is left is rounded down; long past the expiry it is -1', () => {
-  const lessor = primary();
+test('timeToLive rounds down, and returns -1 from one second after the expiry', () => {
+  const lessor = createPrimary();
   lessor.grant(5n, 10n);
   lessor.attachments.attach(40, 5n);
   const cases = [
@@ -104,8 +104,8 @@ test('what is left is rounded down; long past the expiry it is -1', () => {
   assert.equal(lessor.timeToLive(6n), undefined);
 });
 
-test('only a primary knows expiries; each promotion begins them anew', () => {
-  const lessor = lessorOf();
+test('only a primary tracks expiries, and each promotion resets them', () => {
+  const lessor = createLessor();
   lessor.grant(5n, 10n);
   lessor.grant(6n, 3n);
   assert.equal(lessor.isPrimary, false);
@@ -113,7 +113,7 @@ test('only a primary knows expiries; each promotion begins them anew', () => {
   assert.throws(() => lessor.renew(5n), AssertionError);
   assert.throws(() => lessor.timeToLive(5n), AssertionError);
   assert.deepEqual(lessor.list(), [5n, 6n]);
-  lessor.promote(extendMs);
+  lessor.promote(EXTEND_MS);
   assert.equal(lessor.isPrimary, true);
   assert.deepEqual(lessor.list(), [6n, 5n]);
   assert.deepEqual(dueAt(lessor, 1e6 + 3_999), []);
@@ -121,15 +121,15 @@ test('only a primary knows expiries; each promotion begins them anew', () => {
   lessor.demote();
   assert.deepEqual(dueAt(lessor, 2e6), []);
   lessor.grant(7n, 2n);
-  lessor.promote(extendMs);
+  lessor.promote(EXTEND_MS);
   assert.deepEqual(dueAt(lessor, 2e6 + 2_999), []);
   assert.deepEqual(dueAt(lessor, 2e6 + 3_000), [7n]);
-  lessor.promote(extendMs);
-  assert.equal(typeof lessor.renew(7n), 'object', 'what was handed out before a promotion is not expired after it');
+  lessor.promote(EXTEND_MS);
+  assert.equal(typeof lessor.renew(7n), 'object', 'a promotion must reset a lease that was due');
 });
 
-test('time never goes back', () => {
-  const lessor = primary();
+test('Lessor.advance ignores an earlier time', () => {
+  const lessor = createPrimary();
   lessor.advance(5_000);
   lessor.advance(10);
   lessor.grant(5n, 2n);
@@ -137,7 +137,7 @@ test('time never goes back', () => {
   assert.deepEqual(dueAt(lessor, 7_000), [5n]);
 });
 
-test('1000 leases and more are spread by a promotion: at most 750 within a second, none early', () => {
+test('promote spreads 1000 or more leases to at most 750 expiries per second, none of them early', () => {
   for (const [count, ttlOf] of [
     [999, () => 10],
     [1_000, () => 10],
@@ -145,14 +145,14 @@ test('1000 leases and more are spread by a promotion: at most 750 within a secon
     [4_000, (number: number) => 10 + (number % 3)],
     [4_000, (number: number) => 10 + Math.floor(number / 500)],
   ] as const) {
-    const lessor = lessorOf();
+    const lessor = createLessor();
     grantAll(lessor, count, ttlOf);
-    lessor.promote(extendMs);
+    lessor.promote(EXTEND_MS);
     const dueMs: number[] = [];
     const longestTtl = Math.max(...lessor.list().map(id => ttlOf(Number(id))));
     for (let nowMs = 0; dueMs.length < count; nowMs += 500) {
       for (const id of dueAt(lessor, nowMs)) {
-        assert.ok(nowMs >= ttlOf(Number(id)) * 1_000 + extendMs, 'none is early');
+        assert.ok(nowMs >= ttlOf(Number(id)) * 1_000 + EXTEND_MS, 'no lease may expire early');
         dueMs.push(nowMs);
         lessor.remove(id);
       }
@@ -161,13 +161,13 @@ test('1000 leases and more are spread by a promotion: at most 750 within a secon
     if (count < 1_000) assert.deepEqual(new Set(dueMs), new Set([11_000, 11_500]));
     else assert.ok(Math.min(...spans) >= 1_000, `${Math.min(...spans)} ms`);
     const secondsAtLeast = Math.ceil(count / 750) - 1;
-    assert.ok(dueMs.at(-1)! <= (longestTtl + secondsAtLeast + 1) * 1_000 + extendMs, 'nor later than needed');
+    assert.ok(dueMs.at(-1)! <= (longestTtl + secondsAtLeast + 1) * 1_000 + EXTEND_MS, 'delay must be minimal');
   }
 });
 
-test('checkpoints: of leases with more than five minutes left, once an interval, never of what was just renewed', () => {
+test('leases with over five minutes left are checkpointed once per interval, unless just renewed', () => {
   const intervalMs = 300_000;
-  const lessor = primary();
+  const lessor = createPrimary();
   lessor.grant(5n, 301n);
   lessor.grant(6n, 300n);
   lessor.grant(7n, 3_600n);
@@ -199,8 +199,8 @@ test('checkpoints: of leases with more than five minutes left, once an interval,
   assert.deepEqual(at(9e6), []);
 });
 
-test('a renewal voids a checkpoint that is still on its way, too', () => {
-  const lessor = primary();
+test('renew also clears a checkpoint that is proposed but not yet applied', () => {
+  const lessor = createPrimary();
   lessor.grant(7n, 600n);
   lessor.advance(250_000);
   assert.deepEqual(lessor.dueCheckpoints(200_000), [{ id: 7n, remainingTtlSeconds: 350 }]);
@@ -211,47 +211,47 @@ test('a renewal voids a checkpoint that is still on its way, too', () => {
   assert.deepEqual(lessor.renew(7n), { ttlSeconds: 600, clearsCheckpoint: false });
 });
 
-test('a checkpoint that the log clears after the promotion has not shortened the lease (L2)', () => {
-  const lessor = lessorOf();
+test('a checkpoint that is cleared after the promotion does not shorten the lease (L2)', () => {
+  const lessor = createLessor();
   for (const id of [7n, 8n]) {
     lessor.grant(id, 600n);
     lessor.checkpoint(id, 20);
   }
-  lessor.promote(extendMs);
+  lessor.promote(EXTEND_MS);
   lessor.checkpoint(7n, 0);
   assert.equal(lessor.timeToLive(7n)?.remainingSeconds, 600);
   lessor.advance(21_000);
   lessor.checkpoint(8n, 0);
-  assert.equal(lessor.renew(8n), 'expired', 'but one that is past its expiry stays there');
+  assert.equal(lessor.renew(8n), 'expired', 'an expired lease must stay expired');
   assert.deepEqual(dueAt(lessor, 21_000), [8n]);
 });
 
-test('a leader that was held up starts leases over, but none whose revocation may be in the log (L6)', () => {
-  const lessor = primary();
+test('resetAfterPause extends leases, except those whose revocation may be in the log (L6)', () => {
+  const lessor = createPrimary();
   lessor.grant(5n, 2n);
   lessor.grant(6n, 3n);
   assert.deepEqual(dueAt(lessor, 2_000), [5n]);
   lessor.advance(4_000);
-  lessor.startOver(extendMs);
+  lessor.resetAfterPause(EXTEND_MS);
   assert.equal(lessor.renew(5n), 'expired');
   assert.equal(lessor.timeToLive(6n)?.remainingSeconds, 4);
-  assert.deepEqual(dueAt(lessor, 5_000), [5n], 'asked for again in its time');
+  assert.deepEqual(dueAt(lessor, 5_000), [5n], 'revocation must be retried on schedule');
   assert.deepEqual(dueAt(lessor, 7_999), []);
   assert.deepEqual(dueAt(lessor, 8_001), [6n, 5n].sort());
 });
 
-test('at most 1000 checkpoints a call', () => {
-  const lessor = primary();
+test('dueCheckpoints returns at most 1000 checkpoints per call', () => {
+  const lessor = createPrimary();
   grantAll(lessor, 2_500, () => 10_000);
   lessor.advance(1_000);
   const lengths = [1, 2, 3, 4].map(() => lessor.dueCheckpoints(1_000).length);
   assert.deepEqual(lengths, [1_000, 1_000, 500, 0]);
 });
 
-test('a restart finds leases and, where they are stored, checkpoints; a raised minimum raises their TTL', () => {
+test('a restarted lessor loads leases and persisted checkpoints, and applies a higher minimum TTL', () => {
   for (const persist of [true, false]) {
     const storage = new MemoryStateStore();
-    const lessor = lessorOf(storage, persist);
+    const lessor = createLessor(storage, persist);
     lessor.grant(5n, 600n);
     lessor.grant(-6n, 3n);
     lessor.checkpoint(5n, 20);
@@ -264,15 +264,15 @@ test('a restart finds leases and, where they are stored, checkpoints; a raised m
       ],
     );
     const restarted = new Lessor({ storage, minimumTtlSeconds: 4, checkpointPersist: persist });
-    restarted.promote(extendMs);
+    restarted.promote(EXTEND_MS);
     assert.equal(restarted.timeToLive(5n)?.remainingSeconds, persist ? 21 : 601);
     assert.deepEqual(restarted.timeToLive(-6n), { remainingSeconds: 5, grantedSeconds: 4, slots: [] });
     assert.equal(restarted.grant(5n, 9n), EtcdErrorCode.LeaseExist);
   }
 });
 
-test('a lease that still has keys is not removed', () => {
-  const lessor = primary();
+test('Lessor.remove throws for a lease that still has keys', () => {
+  const lessor = createPrimary();
   lessor.grant(5n, 10n);
   lessor.attachments.attach(8, 5n);
   assert.throws(() => lessor.remove(5n), AssertionError);
@@ -281,15 +281,15 @@ test('a lease that still has keys is not removed', () => {
   lessor.check();
 });
 
-test('a jump in time ends where the next lease is due, whatever fractions the clock has', () => {
+test('a time jump ends when the next lease is due, even with a fractional clock', () => {
   for (let step = 1; step <= 200; step += 1) {
-    const lessor = primary();
+    const lessor = createPrimary();
     lessor.advance(step / 7);
     lessor.grant(5n, 60n);
     const [nowMs, aheadMs] = [1_000 + step / 3, step / 11];
     lessor.advance(nowMs + aheadMs);
-    const { passMs } = lessor.foresee(600_000, new Set());
-    // The member adds the jump to its lead over real time.
+    const { passMs } = lessor.planTimeJump(600_000, new Set());
+    // The member adds the jump to its offset from real time.
     assert.deepEqual(dueAt(lessor, nowMs + (aheadMs + passMs)), [5n], `step ${step}`);
   }
 });

@@ -1,9 +1,11 @@
 /**
- * Seeded programs of lease requests, writes, clock steps and changes of leader against a naive model: one member leads
- * and revokes what is due, another applies the same log, unasked, with crashes in between.
+ * Seeded programs of lease requests, writes, clock steps and leader changes, checked against a naive model. One member
+ * is the leader and revokes due leases. Another applies the same log without producing responses, and crashes at
+ * random.
  *
- * V10 keys and leases name each other; L1 nothing is due early; L2 a promotion never shortens; L4 a revocation is one
- * revision with every key; L5 a key has one lease; L6 what is expired is not renewed; S9 both members hold the same.
+ * Invariants: V10 keys and leases reference each other; L1 no lease is due early; L2 a promotion never shortens a
+ * lease; L4 a revocation deletes all keys in one revision; L5 a key has one lease; L6 an expired lease is not renewed;
+ * S9 both members have the same state.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -18,10 +20,10 @@ import type { Message } from '../../support/messages.js';
 import { seeds } from '../../support/seeds.js';
 
 const programs = seeds(30, 300);
-const steps = 250;
-const extendMs = 1_000;
-const ids = [1n, 2n, 3n, -4n, 5n] as const;
-const keys = ['a', 'b', 'c', 'd', 'e', 'f'] as const;
+const STEPS = 250;
+const EXTEND_MS = 1_000;
+const LEASE_IDS = [1n, 2n, 3n, -4n, 5n] as const;
+const KEYS = ['a', 'b', 'c', 'd', 'e', 'f'] as const;
 
 interface ModelLease {
   readonly ttlSeconds: number;
@@ -36,35 +38,35 @@ class Run {
   readonly #leases = new Map<bigint, ModelLease>();
   /** Key -> lease, 0n for none. */
   readonly #keys = new Map<string, bigint>();
-  /** When a lease was handed out for its revocation. */
-  readonly #asked = new Map<bigint, number>();
+  /** When each lease was last returned by dueRevocations(). */
+  readonly #revocationProposedMs = new Map<bigint, number>();
   #revision = 1;
   #nowMs = 0;
-  #leads = false;
+  #isLeader = false;
 
   constructor(seed: number) {
     this.#prng = new Prng(seed);
   }
 
   step(): void {
-    const dice = this.#prng.nextBelow(100);
-    if (dice < 12) this.#grant();
-    else if (dice < 40) this.#put();
-    else if (dice < 48) this.#delete();
-    else if (dice < 56) this.#txn();
-    else if (dice < 62) this.#revoke(this.#pick(ids), 'asked');
-    else if (dice < 76) this.#pass();
-    else if (dice < 84) this.#renew();
-    else if (dice < 88) this.#checkpoint();
-    else if (dice < 93) this.#changeLeader();
-    else if (dice < 97) this.#restartFollower();
+    const roll = this.#prng.nextBelow(100);
+    if (roll < 12) this.#grant();
+    else if (roll < 40) this.#put();
+    else if (roll < 48) this.#delete();
+    else if (roll < 56) this.#txn();
+    else if (roll < 62) this.#revoke(this.#pick(LEASE_IDS), 'requested');
+    else if (roll < 76) this.#advanceTime();
+    else if (roll < 84) this.#renew();
+    else if (roll < 88) this.#checkpoint();
+    else if (roll < 93) this.#changeLeader();
+    else if (roll < 97) this.#restartFollower();
     else compact(this.#subject, this.#revision - this.#prng.nextBelow(3));
     this.#subject.applier.background(3);
     this.#compare();
   }
 
   #grant(): void {
-    const ID = this.#pick(ids);
+    const ID = this.#pick(LEASE_IDS);
     const seconds = this.#prng.nextBelow(12);
     const body = encode('etcdserverpb.LeaseGrantRequest', { ID, TTL: BigInt(seconds) });
     const reply = this.#subject.propose(InternalField.LeaseGrant, body);
@@ -75,88 +77,88 @@ class Run {
     }
     assert.ok('ok' in reply);
     const ttlSeconds = Math.max(seconds, 2);
-    const expiryMs = this.#leads ? this.#nowMs + ttlSeconds * 1_000 : Number.POSITIVE_INFINITY;
+    const expiryMs = this.#isLeader ? this.#nowMs + ttlSeconds * 1_000 : Number.POSITIVE_INFINITY;
     this.#leases.set(ID, { ttlSeconds, remainingSeconds: 0, expiryMs });
   }
 
   #put(): void {
-    const key = this.#pick(keys);
+    const key = this.#pick(KEYS);
     if (this.#prng.nextBelow(5) === 0) {
-      const answer = run(this.#subject, put(key, 'kept', { ignore_lease: true }));
-      if (this.#keys.has(key)) this.#changed(answer);
-      else assert.equal(answer, 'KeyNotFound');
+      const response = run(this.#subject, put(key, 'kept', { ignore_lease: true }));
+      if (this.#keys.has(key)) this.#expectNewRevision(response);
+      else assert.equal(response, 'KeyNotFound');
       return;
     }
-    const lease = this.#someLease();
-    const answer = run(this.#subject, put(key, 'v', { lease }));
+    const lease = this.#randomLease();
+    const response = run(this.#subject, put(key, 'v', { lease }));
     if (lease !== 0n && !this.#leases.has(lease)) {
-      assert.equal(answer, 'LeaseNotFound');
+      assert.equal(response, 'LeaseNotFound');
       return;
     }
-    this.#changed(answer);
+    this.#expectNewRevision(response);
     this.#keys.set(key, lease);
   }
 
   #delete(): void {
-    const [from, to] = [this.#pick(keys), this.#pick([...keys, 'z'])];
-    const gone = [...this.#keys.keys()].filter(key => key >= from && key < to);
-    const answer = run(this.#subject, remove(from, to));
-    if (gone.length > 0) this.#changed(answer);
-    for (const key of gone) this.#keys.delete(key);
+    const [from, to] = [this.#pick(KEYS), this.#pick([...KEYS, 'z'])];
+    const deleted = [...this.#keys.keys()].filter(key => key >= from && key < to);
+    const response = run(this.#subject, remove(from, to));
+    if (deleted.length > 0) this.#expectNewRevision(response);
+    for (const key of deleted) this.#keys.delete(key);
   }
 
-  /** A deletion and puts of other keys, the last perhaps with an unknown lease: then nothing happens. */
+  /** Runs a transaction with a delete and two puts. It has no effect if a put uses an unknown lease. */
   #txn(): void {
-    const unused = [...keys];
+    const unused = [...KEYS];
     const [first, second, third] = [0, 1, 2].map(() => unused.splice(this.#prng.nextBelow(unused.length), 1)[0]!);
-    const [lease, other] = [this.#someLease(), this.#someLease()];
+    const [lease, other] = [this.#randomLease(), this.#randomLease()];
     const ops: Message[] = [remove(first!), put(second!, 'v', { lease }), txn([put(third!, 'v', { lease: other })])];
-    const answer = run(this.#subject, txn(ops));
+    const response = run(this.#subject, txn(ops));
     if ([lease, other].some(id => id !== 0n && !this.#leases.has(id))) {
-      assert.equal(answer, 'LeaseNotFound');
+      assert.equal(response, 'LeaseNotFound');
       return;
     }
-    this.#changed(answer);
+    this.#expectNewRevision(response);
     this.#keys.delete(first!);
     this.#keys.set(second!, lease);
     this.#keys.set(third!, other);
   }
 
-  #revoke(ID: bigint, why: 'asked' | 'due'): void {
+  #revoke(ID: bigint, cause: 'requested' | 'due'): void {
     const reply = this.#subject.propose(InternalField.LeaseRevoke, encode('etcdserverpb.LeaseRevokeRequest', { ID }));
     assert.ok(reply !== undefined);
     if (!this.#leases.has(ID)) {
-      assert.equal('error' in reply && etcdErrorName(reply.error), 'LeaseNotFound', why);
+      assert.equal('error' in reply && etcdErrorName(reply.error), 'LeaseNotFound', cause);
       return;
     }
     assert.ok('ok' in reply);
-    const gone = [...this.#keys].filter(([, lease]) => lease === ID).map(([key]) => key);
-    if (gone.length > 0) this.#revision += 1;
-    for (const key of gone) this.#keys.delete(key);
+    const deleted = [...this.#keys].filter(([, lease]) => lease === ID).map(([key]) => key);
+    if (deleted.length > 0) this.#revision += 1;
+    for (const key of deleted) this.#keys.delete(key);
     this.#leases.delete(ID);
-    this.#asked.delete(ID);
+    this.#revocationProposedMs.delete(ID);
   }
 
-  /** Time passes; what is due is what the model says, and most of it is revoked. */
-  #pass(): void {
+  /** Advances time, compares the due leases with the model, and revokes most of them. */
+  #advanceTime(): void {
     this.#nowMs += this.#prng.nextBelow(4) === 0 ? this.#prng.nextBelow(6_000) : 500 + this.#prng.nextBelow(900);
     const { lessor } = this.#subject.applier;
     this.#subject.applier.lessor.advance(this.#nowMs);
     const expected = [...this.#leases]
-      .filter(([id, { expiryMs }]) => (this.#asked.get(id) ?? expiryMs - 3_000) + 3_000 <= this.#nowMs)
+      .filter(([id, { expiryMs }]) => (this.#revocationProposedMs.get(id) ?? expiryMs - 3_000) + 3_000 <= this.#nowMs)
       .map(([id]) => id);
     const due = lessor.dueRevocations();
     assert.deepEqual([...due].sort(), expected.sort());
     for (const id of due) {
-      assert.ok(this.#leads && this.#leases.get(id)!.expiryMs <= this.#nowMs, 'L1, L7');
-      this.#asked.set(id, this.#nowMs);
+      assert.ok(this.#isLeader && this.#leases.get(id)!.expiryMs <= this.#nowMs, 'L1, L7');
+      this.#revocationProposedMs.set(id, this.#nowMs);
       if (this.#prng.nextBelow(3) > 0) this.#revoke(id, 'due');
     }
   }
 
   #renew(): void {
-    const id = this.#pick(ids);
-    if (!this.#leads) return;
+    const id = this.#pick(LEASE_IDS);
+    if (!this.#isLeader) return;
     const lease = this.#leases.get(id);
     const renewed = this.#subject.applier.lessor.renew(id);
     if (lease === undefined) assert.equal(renewed, 'unknown');
@@ -169,7 +171,7 @@ class Run {
     }
   }
 
-  #checkpoint(ID: bigint = this.#pick(ids), seconds = this.#prng.nextBelow(3)): void {
+  #checkpoint(ID: bigint = this.#pick(LEASE_IDS), seconds = this.#prng.nextBelow(3)): void {
     const checkpoints = [{ ID, remaining_TTL: BigInt(seconds) }];
     this.#subject.propose(
       InternalField.LeaseCheckpoint,
@@ -178,20 +180,20 @@ class Run {
     const lease = this.#leases.get(ID);
     if (lease === undefined) return;
     lease.remainingSeconds = seconds;
-    const wholeMs = this.#nowMs + lease.ttlSeconds * 1_000;
-    const cleared = this.#leads && seconds === 0 && lease.expiryMs > this.#nowMs;
-    if (cleared && lease.expiryMs < wholeMs) lease.expiryMs = wholeMs;
+    const fullMs = this.#nowMs + lease.ttlSeconds * 1_000;
+    const cleared = this.#isLeader && seconds === 0 && lease.expiryMs > this.#nowMs;
+    if (cleared && lease.expiryMs < fullMs) lease.expiryMs = fullMs;
   }
 
   #changeLeader(): void {
-    this.#leads = this.#prng.nextBelow(3) > 0;
+    this.#isLeader = this.#prng.nextBelow(3) > 0;
     const { lessor } = this.#subject.applier;
-    if (this.#leads) lessor.promote(extendMs);
+    if (this.#isLeader) lessor.promote(EXTEND_MS);
     else lessor.demote();
-    this.#asked.clear();
+    this.#revocationProposedMs.clear();
     for (const lease of this.#leases.values()) {
       const seconds = lease.remainingSeconds > 0 ? lease.remainingSeconds : lease.ttlSeconds;
-      lease.expiryMs = this.#leads ? this.#nowMs + seconds * 1_000 + extendMs : Number.POSITIVE_INFINITY;
+      lease.expiryMs = this.#isLeader ? this.#nowMs + seconds * 1_000 + EXTEND_MS : Number.POSITIVE_INFINITY;
     }
   }
 
@@ -200,10 +202,10 @@ class Run {
     this.#follower.restart(this.#follower.store.crash());
   }
 
-  #changed(answer: Message | string): void {
-    assert.equal(typeof answer, 'object', String(answer));
+  #expectNewRevision(response: Message | string): void {
+    assert.equal(typeof response, 'object', String(response));
     this.#revision += 1;
-    assert.equal(revisionOf(answer), this.#revision);
+    assert.equal(revisionOf(response), this.#revision);
   }
 
   #compare(): void {
@@ -217,13 +219,13 @@ class Run {
       lessor.check();
       assert.equal(applier.currentRevision, this.#revision);
       assert.deepEqual(lessor.list().sort(), [...this.#leases.keys()].sort());
-      for (const id of ids) {
+      for (const id of LEASE_IDS) {
         const found = lessor.slotsOf(id).map(slot => Buffer.from(mvcc.index.table.key(slot)).toString());
         const expected = [...this.#keys].filter(([, lease]) => lease === id).map(([key]) => key);
         assert.deepEqual(found.sort(), expected.sort());
       }
     }
-    if (!this.#leads) return;
+    if (!this.#isLeader) return;
     for (const [id, { expiryMs, ttlSeconds }] of this.#leases) {
       const found = this.#subject.applier.lessor.timeToLive(id);
       assert.equal(found?.grantedSeconds, ttlSeconds);
@@ -231,7 +233,7 @@ class Run {
     }
   }
 
-  /** Both members hold the same records and leases, the follower after one more restart. */
+  /** Restarts the follower once more and checks that both members have the same records and leases. */
   finish(): void {
     this.#restartFollower();
     this.#subject.settle();
@@ -240,8 +242,8 @@ class Run {
     assert.deepEqual(this.#follower.store.list('lease'), this.#subject.store.list('lease'));
   }
 
-  #someLease(): bigint {
-    return this.#prng.nextBelow(3) === 0 ? 0n : this.#pick(ids);
+  #randomLease(): bigint {
+    return this.#prng.nextBelow(3) === 0 ? 0n : this.#pick(LEASE_IDS);
   }
 
   #pick<T>(items: readonly T[]): T {
@@ -249,10 +251,10 @@ class Run {
   }
 }
 
-test(`${programs.length} programs keep leases, keys and expiries as the model does`, () => {
+test(`leases, attached keys and expiries match the model in ${programs.length} random programs`, () => {
   for (const seed of programs) {
     const program = new Run(seed);
-    for (let step = 0; step < steps; step += 1) {
+    for (let step = 0; step < STEPS; step += 1) {
       try {
         program.step();
       } catch (error) {
