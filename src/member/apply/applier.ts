@@ -27,7 +27,7 @@ import { ProtoError } from '../../wire/proto.js';
 import { decode, encode } from '../../wire/schema.js';
 import { decodeTxnRequest, type TxnRequest } from '../../wire/txn.js';
 import { type AuthStorage, AuthStore, type AuthTable } from '../auth/auth-store.js';
-import { KeyRights } from '../auth/key-rights.js';
+import { KeyPermissions } from '../auth/key-permissions.js';
 import { Attachments } from '../lease/attachments.js';
 import { type LeaseStorage, Lessor } from '../lease/lessor.js';
 import { isAtLeast, shortVersion } from '../membership/downgrade.js';
@@ -115,7 +115,7 @@ export class Applier {
   /** Users, roles and tokens. The turn sets the time of the tokens. */
   readonly auth: AuthStore;
   /** The permissions that requests for keys need. Reads, which are not applied, use them too. */
-  readonly rights: KeyRights;
+  readonly rights: KeyPermissions;
   readonly #options: ApplierOptions;
   readonly #leaseStore: LeaseStore;
   readonly #background: Background;
@@ -145,7 +145,7 @@ export class Applier {
     this.#background = new Background(this.mvcc);
     this.#reader = new Reader(this.mvcc, this.#header);
     this.auth = new AuthStore(storage, options.authTokenTtlSeconds);
-    this.rights = new KeyRights(this.auth, {
+    this.rights = new KeyPermissions(this.auth, {
       keysOf: id => this.lessor.slotsOf(id).map(slot => this.mvcc.index.table.key(slot)),
     });
     this.#authRequests = new AuthRequests(this.auth, raftTerm => this.#ids(raftTerm));

@@ -7,43 +7,43 @@
 import type { DeleteRangeRequest, PutRequest, RangeRequest } from '../../wire/kv.js';
 import type { TxnRequest } from '../../wire/txn.js';
 import type { AuthStore } from '../auth/auth-store.js';
-import type { KeyRights } from '../auth/key-rights.js';
+import type { KeyPermissions } from '../auth/key-permissions.js';
 import { type Layer, PassingLayer } from './layers.js';
 import type { LeaseRevokeRequest } from './leases.js';
 import type { ApplyContext, Reply } from './reply.js';
 
 export class AuthLayer extends PassingLayer {
   readonly #auth: AuthStore;
-  readonly #rights: KeyRights;
+  readonly #rights: KeyPermissions;
 
-  constructor(next: Layer, auth: AuthStore, rights: KeyRights) {
+  constructor(next: Layer, auth: AuthStore, rights: KeyPermissions) {
     super(next);
     this.#auth = auth;
     this.#rights = rights;
   }
 
   override range(request: RangeRequest, context: ApplyContext): Reply | undefined {
-    const error = this.#auth.refuseRead(context.identity, request.key, request.rangeEnd);
+    const error = this.#auth.checkRead(context.identity, request.key, request.rangeEnd);
     return error === undefined ? this.next.range(request, context) : { error };
   }
 
   override put(request: PutRequest, context: ApplyContext): Reply | undefined {
-    const error = this.#rights.refusePut(context.identity, request);
+    const error = this.#rights.checkPut(context.identity, request);
     return error === undefined ? this.next.put(request, context) : { error };
   }
 
   override deleteRange(request: DeleteRangeRequest, context: ApplyContext): Reply | undefined {
-    const error = this.#rights.refuseDelete(context.identity, request);
+    const error = this.#rights.checkDelete(context.identity, request);
     return error === undefined ? this.next.deleteRange(request, context) : { error };
   }
 
   override txn(request: TxnRequest, context: ApplyContext): Reply | undefined {
-    const error = this.#rights.refuseTxn(context.identity, request);
+    const error = this.#rights.checkTxn(context.identity, request);
     return error === undefined ? this.next.txn(request, context) : { error };
   }
 
   override leaseRevoke(request: LeaseRevokeRequest, context: ApplyContext): Reply | undefined {
-    const error = this.#rights.refuseLease(context.identity, request.ID);
+    const error = this.#rights.checkLease(context.identity, request.ID);
     return error === undefined ? this.next.leaseRevoke(request, context) : { error };
   }
 }

@@ -57,7 +57,7 @@ export class AuthRequests {
       case InternalField.AuthRoleGet:
         return this.#roleGet(body, context);
       default: {
-        const error = this.#auth.refuseAdmin(context.identity);
+        const error = this.#auth.checkAdmin(context.identity);
         return error === undefined ? this.#administer(field, body, context) : { error };
       }
     }
@@ -151,7 +151,7 @@ export class AuthRequests {
 
   #userGet(body: Uint8Array, context: ApplyContext): Reply | undefined {
     const { name } = decode('etcdserverpb.AuthUserGetRequest', body);
-    const error = this.#auth.refuseAdmin(context.identity);
+    const error = this.#auth.checkAdmin(context.identity);
     if (error !== undefined && name !== context.identity.username) return { error };
     const user = this.#auth.user(name);
     if (user === undefined) return { error: EtcdErrorCode.UserNotFound };
@@ -162,7 +162,7 @@ export class AuthRequests {
 
   #roleGet(body: Uint8Array, context: ApplyContext): Reply | undefined {
     const { role } = decode('etcdserverpb.AuthRoleGetRequest', body);
-    const error = this.#auth.refuseAdmin(context.identity);
+    const error = this.#auth.checkAdmin(context.identity);
     if (error !== undefined && !this.#auth.hasRole(context.identity.username, role)) return { error };
     const permissions = this.#auth.permissionsOf(role);
     if (permissions === undefined) return { error: EtcdErrorCode.RoleNotFound };

@@ -1,15 +1,15 @@
 /**
- * The users, roles and permissions of the cluster, and whether auth is on. They are the same on every member at every
- * entry.
+ * The users, roles and permissions of the cluster, and whether auth is enabled. This state is the same on every member
+ * at every log index.
  *
  *   changes (applied entries)  ─> tables auth, authUsers, authRoles;  auth revision + 1
- *   checks                     ─> user ─> rights (merged from its roles at the first check) ─> one binary search
+ *   checks                     ─> user ─> permissions (merged from its roles on first use) ─> one binary search
  *
- * The auth revision counts the changes. A request for keys whose user was identified at an older revision is refused
- * with `AuthOldRevision`, and the client repeats it. With auth off, every check passes.
+ * The auth revision counts the changes. A key request whose user was authenticated at an older revision is rejected
+ * with `AuthOldRevision`, and the client retries it. With auth disabled, every check passes.
  *
- * Invariants: while auth is on, there is a user root with the role root. A user's roles and a role's permissions are
- * sorted. The revision is at least 1 and never decreases. Every change is checked completely, in etcd's order, before
+ * Invariants: while auth is enabled, there is a user root with the role root. A user's roles and a role's permissions
+ * are sorted. The revision is at least 1 and never decreases. Every change is fully validated, in etcd's order, before
  * anything is written.
  */
 import { compareBytes, EMPTY_BYTES, utf8Encode } from '../../base/bytes.js';
@@ -56,26 +56,26 @@ const ROOT_PERMISSION: Permission = {
 export interface Login {
   readonly token: string;
   readonly userName: string;
-  /** The bcrypt hash of the password at that time. */
+  /** The bcrypt hash of the user's password when the login was listed. */
   readonly password: Uint8Array;
 }
 
-/** What a user may do with keys, merged from all its roles. */
-interface Rights {
+/** A user's key permissions, merged from all of its roles. */
+interface UserPermissions {
   readonly isRoot: boolean;
   readonly read: KeyRanges;
   readonly write: KeyRanges;
 }
 
-type Refusal = EtcdErrorCode | undefined;
+type CheckResult = EtcdErrorCode | undefined;
 
 export class AuthStore {
   readonly tokens: SimpleTokens;
   readonly #storage: AuthStorage;
   readonly #users = new Map<string, UserRecord>();
   readonly #roles = new Map<string, RoleRecord>();
-  /** By user name. Computed at the first check and dropped when users or roles change. */
-  readonly #rights = new Map<string, Rights>();
+  /** Cache by user name. Filled at the first check and invalidated when users or roles change. */
+  readonly #permissionCache = new Map<string, UserPermissions>();
   #enabled: boolean;
   #revision: number;
 
@@ -87,10 +87,9 @@ export class AuthStore {
     for (const [key, value] of storage.list('authRoles')) this.#roles.set(decoder.decode(key), decodeRole(value));
     this.#enabled = storage.get('auth', ENABLED_KEY)?.[0] === 1;
     this.#revision = decodeRevision(storage.get('auth', REVISION_KEY));
-    if (this.#revision === 0) this.#changed();
+    if (this.#revision === 0) this.#incrementRevision();
   }
 
-  /** Whether auth is on. */
   get enabled(): boolean {
     return this.#enabled;
   }
@@ -99,14 +98,14 @@ export class AuthStore {
     return this.#revision;
   }
 
-  /** All users who are logged in. */
+  /** Returns all current logins. */
   logins(): Login[] {
     return [...this.tokens.users()].map(([token, userName]) => {
       return { token, userName, password: this.#users.get(userName)?.password ?? EMPTY_BYTES };
     });
   }
 
-  /** A checkpoint has put back former users. A login stays valid if its user exists with the same password. */
+  /** Reinstates logins after a checkpoint restore. A login stays valid if its user exists with the same password. */
   resume(logins: readonly Login[]): void {
     if (!this.#enabled) return;
     for (const { token, userName, password } of logins) {
@@ -117,36 +116,36 @@ export class AuthStore {
 
   // Checks. An identity with revision 0 belongs to an anonymous client.
 
-  /** The error if auth is on and the user does not have the role root. */
-  refuseAdmin({ username }: RequestIdentity): Refusal {
+  /** Returns an error if auth is enabled and the user does not have the role root. */
+  checkAdmin({ username }: RequestIdentity): CheckResult {
     if (!this.#enabled) return undefined;
     if (username === '') return EtcdErrorCode.UserEmpty;
     if (!this.#users.has(username)) return EtcdErrorCode.UserNotFound;
-    return this.#rightsOf(username)?.isRoot === true ? undefined : EtcdErrorCode.PermissionDenied;
+    return this.#userPermissions(username)?.isRoot === true ? undefined : EtcdErrorCode.PermissionDenied;
   }
 
-  /** The error if the user may not read all of a range. An empty `rangeEnd` means the key alone. */
-  refuseRead(identity: RequestIdentity, key: Uint8Array, rangeEnd: Uint8Array): Refusal {
+  /** Returns an error if the user may not read the whole range. An empty `rangeEnd` means the key alone. */
+  checkRead(identity: RequestIdentity, key: Uint8Array, rangeEnd: Uint8Array): CheckResult {
     if (!this.#enabled) return undefined;
-    return this.#refuseStale(identity) ?? this.refuseReader(identity.username, key, rangeEnd);
+    return this.#checkIdentity(identity) ?? this.checkUserRead(identity.username, key, rangeEnd);
   }
 
-  /** The error if the user may not write all of a range, likewise. */
-  refuseWrite(identity: RequestIdentity, key: Uint8Array, rangeEnd: Uint8Array): Refusal {
+  /** Returns an error if the user may not write the whole range. An empty `rangeEnd` means the key alone. */
+  checkWrite(identity: RequestIdentity, key: Uint8Array, rangeEnd: Uint8Array): CheckResult {
     if (!this.#enabled) return undefined;
-    const stale = this.#refuseStale(identity);
+    const stale = this.#checkIdentity(identity);
     if (stale !== undefined) return stale;
-    const rights = this.#rightsOf(identity.username);
-    if (rights === undefined) return EtcdErrorCode.PermissionDenied;
-    return rights.isRoot || rights.write.covers(key, rangeEnd) ? undefined : EtcdErrorCode.PermissionDenied;
+    const permissions = this.#userPermissions(identity.username);
+    if (permissions === undefined) return EtcdErrorCode.PermissionDenied;
+    return permissions.isRoot || permissions.write.covers(key, rangeEnd) ? undefined : EtcdErrorCode.PermissionDenied;
   }
 
-  /** The error if this user may not read a range now, whenever it was identified. For watches that are under way. */
-  refuseReader(userName: string, key: Uint8Array, rangeEnd: Uint8Array): Refusal {
+  /** Like `checkRead`, but ignores the auth revision at which the user was authenticated. Used for open watches. */
+  checkUserRead(userName: string, key: Uint8Array, rangeEnd: Uint8Array): CheckResult {
     if (!this.#enabled) return undefined;
-    const rights = this.#rightsOf(userName);
-    if (rights === undefined) return EtcdErrorCode.PermissionDenied;
-    return rights.isRoot || rights.read.covers(key, rangeEnd) ? undefined : EtcdErrorCode.PermissionDenied;
+    const permissions = this.#userPermissions(userName);
+    if (permissions === undefined) return EtcdErrorCode.PermissionDenied;
+    return permissions.isRoot || permissions.read.covers(key, rangeEnd) ? undefined : EtcdErrorCode.PermissionDenied;
   }
 
   hasRole(userName: string, roleName: string): boolean {
@@ -157,7 +156,7 @@ export class AuthStore {
     return this.#users.get(name);
   }
 
-  /** The names of all users, ascending. */
+  /** Returns the names of all users in ascending order. */
   userNames(): string[] {
     return [...this.#users.keys()].sort(compareNames);
   }
@@ -166,17 +165,17 @@ export class AuthStore {
     return [...this.#roles.keys()].sort(compareNames);
   }
 
-  /** The permissions of a role. For root they are fixed, whatever is stored. */
+  /** Returns the permissions of a role. Those of root are fixed, regardless of what is stored. */
   permissionsOf(roleName: string): readonly Permission[] | undefined {
     const role = this.#roles.get(roleName);
     if (role === undefined) return undefined;
     return roleName === ROOT ? [ROOT_PERMISSION] : role.keyPermission;
   }
 
-  // Changes. Each returns an error if it was refused and changed nothing.
+  // Changes. A rejected change returns an error and has no effect.
 
-  /** Turns auth on. This does not raise the revision. */
-  enable(): Refusal {
+  /** Enables auth. This does not increase the revision. */
+  enable(): CheckResult {
     if (this.#enabled) return undefined;
     const root = this.#users.get(ROOT);
     if (root === undefined) return EtcdErrorCode.RootUserNotExist;
@@ -189,11 +188,12 @@ export class AuthStore {
     if (!this.#enabled) return;
     this.#setEnabled(false);
     this.tokens.clear();
-    this.#changed();
+    this.#incrementRevision();
   }
 
   /**
-   * Logs a user in whose password the host has compared. Returns the token; `prefix` is empty without simple tokens.
+   * Logs in a user whose password the host has verified, and returns the token. `prefix` is empty unless simple tokens
+   * are in use.
    */
   authenticate(name: string, prefix: string, index: number): { readonly token: string } | EtcdErrorCode {
     if (!this.#enabled) return EtcdErrorCode.AuthNotEnabled;
@@ -206,9 +206,9 @@ export class AuthStore {
   }
 
   /**
-   * `password` is the bcrypt hash; undefined if it is unusable. With `noPassword` the user has none, whatever is given.
+   * Adds a user. `password` is the bcrypt hash, or undefined if it is invalid. It is ignored if `noPassword` is set.
    */
-  addUser(name: string, password: Uint8Array | undefined, noPassword: boolean): Refusal {
+  addUser(name: string, password: Uint8Array | undefined, noPassword: boolean): CheckResult {
     if (name === '') return EtcdErrorCode.UserEmpty;
     if (this.#users.has(name)) return EtcdErrorCode.UserAlreadyExist;
     if (!noPassword && password === undefined) return EtcdErrorCode.NoPasswordUser;
@@ -218,119 +218,124 @@ export class AuthStore {
       roles: [],
       options: { no_password: noPassword },
     });
-    this.#changed();
+    this.#incrementRevision();
     return undefined;
   }
 
-  deleteUser(name: string): Refusal {
+  deleteUser(name: string): CheckResult {
     if (this.#enabled && name === ROOT) return EtcdErrorCode.InvalidAuthMgmt;
     if (!this.#users.delete(name)) return EtcdErrorCode.UserNotFound;
     this.#storage.delete('authUsers', utf8Encode(name));
-    this.#rights.delete(name);
-    this.tokens.forgetUser(name);
-    this.#changed();
+    this.#permissionCache.delete(name);
+    this.tokens.invalidateUser(name);
+    this.#incrementRevision();
     return undefined;
   }
 
-  changePassword(name: string, password: Uint8Array | undefined): Refusal {
+  changePassword(name: string, password: Uint8Array | undefined): CheckResult {
     const user = this.#users.get(name);
     if (user === undefined) return EtcdErrorCode.UserNotFound;
     const noPassword = user.options?.no_password === true;
     if (!noPassword && password === undefined) return EtcdErrorCode.NoPasswordUser;
     this.#putUser(name, { ...user, password: noPassword ? EMPTY_BYTES : (password as Uint8Array) });
-    this.tokens.forgetUser(name);
-    this.#changed();
+    this.tokens.invalidateUser(name);
+    this.#incrementRevision();
     return undefined;
   }
 
-  /** Has no effect if the user already has the role. The role root needs no record. */
-  grantRole(userName: string, roleName: string): Refusal {
+  /** Grants a role; has no effect if the user already has it. The role root needs no record. */
+  grantRole(userName: string, roleName: string): CheckResult {
     const user = this.#users.get(userName);
     if (user === undefined) return EtcdErrorCode.UserNotFound;
     if (roleName !== ROOT && !this.#roles.has(roleName)) return EtcdErrorCode.RoleNotFound;
     if (user.roles.includes(roleName)) return undefined;
     this.#putUser(userName, { ...user, roles: [...user.roles, roleName].sort(compareNames) });
-    this.#changed();
+    this.#incrementRevision();
     return undefined;
   }
 
-  revokeRole(userName: string, roleName: string): Refusal {
+  revokeRole(userName: string, roleName: string): CheckResult {
     if (this.#enabled && userName === ROOT && roleName === ROOT) return EtcdErrorCode.InvalidAuthMgmt;
     const user = this.#users.get(userName);
     if (user === undefined) return EtcdErrorCode.UserNotFound;
     if (!user.roles.includes(roleName)) return EtcdErrorCode.RoleNotGranted;
     this.#putUser(userName, withoutRole(user, roleName));
-    this.#changed();
+    this.#incrementRevision();
     return undefined;
   }
 
-  addRole(name: string): Refusal {
+  addRole(name: string): CheckResult {
     if (name === '') return EtcdErrorCode.RoleEmpty;
     if (this.#roles.has(name)) return EtcdErrorCode.RoleAlreadyExist;
     this.#putRole(name, { name: utf8Encode(name), keyPermission: [] });
-    this.#changed();
+    this.#incrementRevision();
     return undefined;
   }
 
-  /** Also takes the role from its users. */
-  deleteRole(name: string): Refusal {
+  /** Deletes a role and revokes it from its users. */
+  deleteRole(name: string): CheckResult {
     if (this.#enabled && name === ROOT) return EtcdErrorCode.InvalidAuthMgmt;
     if (!this.#roles.delete(name)) return EtcdErrorCode.RoleNotFound;
     this.#storage.delete('authRoles', utf8Encode(name));
     for (const [userName, user] of [...this.#users]) {
       if (user.roles.includes(name)) this.#putUser(userName, withoutRole(user, name));
     }
-    this.#changed();
+    this.#incrementRevision();
     return undefined;
   }
 
   /**
-   * A role has one permission for each range, and granting it again replaces its type. In etcd this only works for the
-   * first range of a key, so that WRITE cannot be taken back from a later one (etcd #21845). Here it works for all.
+   * Grants a permission. A role has one permission per range, and granting it again replaces its type. In etcd this
+   * only works for the first range of a key, so that WRITE cannot be removed from a later one (etcd #21845). Here it
+   * works for all ranges.
    */
-  grantPermission(roleName: string, granted: Permission | undefined): Refusal {
+  grantPermission(roleName: string, granted: Permission | undefined): CheckResult {
     if (granted === undefined) return EtcdErrorCode.PermissionNotGiven;
     if (!isGrantable(granted.key, granted.range_end)) return EtcdErrorCode.InvalidAuthMgmt;
     const role = this.#roles.get(roleName);
     if (role === undefined) return EtcdErrorCode.RoleNotFound;
     this.#putRole(roleName, { ...role, keyPermission: withPermission(role.keyPermission, granted) });
-    this.#changed();
+    this.#incrementRevision();
     return undefined;
   }
 
-  /** Only removes a permission for exactly this range. */
-  revokePermission(roleName: string, range: { readonly key: Uint8Array; readonly range_end: Uint8Array }): Refusal {
+  /** Revokes the permission for exactly this range. */
+  revokePermission(roleName: string, range: { readonly key: Uint8Array; readonly range_end: Uint8Array }): CheckResult {
     const role = this.#roles.get(roleName);
     if (role === undefined) return EtcdErrorCode.RoleNotFound;
-    const kept = role.keyPermission.filter(permission => !isSameRange(permission, range));
-    if (kept.length === role.keyPermission.length) return EtcdErrorCode.PermissionNotGranted;
-    this.#putRole(roleName, { ...role, keyPermission: kept });
-    this.#changed();
+    const remaining = role.keyPermission.filter(permission => !isSameRange(permission, range));
+    if (remaining.length === role.keyPermission.length) return EtcdErrorCode.PermissionNotGranted;
+    this.#putRole(roleName, { ...role, keyPermission: remaining });
+    this.#incrementRevision();
     return undefined;
   }
 
-  /** Refuses identities of an older auth revision, whatever they ask for. Anonymous clients have no revision. */
-  refuseOld({ authRevision }: RequestIdentity): Refusal {
+  /** Returns an error if the identity has an older auth revision. Anonymous clients have no revision and pass. */
+  checkAuthRevision({ authRevision }: RequestIdentity): CheckResult {
     return authRevision !== 0 && authRevision < this.#revision ? EtcdErrorCode.AuthOldRevision : undefined;
   }
 
-  #refuseStale(identity: RequestIdentity): Refusal {
-    return identity.authRevision === 0 ? EtcdErrorCode.UserEmpty : this.refuseOld(identity);
+  #checkIdentity(identity: RequestIdentity): CheckResult {
+    return identity.authRevision === 0 ? EtcdErrorCode.UserEmpty : this.checkAuthRevision(identity);
   }
 
-  #rightsOf(userName: string): Rights | undefined {
-    const known = this.#rights.get(userName);
-    if (known !== undefined) return known;
+  #userPermissions(userName: string): UserPermissions | undefined {
+    const cached = this.#permissionCache.get(userName);
+    if (cached !== undefined) return cached;
     const user = this.#users.get(userName);
     if (user === undefined) return undefined;
     const granted = user.roles.flatMap(role => this.#roles.get(role)?.keyPermission ?? []);
-    const rights = {
+    const permissions = {
       isRoot: user.roles.includes(ROOT),
-      read: new KeyRanges(granted.filter(({ permType }) => permType !== PermissionType.Write && isKnown(permType))),
-      write: new KeyRanges(granted.filter(({ permType }) => permType !== PermissionType.Read && isKnown(permType))),
+      read: new KeyRanges(
+        granted.filter(({ permType }) => permType !== PermissionType.Write && isValidPermissionType(permType)),
+      ),
+      write: new KeyRanges(
+        granted.filter(({ permType }) => permType !== PermissionType.Read && isValidPermissionType(permType)),
+      ),
     };
-    this.#rights.set(userName, rights);
-    return rights;
+    this.#permissionCache.set(userName, permissions);
+    return permissions;
   }
 
   #setEnabled(enabled: boolean): void {
@@ -342,23 +347,23 @@ export class AuthStore {
     const value = encodeUser(user);
     this.#storage.put('authUsers', utf8Encode(name), value);
     this.#users.set(name, decodeUser(value));
-    this.#rights.delete(name);
+    this.#permissionCache.delete(name);
   }
 
   #putRole(name: string, role: RoleRecord): void {
     const value = encodeRole(role);
     this.#storage.put('authRoles', utf8Encode(name), value);
     this.#roles.set(name, decodeRole(value));
-    this.#rights.clear();
+    this.#permissionCache.clear();
   }
 
-  #changed(): void {
+  #incrementRevision(): void {
     this.#revision += 1;
     this.#storage.put('auth', REVISION_KEY, encodeRevision(this.#revision));
   }
 }
 
-function isKnown(permType: number): boolean {
+function isValidPermissionType(permType: number): boolean {
   return permType >= PermissionType.Read && permType <= PermissionType.ReadWrite;
 }
 

@@ -1,7 +1,7 @@
 /**
  * The keys that a user may read, or write. They are merged from the permissions of its roles into disjoint intervals.
  *
- *   granted   [a────c)      [b──────f)   [k]   [k\0────m)     [x─────> without end
+ *   granted   [a────c)      [b──────f)   [k]   [k\0────m)     [x─────> unbounded
  *   merged    [a────────────────────f)   [k───────────m)     [x─────>
  *
  * A range is allowed if one interval contains all of it. As in etcd, adjacent permissions count as one, and permission
@@ -9,7 +9,7 @@
  */
 import { compareBytes, equalBytes, isOpenEnded, keyBehind } from '../../base/bytes.js';
 
-/** The end of an interval; null if it has none. */
+/** The end of an interval; null if it is unbounded. */
 type End = Uint8Array | null;
 
 interface Interval {
@@ -27,9 +27,9 @@ export class KeyRanges {
   readonly #starts: readonly Uint8Array[];
   readonly #ends: readonly End[];
 
-  /** Merges permissions. Those for empty ranges are left out. */
+  /** Merges permissions, ignoring those with an empty range. */
   constructor(granted: readonly { readonly key: Uint8Array; readonly range_end: Uint8Array }[]) {
-    const merged = merge(granted.filter(({ key, range_end: end }) => isGrantable(key, end)).map(intervalOf));
+    const merged = merge(granted.filter(({ key, range_end: end }) => isGrantable(key, end)).map(toInterval));
     this.#starts = merged.map(({ start }) => start);
     this.#ends = merged.map(({ end }) => end);
   }
@@ -45,7 +45,7 @@ export class KeyRanges {
     return !isOpenEnded(rangeEnd) && compareBytes(rangeEnd, end) <= 0;
   }
 
-  /** The last interval that begins at or before `key`; -1 if there is none. */
+  /** Returns the index of the last interval that begins at or before `key`, or -1. */
   #lastAtOrBelow(key: Uint8Array): number {
     let low = 0;
     let high = this.#starts.length;
@@ -58,7 +58,7 @@ export class KeyRanges {
   }
 }
 
-function intervalOf({
+function toInterval({
   key,
   range_end: rangeEnd,
 }: {
@@ -76,12 +76,12 @@ function merge(intervals: Interval[]): Interval[] {
   for (const interval of sorted) {
     const last = merged.at(-1);
     if (last === undefined || (last.end !== null && compareBytes(last.end, interval.start) < 0)) merged.push(interval);
-    else merged[merged.length - 1] = { start: last.start, end: furthest(last.end, interval.end) };
+    else merged[merged.length - 1] = { start: last.start, end: maxEnd(last.end, interval.end) };
   }
   return merged;
 }
 
-function furthest(left: End, right: End): End {
+function maxEnd(left: End, right: End): End {
   if (left === null || right === null) return null;
   return compareBytes(left, right) < 0 ? right : left;
 }

@@ -2,7 +2,7 @@
  * The stored form of users and roles: etcd's own messages, with the UTF-8 bytes of the name as the key.
  *
  *   auth       authEnabled -> one byte           authRevision -> u64, most significant first
- *   authUsers  name -> authpb.User               roles ascending, password: the bcrypt text
+ *   authUsers  name -> authpb.User               roles ascending, password: the bcrypt hash
  *   authRoles  name -> authpb.Role               permissions ascending by key
  */
 import { compareBytes, readUint64BE, utf8Encode, writeUint64BE } from '../../base/bytes.js';
@@ -19,7 +19,7 @@ export const REVISION_KEY = utf8Encode('authRevision');
 
 const REVISION_BYTES = 8;
 
-/** The result does not share memory with the request, which the store could not keep. */
+/** Encodes a user into a new array, because the store retains the value and must not share a request's memory. */
 export function encodeUser(user: UserRecord): Uint8Array {
   return encode('authpb.User', user).slice();
 }
@@ -42,12 +42,12 @@ export function encodeRevision(revision: number): Uint8Array {
   return value;
 }
 
-/** 0 if nothing is stored. */
+/** Decodes the auth revision. Returns 0 if none is stored. */
 export function decodeRevision(value: Uint8Array | undefined): number {
   return value?.length === REVISION_BYTES ? readUint64BE(value, 0) : 0;
 }
 
-/** The order of strings in Go: by their bytes. */
+/** Compares names by their UTF-8 bytes, which is how Go orders strings. */
 export function compareNames(left: string, right: string): number {
   return compareBytes(utf8Encode(left), utf8Encode(right));
 }

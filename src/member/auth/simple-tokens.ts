@@ -1,23 +1,23 @@
 /**
- * Simple tokens: the text that a login returned, with the user who logged in. Every member keeps all of them in memory.
+ * Simple tokens: maps the token that a login returned to its user. Every member keeps all tokens in memory.
  *
  *   token = 16 random letters from the host, '.', the log index of the login
  *
- * A member knows a token once it has applied the login, so a member that has not can tell that it must wait. A token
- * expires when it was not used on this member for its TTL. It also ends with its user, with a new password, when auth
- * is turned off, and with the process. The user's roles do not matter.
+ * A member knows a token once it has applied the login, and the index shows a lagging member that it must wait. A token
+ * expires when it has not been used on this member for its TTL. It is also invalidated when its user is deleted, the
+ * password changes, auth is disabled, or the process exits. Role changes do not affect it.
  *
- * The time is that of the turn, in monotonic milliseconds. `advance` sets it.
+ * The current time is that of the turn, in monotonic milliseconds, and is set by `advance`.
  */
 
 /** How often expired tokens are removed (etcd: simpleTokenTTLResolution). */
-const sweepIntervalMs = 1_000;
+const SWEEP_INTERVAL_MS = 1_000;
 
 const DECIMAL = /^\d{1,20}$/;
 
 interface Login {
   readonly userName: string;
-  untilMs: number;
+  expiryMs: number;
 }
 
 export class SimpleTokens {
@@ -34,34 +34,34 @@ export class SimpleTokens {
     return this.#logins.size;
   }
 
-  /** Sets the time of the turn. It never goes back. */
+  /** Sets the time of the turn, which never decreases, and periodically removes expired tokens. */
   advance(nowMs: number): void {
     if (nowMs > this.#nowMs) this.#nowMs = nowMs;
-    if (this.#logins.size === 0 || this.#nowMs - this.#sweptMs < sweepIntervalMs) return;
+    if (this.#logins.size === 0 || this.#nowMs - this.#sweptMs < SWEEP_INTERVAL_MS) return;
     this.#sweptMs = this.#nowMs;
-    for (const [token, { untilMs }] of this.#logins) if (untilMs <= this.#nowMs) this.#logins.delete(token);
+    for (const [token, { expiryMs }] of this.#logins) if (expiryMs <= this.#nowMs) this.#logins.delete(token);
   }
 
-  /** The tokens of all users who are logged in. */
+  /** Yields every token with the name of its user. */
   *users(): Iterable<readonly [token: string, userName: string]> {
     for (const [token, { userName }] of this.#logins) yield [token, userName];
   }
 
-  /** A login was applied. */
+  /** Registers the token of an applied login. */
   assign(token: string, userName: string): void {
-    this.#logins.set(token, { userName, untilMs: this.#nowMs + this.#ttlMs });
+    this.#logins.set(token, { userName, expiryMs: this.#nowMs + this.#ttlMs });
   }
 
-  /** The user of a valid token, whose TTL starts again. */
+  /** Returns the user of a valid token and resets its TTL. Returns undefined for an unknown or expired token. */
   use(token: string): string | undefined {
     const login = this.#logins.get(token);
-    if (login === undefined || login.untilMs <= this.#nowMs) return undefined;
-    login.untilMs = this.#nowMs + this.#ttlMs;
+    if (login === undefined || login.expiryMs <= this.#nowMs) return undefined;
+    login.expiryMs = this.#nowMs + this.#ttlMs;
     return login.userName;
   }
 
-  /** The user was deleted or has a new password. */
-  forgetUser(userName: string): void {
+  /** Invalidates all tokens of a user who was deleted or has a new password. */
+  invalidateUser(userName: string): void {
     for (const [token, login] of this.#logins) if (login.userName === userName) this.#logins.delete(token);
   }
 
@@ -70,8 +70,8 @@ export class SimpleTokens {
   }
 }
 
-/** The log index in a token; undefined if the text is not a simple token. */
-export function loginIndexOf(token: string): number | undefined {
+/** Returns the log index in a token, or undefined if the text is not a simple token. */
+export function parseLoginIndex(token: string): number | undefined {
   const parts = token.split('.');
   const [, index = ''] = parts;
   return parts.length === 2 && DECIMAL.test(index) ? Number(index) : undefined;

@@ -295,7 +295,7 @@ export class KeyReads {
       const { principals, open } = this.#context;
       const error = principals.enabled
         ? principals.refuse(call.principal, (auth, _rights, identity) =>
-            auth.refuseRead(identity, request.key, request.rangeEnd),
+            auth.checkRead(identity, request.key, request.rangeEnd),
           )
         : undefined;
       return error === undefined ? open.state.applier.beginRange(request, open.raft.term, bytesMax) : { error };
@@ -314,7 +314,7 @@ export class KeyReads {
         ? principals.refuse(
             call.principal,
             // A transaction without operations needs no permission, but its token must be current.
-            (auth, rights, identity) => rights.refuseTxn(identity, request) ?? auth.refuseOld(identity),
+            (auth, rights, identity) => rights.checkTxn(identity, request) ?? auth.checkAuthRevision(identity),
           )
         : undefined;
       return error === undefined ? open.state.applier.beginTxn(request, open.raft.term, bytesMax) : { error };

@@ -12,7 +12,7 @@
  * order.
  */
 import type { Principal } from '../../transport/principal.js';
-import { loginIndexOf } from '../auth/simple-tokens.js';
+import { parseLoginIndex } from '../auth/simple-tokens.js';
 import type { CallHandler, OpenCall } from '../pending/open-calls.js';
 
 /** The memory that all waiting calls may use: as much as the host keeps for a member with a full ring. */
@@ -85,12 +85,12 @@ export class LateCalls {
   /** Whether the principal's login has an index above `appliedIndex` and there is memory left to wait for it. */
   mustWait(principal: Principal | undefined, appliedIndex: number): boolean {
     if (principal?.kind !== 'token' || this.#bytes >= waitingBytesMax) return false;
-    return (loginIndexOf(principal.text) ?? 0) > appliedIndex;
+    return (parseLoginIndex(principal.text) ?? 0) > appliedIndex;
   }
 
   /** Adds a new call. `open` opens it later and holds `requestBytes` of memory until then. */
   add(call: OpenCall, requestBytes: number, nowMs: number, open: () => void): void {
-    const late = new LateCall(this, call, loginIndexOf(call.principal?.text ?? '') ?? 0, nowMs);
+    const late = new LateCall(this, call, parseLoginIndex(call.principal?.text ?? '') ?? 0, nowMs);
     this.#waiting.add(late);
     call.handler = late;
     late.keep(requestBytes, open);

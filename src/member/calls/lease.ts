@@ -302,7 +302,7 @@ export class LeaseCalls {
     const { principals } = this.#context;
     if (!principals.enabled || stream.call.over) return !stream.call.over;
     const error = principals.refuse(stream.call.principal, (_auth, rights, identity) =>
-      identity.authRevision === 0 ? EtcdErrorCode.UserEmpty : rights.refuseLease(identity, leaseId),
+      identity.authRevision === 0 ? EtcdErrorCode.UserEmpty : rights.checkLease(identity, leaseId),
     );
     if (error !== undefined) stream.call.end(error);
     return error === undefined;
@@ -352,7 +352,9 @@ export class LeaseCalls {
   #refuseKeys({ principal }: OpenCall, body: Uint8Array): EtcdErrorCode | undefined {
     if (!this.#context.principals.enabled) return undefined;
     const { keys } = decode('etcdserverpb.LeaseTimeToLiveResponse', body);
-    return this.#context.principals.refuse(principal, (_auth, rights, identity) => rights.refuseKeys(identity, keys));
+    return this.#context.principals.refuse(principal, (_auth, rights, identity) =>
+      rights.checkReadKeys(identity, keys),
+    );
   }
 
   /** Encodes a LeaseTimeToLiveResponse without its header. */

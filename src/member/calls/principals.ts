@@ -8,7 +8,7 @@
  *                ├─ none ────────> no user: refused where a right is needed (UserEmpty)
  *                └─ the server ──> root
  *
- *     who may call    anybody     KV, Watch, leases: the keys decide, when they are read or the entry applied (KeyRights)
+ *     who may call    anybody     KV, Watch, leases: the keys decide, when they are read or the entry applied (KeyPermissions)
  *                     any user    LeaseGrant, LeaseRevoke, LeaseTimeToLive, MemberList, Status, Alarm GET
  *                     root        Compact, the rest of Maintenance, changes of the membership
  *
@@ -24,7 +24,7 @@ import { decode } from '../../wire/schema.js';
 import { AlarmAction } from '../apply/alarms.js';
 import type { Applier } from '../apply/applier.js';
 import { type AuthStore, ROOT } from '../auth/auth-store.js';
-import type { KeyRights } from '../auth/key-rights.js';
+import type { KeyPermissions } from '../auth/key-permissions.js';
 
 const NOBODY: RequestIdentity = { username: '', authRevision: 0 };
 
@@ -100,7 +100,7 @@ export class Principals {
    */
   refuse(
     principal: Principal | undefined,
-    decide: (auth: AuthStore, rights: KeyRights, identity: RequestIdentity) => Refusal,
+    decide: (auth: AuthStore, rights: KeyPermissions, identity: RequestIdentity) => Refusal,
   ): Refusal {
     if (!this.#auth.enabled || principal?.kind === 'server') return undefined;
     const identity = this.#identify(principal);
@@ -113,7 +113,7 @@ export class Principals {
 
   #refuseAdmin(principal: Principal | undefined): Refusal {
     const identity = this.#identify(principal);
-    return typeof identity === 'number' ? identity : this.#auth.refuseAdmin(identity);
+    return typeof identity === 'number' ? identity : this.#auth.checkAdmin(identity);
   }
 
   #refuseNobody(principal: Principal | undefined): Refusal {

@@ -117,7 +117,7 @@ export class Streams {
     const stream = this.#watchStream(streamId);
     const error = principals.refuse(stream?.principal, (auth, _rights, identity) => {
       if (stream !== undefined && identity.username !== '') stream.userName = identity.username;
-      return auth.refuseRead(identity, key, rangeEnd);
+      return auth.checkRead(identity, key, rangeEnd);
     });
     return error === undefined ? undefined : statusText(error);
   }
@@ -130,7 +130,9 @@ export class Streams {
     const stream = this.#watchStream(streamId);
     if (stream?.userName === undefined) return this.checkWatch(streamId, key, rangeEnd);
     const { userName } = stream;
-    const error = this.#context.principals.refuse(stream.principal, auth => auth.refuseReader(userName, key, rangeEnd));
+    const error = this.#context.principals.refuse(stream.principal, auth =>
+      auth.checkUserRead(userName, key, rangeEnd),
+    );
     return error === undefined ? undefined : statusText(error);
   }
 

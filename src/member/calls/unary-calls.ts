@@ -218,7 +218,7 @@ export class UnaryCalls {
     const refusal = principals.refuse(call.principal, (_auth, rights, identity) => {
       if (identity.username === '') return EtcdErrorCode.UserEmpty;
       const slots = ids.flatMap(id => lessor.slotsOf(id));
-      return rights.refuseKeys(
+      return rights.checkReadKeys(
         identity,
         slots.map(slot => mvcc.index.table.key(slot)),
       );

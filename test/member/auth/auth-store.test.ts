@@ -1,53 +1,53 @@
 /**
- * The auth store against whole transcripts: every verb, what it answers, and the state after it, as etcd's rules have it
- * (the order of checks, what raises the revision, what is stored).
+ * Transcript tests for the auth store: every command, its result and the resulting state must follow etcd's rules (the
+ * order of checks, which changes increase the revision, and what is stored).
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AuthStore } from '../../../src/member/auth/auth-store.js';
 import { KeyRanges } from '../../../src/member/auth/key-ranges.js';
 import { type Permission, PermissionType } from '../../../src/member/auth/records.js';
-import { loginIndexOf } from '../../../src/member/auth/simple-tokens.js';
+import { parseLoginIndex } from '../../../src/member/auth/simple-tokens.js';
 import { type EtcdErrorCode, etcdErrorName } from '../../../src/wire/errors.js';
 import { decode } from '../../../src/wire/schema.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
-const NAMES = ['READ', 'WRITE', 'READWRITE'];
+const PERMISSION_NAMES = ['READ', 'WRITE', 'READWRITE'];
 
-class Stage {
+class Fixture {
   store = new MemoryStateStore();
   auth = new AuthStore(this.store, 300);
 
-  /** One line of a program: a verb and its arguments. Its answer. */
+  /** Runs one line, which is a command and its arguments, and returns the result. */
   run(line: string): string {
-    const [verb, ...words] = line.split(' ');
+    const [command, ...words] = line.split(' ');
     const [first = '', second = '', third = ''] = words;
     const { auth } = this;
-    switch (verb) {
+    switch (command) {
       case 'enable':
-        return said(auth.enable());
+        return formatResult(auth.enable());
       case 'disable':
         auth.disable();
         return 'ok';
       case 'user+':
-        return said(auth.addUser(first, second === 'bad' ? undefined : bytes(second), second === 'none'));
+        return formatResult(auth.addUser(first, second === 'bad' ? undefined : bytes(second), second === 'none'));
       case 'user-':
-        return said(auth.deleteUser(first));
+        return formatResult(auth.deleteUser(first));
       case 'passwd':
-        return said(auth.changePassword(first, second === 'bad' ? undefined : bytes(second)));
+        return formatResult(auth.changePassword(first, second === 'bad' ? undefined : bytes(second)));
       case 'grant':
-        return said(auth.grantRole(first, second));
+        return formatResult(auth.grantRole(first, second));
       case 'revoke':
-        return said(auth.revokeRole(first, second));
+        return formatResult(auth.revokeRole(first, second));
       case 'role+':
-        return said(auth.addRole(first));
+        return formatResult(auth.addRole(first));
       case 'role-':
-        return said(auth.deleteRole(first));
+        return formatResult(auth.deleteRole(first));
       case 'allow':
-        return said(auth.grantPermission(first, permission(second, third)));
+        return formatResult(auth.grantPermission(first, permission(second, third)));
       case 'forbid':
-        return said(auth.revokePermission(first, permission('READ', second) as Permission));
+        return formatResult(auth.revokePermission(first, permission('READ', second) as Permission));
       case 'login': {
         const outcome = auth.authenticate(first, second, Number(third));
         return typeof outcome === 'number' ? etcdErrorName(outcome) : `token ${outcome.token}`;
@@ -55,11 +55,11 @@ class Stage {
       case 'token':
         return auth.tokens.use(first) ?? 'unknown';
       default:
-        throw new Error(`no verb ${verb}`);
+        throw new Error(`unknown command ${command}`);
     }
   }
 
-  /** Everything the store has written, as text. */
+  /** Formats everything that the auth store has persisted. */
   state(): string {
     const on = this.store.get('auth', bytes('authEnabled'))?.[0] ?? '-';
     const revision = Buffer.from(this.store.get('auth', bytes('authRevision')) ?? []).readBigUInt64BE();
@@ -72,7 +72,7 @@ class Stage {
       const { name, keyPermission } = decode('authpb.Role', value);
       const permissions = keyPermission.map(
         ({ permType, key, range_end: end }) =>
-          `${NAMES[permType]} ${text(key)}${end.length > 0 ? `..${text(end)}` : ''}`,
+          `${PERMISSION_NAMES[permType]} ${text(key)}${end.length > 0 ? `..${text(end)}` : ''}`,
       );
       return `${text(name)}(${permissions.join(', ')})`;
     });
@@ -80,47 +80,47 @@ class Stage {
   }
 }
 
-function said(error: EtcdErrorCode | undefined): string {
+function formatResult(error: EtcdErrorCode | undefined): string {
   return error === undefined ? 'ok' : etcdErrorName(error);
 }
 
-/** `a`, `a..c`, `a..` (from a on). */
+/** Parses a permission for the range `a`, `a..c` or `a..` (from a on). */
 function permission(type: string, range: string): Permission | undefined {
   if (range === '') return undefined;
   const [key = '', end] = range.split('..');
   const rangeEnd = end === undefined ? '' : end === '' ? '\0' : end;
-  return { permType: NAMES.indexOf(type), key: bytes(key), range_end: bytes(rangeEnd) };
+  return { permType: PERMISSION_NAMES.indexOf(type), key: bytes(key), range_end: bytes(rangeEnd) };
 }
 
 function text(value: Uint8Array): string {
   return Buffer.from(value).toString('latin1');
 }
 
-/** [line, answer, what the state is then where it has changed]. */
-type Transcript = readonly (readonly [line: string, answer: string, state?: string])[];
+/** Each step is [line, expected result, new state if it changes]. */
+type Transcript = readonly (readonly [line: string, expected: string, state?: string])[];
 
-function play(transcript: Transcript): Stage {
-  const stage = new Stage();
-  let state = stage.state();
+function runTranscript(transcript: Transcript): Fixture {
+  const fixture = new Fixture();
+  let state = fixture.state();
   assert.equal(state, 'on=- rev=1');
-  for (const [line, answer, after] of transcript) {
-    assert.equal(stage.run(line), answer, line);
-    assert.equal(stage.state(), after ?? state, `the state after ${line}`);
+  for (const [line, expected, after] of transcript) {
+    assert.equal(fixture.run(line), expected, line);
+    assert.equal(fixture.state(), after ?? state, `the state after ${line}`);
     state = after ?? state;
-    // What is read back is what is in memory.
-    const reopened = new AuthStore(stage.store, 300);
-    assert.equal(reopened.revision, stage.auth.revision);
-    assert.equal(reopened.enabled, stage.auth.enabled);
-    assert.deepEqual(reopened.userNames(), stage.auth.userNames());
-    for (const name of reopened.userNames()) assert.deepEqual(reopened.user(name), stage.auth.user(name));
+    // The persisted state must equal the in-memory state.
+    const reopened = new AuthStore(fixture.store, 300);
+    assert.equal(reopened.revision, fixture.auth.revision);
+    assert.equal(reopened.enabled, fixture.auth.enabled);
+    assert.deepEqual(reopened.userNames(), fixture.auth.userNames());
+    for (const name of reopened.userNames()) assert.deepEqual(reopened.user(name), fixture.auth.user(name));
     for (const role of reopened.roleNames())
-      assert.deepEqual(reopened.permissionsOf(role), stage.auth.permissionsOf(role));
+      assert.deepEqual(reopened.permissionsOf(role), fixture.auth.permissionsOf(role));
   }
-  return stage;
+  return fixture;
 }
 
-test('users, roles and permissions: answers and state, line by line', () => {
-  const stage = play([
+test("AuthStore returns etcd's results and stores etcd's state for user, role and permission changes", () => {
+  const fixture = runTranscript([
     ['enable', 'RootUserNotExist'],
     ['user+  p', 'UserEmpty'],
     ['user+ bob bad', 'NoPasswordUser'],
@@ -164,12 +164,12 @@ test('users, roles and permissions: answers and state, line by line', () => {
     ['role- z', 'ok', 'on=- rev=18 bob:p2[a] cert:![] a(WRITE b, WRITE k..0)'],
     ['user- bob', 'ok', 'on=- rev=19 cert:![] a(WRITE b, WRITE k..0)'],
   ]);
-  assert.deepEqual(stage.auth.roleNames(), ['a']);
+  assert.deepEqual(fixture.auth.roleNames(), ['a']);
 });
 
-test('root: what turning auth on needs, and what it keeps from being undone', () => {
+test('enabling auth requires user root with role root, and neither can be removed while it is enabled', () => {
   const root = 'root:r[root]';
-  const stage = play([
+  const fixture = runTranscript([
     ['user+ root r', 'ok', 'on=- rev=2 root:r[]'],
     ['enable', 'RootRoleNotExist'],
     ['grant root root', 'ok', `on=- rev=3 ${root}`],
@@ -187,70 +187,71 @@ test('root: what turning auth on needs, and what it keeps from being undone', ()
     ['user- root', 'ok', 'on=0 rev=7'],
     ['enable', 'RootUserNotExist'],
   ]);
-  stage.run('role+ root');
-  const [only] = stage.auth.permissionsOf('root') ?? [];
+  fixture.run('role+ root');
+  const [only] = fixture.auth.permissionsOf('root') ?? [];
   const everything = { permType: PermissionType.ReadWrite, key: new Uint8Array(0), range_end: new Uint8Array(1) };
   assert.deepEqual(only, everything);
 });
 
-test('tokens: their user, their lifetime, and what ends them', () => {
-  const stage = new Stage();
-  const tell = (line: string, answer: string): void => assert.equal(stage.run(line), answer, line);
-  for (const line of ['user+ root r', 'grant root root', 'user+ bob p', 'user+ cert none', 'enable']) tell(line, 'ok');
-  tell('login eve abc 10', 'AuthFailed');
-  tell('login cert abc 10', 'AuthFailed');
-  tell('login bob abc 11', 'token abc.11');
-  tell('login bob  12', 'token ');
-  tell('token abc.11', 'bob');
-  tell('token abc.12', 'unknown');
-  tell('role+ r', 'ok');
-  tell('grant bob r', 'ok');
-  tell('token abc.11', 'bob');
-  tell('passwd bob q', 'ok');
-  tell('token abc.11', 'unknown');
+test('a simple token is invalidated by its TTL, a password change, user deletion or disabling auth', () => {
+  const fixture = new Fixture();
+  const expectResult = (line: string, expected: string): void => assert.equal(fixture.run(line), expected, line);
+  for (const line of ['user+ root r', 'grant root root', 'user+ bob p', 'user+ cert none', 'enable'])
+    expectResult(line, 'ok');
+  expectResult('login eve abc 10', 'AuthFailed');
+  expectResult('login cert abc 10', 'AuthFailed');
+  expectResult('login bob abc 11', 'token abc.11');
+  expectResult('login bob  12', 'token ');
+  expectResult('token abc.11', 'bob');
+  expectResult('token abc.12', 'unknown');
+  expectResult('role+ r', 'ok');
+  expectResult('grant bob r', 'ok');
+  expectResult('token abc.11', 'bob');
+  expectResult('passwd bob q', 'ok');
+  expectResult('token abc.11', 'unknown');
 
-  stage.auth.tokens.advance(1_000);
-  tell('login bob abc 20', 'token abc.20');
-  stage.auth.tokens.advance(300_999);
-  tell('token abc.20', 'bob');
-  stage.auth.tokens.advance(600_998);
-  assert.equal(stage.auth.tokens.size, 1);
-  stage.auth.tokens.advance(600_999);
-  tell('token abc.20', 'unknown');
-  stage.auth.tokens.advance(602_000);
-  assert.equal(stage.auth.tokens.size, 0);
+  fixture.auth.tokens.advance(1_000);
+  expectResult('login bob abc 20', 'token abc.20');
+  fixture.auth.tokens.advance(300_999);
+  expectResult('token abc.20', 'bob');
+  fixture.auth.tokens.advance(600_998);
+  assert.equal(fixture.auth.tokens.size, 1);
+  fixture.auth.tokens.advance(600_999);
+  expectResult('token abc.20', 'unknown');
+  fixture.auth.tokens.advance(602_000);
+  assert.equal(fixture.auth.tokens.size, 0);
 
-  tell('login bob abc 30', 'token abc.30');
-  tell('login root abc 31', 'token abc.31');
-  tell('user- bob', 'ok');
-  tell('token abc.30', 'unknown');
-  tell('token abc.31', 'root');
-  tell('disable', 'ok');
-  tell('enable', 'ok');
-  tell('token abc.31', 'unknown');
+  expectResult('login bob abc 30', 'token abc.30');
+  expectResult('login root abc 31', 'token abc.31');
+  expectResult('user- bob', 'ok');
+  expectResult('token abc.30', 'unknown');
+  expectResult('token abc.31', 'root');
+  expectResult('disable', 'ok');
+  expectResult('enable', 'ok');
+  expectResult('token abc.31', 'unknown');
 });
 
-test('the index in a token: only of what could be one', () => {
-  const indexes = ['abc.17', '.17', 'abc', 'abc.', 'abc.1x', 'a.b.1', 'abc.-1', '', 'abc.0'].map(loginIndexOf);
+test('parseLoginIndex returns an index only for a well-formed simple token', () => {
+  const indexes = ['abc.17', '.17', 'abc', 'abc.', 'abc.1x', 'a.b.1', 'abc.-1', '', 'abc.0'].map(parseLoginIndex);
   assert.deepEqual(indexes, [17, 17, undefined, undefined, undefined, undefined, undefined, undefined, 0]);
 });
 
-test('rights: whose identity is checked, and how roles add up', () => {
-  const stage = new Stage();
+test("permission checks validate the identity and merge the user's roles", () => {
+  const fixture = new Fixture();
   const read = (username: string, authRevision: number, key: string, end = ''): string =>
-    said(stage.auth.refuseRead({ username, authRevision }, bytes(key), bytes(end)));
+    formatResult(fixture.auth.checkRead({ username, authRevision }, bytes(key), bytes(end)));
   const write = (username: string, authRevision: number, key: string, end = ''): string =>
-    said(stage.auth.refuseWrite({ username, authRevision }, bytes(key), bytes(end)));
-  const admin = (username: string): string => said(stage.auth.refuseAdmin({ username, authRevision: 0 }));
-  assert.equal(read('', 0, 'k'), 'ok', 'with auth off nobody is asked');
+    formatResult(fixture.auth.checkWrite({ username, authRevision }, bytes(key), bytes(end)));
+  const admin = (username: string): string => formatResult(fixture.auth.checkAdmin({ username, authRevision: 0 }));
+  assert.equal(read('', 0, 'k'), 'ok', 'every check passes while auth is disabled');
   assert.equal(admin(''), 'ok');
   for (const line of ['user+ root r', 'grant root root', 'user+ bob p', 'role+ a', 'role+ b', 'enable']) {
-    assert.equal(stage.run(line), 'ok');
+    assert.equal(fixture.run(line), 'ok');
   }
   for (const line of ['allow a READ a..c', 'allow b READWRITE c..f', 'grant bob a', 'grant bob b']) {
-    assert.equal(stage.run(line), 'ok');
+    assert.equal(fixture.run(line), 'ok');
   }
-  const now = stage.auth.revision;
+  const now = fixture.auth.revision;
   assert.deepEqual(
     [admin(''), admin('eve'), admin('bob'), admin('root')],
     ['UserEmpty', 'UserNotFound', 'PermissionDenied', 'ok'],
@@ -261,39 +262,39 @@ test('rights: whose identity is checked, and how roles add up', () => {
   assert.equal(read('bob', now + 1, 'a'), 'ok', 'a token may come from a member that is ahead');
   assert.equal(read('eve', now, 'a'), 'PermissionDenied');
   assert.equal(read('root', now, 'zzz', '\0'), 'ok');
-  assert.equal(read('bob', now, 'a', 'f'), 'ok', 'two roles side by side');
+  assert.equal(read('bob', now, 'a', 'f'), 'ok', 'adjacent ranges of two roles must merge');
   assert.equal(read('bob', now, 'a', 'g'), 'PermissionDenied');
   assert.equal(write('bob', now, 'b', 'd'), 'PermissionDenied');
   assert.equal(write('bob', now, 'c', 'f'), 'ok');
-  stage.run('revoke bob b');
-  assert.equal(read('bob', now + 1, 'a', 'f'), 'PermissionDenied', 'at once');
-  assert.equal(stage.auth.hasRole('bob', 'a'), true);
-  assert.equal(stage.auth.hasRole('bob', 'b'), false);
+  fixture.run('revoke bob b');
+  assert.equal(read('bob', now + 1, 'a', 'f'), 'PermissionDenied', 'revocation must take effect immediately');
+  assert.equal(fixture.auth.hasRole('bob', 'a'), true);
+  assert.equal(fixture.auth.hasRole('bob', 'b'), false);
 });
 
-test('key ranges: every union of grants says of every question what its keys say one by one', () => {
+test('KeyRanges.covers agrees with a key-by-key check for every pair of grants', () => {
   const ends = ['', '\0', 'b', 'c', 'd', 'e'];
   const keys = ['a', 'a\0', 'b', 'c', 'd', 'e', 'f', 'zz'];
   const within = (key: string, from: string, end: string): boolean =>
     end === '' ? key === from : key >= from && (end === '\0' || key < end);
   const grants = ['a', 'b', 'c', 'd'].flatMap(key => ends.map(end => ({ key, end })));
-  let asked = 0;
+  let checks = 0;
   for (const one of grants) {
     for (const other of grants) {
       const granted = [one, other].map(({ key, end }) => ({ key: bytes(key), range_end: bytes(end) }));
       const ranges = new KeyRanges(granted);
       const valid = [one, other].filter(({ key, end }) => end === '' || end === '\0' || key < end);
-      const holds = (key: string): boolean => valid.some(({ key: from, end }) => within(key, from, end));
+      const isGranted = (key: string): boolean => valid.some(({ key: from, end }) => within(key, from, end));
       for (const key of keys) {
         for (const end of ends) {
-          asked += 1;
-          // Between two neighbours of this list nothing begins or ends but single keys, whose successors are asked for.
+          checks += 1;
+          // Between neighbors in this list no range begins or ends, except single keys, whose successors are included.
           const inside = [...keys, 'b\0', 'c\0', 'd\0', 'e\0'].filter(each => within(each, key, end));
-          const expected = inside.length === 0 ? holds(key) : inside.every(holds);
+          const expected = inside.length === 0 ? isGranted(key) : inside.every(isGranted);
           assert.equal(ranges.covers(bytes(key), bytes(end)), expected, JSON.stringify({ one, other, key, end }));
         }
       }
     }
   }
-  assert.ok(asked > 20_000);
+  assert.ok(checks > 20_000);
 });

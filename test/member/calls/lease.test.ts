@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AuthStore } from '../../../src/member/auth/auth-store.js';
-import { KeyRights } from '../../../src/member/auth/key-rights.js';
+import { KeyPermissions } from '../../../src/member/auth/key-permissions.js';
 import { LeaseCalls } from '../../../src/member/calls/lease.js';
 import { Principals } from '../../../src/member/calls/principals.js';
 import { Lessor } from '../../../src/member/lease/lessor.js';
@@ -47,7 +47,7 @@ class Stage {
   readonly #peers: PeerLinks;
 
   readonly auth = new AuthStore(new MemoryStateStore(), 300);
-  readonly rights = new KeyRights(this.auth, { keysOf: () => [] });
+  readonly rights = new KeyPermissions(this.auth, { keysOf: () => [] });
 
   constructor() {
     const peers = {
