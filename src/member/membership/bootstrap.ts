@@ -1,5 +1,5 @@
 /**
- * The first log entries of a new cluster. Every founding member writes the same bytes by itself.
+ * The first log entries of a new cluster. Every initial member writes the same bytes independently.
  *
  *   index 1 … N   term 1   ConfChange { id 0, AddNode, node id, context: the member's JSON }   ascending by member id
  *   hard state: term 1, vote none, commit N
@@ -12,7 +12,7 @@ import { encode } from '../../wire/schema.js';
 import { ConfChangeType, type ConfState, type Entry, EntryType, type HardState, NO_MEMBER } from '../raft/types.js';
 import { encodeMemberRecord } from './member-record.js';
 
-export interface FoundingMember {
+export interface BootstrapMember {
   readonly id: bigint;
   readonly name: string;
   readonly peerUrls: readonly string[];
@@ -26,13 +26,13 @@ export interface BootstrapLog {
 
 const FIRST_TERM = 1;
 
-/** The founding members may be in any order, but all members must be given the same ones. */
-export function bootstrapLog(founding: readonly FoundingMember[]): BootstrapLog {
-  assert(founding.length > 0, 'a cluster is founded by at least one member');
-  const ascending = [...founding].sort((left, right) => compareIds(left.id, right.id));
+/** Builds the initial log. Every member must pass the same initial members, in any order. */
+export function bootstrapLog(initialMembers: readonly BootstrapMember[]): BootstrapLog {
+  assert(initialMembers.length > 0, 'a cluster needs at least one initial member');
+  const ascending = [...initialMembers].sort((left, right) => compareIds(left.id, right.id));
   const entries = ascending.map((member, i): Entry => {
-    assert(member.id !== NO_MEMBER && member.id !== ascending[i - 1]?.id, 'founding ids are distinct and not 0');
-    return { type: EntryType.ConfChange, term: FIRST_TERM, index: i + 1, data: additionOf(member) };
+    assert(member.id !== NO_MEMBER && member.id !== ascending[i - 1]?.id, 'initial ids must be distinct and not 0');
+    return { type: EntryType.ConfChange, term: FIRST_TERM, index: i + 1, data: encodeAddNode(member) };
   });
   return {
     entries,
@@ -47,7 +47,7 @@ export function bootstrapLog(founding: readonly FoundingMember[]): BootstrapLog 
   };
 }
 
-function additionOf(member: FoundingMember): Uint8Array {
+function encodeAddNode(member: BootstrapMember): Uint8Array {
   return encode('raftpb.ConfChange', {
     id: 0,
     type: ConfChangeType.AddNode,

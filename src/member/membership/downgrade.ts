@@ -2,7 +2,7 @@
  * The downgrade of a cluster: whether one is enabled, and its target version.
  *
  *   table cluster   "downgrade" -> {"target-version":"3.5.0","enabled":true}
- *                                  {"target-version":"","enabled":false}        after it was cancelled
+ *                                  {"target-version":"","enabled":false}        after it was canceled
  *
  * The target is always one minor version below the cluster version. While a downgrade is enabled, the leader lowers the
  * cluster version to the target. After a cancel it raises the version again (upkeep/publisher.ts).
@@ -21,7 +21,7 @@ export function encodeDowngradeInfo({ enabled, targetVersion }: DowngradeInfo): 
   return utf8Encode(`{"target-version":${JSON.stringify(targetVersion)},"enabled":${enabled}}`);
 }
 
-/** Decodes the stored value; undefined if it is damaged. */
+/** Decodes the stored value. Returns undefined if it is corrupted. */
 export function decodeDowngradeInfo(bytes: Uint8Array): DowngradeInfo | undefined {
   try {
     const parsed = JSON.parse(utf8Decode(bytes) ?? '') as Record<string, unknown>;
@@ -32,31 +32,31 @@ export function decodeDowngradeInfo(bytes: Uint8Array): DowngradeInfo | undefine
 }
 
 /**
- * The cluster version that a request names: `3.5`, `3.5.4` and `3.5.4-rc.1+x` all mean `3.5.0`. Undefined if the text
- * is not a version.
+ * Parses the version in a request into a cluster version: `3.5`, `3.5.4` and `3.5.4-rc.1+x` all mean `3.5.0`. Returns
+ * undefined if the text is not a version.
  */
 export function parseTargetVersion(text: string): string | undefined {
-  return majorMinor(text) ?? majorMinor(`${text}.0`);
+  return parseMajorMinor(text) ?? parseMajorMinor(`${text}.0`);
 }
 
-/** The only version to which a cluster of this version can be downgraded. */
+/** Returns the only version to which a cluster of this version can be downgraded. */
 export function downgradeTargetOf(clusterVersion: string): string {
   const [major = 0, minor = 0] = clusterVersion.split('.').map(Number);
   return `${major}.${minor - 1}.0`;
 }
 
-/** Whether a cluster version is at least `major.minor`. An empty one, before there is any, is not. */
+/** Returns whether a cluster version is at least `major.minor`. False for the empty version of a new cluster. */
 export function isAtLeast(clusterVersion: string, major: number, minor: number): boolean {
   const [ownMajor = 0, ownMinor = 0] = clusterVersion.split('.').map(Number);
   return ownMajor > major || (ownMajor === major && ownMinor >= minor);
 }
 
-/** The short form of a cluster version: `3.6`. */
+/** Returns the short form of a cluster version, such as `3.6`. */
 export function shortVersion(clusterVersion: string): string {
   return clusterVersion.split('.').slice(0, 2).join('.');
 }
 
-function majorMinor(text: string): string | undefined {
+function parseMajorMinor(text: string): string | undefined {
   const [withoutMetadata = '', metadata] = cutAt(text, '+');
   const [numbers = '', preRelease] = cutAt(withoutMetadata, '-');
   if (![metadata, preRelease].every(part => part === undefined || /^[0-9A-Za-z.-]*$/.test(part))) return undefined;

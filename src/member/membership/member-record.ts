@@ -17,33 +17,33 @@ export interface MemberRecord {
   readonly isLearner: boolean;
 }
 
-/** The context of a configuration change: a member, or just the note that a learner is promoted. */
+/** The context of a configuration change: a member record, or only the id of a learner that is promoted. */
 export interface ChangeContext {
   readonly member: MemberRecord;
   readonly isPromote: boolean;
 }
 
 export function encodeMemberRecord(member: MemberRecord): Uint8Array {
-  let json = `{"id":${member.id},"peerURLs":${member.peerUrls.length === 0 ? 'null' : goJson(member.peerUrls)}`;
+  let json = `{"id":${member.id},"peerURLs":${member.peerUrls.length === 0 ? 'null' : toGoJson(member.peerUrls)}`;
   if (member.isLearner) json += ',"isLearner":true';
-  if (member.name !== '') json += `,"name":${goJson(member.name)}`;
-  if (member.clientUrls.length > 0) json += `,"clientURLs":${goJson(member.clientUrls)}`;
+  if (member.name !== '') json += `,"name":${toGoJson(member.name)}`;
+  if (member.clientUrls.length > 0) json += `,"clientURLs":${toGoJson(member.clientUrls)}`;
   return utf8Encode(`${json}}`);
 }
 
-/** The context of a learner's promotion. */
+/** Encodes the context of a learner's promotion. */
 export function encodePromotion(id: bigint): Uint8Array {
   return utf8Encode(`{"id":${id},"peerURLs":null,"isPromote":true}`);
 }
 
-/** Decodes a stored member or the context of a change; undefined if the bytes are neither. */
+/** Decodes a stored member or the context of a change. Returns undefined if the bytes are neither. */
 export function decodeMemberRecord(bytes: Uint8Array): ChangeContext | undefined {
   const text = utf8Decode(bytes);
   if (text === undefined) return undefined;
   let parsed: unknown;
   try {
-    // JSON.parse would round the id, so it is turned into a string first. A real key's colon never follows an escaped
-    // quote.
+    // JSON.parse would round the id, so quote it first. The pattern cannot match inside a string value, where quotes
+    // are escaped.
     parsed = JSON.parse(text.replace(/"id"\s*:\s*(\d+)/, '"id":"$1"'));
   } catch {
     return undefined;
@@ -55,19 +55,19 @@ export function decodeMemberRecord(bytes: Uint8Array): ChangeContext | undefined
     member: {
       id: BigInt.asUintN(64, BigInt(id)),
       name: typeof name === 'string' ? name : '',
-      peerUrls: strings(peerURLs),
-      clientUrls: strings(clientURLs),
+      peerUrls: toStringArray(peerURLs),
+      clientUrls: toStringArray(clientURLs),
       isLearner: isLearner === true,
     },
     isPromote: isPromote === true,
   };
 }
 
-function strings(value: unknown): string[] {
+function toStringArray(value: unknown): string[] {
   return Array.isArray(value) ? value.filter(element => typeof element === 'string') : [];
 }
 
-function goJson(value: string | readonly string[]): string {
+function toGoJson(value: string | readonly string[]): string {
   return JSON.stringify(value).replace(
     /[<>&\u2028\u2029]/g,
     character => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,

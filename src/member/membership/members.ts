@@ -1,5 +1,5 @@
 /**
- * The member table: the members of the cluster, the ids that were removed for good, and the cluster version.
+ * The member table: the members of the cluster, the ids of removed members, and the cluster version.
  *
  *   table members          hex id -> the member's JSON          (member-record.ts)
  *   table membersRemoved   hex id -> "removed"
@@ -8,8 +8,8 @@
  * Only applied log entries change the table, so it is the same on every member at the same index. It is read into
  * memory once. Every change is written in the same store transaction as the index of its entry.
  *
- * Invariants: an id is either a member or removed, never both. A removed id never returns. No two members share a peer
- * URL.
+ * Invariants: an id is either a member or removed, never both. A removed id is never reused. No two members share a
+ * peer URL.
  */
 import { assert } from '../../base/assert.js';
 import { utf8Decode, utf8Encode } from '../../base/bytes.js';
@@ -22,7 +22,7 @@ import { type ChangeContext, decodeMemberRecord, encodeMemberRecord, type Member
 
 export type MembershipTable = 'members' | 'membersRemoved' | 'cluster';
 
-/** What the member table needs of the state store. */
+/** The part of the state store that the member table uses. */
 export interface MembershipStore {
   get(table: MembershipTable, key: Uint8Array): Uint8Array | undefined;
   put(table: MembershipTable, key: Uint8Array, value: Uint8Array): void;
@@ -32,13 +32,13 @@ export interface MembershipStore {
 
 /** The effect of a configuration change entry. */
 export interface AppliedConfChange {
-  /** The 64-bit id of the request; 0n for founding entries. */
+  /** The 64-bit id of the request; 0n for bootstrap entries. */
   readonly requestId: bigint;
   readonly type: ConfChangeType;
   readonly nodeId: MemberId;
-  /** The reason why the change was refused and changed nothing; undefined if it was made. */
+  /** The reason why the change was rejected and had no effect; undefined if it succeeded. */
   readonly error: EtcdErrorCode | undefined;
-  /** To be passed to raft.applyConfChange in any case. For a refused change it names no node. */
+  /** Must always be passed to raft.applyConfChange. For a rejected change its node id is NO_MEMBER. */
   readonly forRaft: ConfChange;
 }
 
@@ -61,17 +61,17 @@ export class Members {
   ) {
     for (const [key, value] of store.list('members')) {
       const record = decodeMemberRecord(value)?.member;
-      assert(record !== undefined && record.id === idOfKey(key), 'a record of the member table is damaged');
+      assert(record !== undefined && record.id === parseIdKey(key), 'a member table record is corrupted');
       this.byId.set(record.id, record);
     }
-    for (const [key] of store.list('membersRemoved')) this.removed.add(idOfKey(key));
+    for (const [key] of store.list('membersRemoved')) this.removed.add(parseIdKey(key));
     const version = store.get('cluster', CLUSTER_VERSION_KEY);
     if (version !== undefined) this.version = utf8Decode(version);
     const downgrade = store.get('cluster', DOWNGRADE_KEY);
     if (downgrade !== undefined) this.downgradeInfo = decodeDowngradeInfo(downgrade) ?? NO_DOWNGRADE;
   }
 
-  /** All members, ascending by id. */
+  /** Returns all members in ascending order of id. */
   list(): MemberRecord[] {
     return [...this.byId.values()].sort((left, right) => compareIds(left.id, right.id));
   }
@@ -100,7 +100,7 @@ export class Members {
     const changeType = type as ConfChangeType;
     const parsed = context === undefined || context.length === 0 ? undefined : decodeMemberRecord(context);
     if (changeType !== ConfChangeType.RemoveNode) {
-      assert(parsed?.member.id === nodeId, 'a configuration change names one member and describes another', { nodeId });
+      assert(parsed?.member.id === nodeId, 'configuration change id must match its context', { nodeId });
     }
     const error = this.validate(changeType, nodeId, parsed);
     if (error === undefined) this.change(changeType, nodeId, parsed);
@@ -111,22 +111,22 @@ export class Members {
     return { requestId, type: changeType, nodeId, error, forRaft };
   }
 
-  /** The error that refuses a change, in etcd's order of checks; undefined if the change is possible. */
+  /** Validates a change in etcd's order of checks. Returns the error, or undefined if the change is valid. */
   validate(type: ConfChangeType, nodeId: MemberId, context: ChangeContext | undefined): EtcdErrorCode | undefined {
     if (this.removed.has(nodeId)) return EtcdErrorCode.MemberNotFound;
-    const known = this.byId.get(nodeId);
-    if (type === ConfChangeType.RemoveNode) return known === undefined ? EtcdErrorCode.MemberNotFound : undefined;
+    const existing = this.byId.get(nodeId);
+    if (type === ConfChangeType.RemoveNode) return existing === undefined ? EtcdErrorCode.MemberNotFound : undefined;
     const peerUrls = context?.member.peerUrls ?? [];
     if (type === ConfChangeType.UpdateNode) {
-      if (known === undefined) return EtcdErrorCode.MemberNotFound;
-      return this.anyTaken(peerUrls, nodeId) ? EtcdErrorCode.PeerUrlExist : undefined;
+      if (existing === undefined) return EtcdErrorCode.MemberNotFound;
+      return this.isPeerUrlInUse(peerUrls, nodeId) ? EtcdErrorCode.PeerUrlExist : undefined;
     }
     if (context?.isPromote === true) {
-      if (known === undefined) return EtcdErrorCode.MemberNotFound;
-      return known.isLearner ? undefined : EtcdErrorCode.MemberNotLearner;
+      if (existing === undefined) return EtcdErrorCode.MemberNotFound;
+      return existing.isLearner ? undefined : EtcdErrorCode.MemberNotLearner;
     }
-    if (known !== undefined) return EtcdErrorCode.MemberExist;
-    if (this.anyTaken(peerUrls, nodeId)) return EtcdErrorCode.PeerUrlExist;
+    if (existing !== undefined) return EtcdErrorCode.MemberExist;
+    if (this.isPeerUrlInUse(peerUrls, nodeId)) return EtcdErrorCode.PeerUrlExist;
     if (type === ConfChangeType.AddLearnerNode && this.learnerCount() >= this.learnersMax) {
       return EtcdErrorCode.TooManyLearners;
     }
@@ -137,9 +137,9 @@ export class Members {
   applyAttributes(body: Uint8Array): void {
     const { member_ID: id, member_attributes: attributes } = decode('membershippb.ClusterMemberAttrSetRequest', body);
     if (this.removed.has(id)) return;
-    const known = this.byId.get(id);
-    assert(known !== undefined, 'an unknown member published its attributes', { id });
-    this.save({ ...known, name: attributes?.name ?? '', clientUrls: attributes?.client_urls ?? [] });
+    const existing = this.byId.get(id);
+    assert(existing !== undefined, 'an unknown member published its attributes', { id });
+    this.save({ ...existing, name: attributes?.name ?? '', clientUrls: attributes?.client_urls ?? [] });
   }
 
   /** Applies the body of a ClusterVersionSetRequest. */
@@ -148,7 +148,7 @@ export class Members {
     this.store.put('cluster', CLUSTER_VERSION_KEY, utf8Encode(this.version));
   }
 
-  /** Applies a DowngradeInfoSetRequest: a downgrade was enabled or cancelled. */
+  /** Applies a DowngradeInfoSetRequest: a downgrade was enabled or canceled. */
   applyDowngrade(body: Uint8Array): void {
     const { enabled, ver } = decode('membershippb.DowngradeInfoSetRequest', body);
     this.downgradeInfo = enabled ? { enabled, targetVersion: ver } : NO_DOWNGRADE;
@@ -156,21 +156,22 @@ export class Members {
   }
 
   /**
-   * Gives the members back the peer URLs of a checkpoint. `records` are the values of the members table at that time.
-   * Membership cannot go back: if a member was removed or promoted since, returns the reason and changes nothing.
+   * Restores the members' peer URLs from a checkpoint. `records` are the values of the members table at that time.
+   * Membership cannot be rolled back: if a member was removed or promoted since, returns the reason and changes
+   * nothing.
    */
   restore(records: readonly Uint8Array[]): string | undefined {
-    const formers = records.flatMap(record => decodeMemberRecord(record)?.member ?? []);
-    for (const { id, name, isLearner } of formers) {
-      const known = this.byId.get(id);
-      const who = `member ${name === '' ? idToHex(id) : name}`;
-      if (known === undefined) return `${who} was removed since then, and a removed member never comes back`;
-      if (isLearner && !known.isLearner)
-        return `${who} was promoted since then, and a voter never becomes a learner again`;
+    const saved = records.flatMap(record => decodeMemberRecord(record)?.member ?? []);
+    for (const { id, name, isLearner } of saved) {
+      const existing = this.byId.get(id);
+      const label = `member ${name === '' ? idToHex(id) : name}`;
+      if (existing === undefined) return `${label} was removed since then, and a removed member never comes back`;
+      if (isLearner && !existing.isLearner)
+        return `${label} was promoted since then, and a voter never becomes a learner again`;
     }
-    for (const { id, peerUrls } of formers) {
-      const known = this.byId.get(id);
-      if (known !== undefined && known.peerUrls.join() !== peerUrls.join()) this.save({ ...known, peerUrls });
+    for (const { id, peerUrls } of saved) {
+      const existing = this.byId.get(id);
+      if (existing !== undefined && existing.peerUrls.join() !== peerUrls.join()) this.save({ ...existing, peerUrls });
     }
     return undefined;
   }
@@ -183,14 +184,14 @@ export class Members {
       this.store.put('membersRemoved', keyOf(nodeId), REMOVED);
       return;
     }
-    assert(context !== undefined, 'only a removal has no context');
-    const known = this.byId.get(nodeId);
-    if (known === undefined) {
+    assert(context !== undefined, 'only a removal may lack a context');
+    const existing = this.byId.get(nodeId);
+    if (existing === undefined) {
       this.save({ ...context.member, isLearner: type === ConfChangeType.AddLearnerNode });
     } else if (type === ConfChangeType.UpdateNode) {
-      this.save({ ...known, peerUrls: context.member.peerUrls });
+      this.save({ ...existing, peerUrls: context.member.peerUrls });
     } else {
-      this.save({ ...known, isLearner: false });
+      this.save({ ...existing, isLearner: false });
     }
   }
 
@@ -199,9 +200,9 @@ export class Members {
     this.store.put('members', keyOf(member.id), encodeMemberRecord(member));
   }
 
-  private anyTaken(peerUrls: readonly string[], byOtherThan: MemberId): boolean {
+  private isPeerUrlInUse(peerUrls: readonly string[], exceptId: MemberId): boolean {
     for (const member of this.byId.values()) {
-      if (member.id !== byOtherThan && member.peerUrls.some(url => peerUrls.includes(url))) return true;
+      if (member.id !== exceptId && member.peerUrls.some(url => peerUrls.includes(url))) return true;
     }
     return false;
   }
@@ -213,7 +214,7 @@ export class Members {
   }
 }
 
-/** A member in the form of API responses. */
+/** Converts a member to the message used in API responses. */
 export function memberMessage(member: MemberRecord): MessageInput<'etcdserverpb.Member'> {
   const { id, name, peerUrls, clientUrls, isLearner } = member;
   return { ID: id, name, peerURLs: peerUrls, clientURLs: clientUrls, isLearner };
@@ -223,13 +224,13 @@ function keyOf(id: MemberId): Uint8Array {
   return utf8Encode(idToHex(id));
 }
 
-function idOfKey(key: Uint8Array): MemberId {
+function parseIdKey(key: Uint8Array): MemberId {
   const id = idFromHex(utf8Decode(key) ?? '');
   assert(id !== undefined, 'a key of the member table is not a hexadecimal id');
   return id;
 }
 
-/** The fields of a log line. The names of the types are those of raftpb. */
+/** Returns the log fields for an applied change. The type names are those of raftpb. */
 export function confChangeFields({ type, nodeId, error }: AppliedConfChange): Record<string, string | boolean> {
   const name = Object.keys(ConfChangeType).find(key => ConfChangeType[key as keyof typeof ConfChangeType] === type);
   return {

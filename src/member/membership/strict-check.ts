@@ -1,37 +1,37 @@
 /**
- * etcd's strict reconfiguration checks. They refuse a membership change that would leave the cluster without a quorum,
+ * etcd's strict reconfiguration checks. They reject a membership change that would leave the cluster without a quorum,
  * or needlessly bring it one failure away from that.
  *
- *                       started voters (a name is known)         connected voters (heard for `healthIntervalMs`)
- *     add a voter       quorum of one voter more                 quorum of one voter more, the new one counted as down
- *     add a learner     any                                      the same
- *     remove a voter    quorum of the rest, without it           all but one suffice for the rest
- *     promote           quorum of one voter more, it included    any: it is in sync
+ *                     started voters (have a name)             connected voters (for `HEALTH_INTERVAL_MS` or longer)
+ *   add a voter       quorum of the enlarged cluster           the same quorum, with the new voter counted as down
+ *   add a learner     not checked                              same as for adding a voter
+ *   remove a voter    quorum of the remaining voters           the same quorum, with one connection subtracted
+ *   promote           quorum of the enlarged cluster, with it  not checked: the learner is in sync
  *
- * Exceptions: a single started voter may always get a second one, and a voter that is down, or a learner, may always be
- * removed. The caller provides the connections.
+ * Exceptions: a second voter may always be added to a single started one, and a learner may always be removed. The
+ * connection check is skipped when removing a voter that is down. The caller provides the connection state.
  */
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { MemberId } from '../raft/types.js';
 import type { MemberRecord } from './member-record.js';
 
 /** How long a member must have been connected to count as healthy (etcd: HealthInterval). */
-const healthIntervalMs = 5_000;
+const HEALTH_INTERVAL_MS = 5_000;
 
-/** The cluster as the member sees it that received the request. */
+/** The cluster as seen by the member that received the request. */
 export interface ClusterView {
   readonly self: MemberId;
   readonly members: readonly MemberRecord[];
   /**
-   * How long a member has been connected without a break, in milliseconds; undefined if it is not connected. Never
-   * called for `self`.
+   * Returns how long a member has been continuously connected, in milliseconds, or undefined if it is not connected.
+   * Never called for `self`.
    */
   readonly connectedForMs: (id: MemberId) => number | undefined;
 }
 
 export function checkAddition(view: ClusterView, asLearner: boolean): EtcdErrorCode | undefined {
   const voters = votersOf(view);
-  if (!asLearner && !maySupportAnother(voters)) return EtcdErrorCode.MemberNotEnoughStarted;
+  if (!asLearner && !hasEnoughStartedToAdd(voters)) return EtcdErrorCode.MemberNotEnoughStarted;
   if (voters.length > 1 && connectedCount(view, voters) < quorum(voters.length + 1)) return EtcdErrorCode.Unhealthy;
   return undefined;
 }
@@ -52,7 +52,7 @@ export function checkPromotion(view: ClusterView): EtcdErrorCode | undefined {
   return startedCount(voters) + 1 < quorum(voters.length + 1) ? EtcdErrorCode.MemberNotEnoughStarted : undefined;
 }
 
-function maySupportAnother(voters: readonly MemberRecord[]): boolean {
+function hasEnoughStartedToAdd(voters: readonly MemberRecord[]): boolean {
   const started = startedCount(voters);
   return (started === 1 && voters.length === 1) || started >= quorum(voters.length + 1);
 }
@@ -66,7 +66,7 @@ function startedCount(members: readonly MemberRecord[]): number {
 }
 
 function connectedCount({ self, connectedForMs }: ClusterView, voters: readonly MemberRecord[]): number {
-  return voters.filter(({ id }) => id === self || (connectedForMs(id) ?? -1) >= healthIntervalMs).length;
+  return voters.filter(({ id }) => id === self || (connectedForMs(id) ?? -1) >= HEALTH_INTERVAL_MS).length;
 }
 
 function quorum(voters: number): number {

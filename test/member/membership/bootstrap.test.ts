@@ -7,10 +7,10 @@ import { decode, encode } from '../../../src/wire/schema.js';
 
 const peerUrls = [['http://h1:2380'], ['http://h2:2380'], ['http://h3:2380']];
 const ids = bootstrapIds(peerUrls, 'tkn').memberIds;
-const founding = peerUrls.map((urls, i) => ({ id: ids[i]!, name: `m${i + 1}`, peerUrls: urls }));
+const initialMembers = peerUrls.map((urls, i) => ({ id: ids[i]!, name: `m${i + 1}`, peerUrls: urls }));
 
-test('one ConfChange a member, ascending by id, committed at once in term 1', () => {
-  const { entries, hardState, confState } = bootstrapLog(founding);
+test('bootstrapLog writes one committed ConfChange per member in term 1, ordered by id', () => {
+  const { entries, hardState, confState } = bootstrapLog(initialMembers);
   assert.deepEqual(
     entries.map(({ type, term, index }) => [type, term, index]),
     [
@@ -28,15 +28,15 @@ test('one ConfChange a member, ascending by id, committed at once in term 1', ()
   );
 });
 
-test('the data is etcd’s: id, type and node written even when zero, context with the 64-bit decimal id', () => {
-  const [first] = bootstrapLog(founding).entries;
+test("bootstrap entries match etcd's encoding: zero fields are written, and the context has the decimal id", () => {
+  const [first] = bootstrapLog(initialMembers).entries;
   const change = decode('raftpb.ConfChange', first!.data);
   assert.equal(utf8Decode(change.context!), `{"id":${0x2594e4c5637b898dn},"peerURLs":["http://h2:2380"],"name":"m2"}`);
   assert.equal(bytesToHex(first!.data.subarray(0, 4)), '08001000');
   assert.deepEqual(encode('raftpb.ConfChange', change), first!.data);
 });
 
-test('the order of the founding members does not matter, identical ids do', () => {
-  assert.deepEqual(bootstrapLog([...founding].reverse()), bootstrapLog(founding));
-  assert.throws(() => bootstrapLog([founding[0]!, founding[0]!]), /distinct/);
+test('bootstrapLog ignores the order of the initial members and rejects duplicate ids', () => {
+  assert.deepEqual(bootstrapLog([...initialMembers].reverse()), bootstrapLog(initialMembers));
+  assert.throws(() => bootstrapLog([initialMembers[0]!, initialMembers[0]!]), /distinct/);
 });

@@ -1,4 +1,4 @@
-/** Versions as operators write them, and what is stored of a downgrade. */
+/** Tests for parsing target versions and storing downgrade info. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
@@ -12,7 +12,7 @@ import { Members } from '../../../src/member/membership/members.js';
 import { encode } from '../../../src/wire/schema.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 
-test('a target version is major.minor, whatever else is written', () => {
+test('parseTargetVersion reduces a version to major.minor.0 and rejects invalid text', () => {
   for (const text of ['3.5', '3.5.0', '3.5.17', '3.5.1-rc.2', '3.5.1+git', '3.5.1-a.b+c-d', '03.5']) {
     assert.equal(parseTargetVersion(text), '3.5.0', text);
   }
@@ -23,7 +23,7 @@ test('a target version is major.minor, whatever else is written', () => {
   assert.equal(shortVersion('3.6.0'), '3.6');
 });
 
-test('what is stored is etcd’s JSON', () => {
+test("downgrade info is stored as etcd's JSON", () => {
   const enabled = { enabled: true, targetVersion: '3.5.0' };
   const stored = encodeDowngradeInfo(enabled);
   assert.equal(Buffer.from(stored).toString(), '{"target-version":"3.5.0","enabled":true}');
@@ -31,7 +31,7 @@ test('what is stored is etcd’s JSON', () => {
   assert.equal(decodeDowngradeInfo(Buffer.from('no JSON')), undefined);
 });
 
-test('the member table keeps a downgrade over a restart, and forgets it when it is cancelled', () => {
+test('the member table keeps a downgrade across a restart and clears it on cancel', () => {
   const store = new MemoryStateStore();
   const members = new Members(store, 1);
   assert.deepEqual(members.downgrade, { enabled: false, targetVersion: '' });

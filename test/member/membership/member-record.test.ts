@@ -11,7 +11,7 @@ const full = {
   isLearner: true,
 };
 
-test('JSON in etcd’s key order, escaped as Go escapes, 64-bit id unrounded', () => {
+test("encodeMemberRecord uses etcd's key order and Go's escaping, and keeps a 64-bit id exact", () => {
   const text = utf8Decode(encodeMemberRecord(full));
   assert.equal(
     text,
@@ -21,24 +21,24 @@ test('JSON in etcd’s key order, escaped as Go escapes, 64-bit id unrounded', (
   assert.deepEqual(decodeMemberRecord(utf8Encode(text!))?.member, full);
 });
 
-test('empty name, client URLs and learner flag are left out; no peer URLs are null', () => {
+test('encodeMemberRecord omits empty fields and writes null for no peer URLs', () => {
   const bare = { id: 7n, name: '', peerUrls: [], clientUrls: [], isLearner: false };
   assert.equal(utf8Decode(encodeMemberRecord(bare)), '{"id":7,"peerURLs":null}');
   assert.deepEqual(decodeMemberRecord(encodeMemberRecord(bare))?.member, bare);
 });
 
-test('a name that looks like an id does not confuse the reader', () => {
+test('decodeMemberRecord handles a name that looks like an id field', () => {
   const tricky = { ...full, name: '"id":5,' };
   assert.deepEqual(decodeMemberRecord(encodeMemberRecord(tricky))?.member, tricky);
 });
 
-test('a promotion’s context', () => {
+test('decodeMemberRecord decodes the context of a promotion', () => {
   const context = decodeMemberRecord(utf8Encode('{"id":9,"peerURLs":null,"isPromote":true}'));
   assert.equal(context?.isPromote, true);
   assert.equal(context?.member.id, 9n);
 });
 
-test('what is not a member is undefined', () => {
+test('decodeMemberRecord returns undefined for invalid input', () => {
   for (const text of ['', '{', 'null', '5', '{}', '{"id":"x"', '[]']) {
     assert.equal(decodeMemberRecord(utf8Encode(text)), undefined, text);
   }

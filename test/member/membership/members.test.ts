@@ -42,7 +42,7 @@ function change(type: ConfChangeType, id: bigint, peerUrls: string[] = [], extra
   return encode('raftpb.ConfChange', { id: 77n, type, node_id: id, ...(isRemove ? {} : { context }) });
 }
 
-function founded() {
+function bootstrapMembers() {
   const store = new FakeStore();
   const members = new Members(store, 1);
   const log = bootstrapLog([
@@ -56,8 +56,8 @@ function founded() {
 
 const { AddNode, AddLearnerNode, RemoveNode, UpdateNode } = ConfChangeType;
 
-test('founding entries fill the table; a new reader of the store sees the same', () => {
-  const { store, members } = founded();
+test('bootstrap entries fill the member table, which can be reloaded from the store', () => {
+  const { store, members } = bootstrapMembers();
   assert.deepEqual(
     members.list().map(member => member.id),
     [3n, 0xa2n, 0xf000000000000001n],
@@ -70,8 +70,8 @@ test('founding entries fill the table; a new reader of the store sees the same',
   assert.deepEqual(new Members(store, 1).list(), members.list());
 });
 
-test('attributes and cluster version are published, stored and read back', () => {
-  const { store, members } = founded();
+test('member attributes and the cluster version are stored and reloaded', () => {
+  const { store, members } = bootstrapMembers();
   const attributes = { name: 'new', client_urls: ['http://c:1'] };
   members.applyAttributes(
     encode('membershippb.ClusterMemberAttrSetRequest', { member_ID: 3n, member_attributes: attributes }),
@@ -90,8 +90,8 @@ test('attributes and cluster version are published, stored and read back', () =>
   });
 });
 
-test('a removed member is gone for ever, and its late attributes are ignored', () => {
-  const { store, members } = founded();
+test('a removed member cannot be added again, and its delayed attributes are ignored', () => {
+  const { store, members } = bootstrapMembers();
   const applied = members.applyConfChange(change(RemoveNode, 3n));
   assert.deepEqual(applied.forRaft.changes, [{ type: RemoveNode, nodeId: 3n }]);
   assert.equal(applied.requestId, 77n);
@@ -103,10 +103,10 @@ test('a removed member is gone for ever, and its late attributes are ignored', (
   assert.equal(members.get(3n), undefined);
 });
 
-test('a refused change is one of no node for Raft and changes nothing', () => {
-  const { store, members } = founded();
+test('a rejected configuration change has node id 0 for Raft and leaves the table unchanged', () => {
+  const { store, members } = bootstrapMembers();
   const before = store.texts('members');
-  const refusals: [Uint8Array, EtcdErrorCode][] = [
+  const rejections: [Uint8Array, EtcdErrorCode][] = [
     [change(AddNode, 3n, ['http://new:1']), EtcdErrorCode.MemberExist],
     [change(AddNode, 9n, ['http://new:1', 'http://p3:1']), EtcdErrorCode.PeerUrlExist],
     [change(RemoveNode, 9n), EtcdErrorCode.MemberNotFound],
@@ -115,7 +115,7 @@ test('a refused change is one of no node for Raft and changes nothing', () => {
     [change(AddNode, 3n, [], ',"isPromote":true'), EtcdErrorCode.MemberNotLearner],
     [change(AddNode, 9n, [], ',"isPromote":true'), EtcdErrorCode.MemberNotFound],
   ];
-  for (const [data, error] of refusals) {
+  for (const [data, error] of rejections) {
     const applied = members.applyConfChange(data);
     assert.equal(applied.error, error);
     assert.equal(applied.forRaft.changes[0]?.nodeId, 0n);
@@ -123,8 +123,8 @@ test('a refused change is one of no node for Raft and changes nothing', () => {
   assert.deepEqual(store.texts('members'), before);
 });
 
-test('learners: limited, promoted, and kept learners by an update of their URLs', () => {
-  const { members } = founded();
+test('learners are limited in number, stay learners after a URL update, and can be promoted', () => {
+  const { members } = bootstrapMembers();
   assert.equal(
     members.applyConfChange(change(AddLearnerNode, 9n, ['http://l:1'], ',"isLearner":true')).error,
     undefined,
@@ -142,18 +142,18 @@ test('learners: limited, promoted, and kept learners by an update of their URLs'
   assert.deepEqual(members.get(9n)?.peerUrls, ['http://l:2']);
 });
 
-test('broken laws are assertions: unknown publisher, mismatched context, damaged table', () => {
-  const { store, members } = founded();
-  const stranger = encode('membershippb.ClusterMemberAttrSetRequest', { member_ID: 99n });
-  assert.throws(() => members.applyAttributes(stranger), /unknown member/);
+test('Members asserts on attributes of an unknown member, a mismatched context and a corrupted table', () => {
+  const { store, members } = bootstrapMembers();
+  const unknownMember = encode('membershippb.ClusterMemberAttrSetRequest', { member_ID: 99n });
+  assert.throws(() => members.applyAttributes(unknownMember), /unknown member/);
   const mismatch = encode('raftpb.ConfChange', { node_id: 5n, context: utf8Encode('{"id":6,"peerURLs":null}') });
-  assert.throws(() => members.applyConfChange(mismatch), /describes another/);
-  const alien = encodeMemberRecord({ id: 8n, name: '', peerUrls: [], clientUrls: [], isLearner: false });
-  store.put('members', utf8Encode('7'), alien);
-  assert.throws(() => new Members(store, 1), /damaged/);
+  assert.throws(() => members.applyConfChange(mismatch), /must match its context/);
+  const wrongId = encodeMemberRecord({ id: 8n, name: '', peerUrls: [], clientUrls: [], isLearner: false });
+  store.put('members', utf8Encode('7'), wrongId);
+  assert.throws(() => new Members(store, 1), /corrupted/);
 });
 
-test('conf change vectors', () => {
+test('ConfChange encoding matches known byte vectors', () => {
   const add = encode('raftpb.ConfChange', { node_id: 1n, context: utf8Encode('{}') });
   assert.equal(bytesToHex(add), '08001000180122027b7d');
   assert.equal(bytesToHex(encode('raftpb.ConfChange', { id: 77n, type: RemoveNode, node_id: 9n })), '084d10011809');

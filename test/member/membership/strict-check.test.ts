@@ -10,23 +10,24 @@ import {
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
 
 const { MemberNotEnoughStarted, Unhealthy } = EtcdErrorCode;
-const long = 5_000;
+const HEALTHY_MS = 5_000;
 
 /**
- * A cluster in a word, the asked member first: S a started voter, s the same connected for less than five seconds, d a
- * started voter that is down, u a voter that never started, L a learner.
+ * Builds a cluster from one letter per member, starting with the member that receives the request: S a started voter, s
+ * a started voter connected for less than five seconds, d a started voter that is down, u a voter that never started, L
+ * a learner.
  */
-function cluster(word: string): ClusterView {
-  const letters = [...word];
+function cluster(layout: string): ClusterView {
+  const letters = [...layout];
   const members = letters.map((letter, at): MemberRecord => {
     const name = letter === 'u' ? '' : `m${at}`;
     return { id: BigInt(at + 1), name, peerUrls: [], clientUrls: [], isLearner: letter === 'L' };
   });
-  const forMs: Readonly<Record<string, number | undefined>> = { S: long, L: long, s: long - 1 };
+  const forMs: Readonly<Record<string, number | undefined>> = { S: HEALTHY_MS, L: HEALTHY_MS, s: HEALTHY_MS - 1 };
   return { self: 1n, members, connectedForMs: id => forMs[letters[Number(id) - 1] as string] };
 }
 
-for (const [word, asVoter, asLearner] of [
+for (const [layout, asVoter, asLearner] of [
   ['S', undefined, undefined],
   ['Su', MemberNotEnoughStarted, Unhealthy],
   ['SS', undefined, undefined],
@@ -40,13 +41,13 @@ for (const [word, asVoter, asLearner] of [
   ['SSSSd', undefined, undefined],
   ['SSSdd', Unhealthy, Unhealthy],
 ] as const) {
-  test(`adding to ${word}`, () => {
-    assert.equal(checkAddition(cluster(word), false), asVoter, 'a voter');
-    assert.equal(checkAddition(cluster(word), true), asLearner, 'a learner');
+  test(`checkAddition of a voter and of a learner to cluster ${layout}`, () => {
+    assert.equal(checkAddition(cluster(layout), false), asVoter, 'a voter');
+    assert.equal(checkAddition(cluster(layout), true), asLearner, 'a learner');
   });
 }
 
-for (const [word, id, expected] of [
+for (const [layout, id, expected] of [
   ['S', 1n, MemberNotEnoughStarted],
   ['SS', 1n, undefined],
   ['SS', 2n, undefined],
@@ -65,18 +66,18 @@ for (const [word, id, expected] of [
   ['SdL', 3n, undefined],
   ['SSS', 99n, undefined],
 ] as const) {
-  test(`removing ${id} from ${word}`, () => {
-    assert.equal(checkRemoval(cluster(word), id), expected);
+  test(`checkRemoval of member ${id} from cluster ${layout}`, () => {
+    assert.equal(checkRemoval(cluster(layout), id), expected);
   });
 }
 
-for (const [word, expected] of [
+for (const [layout, expected] of [
   ['SL', undefined],
   ['SuL', undefined],
   ['SuuL', MemberNotEnoughStarted],
   ['SddL', undefined],
 ] as const) {
-  test(`promoting the learner of ${word}`, () => {
-    assert.equal(checkPromotion(cluster(word)), expected);
+  test(`checkPromotion of the learner in cluster ${layout}`, () => {
+    assert.equal(checkPromotion(cluster(layout)), expected);
   });
 }
