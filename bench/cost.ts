@@ -121,7 +121,7 @@ class MemoryLog implements LogStorage {
   snapshotMetadata() {
     return { index: this.#first - 1, term: this.#term, confState: this.#confState };
   }
-  takes(_pending: readonly Proposal[], entries: readonly Proposal[]): number {
+  countAppendable(_pending: readonly Proposal[], entries: readonly Proposal[]): number {
     return entries.length;
   }
 }

@@ -75,7 +75,16 @@ import { OpenCalls } from './pending/open-calls.js';
 import { PeerCalls, PeerQuestion } from './pending/peer-calls.js';
 import { type Proposal, Proposals } from './pending/proposals.js';
 import { Reads } from './pending/reads.js';
-import { type Entry, EntryType, type Message, MessageType, NO_MEMBER, type Ready, Role, weigh } from './raft/types.js';
+import {
+  type Entry,
+  EntryType,
+  type Message,
+  MessageType,
+  NO_MEMBER,
+  type Ready,
+  Role,
+  totalEntryBytes,
+} from './raft/types.js';
 import { publishApplied, publishLog, publishRaft } from './status-cells.js';
 import type { Disk } from './store/disk.js';
 import { type ReceivedSnapshot, SnapshotReceiver, SnapshotSender } from './transfer/snapshots.js';
@@ -550,7 +559,7 @@ export class Member implements Turning {
   #applyAll(entries: readonly Entry[]): void {
     this.metrics.applying();
     for (let at = 0; at < entries.length; at += 1) this.#apply(entries[at] as Entry);
-    this.#appliedBytes += weigh(entries);
+    this.#appliedBytes += totalEntryBytes(entries);
   }
 
   #persist(ready: Ready): void {

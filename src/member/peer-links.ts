@@ -23,7 +23,7 @@ import { type MetricCells, PeerHistogram, PeerScalar } from '../transport/metric
 import { type MessageHandler, Receiver } from '../transport/receiver.js';
 import { Sender } from '../transport/sender.js';
 import { decodeMessage, MessageEncoder } from './raft/codec.js';
-import { type MemberId, type Message, MessageType, NO_MEMBER, weigh } from './raft/types.js';
+import { type MemberId, type Message, MessageType, NO_MEMBER, totalEntryBytes } from './raft/types.js';
 import { recordsPerTurn, weightPerTurn } from './turn-limits.js';
 
 /** Handles what peers send. `payload` is a view and only valid during the call. */
@@ -345,7 +345,7 @@ function handle(
   if (kind === EnvelopeKind.Raft) {
     const message = decodeMessage(payload);
     handler.raft(message, aux === 1);
-    return weigh(message.entries);
+    return totalEntryBytes(message.entries);
   }
   if (kind === EnvelopeKind.SnapshotChunk) handler.snapshotChunk(from, id, aux, payload);
   else if (kind === EnvelopeKind.SnapshotAck) handler.snapshotAck(from, id, aux);

@@ -90,7 +90,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   'reads without asking the others': {
     file: 'raft/reads',
     from: 'core.reads.add(from, context, core.log.committed);',
-    to: 'return answer(core, from, context, core.log.committed);',
+    to: 'return respond(core, from, context, core.log.committed);',
     // Renewals of leases are confirmed as reads are.
     by: [...anyRead, 'leases'],
   },

@@ -254,7 +254,7 @@ export class RaftLog implements LogStorage {
    * How many of `entries`, starting with the first, the next append has room for, in addition to `pending`. What Raft
    * does not accept counts as lost and is sent again, so a full disk never makes an append fail.
    */
-  takes(pending: readonly Proposal[], entries: readonly Proposal[]): number {
+  countAppendable(pending: readonly Proposal[], entries: readonly Proposal[]): number {
     // Nothing fills that much between now and the append.
     if (this.#roomToGrow) return entries.length;
     this.writeDeferred();

@@ -1,14 +1,15 @@
 /**
- * Messages as bytes for the rings between members: our own little-endian format, lean because both ends are this code.
+ * Encodes messages for the rings between members. The little-endian format is private and minimal, because both ends
+ * run this code.
  *
  *     type u8 | flags u8 | to u64 | from u64
  *     varints: term logTerm index commit commitTerm rejectHint context entryCount
  *     per entry: type u8 | term varint | length varint | with HAS_CHECKSUM in the type: checksum varint | data
  *     with HAS_SNAPSHOT: index, term varints | autoLeave u8 | four lists of ids: count varint, each u64
  *
- * Indexes of entries are not written: in MsgApp they follow message.index, in forwarded proposals they are 0. Numbers
- * are safe integers as LEB128 varints. Records come from this code on the other side of a ring, which delivers them
- * whole: one that does not parse is a broken law.
+ * Entry indexes are not written: in MsgApp they follow message.index, and in forwarded proposals they are 0. Numbers
+ * are safe integers, encoded as LEB128 varints. A ring delivers only complete records that this code wrote, so a record
+ * that does not parse is a bug and fails an assertion.
  */
 import { assert, fail } from '../../base/assert.js';
 import { copyBytes, memoryLike } from '../../base/bytes.js';
@@ -26,7 +27,7 @@ import {
 const FLAG_REJECT = 1;
 const FLAG_CAMPAIGN_TRANSFER = 2;
 const FLAG_SNAPSHOT = 4;
-const FLAG_ENTRIES_PLACED = 8;
+const FLAG_ENTRIES_INDEXED = 8;
 const FLAG_UNCERTAIN = 16;
 
 const HAS_CHECKSUM = 0x80;
@@ -34,27 +35,27 @@ const HAS_CHECKSUM = 0x80;
 const FIXED_BYTES = 18;
 /** A safe integer needs at most this many bytes as a varint. */
 const VARINT_BYTES_MAX = 8;
-const HEAD_BYTES_MAX = FIXED_BYTES + 8 * VARINT_BYTES_MAX;
-const ENTRY_HEAD_BYTES_MAX = 1 + 3 * VARINT_BYTES_MAX;
+const HEADER_BYTES_MAX = FIXED_BYTES + 8 * VARINT_BYTES_MAX;
+const ENTRY_HEADER_BYTES_MAX = 1 + 3 * VARINT_BYTES_MAX;
 const TWO_TO_28 = 2 ** 28;
 
-/** Encodes into a scratch buffer that it keeps and grows. */
+/** Encodes messages into a reusable scratch buffer that grows as needed. */
 export class MessageEncoder {
   #bytes = new Uint8Array(64 * 1024);
   #view = new DataView(this.#bytes.buffer);
   #at = 0;
 
-  /** The bytes of `message`: a view of the scratch, valid until the next encode. */
+  /** Encodes `message`. Returns a view of the scratch buffer, which is valid until the next call. */
   encode(message: Message): Uint8Array {
     this.#at = 0;
     const { entries, snapshot } = message;
-    const placed = entries.length > 0 && entries[0]!.index > 0;
-    let flags = placed ? FLAG_ENTRIES_PLACED : 0;
+    const indexed = entries.length > 0 && entries[0]!.index > 0;
+    let flags = indexed ? FLAG_ENTRIES_INDEXED : 0;
     if (message.reject) flags |= FLAG_REJECT;
     if (message.campaignTransfer) flags |= FLAG_CAMPAIGN_TRANSFER;
     if (message.uncertain) flags |= FLAG_UNCERTAIN;
     if (snapshot !== undefined) flags |= FLAG_SNAPSHOT;
-    this.#reserve(HEAD_BYTES_MAX);
+    this.#reserve(HEADER_BYTES_MAX);
     this.#byte(message.type);
     this.#byte(flags);
     this.#id(message.to);
@@ -67,7 +68,7 @@ export class MessageEncoder {
     this.#varint(message.rejectHint);
     this.#varint(message.context);
     this.#varint(entries.length);
-    for (let i = 0; i < entries.length; i++) this.#entry(entries[i]!, placed ? message.index + 1 + i : 0);
+    for (let i = 0; i < entries.length; i++) this.#entry(entries[i]!, indexed ? message.index + 1 + i : 0);
     if (snapshot !== undefined) {
       this.#reserve(2 * VARINT_BYTES_MAX);
       this.#varint(snapshot.index);
@@ -78,9 +79,9 @@ export class MessageEncoder {
   }
 
   #entry(entry: Entry, index: number): void {
-    assert(entry.index === index, 'entries of a message are consecutive', { index: entry.index, expected: index });
+    assert(entry.index === index, 'entries of a message must be consecutive', { index: entry.index, expected: index });
     const { type, data, checksum } = entry;
-    this.#reserve(ENTRY_HEAD_BYTES_MAX + data.length);
+    this.#reserve(ENTRY_HEADER_BYTES_MAX + data.length);
     this.#byte(checksum === undefined ? type : type | HAS_CHECKSUM);
     this.#varint(entry.term);
     this.#varint(data.length);
@@ -113,7 +114,9 @@ export class MessageEncoder {
     this.#at += 8;
   }
 
-  /** Seven bits a byte. Bit operations work on 32 bits, so large numbers shed 28 bits at a time by division. */
+  /**
+   * Writes a varint. Bit operations are limited to 32 bits, so large numbers are split into 28-bit parts by division.
+   */
   #varint(value: number): void {
     let rest = value;
     while (rest >= TWO_TO_28) {
@@ -139,13 +142,13 @@ export class MessageEncoder {
 }
 
 /**
- * The message in `bytes`, which may be a view that dies after the call: where there are entries, it is copied once, and
- * their data are parts of that one copy.
+ * Decodes a message. `bytes` may be a view that becomes invalid after the call: if the message has entries, it is
+ * copied once, and their data are views of that copy.
  */
 export function decodeMessage(bytes: Uint8Array): Message {
-  assert(bytes.length >= FIXED_BYTES, 'a message has a head', { bytes: bytes.length });
+  assert(bytes.length >= FIXED_BYTES, 'message is shorter than its header', { bytes: bytes.length });
   const reader = new Reader(bytes);
-  const type = messageType(reader.byte());
+  const type = toMessageType(reader.byte());
   const flags = reader.byte();
   const to = reader.id();
   const from = reader.id();
@@ -157,7 +160,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
   const rejectHint = reader.varint();
   const context = reader.varint();
   const entryCount = reader.varint();
-  const firstIndex = (flags & FLAG_ENTRIES_PLACED) === 0 ? undefined : index + 1;
+  const firstIndex = (flags & FLAG_ENTRIES_INDEXED) === 0 ? undefined : index + 1;
   const message: Message = {
     type,
     to,
@@ -175,7 +178,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
     uncertain: (flags & FLAG_UNCERTAIN) !== 0,
     snapshot: (flags & FLAG_SNAPSHOT) === 0 ? undefined : reader.snapshot(),
   };
-  assert(reader.isAtEnd, 'a message has no tail', { bytes: bytes.length });
+  assert(reader.isAtEnd, 'message has trailing bytes', { bytes: bytes.length });
   return message;
 }
 
@@ -193,20 +196,20 @@ class Reader {
 
   byte(): number {
     const value = this.#bytes[this.#at++];
-    if (value === undefined) fail('a message ends early', { bytes: this.#bytes.length });
+    if (value === undefined) fail('message is truncated', { bytes: this.#bytes.length });
     return value;
   }
 
   id(): MemberId {
     const low = this.#uint32();
     const high = this.#uint32();
-    for (let i = 0; i < knownIds.length; i++) {
-      const known = knownIds[i]!;
-      if (known.low === low && known.high === high) return known.id;
+    for (let i = 0; i < idCache.length; i++) {
+      const cached = idCache[i]!;
+      if (cached.low === low && cached.high === high) return cached.id;
     }
     const id = (BigInt(high) << 32n) | BigInt(low);
-    if (knownIds.length === KNOWN_IDS_MAX) knownIds.shift();
-    knownIds.push({ low, high, id });
+    if (idCache.length === ID_CACHE_SIZE) idCache.shift();
+    idCache.push({ low, high, id });
     return id;
   }
 
@@ -219,28 +222,28 @@ class Reader {
       if (byte < 0x80) break;
       scale *= 128;
     }
-    assert(Number.isSafeInteger(value), 'numbers in messages are safe integers');
+    assert(Number.isSafeInteger(value), 'varint must be a safe integer');
     return value;
   }
 
   entries(count: number, firstIndex: number | undefined): readonly Entry[] {
-    // The one copy: what is left of the record.
+    // Copy the rest of the record once.
     const rest = this.#bytes.subarray(this.#at);
     const copy = memoryLike(rest.byteOffset, rest.length);
     copyBytes(rest, copy, 0);
     this.#bytes = copy;
     this.#at = 0;
-    assert(count <= copy.length, 'a message has as many entries as it says', { count, bytes: copy.length });
+    assert(count <= copy.length, 'entry count exceeds the message size', { count, bytes: copy.length });
     const { buffer, byteOffset } = copy;
     const entries = new Array<Entry>(count);
     for (let i = 0; i < count; i++) {
       const first = this.byte();
-      const type = entryType(first & ~HAS_CHECKSUM);
+      const type = toEntryType(first & ~HAS_CHECKSUM);
       const term = this.varint();
       const length = this.varint();
       const checksum = (first & HAS_CHECKSUM) === 0 ? undefined : this.varint();
       const end = this.#at + length;
-      assert(end <= copy.length, 'an entry ends inside its message', { end, bytes: copy.length });
+      assert(end <= copy.length, 'entry extends beyond its message', { end, bytes: copy.length });
       const index = firstIndex === undefined ? 0 : firstIndex + i;
       const data = new Uint8Array(buffer, byteOffset + this.#at, length);
       entries[i] = entryOf({ type, data, checksum }, term, index);
@@ -264,7 +267,7 @@ class Reader {
     const at = this.#at;
     this.#at += 4;
     const bytes = this.#bytes;
-    assert(this.#at <= bytes.length, 'a message ends early', { bytes: bytes.length });
+    assert(this.#at <= bytes.length, 'message is truncated', { bytes: bytes.length });
     return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
   }
 
@@ -276,18 +279,18 @@ class Reader {
   }
 }
 
-/** Ids seen before, newest last: making a bigint costs more than all the rest of a small message's decoding. */
-const knownIds: { readonly low: number; readonly high: number; readonly id: MemberId }[] = [];
-const KNOWN_IDS_MAX = 16;
+/** Cache of decoded ids, newest last. Creating a bigint costs more than the rest of decoding a small message. */
+const idCache: { readonly low: number; readonly high: number; readonly id: MemberId }[] = [];
+const ID_CACHE_SIZE = 16;
 
 const MESSAGE_TYPES: ReadonlySet<number> = new Set(Object.values(MessageType));
 
-function messageType(value: number): MessageType {
-  assert(MESSAGE_TYPES.has(value), 'a known message type', { type: value });
+function toMessageType(value: number): MessageType {
+  assert(MESSAGE_TYPES.has(value), 'unknown message type', { type: value });
   return value as MessageType;
 }
 
-function entryType(value: number): EntryType {
-  assert(value <= 2, 'a known entry type', { type: value });
+function toEntryType(value: number): EntryType {
+  assert(value <= 2, 'unknown entry type', { type: value });
   return value as EntryType;
 }

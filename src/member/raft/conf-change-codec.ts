@@ -1,13 +1,13 @@
 /**
  * The data of conf change entries: raftpb.ConfChange (EntryType.ConfChange, the only one etcd writes) and
- * raftpb.ConfChangeV2, in etcd's own proto2 encoding, so that logs mean the same as etcd's.
+ * raftpb.ConfChangeV2, in etcd's proto2 encoding, so that the log entries are compatible with etcd's.
  *
  *     ConfChange        1 id uint64   2 type enum   3 node_id uint64   4 context bytes
  *     ConfChangeV2      1 transition enum   2 changes repeated ConfChangeSingle   3 context bytes
  *     ConfChangeSingle  1 type enum   2 node_id uint64
  *
- * Numbers are always written, also 0, as 3.5 and 3.6 do; absent ones read as 0, as 3.7 writes them. Unknown fields are
- * skipped. Data that does not parse is a value (undefined), for it may come from a client's bytes.
+ * Numeric fields are always written, even if 0, as in etcd 3.5 and 3.6. Absent fields, which 3.7 produces, read as 0.
+ * Unknown fields are skipped. Malformed data yields undefined instead of throwing, because it may come from a client.
  */
 import {
   type ConfChange,
@@ -28,7 +28,7 @@ export interface ConfChangeV1 {
   readonly context: Uint8Array;
 }
 
-/** Either kind of conf change entry, decoded: what raft applies, and what is meant for the member. */
+/** A decoded conf change entry of either version: the change for Raft, and the id and context for the member. */
 export interface DecodedConfChange {
   readonly id: bigint;
   readonly change: ConfChange;
@@ -57,7 +57,7 @@ export function encodeConfChangeV2(change: ConfChange, context: Uint8Array = NO_
   return Uint8Array.from(bytes);
 }
 
-/** The change in a conf change entry; undefined when its data is malformed. Asked only of conf change entries. */
+/** Decodes a conf change entry. Returns undefined if its data is malformed. Must not be called for normal entries. */
 export function decodeConfChange(entry: Entry | Proposal): DecodedConfChange | undefined {
   const fields = readFields(entry.data);
   if (fields === undefined) return undefined;
@@ -157,7 +157,7 @@ function readFields(bytes: Uint8Array): Field[] | undefined {
   return fields;
 }
 
-/** Where a length-delimited or fixed field's bytes are. */
+/** Returns the byte range of a length-delimited or fixed-size field. */
 function readSpan(bytes: Uint8Array, at: number, wireType: number): { start: number; end: number } | undefined {
   if (wireType === 1) return { start: at, end: at + 8 };
   if (wireType === 5) return { start: at, end: at + 4 };

@@ -1,13 +1,13 @@
 /**
- * Configuration changes as a pure function: (ConfState, ConfChange) -> ConfState or a reason why not.
+ * Configuration changes as a pure function: (ConfState, ConfChange) -> ConfState, or the reason for a rejection.
  *
  *     simple  --one voter at most-->  simple
  *     simple  --any changes-------->  joint (voters = new, votersOutgoing = old)  --leave-->  simple
  *
- * A simple change touches at most one voter, because then any majority of the old and of the new voters overlap; more
- * than that goes through a joint configuration, where both majorities are needed (thesis §4.1, §4.3). A voter that
- * becomes a learner while it is still an outgoing voter waits in learnersNext: it votes until the joint configuration
- * is left. Removing a member that is not there and adding one that is are not errors, so replaying a bootstrap is safe.
+ * A simple change affects at most one voter, so that any majorities of the old and the new voters overlap. Larger
+ * changes go through a joint configuration, which needs both majorities (thesis §4.1, §4.3). A voter that becomes a
+ * learner while it is still an outgoing voter stays in learnersNext and votes until the joint configuration is left.
+ * Removing an absent member and adding an existing one are not errors, so replaying a bootstrap is safe.
  */
 import { assert } from '../../base/assert.js';
 import {
@@ -43,34 +43,39 @@ export function isLeave(change: ConfChange): boolean {
   return change.transition === ConfChangeTransition.Auto && change.changes.length === 0;
 }
 
-/** The configuration after `change`, or why it cannot follow `config`. */
+/** Returns the configuration after `change`, or the reason why it cannot be applied to `config`. */
 export function applyChange(config: ConfState, change: ConfChange): ConfChangeResult {
   if (isLeave(change)) return leaveJoint(config);
   const joint = change.transition !== ConfChangeTransition.Auto || change.changes.length > 1;
-  return joint ? enterJoint(config, change) : changeSimply(config, change.changes);
+  return joint ? enterJoint(config, change) : applySimple(config, change.changes);
 }
 
-/** Asserts the laws of a configuration (I15). O(members). */
+/** Asserts the invariants of a configuration (I15). O(members). */
 export function checkConfState(config: ConfState): void {
   for (const ids of [config.voters, config.learners, config.votersOutgoing, config.learnersNext]) {
     for (let i = 0; i < ids.length; i++) {
-      assert(ids[i] !== NO_MEMBER && (i === 0 || ids[i - 1]! < ids[i]!), 'I15: ids ascend, none is 0', { id: ids[i] });
+      assert(ids[i] !== NO_MEMBER && (i === 0 || ids[i - 1]! < ids[i]!), 'I15: ids must ascend and not be 0', {
+        id: ids[i],
+      });
     }
   }
   for (const id of config.learners) {
     const voter = config.voters.includes(id) || config.votersOutgoing.includes(id);
-    assert(!voter, 'I15: a learner is no voter in either half', { id });
+    assert(!voter, 'I15: a learner must not be a voter in either half', { id });
   }
   for (const id of config.learnersNext) {
     const outgoingOnly = config.votersOutgoing.includes(id) && !config.voters.includes(id);
-    assert(outgoingOnly, 'I15: a learner-to-be is an outgoing voter only', { id });
+    assert(outgoingOnly, 'I15: learnersNext must contain only outgoing voters', { id });
   }
-  assert(isJoint(config) || (config.learnersNext.length === 0 && !config.autoLeave), 'I15: only a joint one is left');
+  assert(
+    isJoint(config) || (config.learnersNext.length === 0 && !config.autoLeave),
+    'I15: learnersNext and autoLeave require a joint configuration',
+  );
 }
 
-/** The same configuration, whatever order its ids came in. */
+/** Returns the configuration with its ids in ascending order. */
 export function normalizeConfState(config: ConfState): ConfState {
-  return freeze(thaw(config));
+  return fromDraft(toDraft(config));
 }
 
 interface Draft {
@@ -82,8 +87,8 @@ interface Draft {
 }
 
 function leaveJoint(config: ConfState): ConfChangeResult {
-  if (!isJoint(config)) return refuse('cannot leave a configuration that is not joint');
-  const draft = thaw(config);
+  if (!isJoint(config)) return reject('cannot leave a configuration that is not joint');
+  const draft = toDraft(config);
   for (const id of draft.learnersNext) draft.learners.add(id);
   draft.learnersNext.clear();
   draft.votersOutgoing.clear();
@@ -92,23 +97,23 @@ function leaveJoint(config: ConfState): ConfChangeResult {
 }
 
 function enterJoint(config: ConfState, change: ConfChange): ConfChangeResult {
-  if (isJoint(config)) return refuse('the configuration is already joint');
-  if (config.voters.length === 0) return refuse('a configuration without voters cannot become joint');
-  const draft = thaw(config);
+  if (isJoint(config)) return reject('the configuration is already joint');
+  if (config.voters.length === 0) return reject('a configuration without voters cannot become joint');
+  const draft = toDraft(config);
   for (const id of draft.voters) draft.votersOutgoing.add(id);
   draft.autoLeave = change.transition !== ConfChangeTransition.JointExplicit;
   for (const single of change.changes) applySingle(draft, single);
   return accept(draft);
 }
 
-function changeSimply(config: ConfState, changes: readonly ConfChangeSingle[]): ConfChangeResult {
-  if (isJoint(config)) return refuse('a simple change must wait until the joint configuration is left');
-  const draft = thaw(config);
+function applySimple(config: ConfState, changes: readonly ConfChangeSingle[]): ConfChangeResult {
+  if (isJoint(config)) return reject('a simple change must wait until the joint configuration is left');
+  const draft = toDraft(config);
   for (const single of changes) applySingle(draft, single);
   let changed = 0;
   for (const id of draft.voters) if (!config.voters.includes(id)) changed++;
   for (const id of config.voters) if (!draft.voters.has(id)) changed++;
-  if (changed > 1) return refuse('more than one voter changes without a joint configuration');
+  if (changed > 1) return reject('more than one voter changes without a joint configuration');
   return accept(draft);
 }
 
@@ -140,17 +145,17 @@ function remove(draft: Draft, id: MemberId): void {
 }
 
 function accept(draft: Draft): ConfChangeResult {
-  if (draft.voters.size === 0) return refuse('no voter would be left');
-  const config = freeze(draft);
+  if (draft.voters.size === 0) return reject('no voter would be left');
+  const config = fromDraft(draft);
   checkConfState(config);
   return { ok: true, config };
 }
 
-function refuse(reason: string): ConfChangeResult {
+function reject(reason: string): ConfChangeResult {
   return { ok: false, reason };
 }
 
-function thaw(config: ConfState): Draft {
+function toDraft(config: ConfState): Draft {
   return {
     voters: new Set(config.voters),
     learners: new Set(config.learners),
@@ -160,16 +165,16 @@ function thaw(config: ConfState): Draft {
   };
 }
 
-function freeze(draft: Draft): ConfState {
+function fromDraft(draft: Draft): ConfState {
   return {
-    voters: ascending(draft.voters),
-    learners: ascending(draft.learners),
-    votersOutgoing: ascending(draft.votersOutgoing),
-    learnersNext: ascending(draft.learnersNext),
+    voters: sortIds(draft.voters),
+    learners: sortIds(draft.learners),
+    votersOutgoing: sortIds(draft.votersOutgoing),
+    learnersNext: sortIds(draft.learnersNext),
     autoLeave: draft.autoLeave,
   };
 }
 
-function ascending(ids: Iterable<MemberId>): readonly MemberId[] {
+function sortIds(ids: Iterable<MemberId>): readonly MemberId[] {
   return [...ids].sort((a, b) => (a < b ? -1 : 1));
 }

@@ -1,5 +1,5 @@
 /**
- * The state of one Raft member, and its changes of role.
+ * The state of one Raft member, and its role transitions.
  *
  *                  timeout            quorum of pre-votes        quorum of votes
  *     Follower --------------> PreCandidate ---------> Candidate ---------> Leader
@@ -7,8 +7,8 @@
  *        +--------------------------+----------------------+-------------------+
  *          a higher term, a leader of this term, a lost vote, or a lost quorum (leader)
  *
- * The state is one object that the topic modules work on: election, replication, reads, membership, follower. They hold
- * no state of their own. This file knows what a role change resets and nothing about messages.
+ * The state is one object, shared by the stateless modules election, replication, reads, membership and follower. This
+ * file defines what a role transition resets; it does not handle messages.
  */
 import { assert } from '../../base/assert.js';
 import { type Draft, draftMessage, Outbox } from './outbox.js';
@@ -26,7 +26,7 @@ import {
   Role,
 } from './types.js';
 
-/** A read kept until the leader's first commit of its own term. */
+/** A read that is postponed until the leader has committed an entry of its own term. */
 export interface PendingRead {
   readonly from: MemberId;
   readonly context: number;
@@ -45,7 +45,7 @@ export class RaftCore {
   vote: MemberId;
   leader: MemberId = NO_MEMBER;
   role: Role = Role.Follower;
-  /** What is on disk, as far as term and vote go: moved by advance(). */
+  /** The term and vote that are on disk. Updated by advance(). */
   persisted: HardState;
   /** The log may have lost acknowledged entries of terms up to this one (uncertain-log.ts); 0 for none. */
   uncertainTerm = 0;
@@ -54,18 +54,20 @@ export class RaftCore {
   heartbeatElapsedTicks = 0;
   randomizedElectionTicks = 0;
 
-  /** Candidates: the answers so far. A candidate's own vote is missing until it is on disk (I9). */
+  /** Candidates: the votes received so far. A candidate's own vote is added only once it is on disk (I9). */
   readonly votes = new Map<MemberId, Vote>();
   ownVotePending = false;
-  /** Candidates: the old leader asked for this election. */
+  /** Candidates: whether the previous leader requested this election. */
   campaignTransfer = false;
 
-  /** No committed entry between the applied index and this one is a conf change (I13): it need not be read again. */
-  plainIndex = 0;
+  /** No committed entry between the applied index and this one is a conf change (I13), so they need no second scan. */
+  confScanIndex = 0;
 
-  /** Leader: the index of its first entry; only from there on it commits by counting (§5.4.2, I7). */
+  /**
+   * Leader: the index of its first entry. Only entries from there on are committed by counting replicas (§5.4.2, I7).
+   */
   termStartIndex = 0;
-  /** Leader: a conf change up to here may be unapplied (I11). */
+  /** Leader: there may be an unapplied conf change at or below this index (I11). */
   pendingConfIndex = 0;
   /** Leader: data bytes of its term's entries that are not applied (I21). */
   uncommittedBytes = 0;
@@ -83,20 +85,20 @@ export class RaftCore {
     checkOptions(options);
     const { storage, appliedIndex } = options;
     const { hardState, confState } = storage.initialState();
-    // What is applied was committed; only the commit index on disk may lag, for it is written without a sync.
+    // Applied entries were committed. The commit index on disk may lag, because it is written without an fsync.
     const committed = Math.max(hardState.commit, appliedIndex);
     this.id = options.id;
     this.options = options;
     this.log = new LogView(storage, committed, appliedIndex);
     this.tracker = new Tracker(options.inflightMessagesMax, options.inflightBytesMax ?? Infinity);
     this.tracker.switchTo(options.confState ?? confState, this.log.lastIndex());
-    // A crash right after a snapshot was installed can leave a log of a newer term than the hard state. In that term
-    // this member has not voted, or the hard state would know the term.
+    // A crash right after a snapshot was installed can leave a log with a newer term than the hard state. This member
+    // has not voted in that term, or the hard state would contain the term.
     const newerTerm = this.log.lastTerm() > hardState.term;
     this.term = newerTerm ? this.log.lastTerm() : hardState.term;
     this.vote = newerTerm ? NO_MEMBER : hardState.vote;
     this.persisted = hardState;
-    this.#drawElectionTicks();
+    this.#randomizeElectionTimeout();
   }
 
   get hardState(): HardState {
@@ -116,15 +118,15 @@ export class RaftCore {
   }
 
   becomeFollower(term: number, leader: MemberId): void {
-    assert(term >= this.term, 'I8: terms never go back', { term, own: this.term });
+    assert(term >= this.term, 'I8: term must not decrease', { term, own: this.term });
     this.#reset(term);
     this.leader = leader;
     this.role = Role.Follower;
   }
 
-  /** Asks whether an election could be won. This changes neither term nor vote, so it disturbs nobody (I22). */
+  /** Starts the pre-vote phase. This changes neither term nor vote, so it does not disrupt the cluster (I22). */
   becomePreCandidate(): void {
-    assert(this.role !== Role.Leader, 'a leader does not campaign');
+    assert(this.role !== Role.Leader, 'a leader must not campaign');
     this.votes.clear();
     this.ownVotePending = false;
     this.campaignTransfer = false;
@@ -133,7 +135,7 @@ export class RaftCore {
   }
 
   becomeCandidate(campaignTransfer: boolean): void {
-    assert(this.role !== Role.Leader, 'a leader does not campaign');
+    assert(this.role !== Role.Leader, 'a leader must not campaign');
     this.#reset(this.term + 1);
     this.campaignTransfer = campaignTransfer;
     this.vote = this.id;
@@ -141,16 +143,19 @@ export class RaftCore {
     this.role = Role.Candidate;
   }
 
-  /** The caller appends the term's first entry right after. */
+  /** Becomes the leader. The caller must append the term's first entry immediately afterward. */
   becomeLeader(): void {
-    assert(this.role === Role.Candidate, 'only a candidate becomes leader', { role: this.role });
-    assert(this.persisted.term === this.term && this.persisted.vote === this.id, 'I9: leads a term voted for on disk');
+    assert(this.role === Role.Candidate, 'only a candidate can become leader', { role: this.role });
+    assert(
+      this.persisted.term === this.term && this.persisted.vote === this.id,
+      "I9: a leader's own vote must be on disk",
+    );
     this.#reset(this.term);
     this.role = Role.Leader;
     this.leader = this.id;
     this.termStartIndex = this.log.lastIndex() + 1;
-    // Whatever conf change the log may hold has to be applied before the next one is accepted (I11), and so has the first
-    // entry of the own term (I12).
+    // Any conf change in the log must be applied before the next one is accepted (I11), and so must the first entry of
+    // this term (I12).
     this.pendingConfIndex = this.termStartIndex;
     const self = this.tracker.get(this.id);
     if (self !== undefined) self.recentActive = true;
@@ -164,12 +169,12 @@ export class RaftCore {
     if (term !== this.term) {
       this.term = term;
       this.vote = NO_MEMBER;
-      this.outbox.dropAppendAnswers();
+      this.outbox.dropAppendResponses();
     }
     this.leader = NO_MEMBER;
     this.electionElapsedTicks = 0;
     this.heartbeatElapsedTicks = 0;
-    this.#drawElectionTicks();
+    this.#randomizeElectionTimeout();
     this.votes.clear();
     this.ownVotePending = false;
     this.campaignTransfer = false;
@@ -183,13 +188,13 @@ export class RaftCore {
     this.heartbeatDue = false;
     this.voteRequestDue = false;
     for (const progress of this.tracker.members) {
-      // What this member knows of its own log is what is on disk (I6).
+      // A member's own match index covers only what is on disk (I6).
       const match = progress.id === this.id ? this.log.stableIndex() : 0;
       progress.reset(match, this.log.lastIndex() + 1);
     }
   }
 
-  #drawElectionTicks(): void {
+  #randomizeElectionTimeout(): void {
     const { electionTicks, prng } = this.options;
     this.randomizedElectionTicks = electionTicks + prng.nextBelow(electionTicks);
   }
@@ -200,10 +205,10 @@ export const NO_DATA = new Uint8Array(0);
 
 function checkOptions(options: RaftOptions): void {
   const { id, electionTicks, heartbeatTicks, messageBytesMax, uncommittedBytesMax } = options;
-  assert(id !== NO_MEMBER, 'a member has an id');
-  assert(heartbeatTicks >= 1 && electionTicks > heartbeatTicks, 'an election timeout spans several heartbeats', {
+  assert(id !== NO_MEMBER, 'member id must not be 0');
+  assert(heartbeatTicks >= 1 && electionTicks > heartbeatTicks, 'electionTicks must exceed heartbeatTicks', {
     electionTicks,
     heartbeatTicks,
   });
-  assert(messageBytesMax > 0 && uncommittedBytesMax > 0, 'byte limits are positive');
+  assert(messageBytesMax > 0 && uncommittedBytesMax > 0, 'byte limits must be positive');
 }

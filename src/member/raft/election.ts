@@ -1,14 +1,14 @@
 /**
- * Elections: campaigning, voting, counting.
+ * Leader election: campaigning, voting and counting votes.
  *
- * Timeouts are drawn anew at every role change. With preVote a member first asks whether it could win, which changes
- * no term and no vote anywhere (thesis §9.6, I22). With checkQuorum members that heard of a leader within the last
- * election timeout do not answer vote requests, so that a member cut off and back again deposes nobody (§6.4's lease
- * seen from the voters); a leader's own transfer is exempt.
+ * The election timeout is randomized again at every role change. With preVote a member first checks whether it could
+ * win, which changes no term or vote on any member (thesis §9.6, I22). With checkQuorum, members that heard from a
+ * leader within the last election timeout ignore vote requests, so that a member that rejoins after a partition cannot
+ * depose the leader (the lease of §6.4, as seen by the voters). A leadership transfer is exempt.
  *
- * Requests are repeated every heartbeat interval to voters that have not answered: voting twice for the same
- * candidate is one vote, and the first election of a new cluster does not wait a timeout for a member that booted a
- * little later.
+ * Requests are resent every heartbeat interval to voters that have not responded. A repeated vote for the same
+ * candidate counts once, and the first election of a new cluster need not wait a full timeout for a member that started
+ * slightly later.
  *
  * Requests and rejections carry the sender's commit index. Without a leader, that is how a member learns that a
  * configuration change is committed, and stops waiting for the vote of a member that the change has removed.
@@ -23,7 +23,7 @@ import { appendAsLeader } from './replication.js';
 import { EntryType, type MemberId, type Message, MessageType, NO_MEMBER, Role } from './types.js';
 import { mayHaveLostMoreThan } from './uncertain-log.js';
 
-/** Starts an election, unless this member may not or need not. `transfer`: on behalf of the old leader, no pre-vote. */
+/** Starts an election, unless this member is the leader or not eligible. A leadership `transfer` skips the pre-vote. */
 export function campaign(core: RaftCore, transfer: boolean): void {
   if (core.role === Role.Leader || !core.isPromotable() || hasUnappliedConfChange(core)) return;
   if (core.options.preVote && !transfer) {
@@ -36,7 +36,7 @@ export function campaign(core: RaftCore, transfer: boolean): void {
   startElection(core, transfer);
 }
 
-/** A tick while no leader: time out, or repeat the question. */
+/** Handles a tick on a non-leader: campaigns on an election timeout, or resends pending vote requests. */
 export function tickElection(core: RaftCore): void {
   core.electionElapsedTicks++;
   if (core.isPromotable() && core.pastElectionTimeout()) {
@@ -54,27 +54,27 @@ export function isLeaseProtected(core: RaftCore, message: Message): boolean {
   return core.leader !== NO_MEMBER && core.electionElapsedTicks < core.options.electionTicks;
 }
 
-/** Answers a Vote or PreVote of a term that is at least ours. */
+/** Responds to a Vote or PreVote whose term is at least ours. */
 export function handleVoteRequest(core: RaftCore, message: Message): void {
   const preVote = message.type === MessageType.PreVote;
   const free = core.vote === NO_MEMBER && core.leader === NO_MEMBER;
   const mayVote = core.vote === message.from || free || (preVote && message.term > core.term);
   const granted = mayVote && core.log.isUpToDate(message.index, message.logTerm);
   const response = core.draft(preVote ? MessageType.PreVoteResp : MessageType.VoteResp, message.from);
-  // A granted pre-vote carries the term that was asked for. A refusal carries this member's term, because the candidate
-  // may be behind.
+  // A granted pre-vote carries the requested term. A rejection carries this member's term, because the candidate may be
+  // behind.
   response.term = granted ? message.term : core.term;
   response.reject = !granted;
   response.uncertain = granted && mayHaveLostMoreThan(core, message.logTerm);
   if (!granted) addCommit(core, response);
   core.outbox.put(response);
   if (!granted || preVote) return;
-  assert(message.term === core.term, 'I9: a vote is cast in the own term', { term: message.term, own: core.term });
+  assert(message.term === core.term, 'I9: a vote must be for the current term', { term: message.term, own: core.term });
   core.vote = message.from;
   core.electionElapsedTicks = 0;
 }
 
-/** Counts an answer to the present request. Answers to earlier requests are ignored. */
+/** Counts a response to the current vote request. Ignores responses to earlier requests. */
 export function handleVoteResponse(core: RaftCore, message: Message): void {
   const preVote = message.type === MessageType.PreVoteResp;
   if (preVote !== (core.role === Role.PreCandidate)) return;
@@ -82,7 +82,7 @@ export function handleVoteResponse(core: RaftCore, message: Message): void {
   countVote(core, message.from, message.uncertain ? 'uncertain' : !message.reject);
 }
 
-/** Asks the voters that have not answered yet. */
+/** Sends vote requests to the voters that have not responded yet. */
 export function flushVoteRequests(core: RaftCore): void {
   if (!core.voteRequestDue) return;
   core.voteRequestDue = false;
@@ -100,7 +100,7 @@ export function flushVoteRequests(core: RaftCore): void {
   }
 }
 
-/** Takes the commit index from a vote request or rejection. It holds in every term. */
+/** Adopts the commit index from a vote request or rejection. It is valid regardless of the message's term. */
 export function learnCommit(core: RaftCore, { commit, commitTerm }: Message): void {
   if (core.role === Role.Leader || !core.log.matches(commit, commitTerm) || !core.log.commitTo(commit)) return;
   if (core.role !== Role.Follower && hasUnappliedConfChange(core)) core.becomeFollower(core.term, NO_MEMBER);
@@ -111,7 +111,7 @@ function addCommit({ log }: RaftCore, message: Draft): void {
   message.commitTerm = log.term(log.committed) ?? 0;
 }
 
-/** The candidate's vote for itself is on disk and counts (I9). */
+/** Counts the candidate's own vote once it is on disk (I9). */
 export function countOwnVote(core: RaftCore): void {
   if (core.role !== Role.Candidate || !core.ownVotePending) return;
   if (core.persisted.term !== core.term || core.persisted.vote !== core.id) return;
@@ -129,18 +129,18 @@ function startElection(core: RaftCore, transfer: boolean): void {
 }
 
 function countVote(core: RaftCore, from: MemberId, vote: Vote): void {
-  // The first answer counts: a member that voted does not change its mind within a term.
+  // Only the first response counts: a member does not change its vote within a term.
   if (!core.votes.has(from)) core.votes.set(from, vote);
   const result = core.tracker.voteResult(core.votes);
   if (result === 'lost') core.becomeFollower(core.term, NO_MEMBER);
   if (result !== 'won') return;
   if (core.role === Role.PreCandidate) startElection(core, false);
-  else lead(core);
+  else winElection(core);
 }
 
-/** The first entry of the term is empty: committing it commits everything before (§5.4.2, §6.4). */
-function lead(core: RaftCore): void {
+/** Becomes the leader and appends an empty entry, whose commit also commits all earlier entries (§5.4.2, §6.4). */
+function winElection(core: RaftCore): void {
   core.becomeLeader();
   const appended = appendAsLeader(core, [{ type: EntryType.Normal, data: NO_DATA }]);
-  assert(appended, 'I21: an entry without data always fits');
+  assert(appended, 'I21: an empty entry must always be accepted');
 }

@@ -1,5 +1,5 @@
 /**
- * A follower: takes entries, commit index and snapshots from the leader, and forwards requests to it.
+ * The follower role: accepts entries, the commit index and snapshots from the leader, and forwards requests to it.
  */
 import { assert } from '../../base/assert.js';
 import type { RaftCore } from './core.js';
@@ -7,11 +7,11 @@ import { entryOf, type Message, MessageType, NO_MEMBER, type Proposal, type Snap
 import { hasLostEntries, markUncertain } from './uncertain-log.js';
 
 /**
- * Handles what only the leader of this term sends. Two leaders in one term would break Raft's guarantees, so the member
- * stops (I1).
+ * Records the sender of a message that only the leader of this term sends. Two leaders in one term would break Raft's
+ * guarantees, so the member stops (I1).
  */
-export function noteLeader(core: RaftCore, message: Message): void {
-  assert(core.leader === NO_MEMBER || core.leader === message.from, 'I1: one leader in a term', {
+export function recordLeader(core: RaftCore, message: Message): void {
+  assert(core.leader === NO_MEMBER || core.leader === message.from, 'I1: at most one leader per term', {
     term: core.term,
     leader: core.leader,
     other: message.from,
@@ -24,7 +24,7 @@ export function handleAppend(core: RaftCore, message: Message): void {
   const { log } = core;
   const response = core.draft(MessageType.AppResp, message.from);
   if (message.index < log.committed) {
-    // An old append: what is committed here is also in the leader's log.
+    // A stale append: everything that is committed here is also in the leader's log.
     response.index = log.committed;
     core.outbox.put(response);
     return;
@@ -32,14 +32,14 @@ export function handleAppend(core: RaftCore, message: Message): void {
   const matched = log.maybeAppend(message.index, message.logTerm, message.entries);
   if (matched !== undefined) {
     log.commitTo(Math.min(message.commit, matched));
-    // The disk has no room for any of the entries. As with a lost message, there is no answer, and the leader repeats
-    // it after the next heartbeat.
+    // The disk has no space for any of the entries. Send no response, as if the message was lost; the leader retries
+    // after the next heartbeat.
     if (matched === message.index && message.entries.length > 0) return;
     response.index = matched;
     core.outbox.put(response);
     return;
   }
-  // Skip our entries of terms above the leader's there: they cannot match. The leader does the same with our answer.
+  // Skip our entries with a term above the leader's logTerm: they cannot match. The leader does the same with our hint.
   const hint = log.findConflictByTerm(Math.min(message.index, log.lastIndex()), message.logTerm);
   response.reject = true;
   response.index = message.index;
@@ -61,17 +61,17 @@ export function handleHeartbeat(core: RaftCore, message: Message): void {
   core.outbox.put(response);
 }
 
-/** The state has arrived. If it is newer than this log, Ready.snapshot asks the member to install it. */
+/** Handles a MsgSnap whose state has arrived. If it is newer than the log, Ready.snapshot has the member install it. */
 export function handleSnapshot(core: RaftCore, message: Message): void {
   const { snapshot } = message;
-  assert(snapshot !== undefined, 'a MsgSnap carries a snapshot');
+  assert(snapshot !== undefined, 'MsgSnap must carry a snapshot');
   const installed = restoreSnapshot(core, snapshot);
   const response = core.draft(MessageType.AppResp, message.from);
   response.index = installed ? core.log.lastIndex() : core.log.committed;
   core.outbox.put(response);
 }
 
-/** Passes proposals to the leader as they are; they get their place in the log there. */
+/** Forwards proposals to the leader, which assigns their term and index. */
 export function forwardProposals(core: RaftCore, proposals: readonly Proposal[]): void {
   const message = core.draft(MessageType.Prop, core.leader);
   message.entries = proposals.map(proposal => entryOf(proposal, 0, 0));
@@ -79,8 +79,8 @@ export function forwardProposals(core: RaftCore, proposals: readonly Proposal[])
 }
 
 /**
- * Forwards a request unchanged. The answer goes to the member that sent it first. A request from the leader itself is
- * dropped.
+ * Forwards a request unchanged, so that the response goes to the original sender. Drops a request that came from the
+ * leader itself.
  */
 export function forwardToLeader(core: RaftCore, message: Message): void {
   if (core.leader === NO_MEMBER || core.leader === message.from) return;
@@ -88,9 +88,8 @@ export function forwardToLeader(core: RaftCore, message: Message): void {
 }
 
 /**
- * Returns whether the snapshot has replaced the log. Its configuration need not include this member. It may be from
- * before the member joined (the change that adds it is in the log after the snapshot), or tell the member that it was
- * removed.
+ * Returns whether the snapshot has replaced the log. Its configuration need not include this member: the snapshot may
+ * predate the change that adds the member, which then follows in the log, or the member may have been removed.
  */
 function restoreSnapshot(core: RaftCore, snapshot: SnapshotMetadata): boolean {
   const { log } = core;

@@ -1,10 +1,10 @@
 /**
- * The MsgApps with entries that are on their way to one follower: a ring of (last index, bytes), oldest first.
+ * The in-flight MsgApps with entries to one follower: a queue of (last index, bytes), oldest first.
  *
  *     |oldest ........ newest|        indexes strictly ascend; an ack of index i frees all with last index <= i
  *
- * Full when either limit is reached: the number of messages, or the bytes (the message that crosses the byte limit
- * is still sent, so one large entry can never be stuck).
+ * The window is full when it reaches either the message limit or the byte limit. The message that crosses the byte
+ * limit is still sent, so that a large entry cannot get stuck.
  */
 import { assert } from '../../base/assert.js';
 
@@ -34,17 +34,17 @@ export class Inflights {
     return this.count >= this.messagesMax || this.#bytes >= this.bytesMax;
   }
 
-  /** A message whose last entry is `index` and whose entries weigh `bytes` has been sent. */
+  /** Records a sent message whose last entry is `index` and whose entries total `bytes`. */
   add(index: number, bytes: number): void {
     assert(!this.full, 'inflights: add while full', { index, count: this.count, bytes: this.#bytes });
     const newest = this.#indexes[this.#indexes.length - 1];
-    assert(this.count === 0 || newest! < index, 'inflights: indexes ascend', { newest, index });
+    assert(this.count === 0 || newest! < index, 'inflights: indexes must ascend', { newest, index });
     this.#indexes.push(index);
     this.#sizes.push(bytes);
     this.#bytes += bytes;
   }
 
-  /** The follower has everything up to `index`. */
+  /** Frees all messages up to `index`, which the follower has acknowledged. */
   freeUpTo(index: number): void {
     while (this.#start < this.#indexes.length && this.#indexes[this.#start]! <= index) {
       this.#bytes -= this.#sizes[this.#start]!;
@@ -54,7 +54,7 @@ export class Inflights {
     else if (this.#start >= this.messagesMax) this.#compact();
   }
 
-  /** Forgets all messages, including their bytes (I18). */
+  /** Clears all messages and their byte count (I18). */
   reset(): void {
     this.#indexes.length = 0;
     this.#sizes.length = 0;

@@ -1,9 +1,9 @@
 /**
- * The passing of time on a leader: heartbeats, and once per election timeout the two questions whether a quorum still
- * answers (CheckQuorum, I22) and whether a transfer has failed.
+ * Handles ticks on a leader: sends heartbeats, and once per election timeout checks that a quorum is still active
+ * (CheckQuorum, I22) and aborts an unfinished leadership transfer.
  */
 import type { RaftCore } from './core.js';
-import { abortTransfer, handOverIfNotVoter } from './transfer.js';
+import { abortTransfer, transferIfNotVoter } from './transfer.js';
 import { NO_MEMBER } from './types.js';
 
 export function tickLeader(core: RaftCore): void {
@@ -20,11 +20,11 @@ export function tickLeader(core: RaftCore): void {
   if (core.heartbeatElapsedTicks >= core.options.heartbeatTicks) {
     core.heartbeatElapsedTicks = 0;
     core.heartbeatDue = true;
-    handOverIfNotVoter(core);
+    transferIfNotVoter(core);
   }
 }
 
-/** Whether a quorum answered within the last election timeout; starts the next count. */
+/** Returns whether a quorum responded within the last election timeout, and resets the activity flags. */
 function checkQuorum(core: RaftCore): boolean {
   const self = core.tracker.get(core.id);
   if (self !== undefined) self.recentActive = true;

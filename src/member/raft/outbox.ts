@@ -1,16 +1,16 @@
 /**
- * Messages on their way out, in two boxes that make the durability rule a data structure:
+ * Outgoing messages, in two queues that enforce the durability rule:
  *
- *     sendNow           says nothing about this member's disk: appends and heartbeats of a leader, forwarded requests
- *     sendAfterPersist  is a promise about term, vote or log, and leaves once those are on disk (I9, I10)
+ *     sendNow           independent of this member's disk: a leader's appends and heartbeats, forwarded requests
+ *     sendAfterPersist  depends on the term, vote or log, and is sent only once those are on disk (I9, I10)
  *
- * Successive acceptances of appends to one leader are merged: the last one says what the earlier ones said.
+ * Consecutive append acknowledgments to one leader are merged, because the last one implies the earlier ones.
  */
 import { assert } from '../../base/assert.js';
 import { NO_ENTRIES } from './raft-log.js';
 import { type MemberId, type Message, MessageType, NO_MEMBER } from './types.js';
 
-/** A message while it is being filled in. All start from draft(), so all have one shape. */
+/** A mutable message under construction. All are created by draftMessage(), so that they share one object shape. */
 export type Draft = { -readonly [Field in keyof Message]: Message[Field] };
 
 export function draftMessage(type: MessageType, from: MemberId, to: MemberId, term: number): Draft {
@@ -42,16 +42,16 @@ export class Outbox {
   }
 
   put(message: Message): void {
-    assert(message.to !== NO_MEMBER && message.to !== message.from, 'I20: a message goes to another member', {
+    assert(message.to !== NO_MEMBER && message.to !== message.from, 'I20: a message must go to another member', {
       type: message.type,
       to: message.to,
     });
     const termless = message.type === MessageType.Prop || message.type === MessageType.ReadIndex;
-    assert(termless === (message.term === 0), 'I20: all messages have a term but forwarded requests', {
+    assert(termless === (message.term === 0), 'I20: only forwarded requests have no term', {
       type: message.type,
       term: message.term,
     });
-    if (!isPromise(message.type)) this.#now.push(message);
+    if (!requiresPersistence(message.type)) this.#now.push(message);
     else if (!this.#mergeAcceptance(message)) this.#afterPersist.push(message);
   }
 
@@ -69,8 +69,10 @@ export class Outbox {
     return messages;
   }
 
-  /** The term changed: what was accepted of an older leader may be overwritten before it reaches the disk (I10). */
-  dropAppendAnswers(): void {
+  /**
+   * Drops MsgAppResps on a term change: entries from an older leader may be overwritten before they reach disk (I10).
+   */
+  dropAppendResponses(): void {
     if (this.#afterPersist.length === 0) return;
     this.#afterPersist = this.#afterPersist.filter(message => message.type !== MessageType.AppResp);
   }
@@ -86,7 +88,7 @@ export class Outbox {
 
 const NO_MESSAGES: readonly Message[] = [];
 
-function isPromise(type: MessageType): boolean {
+function requiresPersistence(type: MessageType): boolean {
   switch (type) {
     case MessageType.AppResp:
     case MessageType.Vote:

@@ -1,5 +1,5 @@
 /**
- * What the leader knows of one member's log, and what it may send to it.
+ * The leader's view of one member's log, and the flow control for replicating to it.
  *
  *     match < next                 entries <= match are durable there; next is the first one it has not been sent
  *
@@ -10,7 +10,7 @@
  *       |                              |
  *       +------- Snapshot <------------+  the follower needs entries that are compacted
  *
- * The leader keeps one of these for itself too: there `match` is its own persisted log, moved by advance() only (I6).
+ * The leader also has a Progress for itself, whose `match` is its persisted log and is updated only by advance() (I6).
  */
 import { assert } from '../../base/assert.js';
 import type { Inflights } from './inflights.js';
@@ -25,17 +25,17 @@ export class Progress {
   match = 0;
   next: number;
   state: ProgressState = ProgressState.Probe;
-  /** Index of the snapshot on its way; 0 outside Snapshot. */
+  /** Index of the snapshot in flight; 0 outside the Snapshot state. */
   pendingSnapshot = 0;
-  /** Highest commit index this member was told of, for all we know. */
+  /** Highest commit index believed to have been sent to this member. */
   sentCommit = 0;
-  /** Probe: a MsgApp is out. Replicate: inflights are full. An ack or a heartbeat's answer lets the next one out. */
+  /** Probe: a MsgApp is in flight. Replicate: inflights are full. Cleared by an ack or a heartbeat response. */
   paused = false;
-  /** A MsgApp is due even if it has no entries, because the leader needs its answer. */
+  /** Whether a MsgApp must be sent even without entries, because the leader needs the response. */
   appendDue = false;
-  /** It has answered since the last CheckQuorum. */
+  /** Whether the member has responded since the last CheckQuorum. */
   recentActive = false;
-  /** The highest read position its heartbeat answers carried. */
+  /** The highest read position in the member's heartbeat responses. */
   readPosition = 0;
   readonly inflights: Inflights;
 
@@ -46,7 +46,7 @@ export class Progress {
     this.inflights = inflights;
   }
 
-  /** Starts again in a new term or leadership, when the leader only knows where its own log ends. */
+  /** Resets the progress for a new term or leadership, when the leader knows only its own last index. */
   reset(match: number, next: number): void {
     this.match = match;
     this.next = next;
@@ -57,8 +57,8 @@ export class Progress {
   }
 
   /**
-   * From now on the leader sends one MsgApp at a time and waits for its answer. After a successful snapshot it starts
-   * behind that.
+   * Switches to sending one MsgApp at a time and waiting for its response. After a successful snapshot, probing starts
+   * after the snapshot's index.
    */
   becomeProbe(): void {
     const pendingSnapshot = this.pendingSnapshot;
@@ -79,7 +79,7 @@ export class Progress {
     this.pendingSnapshot = index;
   }
 
-  /** The snapshot did not arrive: probe again from what is known. */
+  /** Handles a failed snapshot by probing again from `match`. */
   abortSnapshot(): void {
     this.pendingSnapshot = 0;
     this.becomeProbe();
@@ -90,14 +90,14 @@ export class Progress {
     return this.state === ProgressState.Snapshot || this.paused;
   }
 
-  /** Whether the follower can use the commit index `commit` and has not been told of it. */
+  /** Returns whether the follower can use the commit index `commit` and has not been sent it yet. */
   canBumpCommit(commit: number): boolean {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  /** A MsgApp with `count` entries ending before next + count, weighing `bytes`, was sent. */
+  /** Records a sent MsgApp with `count` entries, starting at `next`, that total `bytes`. */
   sentEntries(count: number, bytes: number): void {
-    assert(this.state !== ProgressState.Snapshot, 'I18: no entries are sent during a snapshot', { id: this.id });
+    assert(this.state !== ProgressState.Snapshot, 'I18: entries must not be sent during a snapshot', { id: this.id });
     if (this.state === ProgressState.Replicate) {
       if (count > 0) {
         this.next += count;
@@ -113,7 +113,7 @@ export class Progress {
     if (commit > this.sentCommit) this.sentCommit = commit;
   }
 
-  /** The follower has acknowledged everything up to `index`. Returns false if that was known. */
+  /** Records that the follower has acknowledged everything up to `index`. Returns false for a stale ack. */
   maybeUpdate(index: number): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -122,8 +122,8 @@ export class Progress {
   }
 
   /**
-   * The follower has refused a MsgApp whose previous index was `rejected`, and suggests `hint` as the last index that
-   * both logs may share. Moves next back and returns true. Returns false for a late refusal, which is ignored.
+   * Handles the rejection of a MsgApp whose previous index was `rejected`. `hint` is the last index that both logs may
+   * share. Decreases `next` and returns true, or returns false for a stale rejection, which is ignored.
    */
   maybeDecrease(rejected: number, hint: number): boolean {
     if (this.state === ProgressState.Replicate) {

@@ -1,10 +1,9 @@
 /**
- * Majorities, simple and joint: who has voted, and which index a quorum has reached.
+ * Quorum arithmetic for simple and joint configurations: vote results, and the index that a quorum has reached.
  *
  * A configuration is one group of voters, or two while it is joint (thesis §4.3). Every decision needs a majority of
- * BOTH groups (I14): commits, elections, read confirmation and CheckQuorum all come through here. An empty group
- * decides nothing by itself: it agrees to everything, so that the empty outgoing half of a simple configuration does
- * not count.
+ * BOTH groups (I14): commits, elections, read confirmation and CheckQuorum all use this module. An empty group agrees
+ * to everything, so that the empty outgoing half of a simple configuration has no effect.
  */
 
 /** A voter's response: granted, rejected, or granted by a member whose log is uncertain (uncertain-log.ts). */
@@ -12,14 +11,14 @@ export type Vote = boolean | 'uncertain';
 
 export type VoteResult = 'pending' | 'won' | 'lost';
 
-/** Votes needed in a group of `count` voters. */
+/** Returns the number of votes needed in a group of `count` voters. */
 export function majority(count: number): number {
   return Math.floor(count / 2) + 1;
 }
 
 /**
- * The highest index that a majority of `voters` has reached, each voter's index read by `reachedIndex`. Infinity for an
- * empty group. O(n²) insertion into a scratch array: groups are small and this runs per batch.
+ * Returns the highest index that a majority of `voters` has reached according to `reachedIndex`, or Infinity for an
+ * empty group. Uses an O(n²) insertion sort in a scratch array, because groups are small and this runs for every batch.
  */
 function reachedByMajority<Voter>(voters: readonly Voter[], reachedIndex: (voter: Voter) => number): number {
   const count = voters.length;
@@ -36,7 +35,7 @@ function reachedByMajority<Voter>(voters: readonly Voter[], reachedIndex: (voter
   return scratch[majority(count) - 1]!;
 }
 
-/** The highest index that majorities of both groups have reached; 0 when there is no voter at all. */
+/** Returns the highest index that majorities of both groups have reached, or 0 if there are no voters. */
 export function reachedByQuorum<Voter>(
   incoming: readonly Voter[],
   outgoing: readonly Voter[],
@@ -49,8 +48,8 @@ export function reachedByQuorum<Voter>(
 }
 
 /**
- * The outcome of a vote in one group; `voteOf` returns undefined for a voter that has not responded. An uncertain vote
- * counts only if the group is unanimous (I25).
+ * Returns the outcome of a vote in one group. `voteOf` returns undefined for a voter that has not responded. An
+ * uncertain vote counts only if the group is unanimous (I25).
  */
 function majorityVote<Voter>(voters: readonly Voter[], voteOf: (voter: Voter) => Vote | undefined): VoteResult {
   let granted = 0;
@@ -67,7 +66,7 @@ function majorityVote<Voter>(voters: readonly Voter[], voteOf: (voter: Voter) =>
   return granted + missing >= needed || rejected === 0 ? 'pending' : 'lost';
 }
 
-/** The outcome of a vote that both groups must win. */
+/** Returns the outcome of a vote that must be won in both groups. */
 export function quorumVote<Voter>(
   incoming: readonly Voter[],
   outgoing: readonly Voter[],

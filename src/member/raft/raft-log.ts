@@ -1,13 +1,13 @@
 /**
- * The log as the core sees it: the storage, and in front of it a tail in memory that is not persisted yet.
+ * The core's view of the log: the storage, plus an unstable tail in memory that is not persisted yet.
  *
  *     storage: firstIndex ........ persisted end
  *     unstable:                 offset ........ lastIndex        entries[i] has index offset + i
  *                  applied <= committed <= lastIndex
  *
- * The unstable part wins from `offset` on: after a conflict it overlays entries that the storage still holds and will
- * truncate at the next append. A received snapshot stands before everything: until advance() says that it is installed,
- * the log consists of it and the unstable tail only, and nothing is applied.
+ * From `offset` on, the unstable part takes precedence: after a conflict it overlays entries that the storage still
+ * holds and will truncate at the next append. A received snapshot supersedes the storage: until advance() reports that
+ * it is installed, the log consists only of the snapshot and the unstable tail, and nothing is applied.
  */
 import { assert } from '../../base/assert.js';
 import { type Entry, entryBytes, type LogStorage, type Proposal, type SnapshotMetadata } from './types.js';
@@ -23,8 +23,8 @@ export class LogView {
   constructor(storage: LogStorage, committed: number, applied: number) {
     const first = storage.firstIndex();
     const last = storage.lastIndex();
-    assert(first >= 1 && last >= first - 1, 'the log has a first and a last index', { first, last });
-    assert(applied >= first - 1, 'I8: what is applied reaches the compacted part of the log', { applied, first });
+    assert(first >= 1 && last >= first - 1, 'invalid first or last log index', { first, last });
+    assert(applied >= first - 1, 'I8: applied must cover the compacted part of the log', { applied, first });
     assert(applied <= committed && committed <= last, 'I8: applied <= committed <= last: was the log lost?', {
       applied,
       committed,
@@ -44,18 +44,20 @@ export class LogView {
     return this.#offset + this.#entries.length - 1;
   }
 
-  /** The last index that is persisted as this log has it. */
+  /** Returns the last index that is persisted and not overlaid by the unstable part. */
   stableIndex(): number {
     return this.#offset - 1;
   }
 
   lastTerm(): number {
     const term = this.term(this.lastIndex());
-    assert(term !== undefined, 'the last entry has a term', { lastIndex: this.lastIndex() });
+    assert(term !== undefined, 'last entry must have a term', { lastIndex: this.lastIndex() });
     return term;
   }
 
-  /** The term of an entry or of the snapshot right before the first one; undefined when compacted or beyond the end. */
+  /**
+   * Returns the term of an entry, or of the snapshot before the first entry; undefined if compacted or past the end.
+   */
   term(index: number): number | undefined {
     if (index >= this.#offset) return this.#entries[index - this.#offset]?.term;
     if (this.#snapshot !== undefined) return index === this.#snapshot.index ? this.#snapshot.term : undefined;
@@ -66,15 +68,17 @@ export class LogView {
     return this.term(index) === term;
   }
 
-  /** Raft §5.4.1: whether a log ending in (index, term) has everything that may be committed here. */
+  /** Returns whether a log ending in (index, term) is at least as up-to-date as this one (Raft §5.4.1). */
   isUpToDate(index: number, term: number): boolean {
     const lastTerm = this.lastTerm();
     return term > lastTerm || (term === lastTerm && index >= this.lastIndex());
   }
 
-  /** Entries [lo, hi), at least `atLeast` and at most `bytesMax` by entryBytes(). Asserts that lo is not compacted. */
+  /**
+   * Returns entries [lo, hi), limited to `bytesMax` by entryBytes() but at least `atLeast`. `lo` must not be compacted.
+   */
   entries(lo: number, hi: number, bytesMax: number, atLeast: 0 | 1 = 1): readonly Entry[] {
-    assert(lo >= this.firstIndex() && lo < hi && hi <= this.lastIndex() + 1, 'a range inside the log', {
+    assert(lo >= this.firstIndex() && lo < hi && hi <= this.lastIndex() + 1, 'range must be within the log', {
       lo,
       hi,
       first: this.firstIndex(),
@@ -89,15 +93,15 @@ export class LogView {
     return stable.concat(this.#unstableEntries(this.#offset, hi, bytesLeft, 0));
   }
 
-  /** How many of these new entries the storage has room for, starting with the first. */
-  takes(entries: readonly Proposal[]): number {
-    return this.storage.takes(this.#entries, entries);
+  /** Returns how many of the new entries, from the first, the storage has space for. */
+  countAppendable(entries: readonly Proposal[]): number {
+    return this.storage.countAppendable(this.#entries, entries);
   }
 
-  /** Adds entries that follow the last one: what a leader does, and all it ever does (I2). */
+  /** Appends entries after the last one. This is the only way in which a leader changes its log (I2). */
   append(entries: readonly Entry[]): void {
     if (entries.length === 0) return;
-    assert(entries[0]!.index === this.lastIndex() + 1, 'I2: a leader only appends', {
+    assert(entries[0]!.index === this.lastIndex() + 1, 'I2: a leader must only append', {
       first: entries[0]!.index,
       last: this.lastIndex(),
     });
@@ -105,9 +109,9 @@ export class LogView {
   }
 
   /**
-   * Follower: takes `entries` that follow (prevIndex, prevTerm), dropping our tail from the first conflict on; on a full
-   * disk only the first of them, or none. Returns the last index known to match, or undefined when (prevIndex, prevTerm)
-   * is not in this log (I3).
+   * Appends, on a follower, the `entries` that follow (prevIndex, prevTerm), truncating the log at the first conflict.
+   * On a full disk, appends only a prefix, possibly empty. Returns the last index known to match, or undefined if
+   * (prevIndex, prevTerm) is not in this log (I3).
    */
   maybeAppend(prevIndex: number, prevTerm: number, entries: readonly Entry[]): number | undefined {
     if (!this.matches(prevIndex, prevTerm)) return undefined;
@@ -115,25 +119,26 @@ export class LogView {
     if (conflict === -1) return prevIndex + entries.length;
     const from = entries[conflict]!.index;
     assert(from > this.committed, 'I4: a committed entry is never overwritten', { from, committed: this.committed });
-    const end = conflict + this.takes(conflict === 0 ? entries : entries.slice(conflict));
+    const end = conflict + this.countAppendable(conflict === 0 ? entries : entries.slice(conflict));
     if (end > conflict) this.#truncateAndAppend(entries, conflict, end);
     return prevIndex + end;
   }
 
   /**
-   * The largest index <= `index` whose term is at most `term`. It serves to skip a conflict term by term. The returned
-   * term is undefined where the log is compacted: the search ends there, and the leader finds the position by probing.
+   * Finds the largest index <= `index` whose term is at most `term`, so that a conflict is skipped one term at a time.
+   * The returned term is undefined if the search ends in the compacted part; the leader then finds the position by
+   * probing.
    */
   findConflictByTerm(index: number, term: number): { index: number; term: number | undefined } {
     if (index > this.lastIndex()) return { index, term: undefined };
-    // Reading a term may take a read from disk. Terms never decrease along a log, so the search moves back in doubling
-    // steps and then halves the last of them. It ends where the log is compacted.
+    // Reading a term may need a disk read. Terms never decrease along a log, so search backward exponentially and then
+    // bisect the last step. The search stops at the compacted part.
     const compacted = Math.max(0, this.firstIndex() - 2);
     let low = index;
     let high = index;
-    for (let leap = 1; low > compacted && this.term(low)! > term; leap *= 2) {
+    for (let stride = 1; low > compacted && this.term(low)! > term; stride *= 2) {
       high = low - 1;
-      low = Math.max(compacted, low - leap);
+      low = Math.max(compacted, low - stride);
     }
     while (low < high) {
       const middle = Math.ceil((low + high) / 2);
@@ -143,7 +148,7 @@ export class LogView {
     return { index: low, term: low === 0 ? 0 : this.term(low) };
   }
 
-  /** Moves the commit index forward; false when it already is there. */
+  /** Advances the commit index. Returns false if it is already at or beyond `index`. */
   commitTo(index: number): boolean {
     if (index <= this.committed) return false;
     assert(index <= this.lastIndex(), 'I8: commit <= last: was the log corrupted, truncated or lost?', {
@@ -154,7 +159,7 @@ export class LogView {
     return true;
   }
 
-  /** A snapshot takes the place of the whole log. */
+  /** Replaces the whole log with a snapshot. */
   restore(snapshot: SnapshotMetadata): void {
     assert(snapshot.index > this.committed, 'a snapshot only moves forward', {
       index: snapshot.index,
@@ -174,12 +179,12 @@ export class LogView {
     return this.#entries.length > 0;
   }
 
-  /** A copy: the caller keeps it while more is appended here. */
+  /** Returns a copy of the unstable entries, which the caller can keep while more are appended. */
   unstable(): readonly Entry[] {
     return this.#entries.length === 0 ? NO_ENTRIES : this.#entries.slice();
   }
 
-  /** Everything up to (index, term) is on disk. Ignored if that position was overwritten since. */
+  /** Marks everything up to (index, term) as persisted. Does nothing if that entry was overwritten in the meantime. */
   stableTo(index: number, term: number): void {
     if (index < this.#offset || this.term(index) !== term) return;
     const count = index + 1 - this.#offset;
@@ -188,10 +193,10 @@ export class LogView {
     this.#offset = index + 1;
   }
 
-  /** The snapshot is installed: storage and state start at it. */
+  /** Records that the snapshot is installed, so that the storage and the state start at its index. */
   snapshotInstalled(index: number): void {
     if (this.#snapshot === undefined || this.#snapshot.index !== index) return;
-    assert(this.storage.firstIndex() === index + 1, 'the storage starts behind the installed snapshot', {
+    assert(this.storage.firstIndex() === index + 1, 'storage must start after the installed snapshot', {
       first: this.storage.firstIndex(),
       index,
     });
@@ -203,14 +208,14 @@ export class LogView {
     return this.committed > this.applied && this.#snapshot === undefined;
   }
 
-  /** The next entries to apply, at most `bytesMax`; none while a snapshot waits for its installation. */
+  /** Returns the next entries to apply, up to `bytesMax`; none while a snapshot is waiting to be installed. */
   committedToApply(bytesMax: number): readonly Entry[] {
     if (!this.hasCommittedToApply()) return NO_ENTRIES;
     return this.entries(this.applied + 1, this.committed + 1, bytesMax);
   }
 
   appliedTo(index: number): void {
-    assert(index >= this.applied && index <= this.committed, 'I8: applied moves forward, within committed', {
+    assert(index >= this.applied && index <= this.committed, 'I8: applied must not decrease or pass committed', {
       index,
       applied: this.applied,
       committed: this.committed,
@@ -231,7 +236,7 @@ export class LogView {
     return this.#entries.slice(start, end);
   }
 
-  /** Position in `entries` of the first one that this log does not have as it is; -1 when it has them all. */
+  /** Returns the position in `entries` of the first one that is missing from this log or conflicts with it, or -1. */
   #findConflict(entries: readonly Entry[]): number {
     const last = this.lastIndex();
     for (let i = 0; i < entries.length; i++) {
@@ -243,12 +248,12 @@ export class LogView {
 
   #truncateAndAppend(entries: readonly Entry[], start: number, end: number): void {
     const from = entries[start]!.index;
-    const kept = from - this.#offset;
-    if (kept <= 0) {
+    const retained = from - this.#offset;
+    if (retained <= 0) {
       this.#entries = [];
       this.#offset = from;
-    } else if (kept < this.#entries.length) {
-      this.#entries.length = kept;
+    } else if (retained < this.#entries.length) {
+      this.#entries.length = retained;
     }
     for (let i = start; i < end; i++) this.#entries.push(entries[i]!);
   }

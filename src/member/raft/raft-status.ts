@@ -1,4 +1,4 @@
-/** A member's view of itself and, on a leader, of the others: plain data for status calls, metrics and transcripts. */
+/** A member's Raft status, with follower progress on a leader: plain data for status calls, metrics and transcripts. */
 import type { RaftCore } from './core.js';
 import type { ProgressState } from './progress.js';
 import { type ConfState, type MemberId, Role } from './types.js';
@@ -26,12 +26,12 @@ export interface RaftStatus {
   readonly applied: number;
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** 0n = no transfer under way. */
+  /** Target of the leadership transfer in progress; 0n for none. */
   readonly leadTransferee: MemberId;
   readonly confState: ConfState;
   readonly readsWaiting: number;
   readonly uncommittedBytes: number;
-  /** On a leader, for every member; empty elsewhere. */
+  /** The progress of every member on a leader; empty otherwise. */
   readonly progress: readonly ProgressStatus[];
 }
 

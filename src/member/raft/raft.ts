@@ -3,10 +3,11 @@
  *
  *     step, tick, propose, ...   ->   state (core.ts)   ->   hasReady / ready / advance
  *
- * Pure: no clock, no I/O, no chance but the injected one. The same calls give the same Ready, always (I24).
+ * The core is deterministic: it has no clock, no I/O, and no randomness except the injected source. The same calls
+ * always produce the same Ready (I24).
  *
- * A new cluster starts with its conf changes 1..N in every member's log, committed (bootstrap). One member calls
- * campaign() at once: with preVote that costs one more round trip through memory and is the same safe path as always.
+ * A new cluster is bootstrapped with committed conf changes 1..N in every member's log. One member calls campaign()
+ * immediately. With preVote this costs one extra in-memory round trip and takes the normal election path.
  */
 import { assert } from '../../base/assert.js';
 import { RaftCore } from './core.js';
@@ -23,7 +24,7 @@ import {
   flushReplication,
   handleSnapshotReport,
   handleUnreachable,
-  settleUncommitted,
+  reduceUncommittedBytes,
 } from './replication.js';
 import { step } from './step.js';
 import { startTransfer } from './transfer.js';
@@ -49,7 +50,7 @@ import { markUncertain, mayHaveLostMoreThan } from './uncertain-log.js';
 export class Raft {
   readonly #core: RaftCore;
   readonly #invariants: Invariants;
-  /** The state in the last Ready, to recognise changes. */
+  /** The state in the last Ready, to detect changes. */
   #softState: SoftState;
   #hardState: HardState;
   /** The Ready that was returned and not passed to advance() yet. */
@@ -71,12 +72,12 @@ export class Raft {
     return this.#core.term;
   }
 
-  /** The leader of the current term as far as known; 0n = none. */
+  /** The known leader of the current term; 0n for none. */
   get leader(): MemberId {
     return this.#core.leader;
   }
 
-  /** Who has this member's vote in the current term; 0n = nobody. */
+  /** The member that this one voted for in the current term; 0n for none. */
   get vote(): MemberId {
     return this.#core.vote;
   }
@@ -107,40 +108,43 @@ export class Raft {
     return this.#core.log.applied;
   }
 
-  /** The configuration in force: that of the last applied conf change or installed snapshot. */
+  /** The current configuration: that of the last applied conf change or installed snapshot. */
   get confState(): ConfState {
     return this.#core.tracker.config;
   }
 
-  /** On a leader: a configuration change may be under way, and another one would come to nothing (I11). */
+  /** On a leader: whether a configuration change may be in progress, so that another one would be rejected (I11). */
   get confChangePending(): boolean {
     return this.#core.pendingConfIndex > this.#core.log.applied;
   }
 
-  /** Everything worth showing, as plain data. Made anew at each call. */
+  /** The current status as plain data. Allocates a new object on every access. */
   get status(): RaftStatus {
     return readStatus(this.#core);
   }
 
-  /** On a leader: whether the members that are furthest are a quorum without the member `id`. */
+  /** On a leader: returns whether the most up-to-date members form a quorum without the member `id`. */
   isSpare(id: MemberId): boolean {
     return this.#core.tracker.isSpare(id, this.#core.id);
   }
 
-  /** One unit of time passed. */
+  /** Advances the logical clock by one tick. */
   tick(): void {
     this.#assertBetweenReadies();
     if (this.#core.role === Role.Leader) tickLeader(this.#core);
     else tickElection(this.#core);
   }
 
-  /** A message from another member arrived. Stale and foreign ones are ignored; impossible ones are assertions. */
+  /**
+   * Handles a message from another member. Ignores stale messages and responses from non-members; asserts on impossible
+   * ones.
+   */
   step(message: Message): void {
     this.#assertBetweenReadies();
     step(this.#core, message);
   }
 
-  /** Campaigns now instead of after a timeout: the first member of a new cluster does. Nothing happens on a leader. */
+  /** Campaigns without waiting for a timeout, as the first member of a new cluster does. Does nothing on a leader. */
   campaign(): void {
     this.#assertBetweenReadies();
     this.#core.electionElapsedTicks = 0;
@@ -148,12 +152,13 @@ export class Raft {
   }
 
   /**
-   * Proposes entries, all or none. A conf change that is not allowed now becomes an empty entry in its place. Dropped
-   * without a leader, while a transfer is under way, beyond uncommittedBytesMax, and on a leader that was removed.
+   * Proposes entries, all or none. A conf change that is not currently allowed is replaced by an empty entry. Proposals
+   * are dropped without a leader, during a leadership transfer, beyond uncommittedBytesMax, and on a leader that was
+   * removed.
    */
   propose(proposals: readonly Proposal[]): ProposalResult {
     const core = this.#core;
-    assert(proposals.length > 0, 'a proposal has entries');
+    assert(proposals.length > 0, 'proposals must not be empty');
     if (core.role === Role.Leader) return proposeAsLeader(core, proposals) ? 'accepted' : 'dropped';
     if (core.role !== Role.Follower || core.leader === NO_MEMBER) return 'dropped';
     forwardProposals(core, proposals);
@@ -161,13 +166,14 @@ export class Raft {
   }
 
   /**
-   * Asks for a linearizable read. When confirmed, Ready.readStates has {index, context}: serve once index is applied.
-   * An answer may never come (lost message, new leader): ask again with a NEW context, never with an old one, not even
-   * one of before a restart: the leader may still answer what the former incarnation asked, with an older index.
+   * Requests a linearizable read. Once it is confirmed, Ready.readStates contains {index, context}; serve the read when
+   * that index is applied. The response may never arrive (lost message, new leader). Always retry with a NEW context,
+   * one not even used before a restart: the leader may still respond to the previous incarnation's request, with an
+   * older index.
    */
   readIndex(context: number): ProposalResult {
     const core = this.#core;
-    assert(Number.isSafeInteger(context) && context > 0, 'a read context is a positive safe integer', { context });
+    assert(Number.isSafeInteger(context) && context > 0, 'read context must be a positive safe integer', { context });
     if (core.role === Role.Leader) return acceptRead(core, core.id, context) ? 'accepted' : 'dropped';
     if (core.role !== Role.Follower || core.leader === NO_MEMBER) return 'dropped';
     const message = core.draft(MessageType.ReadIndex, core.leader);
@@ -176,7 +182,7 @@ export class Raft {
     return 'forwarded';
   }
 
-  /** Hands leadership to the voter `to`; a follower asks the leader to. Given up after one election timeout. */
+  /** Transfers leadership to the voter `to`; a follower forwards the request. Aborted after one election timeout. */
   transferLeadership(to: MemberId): ProposalResult {
     const core = this.#core;
     if (core.role === Role.Leader) return startTransfer(core, to) ? 'accepted' : 'dropped';
@@ -188,37 +194,37 @@ export class Raft {
   }
 
   /**
-   * Puts a committed conf change in force, while applying its entry. A change the member refuses is applied with
-   * nodeId 0n. Returns the configuration that holds from then on: the member persists it with its state.
+   * Applies a committed conf change; call it while applying the entry. A change that the member rejects is applied with
+   * nodeId 0n. Returns the new configuration, which the member must persist with its state.
    */
   applyConfChange(change: ConfChange): ConfState {
     return applyConfChange(this.#core, change);
   }
 
-  /** Messages to `id` could not be delivered. */
+  /** Reports that messages to `id` could not be delivered. */
   reportUnreachable(id: MemberId): void {
     const progress = this.#core.tracker.get(id);
     if (progress !== undefined && this.#core.role === Role.Leader) handleUnreachable(progress);
   }
 
   /**
-   * The member `id` is known to have stopped. If it led this follower, the follower has no leader from now on.
-   * Proposals then wait for the next leader instead of getting lost, and the dead leader's lease no longer holds back
-   * votes. Term and vote do not change, so there cannot be two leaders in a term even if the member has not stopped.
-   * Its next message makes it the known leader again.
+   * Reports that the member `id` has stopped. If it was this follower's leader, the follower now has no leader.
+   * Proposals then wait for the next leader instead of getting lost, and the old leader's lease no longer blocks votes.
+   * Term and vote do not change, so there cannot be two leaders in a term even if the member has not stopped. Its next
+   * message makes it the known leader again.
    */
   forgetLeader(id: MemberId): void {
     this.#assertBetweenReadies();
     if (this.#core.role === Role.Follower && this.#core.leader === id) this.#core.leader = NO_MEMBER;
   }
 
-  /** The snapshot to `id` was delivered completely (ok) or failed. Must follow every MsgSnap that was sent. */
+  /** Reports whether the snapshot to `id` was delivered completely. Must be called for every MsgSnap that was sent. */
   reportSnapshot(id: MemberId, ok: boolean): void {
     const progress = this.#core.tracker.get(id);
     if (progress !== undefined && this.#core.role === Role.Leader) handleSnapshotReport(progress, ok);
   }
 
-  /** Ends the batch: makes the messages that are due, and says whether there is anything for the member to do. */
+  /** Ends the batch: creates the messages that are due, and returns whether the member has any work to do. */
   hasReady(): boolean {
     this.#assertBetweenReadies();
     const core = this.#core;
@@ -234,7 +240,7 @@ export class Raft {
     );
   }
 
-  /** The work of this batch. advance() must follow when it is done. */
+  /** Returns the work of this batch. The caller must call advance() when it is done. */
   ready(): Ready {
     this.#assertBetweenReadies();
     const core = this.#core;
@@ -243,7 +249,7 @@ export class Raft {
     const snapshot = core.log.pendingSnapshot();
     const hardStateChanged = this.#hardStateChanged();
     const hardState = hardStateChanged ? core.hardState : undefined;
-    const votes = core.term !== this.#hardState.term || core.vote !== this.#hardState.vote;
+    const termOrVoteChanged = core.term !== this.#hardState.term || core.vote !== this.#hardState.vote;
     const ready: Ready = {
       softState: this.#softStateChanged() ? { leader: core.leader, role: core.role } : undefined,
       hardState,
@@ -253,7 +259,7 @@ export class Raft {
       sendNow: core.outbox.takeNow(),
       sendAfterPersist: core.outbox.takeAfterPersist(),
       readStates: this.#takeReadStates(),
-      mustSync: entries.length > 0 || votes || snapshot !== undefined,
+      mustSync: entries.length > 0 || termOrVoteChanged || snapshot !== undefined,
     };
     if (ready.softState !== undefined) this.#softState = ready.softState;
     if (hardState !== undefined) this.#hardState = hardState;
@@ -261,9 +267,11 @@ export class Raft {
     return ready;
   }
 
-  /** The Ready is sent, persisted and applied. From now on this member's own vote and log count (I6, I9). */
+  /**
+   * Reports that the Ready was sent, persisted and applied. Only now do this member's own vote and log count (I6, I9).
+   */
   advance(ready: Ready): void {
-    assert(this.#outstanding === ready, 'advance follows ready, with the same Ready');
+    assert(this.#outstanding === ready, 'advance() must be called with the outstanding Ready');
     this.#outstanding = undefined;
     const core = this.#core;
     const { log } = core;
@@ -271,7 +279,7 @@ export class Raft {
     if (ready.snapshot !== undefined) log.snapshotInstalled(ready.snapshot.index);
     const last = ready.entries[ready.entries.length - 1];
     if (last !== undefined) log.stableTo(last.index, last.term);
-    this.#applied(ready.committedEntries);
+    this.#markApplied(ready.committedEntries);
     if (core.role === Role.Leader) ackOwnLog(core);
     countOwnVote(core);
     this.#invariants.check();
@@ -293,16 +301,16 @@ export class Raft {
     const entries = log.committedToApply(options.committedBytesMax ?? options.messageBytesMax);
     // A quorum has these entries on disk. This member's log has them once this Ready's entries are appended.
     const last = entries[entries.length - 1];
-    assert(last === undefined || last.index <= log.lastIndex(), 'I6: only persisted entries are applied');
+    assert(last === undefined || last.index <= log.lastIndex(), 'I6: only persisted entries may be applied');
     return entries;
   }
 
-  #applied(entries: readonly Entry[]): void {
+  #markApplied(entries: readonly Entry[]): void {
     const { log } = this.#core;
     const last = entries[entries.length - 1];
     if (last === undefined) return;
     log.appliedTo(last.index);
-    if (this.#core.role === Role.Leader) settleUncommitted(this.#core, entries);
+    if (this.#core.role === Role.Leader) reduceUncommittedBytes(this.#core, entries);
   }
 
   #takeReadStates(): readonly ReadState[] {
@@ -321,6 +329,6 @@ export class Raft {
   }
 
   #assertBetweenReadies(): void {
-    assert(this.#outstanding === undefined, 'advance() comes before the next step, tick or ready');
+    assert(this.#outstanding === undefined, 'advance() must precede the next step, tick or ready');
   }
 }

@@ -1,21 +1,22 @@
 /**
- * The reads that wait for proof that this leader still leads (thesis §6.4).
+ * The ReadIndex requests that wait for a quorum to confirm this member's leadership (thesis §6.4).
  *
- *     read arrives -> (position p, commit index then) -> heartbeats carry p -> a quorum echoes >= p -> answered
+ *     read arrives -> (position p, commit index then) -> heartbeats carry p -> a quorum echoes >= p -> confirmed
  *
- * Positions are made here, one per read, ascending, never reused: a caller that retries gets a new one, so an old echo
- * can confirm nothing that was asked after it was sent (etcd #20418). Echoes are cumulative: whoever echoed p has seen
- * this leader after every read with position <= p was registered. On any change of term or role the queue is emptied.
+ * Each read gets a position from a counter that only increases. A retry gets a new position, so an old echo cannot
+ * confirm a read that arrived after it was sent (etcd #20418). Echoes are cumulative: a member that echoed p has
+ * acknowledged this leader after every read with position <= p was registered. Any change of term or role clears the
+ * queue.
  */
 import { assert } from '../../base/assert.js';
 import type { MemberId } from './types.js';
 
 export interface PendingRead {
   readonly position: number;
-  /** The member that asked, and its context, for the answer. */
+  /** The requesting member and its context, for the response. */
   readonly from: MemberId;
   readonly context: number;
-  /** The commit index when the read arrived: what the reader must have applied (I16). */
+  /** The commit index when the read arrived, which the reader must have applied (I16). */
   readonly index: number;
 }
 
@@ -23,12 +24,12 @@ export class ReadIndexQueue {
   #pending: PendingRead[] = [];
   #lastPosition = 0;
 
-  /** The newest position that waits, for heartbeats to carry; 0 when nothing waits. */
+  /** Returns the newest pending position, to be sent in heartbeats, or 0 if no read is pending. */
   newestPosition(): number {
     return this.#pending.length === 0 ? 0 : this.#lastPosition;
   }
 
-  /** The newest position ever made. */
+  /** The last position that was assigned. */
   get lastPosition(): number {
     return this.#lastPosition;
   }
@@ -39,12 +40,12 @@ export class ReadIndexQueue {
 
   add(from: MemberId, context: number, index: number): void {
     const newest = this.#pending[this.#pending.length - 1];
-    assert(newest === undefined || newest.index <= index, 'I16: later reads do not see less', { index });
+    assert(newest === undefined || newest.index <= index, 'I16: read indexes must not decrease', { index });
     this.#lastPosition++;
     this.#pending.push({ position: this.#lastPosition, from, context, index });
   }
 
-  /** A quorum has echoed `position`: takes out every read it confirms, in order of arrival. */
+  /** Removes and returns, in order of arrival, the reads that are confirmed by a quorum's echo of `position`. */
   confirm(position: number): readonly PendingRead[] {
     let count = 0;
     while (count < this.#pending.length && this.#pending[count]!.position <= position) count++;
@@ -54,7 +55,7 @@ export class ReadIndexQueue {
     return confirmed;
   }
 
-  /** Forgets the waiting reads, never the positions. */
+  /** Drops the pending reads. The position counter is not reset. */
   clear(): void {
     this.#pending = [];
   }

@@ -1,9 +1,9 @@
 /**
  * The leader's side of replication: appending, sending, counting acks.
  *
- * Nothing is sent while messages are stepped: they only mark what is due, and flush() sends it once per batch. So a
- * thousand proposals and a dozen acks that arrived together cost each follower one MsgApp, with entries and commit
- * index.
+ * Stepping a message sends nothing: it only marks what is due, and the flush functions send that once per batch. A
+ * thousand proposals and a dozen acks that arrive together therefore cost one MsgApp per follower, which carries both
+ * the entries and the commit index.
  */
 import { assert } from '../../base/assert.js';
 import type { RaftCore } from './core.js';
@@ -18,20 +18,20 @@ import {
   MessageType,
   type Proposal,
   type SnapshotMetadata,
-  weigh,
+  totalEntryBytes,
 } from './types.js';
 
 /**
- * Appends to the leader's own log. False when the disk has no room, or when the uncommitted entries would weigh more than
- * allowed: the first entry that crosses an empty account always fits. Entries without data (a new leader's, a leave)
- * always do.
+ * Appends to the leader's own log. Returns false if the disk is full or the uncommitted entries would exceed their size
+ * limit. A proposal of any size is accepted while nothing is uncommitted; otherwise a large one could never proceed.
+ * Entries without data (a new leader's no-op, leaving a joint configuration) are always accepted.
  */
 export function appendAsLeader(core: RaftCore, proposals: readonly Proposal[]): boolean {
   let bytes = 0;
   for (let i = 0; i < proposals.length; i++) bytes += proposals[i]!.data.length;
   const total = core.uncommittedBytes + bytes;
   if (core.uncommittedBytes > 0 && bytes > 0 && total > core.options.uncommittedBytesMax) return false;
-  if (core.log.takes(proposals) < proposals.length) return false;
+  if (core.log.countAppendable(proposals) < proposals.length) return false;
   core.uncommittedBytes = total;
   const first = core.log.lastIndex() + 1;
   const entries = new Array<Entry>(proposals.length);
@@ -43,18 +43,18 @@ export function appendAsLeader(core: RaftCore, proposals: readonly Proposal[]): 
   return true;
 }
 
-/** Entries of the leader's own term were applied: they no longer weigh (I21). */
-export function settleUncommitted(core: RaftCore, applied: readonly Entry[]): void {
+/** Subtracts the applied entries of the leader's own term from the uncommitted size (I21). */
+export function reduceUncommittedBytes(core: RaftCore, applied: readonly Entry[]): void {
   let bytes = 0;
   for (let i = 0; i < applied.length; i++) {
     const entry = applied[i]!;
     if (entry.term === core.term) bytes += entry.data.length;
   }
-  assert(bytes <= core.uncommittedBytes, 'I21: what is applied was counted', { bytes, counted: core.uncommittedBytes });
+  assert(bytes <= core.uncommittedBytes, 'I21: uncommittedBytes underflow', { bytes, counted: core.uncommittedBytes });
   core.uncommittedBytes -= bytes;
 }
 
-/** Commits what a quorum has on disk, if it is of this term (§5.4.2, I7). True when the commit index moved. */
+/** Commits the index that a quorum has on disk, if it is of this term (§5.4.2, I7). Returns whether commit advanced. */
 export function maybeCommit(core: RaftCore): boolean {
   const index = core.tracker.durableIndex();
   if (index < core.termStartIndex || !core.log.commitTo(index)) return false;
@@ -63,14 +63,14 @@ export function maybeCommit(core: RaftCore): boolean {
   return true;
 }
 
-/** Sends what stepping has made due. */
+/** Sends the MsgApps that became due during this batch. */
 export function flushReplication(core: RaftCore): void {
   if (!core.replicationDue) return;
   core.replicationDue = false;
   for (const progress of core.tracker.members) {
     if (progress.id === core.id) continue;
-    const news = progress.state === ProgressState.Replicate && progress.canBumpCommit(core.log.committed);
-    const sendIfEmpty = progress.appendDue || news;
+    const commitAdvanced = progress.state === ProgressState.Replicate && progress.canBumpCommit(core.log.committed);
+    const sendIfEmpty = progress.appendDue || commitAdvanced;
     progress.appendDue = false;
     let sent = maybeSendAppend(core, progress, sendIfEmpty);
     while (sent) sent = maybeSendAppend(core, progress, false);
@@ -78,7 +78,7 @@ export function flushReplication(core: RaftCore): void {
 }
 
 /**
- * Sends heartbeats to all members, with the position of the newest waiting read. If one is lost, that of the next tick
+ * Sends heartbeats to all members, with the position of the newest pending read. If one is lost, the next heartbeat
  * repeats the position.
  */
 export function flushHeartbeats(core: RaftCore): void {
@@ -109,16 +109,15 @@ export function handleAppendResponse(core: RaftCore, progress: Progress, message
 export function handleHeartbeatResponse(core: RaftCore, progress: Progress, message: Message): void {
   progress.recentActive = true;
   progress.paused = false;
-  // The member is alive. If it may lack entries, send a MsgApp: earlier ones or their answers may have been lost, or
+  // The member is alive. If it may lack entries, send a MsgApp: earlier ones or their responses may have been lost, or
   // the inflights may be stuck.
   if (progress.match < core.log.lastIndex() || progress.state === ProgressState.Probe) {
     progress.appendDue = true;
     core.replicationDue = true;
   }
-  // The member was told to campaign and has not done so. The message was lost, or arrived before a conf change was
-  // applied.
+  // The transferee has not campaigned yet. MsgTimeoutNow was lost, or arrived before a conf change was applied.
   if (core.leadTransferee === progress.id) transferWhenCaughtUp(core, progress);
-  assert(message.context <= core.reads.lastPosition, 'I16: nobody echoes a position that was never made', {
+  assert(message.context <= core.reads.lastPosition, 'I16: echoed read position was never assigned', {
     position: message.context,
   });
   if (message.context > progress.readPosition) {
@@ -127,12 +126,12 @@ export function handleHeartbeatResponse(core: RaftCore, progress: Progress, mess
   }
 }
 
-/** Messages to this member were lost. Stops pipelining and probes for its position. */
+/** Handles lost messages to a member: stops pipelining and probes for its position. */
 export function handleUnreachable(progress: Progress): void {
   if (progress.state === ProgressState.Replicate) progress.becomeProbe();
 }
 
-/** The snapshot was delivered or has failed. In both cases the leader probes next, after a sign of life. */
+/** Handles the outcome of a snapshot. Either way the leader probes next, once the member responds again. */
 export function handleSnapshotReport(progress: Progress, ok: boolean): void {
   if (progress.state !== ProgressState.Snapshot) return;
   if (!ok) {
@@ -145,10 +144,10 @@ export function handleSnapshotReport(progress: Progress, ok: boolean): void {
 
 function handleAcceptance(core: RaftCore, progress: Progress, index: number): void {
   const { log } = core;
-  assert(index <= log.lastIndex(), 'I4: nobody acks in our term what we do not have', { id: progress.id, index });
-  const moved = progress.maybeUpdate(index);
-  const found = progress.state === ProgressState.Probe && progress.match === index;
-  if (!moved && !found) return;
+  assert(index <= log.lastIndex(), "I4: ack is beyond the leader's log", { id: progress.id, index });
+  const advanced = progress.maybeUpdate(index);
+  const probeMatched = progress.state === ProgressState.Probe && progress.match === index;
+  if (!advanced && !probeMatched) return;
   if (progress.state === ProgressState.Probe) {
     progress.becomeReplicate();
   } else if (progress.state === ProgressState.Replicate) {
@@ -164,7 +163,8 @@ function handleAcceptance(core: RaftCore, progress: Progress, index: number): vo
 }
 
 function handleRejection(core: RaftCore, progress: Progress, message: Message): void {
-  // Skip all of our entries of terms above the one it has at its hint: they cannot match (§5.3, a term per round trip).
+  // Skip our entries with a term above the follower's term at its hint: they cannot match (§5.3, one term per round
+  // trip).
   let hint = message.rejectHint;
   if (message.logTerm > 0) hint = core.log.findConflictByTerm(hint, message.logTerm).index;
   if (!progress.maybeDecrease(message.index, hint)) return;
@@ -173,20 +173,20 @@ function handleRejection(core: RaftCore, progress: Progress, message: Message): 
   core.replicationDue = true;
 }
 
-/** One MsgApp, or a snapshot where the log does not reach back far enough (I19). False when there is none to send. */
+/** Sends one MsgApp, or a snapshot if the needed entries are compacted (I19). Returns false if nothing was sent. */
 function maybeSendAppend(core: RaftCore, progress: Progress, sendIfEmpty: boolean): boolean {
   if (progress.state === ProgressState.Snapshot) return false;
   const { log } = core;
   const last = log.lastIndex();
   const replicating = progress.state === ProgressState.Replicate;
-  // Full inflights stop entries, not the question or the commit index that an empty MsgApp brings.
+  // Full inflights block entries, but not an empty MsgApp, which probes the follower and carries the commit index.
   if (progress.paused && !(replicating && sendIfEmpty)) return false;
   const hasEntries = progress.next <= last && !(replicating && progress.inflights.full);
   if (!hasEntries && !sendIfEmpty) return false;
   const prevIndex = progress.next - 1;
   const prevTerm = log.term(prevIndex);
   if (prevTerm === undefined) return maybeSendSnapshot(core, progress);
-  // A probe may be repeated many times, so it leaves out an entry that is larger than a message.
+  // A probe may be repeated many times, so it omits an entry that exceeds the message size limit.
   const { messageBytesMax } = core.options;
   const entries = hasEntries ? log.entries(progress.next, last + 1, messageBytesMax, replicating ? 1 : 0) : NO_ENTRIES;
   const message = core.draft(MessageType.App, progress.id);
@@ -195,7 +195,7 @@ function maybeSendAppend(core: RaftCore, progress: Progress, sendIfEmpty: boolea
   message.entries = entries;
   message.commit = log.committed;
   core.outbox.put(message);
-  progress.sentEntries(entries.length, weigh(entries));
+  progress.sentEntries(entries.length, totalEntryBytes(entries));
   if (!replicating && hasEntries) progress.paused = true;
   progress.sentCommitUpTo(log.committed);
   return true;
@@ -204,7 +204,7 @@ function maybeSendAppend(core: RaftCore, progress: Progress, sendIfEmpty: boolea
 function maybeSendSnapshot(core: RaftCore, progress: Progress): boolean {
   if (!progress.recentActive) return false;
   const snapshot: SnapshotMetadata = core.log.storage.snapshotMetadata();
-  assert(snapshot.index >= core.log.firstIndex() - 1, 'I19: the snapshot joins the log', {
+  assert(snapshot.index >= core.log.firstIndex() - 1, 'I19: snapshot must leave no gap before the log', {
     snapshot: snapshot.index,
     first: core.log.firstIndex(),
   });
@@ -215,7 +215,7 @@ function maybeSendSnapshot(core: RaftCore, progress: Progress): boolean {
   return true;
 }
 
-/** The leader's own log is on disk up to here. This counts like the acknowledgement of any member (I6). */
+/** Acknowledges the leader's own persisted log, which counts like the acknowledgment of any other member (I6). */
 export function ackOwnLog(core: RaftCore): void {
   const self = core.tracker.get(core.id);
   if (self?.maybeUpdate(core.log.stableIndex())) maybeCommit(core);

@@ -1,10 +1,10 @@
 /**
- * Where a message goes. First its term is settled, then the role decides (Raft figure 2, with etcd's rules for terms):
+ * Dispatches a message, first by its term and then by this member's role (Raft figure 2, with etcd's rules for terms):
  *
- *     no term      a forwarded request: no claim about terms, straight to the role
- *     higher term  follow it, except that pre-votes and granted pre-vote answers change nothing (I22), and that vote
- *                  requests are ignored while a leader's lease holds
- *     lower term   ignored, except where silence would leave the sender stuck: see answerStale()
+ *     no term      a forwarded request; goes straight to the role's handler
+ *     higher term  become a follower, except that pre-votes and granted pre-vote responses change nothing (I22), and
+ *                  that vote requests are ignored while a leader's lease holds
+ *     lower term   ignored, unless the sender would be stuck without a response: see handleStaleMessage()
  */
 import { fail } from '../../base/assert.js';
 import type { RaftCore } from './core.js';
@@ -15,7 +15,7 @@ import {
   handleAppend,
   handleHeartbeat,
   handleSnapshot,
-  noteLeader,
+  recordLeader,
 } from './follower.js';
 import { proposeAsLeader } from './membership.js';
 import { acceptRead } from './reads.js';
@@ -29,7 +29,7 @@ export function step(core: RaftCore, message: Message): void {
     if (isVoteRequest(message) && isLeaseProtected(core, message)) return;
     if (changesTerm(message)) core.becomeFollower(message.term, isFromLeader(message) ? message.from : NO_MEMBER);
   } else if (message.term !== 0 && message.term < core.term) {
-    answerStale(core, message);
+    handleStaleMessage(core, message);
     return;
   }
   if (isVoteRequest(message)) {
@@ -42,11 +42,11 @@ export function step(core: RaftCore, message: Message): void {
   else stepCandidate(core, message);
 }
 
-/** A message from the leader of this term: a candidate in this term has lost. */
+/** Handles a message from the leader of this term. A candidate in this term has lost the election. */
 function stepFromLeader(core: RaftCore, message: Message): void {
-  if (core.role === Role.Leader) fail('I1: one leader in a term', { term: core.term, other: message.from });
+  if (core.role === Role.Leader) fail('I1: at most one leader per term', { term: core.term, other: message.from });
   if (core.role !== Role.Follower) core.becomeFollower(message.term, message.from);
-  noteLeader(core, message);
+  recordLeader(core, message);
   if (message.type === MessageType.App) handleAppend(core, message);
   else if (message.type === MessageType.Heartbeat) handleHeartbeat(core, message);
   else handleSnapshot(core, message);
@@ -64,7 +64,7 @@ function stepLeader(core: RaftCore, message: Message): void {
       startTransfer(core, message.from);
       return;
   }
-  // The rest are answers, which only count if they come from members.
+  // All other messages are responses, which count only if they come from members.
   const progress = core.tracker.get(message.from);
   if (progress === undefined) return;
   if (message.type === MessageType.AppResp) handleAppendResponse(core, progress, message);
@@ -89,7 +89,7 @@ function stepFollower(core: RaftCore, message: Message): void {
   }
 }
 
-/** Proposals and reads are dropped because there is no leader. */
+/** Handles vote responses. Proposals and reads are dropped because there is no leader. */
 function stepCandidate(core: RaftCore, message: Message): void {
   if (message.type === MessageType.VoteResp || message.type === MessageType.PreVoteResp) {
     handleVoteResponse(core, message);
@@ -97,11 +97,11 @@ function stepCandidate(core: RaftCore, message: Message): void {
 }
 
 /**
- * A message of an older term. Its sender may be a leader that was deposed without noticing, or that cannot depose a
- * member of a higher term whose vote requests everybody ignores (lease) or refuses (pre-vote): an answer with our term
- * ends that. A pre-candidate of an older term has to learn of ours, or it would ask for ever.
+ * Handles a message from an older term. The sender may be a leader that was deposed without noticing, or one that
+ * cannot reach a member with a higher term whose vote requests are ignored (lease) or rejected (pre-vote). A response
+ * with our term resolves both. A pre-candidate with an older term must also learn ours, or it would retry forever.
  */
-function answerStale(core: RaftCore, message: Message): void {
+function handleStaleMessage(core: RaftCore, message: Message): void {
   const { preVote, checkQuorum } = core.options;
   if (message.type === MessageType.App || message.type === MessageType.Heartbeat) {
     if (preVote || checkQuorum) core.outbox.put(core.draft(MessageType.AppResp, message.from));

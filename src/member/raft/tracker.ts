@@ -1,9 +1,9 @@
 /**
- * The configuration in force, with the Progress of each of its members.
+ * The current configuration, with the Progress of each of its members.
  *
- * The members are a function of the ConfState: switchTo() keeps the Progress of those who stay, makes one for those who
- * come and drops those who go. Lists ascend by id, so that the same input sends the same messages in the same order
- * (I24). Everything that needs a quorum asks here, and gets the joint answer (I14).
+ * The members are derived from the ConfState: switchTo() keeps the Progress of remaining members, creates one for new
+ * members and drops those of removed members. Lists are sorted by id, so that the same input sends the same messages in
+ * the same order (I24). All quorum decisions go through this class, which honors joint configurations (I14).
  */
 import { checkConfState, EMPTY_CONF_STATE, normalizeConfState } from './conf-change.js';
 import { Inflights } from './inflights.js';
@@ -30,12 +30,12 @@ export class Tracker {
     return this.#config;
   }
 
-  /** Voters and learners, by id. */
+  /** Voters and learners, sorted by id. */
   get members(): readonly Progress[] {
     return this.#members;
   }
 
-  /** The voters of both halves, by id, each once. */
+  /** The voters of both halves, sorted by id, without duplicates. */
   get voters(): readonly Progress[] {
     return this.#voters;
   }
@@ -48,14 +48,16 @@ export class Tracker {
     return this.#config.voters.includes(id) || this.#config.votersOutgoing.includes(id);
   }
 
-  /** Puts a configuration in force. Newcomers are probed at once, from the log's end, and count as active until
-   * the next CheckQuorum. */
+  /**
+   * Switches to a configuration. New members are probed immediately, from the end of the log, and count as active until
+   * the next CheckQuorum.
+   */
   switchTo(confState: ConfState, lastIndex: number): void {
     const config = normalizeConfState(confState);
     checkConfState(config);
     const byId = new Map<MemberId, Progress>();
     for (const ids of [config.voters, config.votersOutgoing, config.learners]) {
-      for (const id of ids) if (!byId.has(id)) byId.set(id, this.#byId.get(id) ?? this.#newcomer(id, lastIndex));
+      for (const id of ids) if (!byId.has(id)) byId.set(id, this.#byId.get(id) ?? this.#createProgress(id, lastIndex));
     }
     for (const progress of byId.values()) progress.isLearner = config.learners.includes(progress.id);
     this.#config = config;
@@ -66,12 +68,12 @@ export class Tracker {
     this.#voters = this.#members.filter(progress => !progress.isLearner);
   }
 
-  /** The last index that a quorum has on disk. */
+  /** Returns the last index that a quorum has on disk. */
   durableIndex(): number {
     return reachedByQuorum(this.#incoming, this.#outgoing, matchOf);
   }
 
-  /** Whether the leader and the voters whose logs are ahead of this member's, or as far with a smaller id, are a quorum. */
+  /** Returns whether the leader and the voters ahead of member `id` form a quorum. Ties go to the smaller id. */
   isSpare(id: MemberId, leader: MemberId): boolean {
     const own = this.#byId.get(id);
     if (own === undefined || this.#outgoing.length > 0) return false;
@@ -85,12 +87,12 @@ export class Tracker {
     return others >= majority(this.#incoming.length);
   }
 
-  /** The last read position that a quorum has echoed. */
+  /** Returns the last read position that a quorum has echoed. */
   echoedPosition(): number {
     return reachedByQuorum(this.#incoming, this.#outgoing, readPositionOf);
   }
 
-  /** Whether a quorum has answered since its members were last marked inactive. */
+  /** Returns whether a quorum has responded since its members were last marked inactive. */
   isQuorumActive(): boolean {
     return quorumVote(this.#incoming, this.#outgoing, activityOf) === 'won';
   }
@@ -99,7 +101,7 @@ export class Tracker {
     return quorumVote(this.#incoming, this.#outgoing, progress => votes.get(progress.id));
   }
 
-  #newcomer(id: MemberId, lastIndex: number): Progress {
+  #createProgress(id: MemberId, lastIndex: number): Progress {
     const inflights = new Inflights(this.#inflightMessagesMax, this.#inflightBytesMax);
     const progress = new Progress(id, false, lastIndex + 1, inflights);
     progress.recentActive = true;

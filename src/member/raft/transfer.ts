@@ -1,15 +1,16 @@
 /**
- * Handing leadership over (thesis §3.10): proposals stop, the transferee catches up, and is told to campaign at once.
+ * Leadership transfer (thesis §3.10): the leader stops accepting proposals, brings the transferee up to date, and sends
+ * it MsgTimeoutNow.
  *
- * A transfer that does not happen within one election timeout is given up (the transferee may have crashed), and
- * proposals are accepted again. The transferee campaigns without pre-vote and with campaignTransfer set, so that
- * leases in favour of the old leader do not stop it.
+ * A transfer that does not complete within one election timeout is aborted (the transferee may have crashed), and
+ * proposals are accepted again. The transferee campaigns without pre-vote and with campaignTransfer set, so that the
+ * old leader's lease does not block it.
  */
 import type { RaftCore } from './core.js';
 import type { Progress } from './progress.js';
 import { type MemberId, MessageType, NO_MEMBER } from './types.js';
 
-/** On the leader. False when `to` cannot lead. Asking again for the same member changes nothing. */
+/** Starts a transfer on the leader. Returns false if `to` is not another voter. Repeating a request has no effect. */
 export function startTransfer(core: RaftCore, to: MemberId): boolean {
   const progress = core.tracker.get(to);
   if (progress === undefined || progress.isLearner || to === core.id) return false;
@@ -23,7 +24,7 @@ export function startTransfer(core: RaftCore, to: MemberId): boolean {
   return true;
 }
 
-/** Tells the transferee to campaign once it has the whole log. */
+/** Sends MsgTimeoutNow if the transferee has the whole log. Returns whether it was sent. */
 export function transferWhenCaughtUp(core: RaftCore, progress: Progress): boolean {
   if (progress.match !== core.log.lastIndex()) return false;
   core.outbox.put(core.draft(MessageType.TimeoutNow, progress.id));
@@ -31,11 +32,11 @@ export function transferWhenCaughtUp(core: RaftCore, progress: Progress): boolea
 }
 
 /**
- * A leader that is no voter any more (removed or demoted) hands over to the voter that has most of the log. It does not
- * simply step down: the others may need its heartbeats to learn that the change is committed, and its vote before that
- * (two members, one removed: the other cannot win an election of the old configuration alone).
+ * Transfers leadership to the most up-to-date voter if the leader was removed or demoted. It does not simply step down,
+ * because the others may need its heartbeats to learn that the change is committed, and its vote before that: if one of
+ * two members is removed, the other cannot win an election in the old configuration alone.
  */
-export function handOverIfNotVoter(core: RaftCore): void {
+export function transferIfNotVoter(core: RaftCore): void {
   if (core.leadTransferee !== NO_MEMBER || core.tracker.isVoter(core.id)) return;
   let best: Progress | undefined;
   for (const voter of core.tracker.voters) {

@@ -1,11 +1,11 @@
 /**
- * The vocabulary of the Raft core: what goes in (messages, proposals, configuration changes), what comes out (Ready)
- * and what it reads (LogStorage). Field names and numbers are raftpb's, so that a log means here what it means in
- * etcd; only the encoding between members is our own (codec.ts).
+ * The types of the Raft core: its input (messages, proposals, configuration changes), its output (Ready) and the
+ * storage that it reads (LogStorage). Field names and numbers are raftpb's, so that log entries are compatible with
+ * etcd's; only the encoding between members is our own (codec.ts).
  *
  * Indexes and terms are safe integers starting at 1; 0 means "none". Member ids are uint64 as bigint; 0n means "none".
  *
- * The loop that drives the core, in this order and no other:
+ * The loop that drives the core must follow this order:
  *
  *     while (raft.hasReady()) {
  *       const ready = raft.ready();
@@ -13,12 +13,12 @@
  *       storeUncertainTerm(raft.uncertainTerm);                      // durable, if it has changed
  *       if (ready.snapshot) installSnapshot(ready.snapshot);         // log and state both restart at its index
  *       log.append(ready.entries, ready.hardState, ready.mustSync);  // durable on return when mustSync
- *       send(ready.sendAfterPersist);                                // promises about what is now on disk
+ *       send(ready.sendAfterPersist);                                // depends on what is now on disk
  *       apply(ready.committedEntries);                               // calls raft.applyConfChange for each conf change
  *       raft.advance(ready);
  *     }
  *
- * The one freedom: if all committed entries are older than `entries`, they may be applied before the append.
+ * The only exception: if all committed entries are older than `entries`, they may be applied before the append.
  */
 
 /** A member of the cluster. 0n = none. */
@@ -28,52 +28,50 @@ export const NO_MEMBER: MemberId = 0n;
 export const EntryType = { Normal: 0, ConfChange: 1, ConfChangeV2: 2 } as const;
 export type EntryType = (typeof EntryType)[keyof typeof EntryType];
 
-/**
- * One log entry. `data` of length 0 is a no-op (a Normal entry) or the leaving of a joint configuration
- * (ConfChangeV2).
- */
+/** One log entry. Empty `data` means a no-op (Normal) or leaving a joint configuration (ConfChangeV2). */
 export interface Entry extends Proposal {
   readonly term: number;
   readonly index: number;
 }
 
-/** What a caller proposes: an entry that has no place in the log yet. */
+/** A proposed entry, which has no term or index yet. */
 export interface Proposal {
   readonly type: EntryType;
   readonly data: Uint8Array;
   /**
-   * The crc32c of large data. The member that proposes them sums them up for all: every log and every state makes its own
-   * checksum from this one. Raft only passes it on, and an entry that was read from a disk has none.
+   * The CRC-32C of large data. The proposing member computes it once, and every log and state store derives its own
+   * checksum from it. Raft only passes it on. An entry that was read from disk has none.
    */
   readonly checksum?: number | undefined;
 }
 
-/** The entry that a proposal is at this place. */
+/** Creates the entry for a proposal at the given term and index. */
 export function entryOf({ type, data, checksum }: Proposal, term: number, index: number): Entry {
   return checksum === undefined ? { type, term, index, data } : { type, term, index, data, checksum };
 }
 
 /**
- * What an entry weighs beyond its data wherever a number of bytes is limited: it takes memory and time as so many more
- * bytes would, so that a limit of bytes limits the number of small entries too. Never less than its head in a message.
+ * Bytes charged per entry, in addition to its data, wherever a byte limit applies. This accounts for the memory and CPU
+ * time of an entry, so that byte limits also bound the number of small entries. At least the size of an entry's header
+ * in a message.
  */
 export const ENTRY_OVERHEAD_BYTES = 256;
 
-/** The weight of an entry under `bytesMax` limits (messages, committed batches, LogStorage.entries). */
+/** Returns the size of an entry for `bytesMax` limits (messages, committed batches, LogStorage.entries). */
 export function entryBytes(entry: Proposal): number {
   return entry.data.length + ENTRY_OVERHEAD_BYTES;
 }
 
-/** The weight of all of them. */
-export function weigh(entries: readonly Entry[]): number {
+/** Returns the sum of entryBytes() over `entries`. */
+export function totalEntryBytes(entries: readonly Entry[]): number {
   let bytes = entries.length * ENTRY_OVERHEAD_BYTES;
   for (let i = 0; i < entries.length; i++) bytes += entries[i]!.data.length;
   return bytes;
 }
 
 /**
- * Durable per-member state. `term` and `vote` must be on disk before a promise made in that term leaves; `commit` may
- * lag.
+ * Durable per-member state. `term` and `vote` must be on disk before a message that depends on them is sent; `commit`
+ * may lag.
  */
 export interface HardState {
   readonly term: number;
@@ -81,7 +79,7 @@ export interface HardState {
   readonly commit: number;
 }
 
-/** State worth telling others about, never persisted. */
+/** Volatile state that is reported to the member and never persisted. */
 export interface SoftState {
   readonly leader: MemberId;
   readonly role: Role;
@@ -123,7 +121,7 @@ export type ConfChangeTransition = (typeof ConfChangeTransition)[keyof typeof Co
 
 export interface ConfChangeSingle {
   readonly type: ConfChangeType;
-  /** 0n = no change (a refused change is applied as this). */
+  /** 0n means no change, which is how a rejected change is applied. */
   readonly nodeId: MemberId;
 }
 
@@ -133,7 +131,7 @@ export interface ConfChange {
   readonly changes: readonly ConfChangeSingle[];
 }
 
-/** The messages that travel between members, numbered as raftpb.MessageType. Local ones are method calls here. */
+/** The messages between members, numbered as in raftpb.MessageType. raftpb's local messages are method calls here. */
 export const MessageType = {
   Prop: 2,
   App: 3,
@@ -153,14 +151,14 @@ export const MessageType = {
 export type MessageType = (typeof MessageType)[keyof typeof MessageType];
 
 /**
- * A message between members. Every field is always present, so that all messages have one shape; see raftpb for which
- * of them mean something in which type.
+ * A message between members. Every field is always present, so that all messages share one object shape. See raftpb for
+ * the fields that each type uses.
  */
 export interface Message {
   readonly type: MessageType;
   readonly to: MemberId;
   readonly from: MemberId;
-  /** 0 in forwarded requests (Prop, ReadIndex): those carry no claim about a term. */
+  /** 0 in forwarded requests (Prop, ReadIndex), which are independent of the term. */
   readonly term: number;
   readonly logTerm: number;
   readonly index: number;
@@ -171,17 +169,17 @@ export interface Message {
   readonly reject: boolean;
   readonly rejectHint: number;
   /**
-   * Heartbeat and its answer: the leader's read position; ReadIndex and its answer: the asking member's context. 0 =
-   * none.
+   * The leader's read position in Heartbeat and HeartbeatResp; the requesting member's context in ReadIndex and
+   * ReadIndexResp; 0 for none.
    */
   readonly context: number;
-  /** Vote only: asked for by the leader in a transfer, so leases do not protect that leader. */
+  /** Vote only: the leader requested this election for a transfer, so its lease does not apply. */
   readonly campaignTransfer: boolean;
   /** Granted votes and pre-votes only: the voter may have lost entries that the candidate lacks (uncertain-log.ts). */
   readonly uncertain: boolean;
   /**
-   * Snap only. The state itself travels outside Raft and is complete before the message is stepped. The receiver
-   * keeps it until Ready.snapshot names its index; where a Ready names another one or none, it was of no use.
+   * Snap only. The state itself is transferred outside Raft and is complete before the message is stepped. The receiver
+   * keeps it until Ready.snapshot has its index; if the Ready has another snapshot or none, it can be discarded.
    */
   readonly snapshot: SnapshotMetadata | undefined;
 }
@@ -198,20 +196,17 @@ export interface ReadState {
  */
 export interface Ready {
   readonly softState: SoftState | undefined;
-  /** Present when it differs from what was handed out last. Goes into the same durable write as `entries`. */
+  /** Present if it has changed since the last Ready. Must go into the same durable write as `entries`. */
   readonly hardState: HardState | undefined;
   /** The entries to append. If the first index is not above the log's end, the log is truncated there first. */
   readonly entries: readonly Entry[];
-  /** To be installed before anything else. The log becomes empty after it, and its state replaces the present one. */
+  /** To be installed before anything else. It empties the log, and its state replaces the current one. */
   readonly snapshot: SnapshotMetadata | undefined;
   readonly committedEntries: readonly Entry[];
   readonly sendNow: readonly Message[];
   readonly sendAfterPersist: readonly Message[];
   readonly readStates: readonly ReadState[];
-  /**
-   * If false, the write may reach the disk later: only `commit` has changed, and losing it in a crash breaks no
-   * promise.
-   */
+  /** If false, the write needs no fsync: only `commit` has changed, which is safe to lose in a crash. */
   readonly mustSync: boolean;
 }
 
@@ -225,24 +220,24 @@ export interface LogStorage {
   /** Term of an entry in [firstIndex() - 1, lastIndex()]; undefined outside (compacted or beyond the end). */
   term(index: number): number | undefined;
   /**
-   * Entries [lo, hi) of which as many as weigh at most `bytesMax` by entryBytes(), but at least `atLeast` (default 1).
-   * Asserts firstIndex() <= lo < hi <= lastIndex() + 1. The caller does not change the array. What is not returned is
-   * not read.
+   * Returns the longest prefix of entries [lo, hi) within `bytesMax` by entryBytes(), but at least `atLeast` (default
+   * 1). Asserts firstIndex() <= lo < hi <= lastIndex() + 1. The caller must not modify the array. Entries that are not
+   * returned are not read.
    */
   entries(lo: number, hi: number, bytesMax: number, atLeast?: 0 | 1): readonly Entry[];
   /**
-   * A snapshot this member can send now: index >= firstIndex() - 1. The state that is sent may be newer, never older;
-   * the MsgSnap that goes with it then carries the newer metadata.
+   * Describes a snapshot that this member can send now: index >= firstIndex() - 1. The state that is sent may be newer,
+   * but never older; its MsgSnap then carries the newer metadata.
    */
   snapshotMetadata(): SnapshotMetadata;
   /**
-   * How many of `entries`, starting with the first, the next append can hold in addition to `pending`, which is part of
-   * it. Usually all. On a full disk only the leading ones without data, which elections need.
+   * Returns how many of `entries`, from the first, fit into the next append in addition to `pending`, which is already
+   * part of it. Usually all do. On a full disk only leading entries without data fit, which elections need.
    */
-  takes(pending: readonly Proposal[], entries: readonly Proposal[]): number;
+  countAppendable(pending: readonly Proposal[], entries: readonly Proposal[]): number;
 }
 
-/** Where the core takes its chance from; base/prng.ts has it. Same seed, same elections. */
+/** The core's source of randomness, implemented by base/prng.ts. The same seed gives the same elections. */
 export interface RandomSource {
   /** A uniform integer in [0, limit). */
   nextBelow(limit: number): number;
@@ -256,27 +251,24 @@ export interface RaftOptions {
   readonly heartbeatTicks: number;
   readonly preVote: boolean;
   readonly checkQuorum: boolean;
-  /** Bytes of entries (entryBytes) in one MsgApp; a single larger entry still goes alone. */
+  /** Maximum size of the entries (entryBytes) in one MsgApp. A larger entry is sent alone. */
   readonly messageBytesMax: number;
-  /** Bytes of entries in one Ready.committedEntries; default messageBytesMax. */
+  /** Maximum size of the entries in one Ready.committedEntries; default messageBytesMax. */
   readonly committedBytesMax?: number;
-  /** MsgApps with entries on their way to one follower. */
+  /** Maximum number of in-flight MsgApps with entries per follower. */
   readonly inflightMessagesMax: number;
-  /** Bytes of entries on their way to one follower; default unlimited. */
+  /** Maximum size of the in-flight entries per follower; default unlimited. */
   readonly inflightBytesMax?: number;
-  /** Data bytes a leader appends beyond what is applied before it drops proposals. */
+  /** Maximum size of the unapplied entry data on a leader, beyond which it drops proposals. */
   readonly uncommittedBytesMax: number;
   /** The state machine's last applied index at start. */
   readonly appliedIndex: number;
-  /** The configuration as of appliedIndex where it is kept with the applied state; default: the storage's. */
+  /** The configuration at appliedIndex, if it is stored with the applied state; default: the storage's. */
   readonly confState?: ConfState;
   /** The log may have lost acknowledged entries of terms up to this one (uncertain-log.ts); default 0, for none. */
   readonly uncertainTerm?: number;
   readonly prng: RandomSource;
 }
 
-/**
- * accepted: in the leader's log or queue. forwarded: on its way to the leader, may get lost. dropped: nothing was
- * done.
- */
+/** accepted: in the leader's log or queue. forwarded: sent to the leader, but may get lost. dropped: had no effect. */
 export type ProposalResult = 'accepted' | 'forwarded' | 'dropped';

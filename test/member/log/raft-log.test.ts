@@ -491,16 +491,16 @@ describe('raft log', () => {
     let taken = 5;
     for (let turn = 1; taken === 5; turn += 1) {
       const next = entries(last + 1, last + 5, 1, 1_000);
-      taken = full.takes([], next);
+      taken = full.countAppendable([], next);
       if (taken > 0) full.append(next.slice(0, taken), hardState(1, last), true);
       last += taken;
       full.flushIfDue(turn * 200);
       assert.ok(turn < 400, 'two files of 256 KiB are full at some time');
     }
-    assert.equal(full.takes([], entries(last + 1, last + 5, 1, 1_000)), 0);
+    assert.equal(full.countAppendable([], entries(last + 1, last + 5, 1, 1_000)), 0);
     for (let term = 2; term < 100; term += 1) {
       const elected = [{ ...entry(last + 1, term), data: new Uint8Array(0) }];
-      assert.equal(full.takes([], elected), 1);
+      assert.equal(full.countAppendable([], elected), 1);
       full.append(elected, hardState(term, last), true);
       last += 1;
     }
@@ -510,7 +510,7 @@ describe('raft log', () => {
     const log = openLog(directory);
     assert.deepEqual(contentOf(log), expected);
     const next = entries(last + 1, last + 5, 100, 1_000);
-    assert.equal(log.takes([], next), 5);
+    assert.equal(log.countAppendable([], next), 5);
     log.append(next, undefined, true);
     await log.close();
   });

@@ -1,16 +1,16 @@
-/** What the leader knows of a follower, and the window of appends on their way. */
+/** Tests for follower progress and the window of in-flight appends. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Inflights } from '../../../src/member/raft/inflights.js';
 import { Progress, ProgressState } from '../../../src/member/raft/progress.js';
 
-function progress(match: number, next: number, messagesMax = 8, bytesMax = Infinity): Progress {
-  const made = new Progress(2n, false, next, new Inflights(messagesMax, bytesMax));
-  made.reset(match, next);
-  return made;
+function createProgress(match: number, next: number, messagesMax = 8, bytesMax = Infinity): Progress {
+  const created = new Progress(2n, false, next, new Inflights(messagesMax, bytesMax));
+  created.reset(match, next);
+  return created;
 }
 
-test('inflights are full by number or by bytes, whichever comes first', () => {
+test('Inflights is full at the message limit or the byte limit, whichever comes first', () => {
   const inflights = new Inflights(3, 100);
   inflights.add(1, 10);
   inflights.add(2, 10);
@@ -21,11 +21,11 @@ test('inflights are full by number or by bytes, whichever comes first', () => {
   inflights.freeUpTo(2);
   assert.deepEqual([inflights.count, inflights.bytes, inflights.full], [1, 10, false]);
   inflights.add(5, 500);
-  assert.equal(inflights.full, true, 'one append may cross the limit of bytes');
+  assert.equal(inflights.full, true, 'one append may cross the byte limit');
   assert.throws(() => new Inflights(0, 1), { name: 'AssertionError' });
 });
 
-test('inflights: freeing is cumulative, and a reset forgets the bytes too (raft e419ba5)', () => {
+test('Inflights frees cumulatively, and reset also clears the byte count (raft e419ba5)', () => {
   const inflights = new Inflights(1000, Infinity);
   for (let round = 0; round < 5000; round++) {
     inflights.add(round, 7);
@@ -40,8 +40,8 @@ test('inflights: freeing is cumulative, and a reset forgets the bytes too (raft 
   assert.deepEqual([inflights.count, inflights.bytes], [0, 0]);
 });
 
-test('probing sends one append and waits', () => {
-  const follower = progress(0, 5);
+test('Progress in Probe state pauses after one append', () => {
+  const follower = createProgress(0, 5);
   follower.sentEntries(2, 40);
   assert.deepEqual([follower.next, follower.isPaused(), follower.inflights.count], [5, true, 0]);
   follower.maybeUpdate(6);
@@ -49,27 +49,27 @@ test('probing sends one append and waits', () => {
   assert.deepEqual([follower.match, follower.next, follower.isPaused()], [6, 7, false]);
 });
 
-test('replicating runs ahead until the window is full', () => {
-  const follower = progress(4, 5, 2);
+test('Progress in Replicate state pipelines until the window is full', () => {
+  const follower = createProgress(4, 5, 2);
   follower.becomeReplicate();
   follower.sentEntries(3, 60);
   follower.sentEntries(1, 20);
   assert.deepEqual([follower.next, follower.isPaused()], [9, true]);
   assert.equal(follower.maybeUpdate(7), true);
   follower.inflights.freeUpTo(7);
-  assert.equal(follower.maybeUpdate(7), false, 'old news');
+  assert.equal(follower.maybeUpdate(7), false, 'stale ack');
   assert.deepEqual([follower.match, follower.next], [7, 9]);
 });
 
-test('a refusal moves next back, unless it is a late one', () => {
-  const probing = progress(2, 9);
-  assert.equal(probing.maybeDecrease(7, 5), false, 'not what was asked');
+test('Progress.maybeDecrease moves next back unless the rejection is stale', () => {
+  const probing = createProgress(2, 9);
+  assert.equal(probing.maybeDecrease(7, 5), false, 'not the probed index');
   assert.equal(probing.maybeDecrease(8, 5), true);
   assert.equal(probing.next, 6);
   assert.equal(probing.maybeDecrease(5, 0), true);
   assert.equal(probing.next, 3, 'never at or below match (raft#149)');
 
-  const replicating = progress(4, 5);
+  const replicating = createProgress(4, 5);
   replicating.becomeReplicate();
   replicating.sentEntries(5, 100);
   assert.equal(replicating.maybeDecrease(4, 4), false, 'acked since');
@@ -77,22 +77,22 @@ test('a refusal moves next back, unless it is a late one', () => {
   assert.equal(replicating.next, 5);
 });
 
-test('a snapshot stops everything; afterwards probing starts behind it, or where it was', () => {
-  const delivered = progress(3, 9);
+test('Progress pauses during a snapshot, then probes after it on success or from match on failure', () => {
+  const delivered = createProgress(3, 9);
   delivered.becomeSnapshot(7);
   assert.deepEqual([delivered.next, delivered.isPaused(), delivered.pendingSnapshot], [8, true, 7]);
   assert.throws(() => delivered.sentEntries(1, 1), { name: 'AssertionError' });
   delivered.becomeProbe();
   assert.deepEqual([delivered.state, delivered.next, delivered.pendingSnapshot], [ProgressState.Probe, 8, 0]);
 
-  const failed = progress(3, 9);
+  const failed = createProgress(3, 9);
   failed.becomeSnapshot(7);
   failed.abortSnapshot();
   assert.deepEqual([failed.state, failed.next, failed.paused], [ProgressState.Probe, 4, true]);
 });
 
-test('a commit index is worth an append of its own once, and only if it says something', () => {
-  const follower = progress(5, 6);
+test('Progress.canBumpCommit is true only for a new commit index that the follower can use', () => {
+  const follower = createProgress(5, 6);
   follower.becomeReplicate();
   assert.equal(follower.canBumpCommit(5), true);
   follower.sentCommitUpTo(5);

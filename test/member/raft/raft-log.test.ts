@@ -1,4 +1,4 @@
-/** The log view: where the persisted part ends and the part in memory begins must not show. */
+/** Tests for LogView, which must hide the boundary between persisted and unstable entries. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EMPTY_CONF_STATE } from '../../../src/member/raft/conf-change.js';
@@ -15,8 +15,8 @@ const entry = (index: number, term: number, bytes = 4): Entry => ({
   data: new Uint8Array(bytes),
 });
 
-/** Entries 3..5 persisted (terms 1 1 2) behind a snapshot at 2, and 6..7 in memory (terms 2 3). */
-function view(): { log: LogView; storage: MemoryLog } {
+/** Creates a log with a snapshot at 2, entries 3..5 persisted (terms 1 1 2), and 6..7 in memory (terms 2 3). */
+function createLog(): { log: LogView; storage: MemoryLog } {
   const storage = new MemoryLog();
   storage.installSnapshot({ index: 2, term: 1, confState: CONF_STATE });
   storage.append([entry(3, 1), entry(4, 1), entry(5, 2)], undefined, true);
@@ -27,8 +27,8 @@ function view(): { log: LogView; storage: MemoryLog } {
 
 const indexes = (entries: readonly Entry[]) => entries.map(({ index, term }) => `${index}/${term}`);
 
-test('terms and ranges across the boundary', () => {
-  const { log } = view();
+test('LogView returns terms and ranges across the stable/unstable boundary', () => {
+  const { log } = createLog();
   assert.deepEqual([log.firstIndex(), log.stableIndex(), log.lastIndex(), log.lastTerm()], [3, 5, 7, 3]);
   const terms = [1, 2, 3, 4, 5, 6, 7, 8].map(index => log.term(index));
   assert.deepEqual(terms, [undefined, 1, 1, 1, 2, 2, 3, undefined]);
@@ -38,19 +38,19 @@ test('terms and ranges across the boundary', () => {
   assert.throws(() => log.entries(5, 9, 1), { name: 'AssertionError' }, 'beyond the end');
 });
 
-test('a limit of bytes counts across the boundary, and always leaves one entry', () => {
-  const { log } = view();
-  const weight = 4 + ENTRY_OVERHEAD_BYTES;
+test('LogView.entries applies the byte limit across the boundary and returns at least one entry', () => {
+  const { log } = createLog();
+  const entrySize = 4 + ENTRY_OVERHEAD_BYTES;
   for (let count = 1; count <= 5; count++) {
-    assert.equal(log.entries(3, 8, count * weight).length, count);
-    assert.equal(log.entries(3, 8, (count + 1) * weight - 1).length, count);
+    assert.equal(log.entries(3, 8, count * entrySize).length, count);
+    assert.equal(log.entries(3, 8, (count + 1) * entrySize - 1).length, count);
   }
   assert.equal(log.entries(3, 8, 1).length, 1);
   assert.equal(log.entries(7, 8, 1).length, 1);
 });
 
-test('an append that conflicts replaces the tail, in memory or below it', () => {
-  const { log, storage } = view();
+test('LogView.maybeAppend replaces a conflicting tail, whether unstable or persisted', () => {
+  const { log, storage } = createLog();
   assert.equal(log.maybeAppend(6, 2, [entry(7, 4)]), 7);
   assert.deepEqual(indexes(log.unstable()), ['6/2', '7/4']);
   assert.equal(log.maybeAppend(4, 1, [entry(5, 4), entry(6, 4)]), 6);
@@ -63,17 +63,17 @@ test('an append that conflicts replaces the tail, in memory or below it', () => 
   assert.throws(() => log.maybeAppend(3, 1, [entry(4, 4)]), /never overwritten/);
 });
 
-test('an append that is known already changes nothing, a shorter one does not cut', () => {
-  const { log } = view();
+test('LogView.maybeAppend does not truncate for known entries and rejects an unknown previous entry', () => {
+  const { log } = createLog();
   assert.equal(log.maybeAppend(3, 1, [entry(4, 1), entry(5, 2)]), 5);
   assert.equal(log.lastIndex(), 7);
-  assert.equal(log.maybeAppend(7, 2, []), undefined, 'another term there');
-  assert.equal(log.maybeAppend(8, 3, []), undefined, 'nothing there');
+  assert.equal(log.maybeAppend(7, 2, []), undefined, 'term mismatch');
+  assert.equal(log.maybeAppend(8, 3, []), undefined, 'beyond the end');
   assert.equal(log.maybeAppend(1, 1, []), undefined, 'compacted');
 });
 
-test('persisting a position that was overwritten meanwhile persists nothing', () => {
-  const { log } = view();
+test('LogView.stableTo ignores an entry that was overwritten in the meantime', () => {
+  const { log } = createLog();
   log.maybeAppend(6, 2, [entry(7, 4)]);
   log.stableTo(7, 3);
   assert.deepEqual(indexes(log.unstable()), ['6/2', '7/4']);
@@ -81,25 +81,25 @@ test('persisting a position that was overwritten meanwhile persists nothing', ()
   assert.deepEqual(indexes(log.unstable()), ['7/4']);
 });
 
-test('the search for a common point goes down a term at a time', () => {
-  const { log } = view();
+test('LogView.findConflictByTerm skips one term at a time', () => {
+  const { log } = createLog();
   assert.deepEqual(log.findConflictByTerm(7, 3), { index: 7, term: 3 });
   assert.deepEqual(log.findConflictByTerm(7, 2), { index: 6, term: 2 });
   assert.deepEqual(log.findConflictByTerm(7, 1), { index: 4, term: 1 });
-  assert.deepEqual(log.findConflictByTerm(7, 0), { index: 1, term: undefined }, 'down to what is compacted');
+  assert.deepEqual(log.findConflictByTerm(7, 0), { index: 1, term: undefined }, 'stops at the compacted part');
   assert.deepEqual(log.findConflictByTerm(99, 1), { index: 99, term: undefined }, 'beyond the end (raft 0c22de0)');
 });
 
-test('up to date: a later last term, or the same with at least as many entries (§5.4.1)', () => {
-  const { log } = view();
+test('LogView.isUpToDate requires a later last term, or the same term and at least as many entries (§5.4.1)', () => {
+  const { log } = createLog();
   assert.equal(log.isUpToDate(7, 3), true);
   assert.equal(log.isUpToDate(6, 3), false);
   assert.equal(log.isUpToDate(3, 4), true);
   assert.equal(log.isUpToDate(99, 2), false);
 });
 
-test('a snapshot takes the place of everything, and nothing is applied until it is installed', () => {
-  const { log, storage } = view();
+test('a snapshot replaces the whole log, and nothing is applied until it is installed', () => {
+  const { log, storage } = createLog();
   const snapshot = { index: 20, term: 5, confState: CONF_STATE };
   log.restore(snapshot);
   assert.deepEqual([log.firstIndex(), log.lastIndex(), log.committed], [21, 20, 20]);

@@ -1,5 +1,5 @@
 /**
- * The laws of the facade: what a Ready promises, in which order the loop may call, and what is refused as impossible.
+ * Tests for the Raft class: the guarantees of a Ready, the required call order, and assertions on impossible input.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -19,17 +19,21 @@ import {
 import { bootstrapEntries } from './support/bootstrap.js';
 import { MemoryLog } from './support/memory-log.js';
 
-const BROKEN_LAW = { name: 'AssertionError' };
+const ASSERTION_ERROR = { name: 'AssertionError' };
 
-interface Rig {
+interface Fixture {
   readonly raft: Raft;
   readonly log: MemoryLog;
-  /** Works through everything that is ready, and says what it was. */
+  /** Processes all pending Readies and returns them. */
   readonly drain: () => readonly Ready[];
 }
 
-/** One core of a bootstrapped cluster, everything applied, driven by hand. */
-function rig(voters: readonly bigint[], options: Partial<RaftOptions> = {}, extra: readonly Entry[] = []): Rig {
+/** Creates one manually driven Raft core of a bootstrapped cluster, with the bootstrap entries applied. */
+function createFixture(
+  voters: readonly bigint[],
+  options: Partial<RaftOptions> = {},
+  extra: readonly Entry[] = [],
+): Fixture {
   const log = new MemoryLog();
   const entries = [...bootstrapEntries(voters), ...extra];
   log.bootstrap(entries, { term: 1, vote: 0n, commit: voters.length }, { ...EMPTY_CONF_STATE, voters });
@@ -62,41 +66,41 @@ function drain(raft: Raft, log: MemoryLog): readonly Ready[] {
   return readies;
 }
 
-function leader(voters: readonly bigint[], options: Partial<RaftOptions> = {}): Rig {
-  const made = rig(voters, options);
-  made.raft.campaign();
-  made.drain();
+function createLeader(voters: readonly bigint[], options: Partial<RaftOptions> = {}): Fixture {
+  const fixture = createFixture(voters, options);
+  fixture.raft.campaign();
+  fixture.drain();
   for (const id of voters.slice(1, Math.floor(voters.length / 2) + 1)) {
-    made.raft.step(draftMessage(MessageType.VoteResp, id, 1n, 2));
+    fixture.raft.step(draftMessage(MessageType.VoteResp, id, 1n, 2));
   }
-  made.drain();
-  assert.equal(made.raft.isLeader, true);
-  const index = made.raft.status.lastIndex;
-  for (const from of voters.slice(1)) made.raft.step(fill(MessageType.AppResp, { from, index }));
-  made.drain();
-  return made;
+  fixture.drain();
+  assert.equal(fixture.raft.isLeader, true);
+  const index = fixture.raft.status.lastIndex;
+  for (const from of voters.slice(1)) fixture.raft.step(createMessage(MessageType.AppResp, { from, index }));
+  fixture.drain();
+  return fixture;
 }
 
-function fill(type: MessageType, fields: Partial<Message>): Message {
+function createMessage(type: MessageType, fields: Partial<Message>): Message {
   return { ...draftMessage(type, 2n, 1n, 2), ...fields };
 }
 
 const normal = (text: string) => ({ type: EntryType.Normal, data: Buffer.from(text) });
 const entry = (index: number, term: number): Entry => ({ type: EntryType.Normal, term, index, data: Buffer.from('x') });
 
-test('a write must be synced unless only the commit index moved (raft 0675f3d)', () => {
-  const { raft, drain } = leader([1n, 2n, 3n]);
+test('Ready.mustSync is true unless only the commit index changed (raft 0675f3d)', () => {
+  const { raft, drain } = createLeader([1n, 2n, 3n]);
   raft.propose([normal('a')]);
   assert.deepEqual(
     drain().map(ready => ready.mustSync),
     [true],
     'entries',
   );
-  raft.step(fill(MessageType.AppResp, { index: 5 }));
+  raft.step(createMessage(MessageType.AppResp, { index: 5 }));
   const [commit] = drain();
   assert.equal(commit!.mustSync, false, 'commit');
   assert.deepEqual(commit!.hardState, { term: 2, vote: 1n, commit: 5 });
-  raft.step(fill(MessageType.Heartbeat, { term: 3 }));
+  raft.step(createMessage(MessageType.Heartbeat, { term: 3 }));
   const [term] = drain();
   assert.equal(term!.mustSync, true, 'term');
   assert.deepEqual(term!.hardState, { term: 3, vote: 0n, commit: 5 });
@@ -108,22 +112,22 @@ test('a write must be synced unless only the commit index moved (raft 0675f3d)',
   );
 });
 
-test('a Ready is worked through before anything else happens', () => {
-  const { raft, log } = leader([1n, 2n, 3n]);
+test('Raft asserts on ready, tick and step while a Ready is outstanding, and on a wrong advance', () => {
+  const { raft, log } = createLeader([1n, 2n, 3n]);
   raft.propose([normal('a')]);
   assert.equal(raft.hasReady(), true);
   const ready = raft.ready();
-  assert.throws(() => raft.ready(), BROKEN_LAW);
-  assert.throws(() => raft.tick(), BROKEN_LAW);
-  assert.throws(() => raft.step(fill(MessageType.AppResp, { index: 4 })), BROKEN_LAW);
-  assert.throws(() => raft.advance({ ...ready }), BROKEN_LAW);
+  assert.throws(() => raft.ready(), ASSERTION_ERROR);
+  assert.throws(() => raft.tick(), ASSERTION_ERROR);
+  assert.throws(() => raft.step(createMessage(MessageType.AppResp, { index: 4 })), ASSERTION_ERROR);
+  assert.throws(() => raft.advance({ ...ready }), ASSERTION_ERROR);
   log.append(ready.entries, ready.hardState, ready.mustSync);
   raft.advance(ready);
-  assert.throws(() => raft.advance(ready), BROKEN_LAW);
+  assert.throws(() => raft.advance(ready), ASSERTION_ERROR);
 });
 
-test('what is proposed while applying goes into the next Ready and leaves this one as it was', () => {
-  const { raft, log, drain } = leader([1n]);
+test('a proposal made while a Ready is outstanding goes into the next Ready', () => {
+  const { raft, log, drain } = createLeader([1n]);
   raft.propose([normal('a')]);
   assert.equal(raft.hasReady(), true);
   const ready = raft.ready();
@@ -142,7 +146,7 @@ test('what is proposed while applying goes into the next Ready and leaves this o
 });
 
 test("a leader's own log counts only when it is on disk", () => {
-  const { raft, log, drain } = leader([1n, 2n, 3n]);
+  const { raft, log, drain } = createLeader([1n, 2n, 3n]);
   raft.propose([normal('a')]);
   assert.equal(raft.hasReady(), true);
   const ready = raft.ready();
@@ -158,8 +162,8 @@ test("a leader's own log counts only when it is on disk", () => {
   drain();
 });
 
-test('committed entries come in batches, in order, and the commit index never goes back (raft 8ecce32)', () => {
-  const { raft, drain } = leader([1n], { committedBytesMax: 520 });
+test('committed entries arrive in ordered batches, and the commit index never decreases (raft 8ecce32)', () => {
+  const { raft, drain } = createLeader([1n], { committedBytesMax: 520 });
   raft.propose(['aa', 'bb', 'cc', 'dd', 'ee'].map(normal));
   const readies = drain();
   assert.deepEqual(
@@ -171,64 +175,71 @@ test('committed entries come in batches, in order, and the commit index never go
 });
 
 test('an entry is never applied in a Ready before the one that persists it', () => {
-  const { raft, drain } = rig([1n, 2n, 3n]);
+  const { raft, drain } = createFixture([1n, 2n, 3n]);
   const entries = [entry(4, 2), entry(5, 2)];
-  raft.step(fill(MessageType.App, { index: 3, logTerm: 1, entries, commit: 5 }));
+  raft.step(createMessage(MessageType.App, { index: 3, logTerm: 1, entries, commit: 5 }));
   const [ready] = drain();
   assert.deepEqual(ready!.entries, entries);
   assert.deepEqual(ready!.committedEntries, entries);
 });
 
-test('I1: a second leader in a term is the end', () => {
-  const { raft } = leader([1n, 2n, 3n]);
+test('I1: Raft asserts on a second leader in a term', () => {
+  const { raft } = createLeader([1n, 2n, 3n]);
   for (const type of [MessageType.App, MessageType.Heartbeat, MessageType.Snap]) {
-    assert.throws(() => raft.step(fill(type, {})), BROKEN_LAW);
+    assert.throws(() => raft.step(createMessage(type, {})), ASSERTION_ERROR);
   }
-  const follower = rig([1n, 2n, 3n]).raft;
-  follower.step(fill(MessageType.Heartbeat, {}));
-  assert.throws(() => follower.step(fill(MessageType.Heartbeat, { from: 3n })), BROKEN_LAW);
+  const follower = createFixture([1n, 2n, 3n]).raft;
+  follower.step(createMessage(MessageType.Heartbeat, {}));
+  assert.throws(() => follower.step(createMessage(MessageType.Heartbeat, { from: 3n })), ASSERTION_ERROR);
 });
 
-test('I8: a commit index beyond the log means that the log was lost (etcd #13509)', () => {
-  const { raft } = rig([1n, 2n, 3n]);
-  assert.throws(() => raft.step(fill(MessageType.Heartbeat, { commit: 9 })), /corrupted, truncated or lost/);
+test('I8: Raft asserts on a commit index beyond the log (etcd #13509)', () => {
+  const { raft } = createFixture([1n, 2n, 3n]);
+  assert.throws(() => raft.step(createMessage(MessageType.Heartbeat, { commit: 9 })), /corrupted, truncated or lost/);
 });
 
-test('I4: a committed entry is not overwritten, an ack of what the leader has not is impossible', () => {
-  const { raft } = rig([1n, 2n, 3n]);
-  const conflicting = fill(MessageType.App, { index: 2, logTerm: 1, entries: [entry(3, 2)] });
+test("I4: a committed entry is never overwritten, and an ack beyond the leader's log fails an assertion", () => {
+  const { raft } = createFixture([1n, 2n, 3n]);
+  const conflicting = createMessage(MessageType.App, { index: 2, logTerm: 1, entries: [entry(3, 2)] });
   raft.step(conflicting);
-  assert.deepEqual(raft.hasReady() && raft.ready().entries, [], 'entry 3 is committed: answered, not looked at');
-  const other = rig([1n, 2n, 3n], { appliedIndex: 3 });
+  assert.deepEqual(raft.hasReady() && raft.ready().entries, [], 'entry 3 is committed, so it must be ignored');
+  const other = createFixture([1n, 2n, 3n], { appliedIndex: 3 });
   assert.throws(
-    () => other.raft.step(fill(MessageType.App, { index: 3, logTerm: 1, entries: [entry(3, 2)] })),
-    BROKEN_LAW,
+    () => other.raft.step(createMessage(MessageType.App, { index: 3, logTerm: 1, entries: [entry(3, 2)] })),
+    ASSERTION_ERROR,
   );
-  assert.throws(() => leader([1n, 2n, 3n]).raft.step(fill(MessageType.AppResp, { index: 99 })), BROKEN_LAW);
+  assert.throws(
+    () => createLeader([1n, 2n, 3n]).raft.step(createMessage(MessageType.AppResp, { index: 99 })),
+    ASSERTION_ERROR,
+  );
 });
 
-test('I16: an echo of a position that was never made is impossible', () => {
-  const { raft } = leader([1n, 2n, 3n]);
-  assert.throws(() => raft.step(fill(MessageType.HeartbeatResp, { context: 1 })), BROKEN_LAW);
+test('I16: Raft asserts on an echo of a read position that was never assigned', () => {
+  const { raft } = createLeader([1n, 2n, 3n]);
+  assert.throws(() => raft.step(createMessage(MessageType.HeartbeatResp, { context: 1 })), ASSERTION_ERROR);
 });
 
-test('a start from an impossible state is refused', () => {
+test('the Raft constructor asserts on an inconsistent state or invalid options', () => {
   const lost = /was the log lost/;
-  assert.throws(() => rig([1n, 2n, 3n], { appliedIndex: 4 }), lost, 'applied beyond the log');
+  assert.throws(() => createFixture([1n, 2n, 3n], { appliedIndex: 4 }), lost, 'applied beyond the log');
   const compacted = () => {
     const log = new MemoryLog();
     log.installSnapshot({ index: 10, term: 2, confState: { ...EMPTY_CONF_STATE, voters: [1n] } });
     return log;
   };
-  assert.throws(() => rig([1n], { storage: compacted(), appliedIndex: 9 }), BROKEN_LAW, 'state older than the log');
-  assert.throws(() => rig([1n], { id: 0n }), BROKEN_LAW);
-  assert.throws(() => rig([1n], { electionTicks: 1 }), BROKEN_LAW);
+  assert.throws(
+    () => createFixture([1n], { storage: compacted(), appliedIndex: 9 }),
+    ASSERTION_ERROR,
+    'state older than the log',
+  );
+  assert.throws(() => createFixture([1n], { id: 0n }), ASSERTION_ERROR);
+  assert.throws(() => createFixture([1n], { electionTicks: 1 }), ASSERTION_ERROR);
 });
 
-test('a log newer than the hard state, as a crash while installing a snapshot leaves it, raises the term', () => {
+test('a log newer than the hard state, left by a crash during snapshot installation, raises the term', () => {
   const log = new MemoryLog();
   log.installSnapshot({ index: 10, term: 4, confState: { ...EMPTY_CONF_STATE, voters: [1n, 2n, 3n] } });
-  const { raft, drain } = rig([1n, 2n, 3n], { storage: log, appliedIndex: 10 });
+  const { raft, drain } = createFixture([1n, 2n, 3n], { storage: log, appliedIndex: 10 });
   assert.deepEqual([raft.term, raft.committedIndex], [4, 10]);
   assert.deepEqual(
     drain().map(ready => ready.hardState),
@@ -236,10 +247,10 @@ test('a log newer than the hard state, as a crash while installing a snapshot le
   );
 });
 
-test('what was accepted of an older leader is not promised once the term has moved (I10)', () => {
-  const { raft, drain } = rig([1n, 2n, 3n]);
-  raft.step(fill(MessageType.App, { index: 3, logTerm: 1, entries: [entry(4, 2)] }));
-  raft.step(fill(MessageType.App, { from: 3n, term: 3, index: 3, logTerm: 1, entries: [entry(4, 3)] }));
+test('an ack for an older leader is dropped when the term changes (I10)', () => {
+  const { raft, drain } = createFixture([1n, 2n, 3n]);
+  raft.step(createMessage(MessageType.App, { index: 3, logTerm: 1, entries: [entry(4, 2)] }));
+  raft.step(createMessage(MessageType.App, { from: 3n, term: 3, index: 3, logTerm: 1, entries: [entry(4, 3)] }));
   const [ready] = drain();
   assert.deepEqual(
     ready!.entries.map(({ term }) => term),
@@ -251,11 +262,11 @@ test('what was accepted of an older leader is not promised once the term has mov
   );
 });
 
-test('a refusal is not merged away by an acceptance, nor a newer acceptance by an older one', () => {
-  const { raft, drain } = rig([1n, 2n, 3n]);
-  raft.step(fill(MessageType.App, { index: 4, logTerm: 9 }));
-  raft.step(fill(MessageType.App, { index: 3, logTerm: 1, entries: [entry(4, 2), entry(5, 2)] }));
-  raft.step(fill(MessageType.App, { index: 3, logTerm: 1, entries: [entry(4, 2)] }));
+test('merging acks never drops a rejection or replaces a higher ack with a lower one', () => {
+  const { raft, drain } = createFixture([1n, 2n, 3n]);
+  raft.step(createMessage(MessageType.App, { index: 4, logTerm: 9 }));
+  raft.step(createMessage(MessageType.App, { index: 3, logTerm: 1, entries: [entry(4, 2), entry(5, 2)] }));
+  raft.step(createMessage(MessageType.App, { index: 3, logTerm: 1, entries: [entry(4, 2)] }));
   const [ready] = drain();
   assert.deepEqual(
     ready!.sendAfterPersist.map(({ reject, index }) => [reject, index]),
@@ -267,27 +278,27 @@ test('a refusal is not merged away by an acceptance, nor a newer acceptance by a
   );
 });
 
-test('the number of unconfirmed reads is limited', () => {
-  const { raft } = leader([1n, 2n, 3n]);
+test('readIndex drops requests beyond the limit of unconfirmed reads', () => {
+  const { raft } = createLeader([1n, 2n, 3n]);
   for (let i = 1; i <= READS_WAITING_MAX; i++) assert.equal(raft.readIndex(i), 'accepted');
   assert.equal(raft.readIndex(READS_WAITING_MAX + 1), 'dropped');
-  assert.throws(() => raft.readIndex(0), BROKEN_LAW);
+  assert.throws(() => raft.readIndex(0), ASSERTION_ERROR);
 });
 
-test('a member that has nothing to do has no Ready', () => {
-  const { raft, drain } = leader([1n]);
+test('hasReady is false on an idle member', () => {
+  const { raft, drain } = createLeader([1n]);
   drain();
   assert.equal(raft.hasReady(), false);
   raft.campaign();
   assert.equal(raft.hasReady(), false, 'a leader does not campaign');
   raft.tick();
-  assert.equal(raft.hasReady(), false, 'nobody to send heartbeats to');
+  assert.equal(raft.hasReady(), false, 'no peers to send heartbeats to');
 });
 
-test('who campaigns looks for unapplied conf changes (I13), but at no entry twice', context => {
+test('campaigning scans for unapplied conf changes (I13) and reads each entry only once', context => {
   const data = new Uint8Array(10);
   const extra = [4, 5, 6].map(index => ({ type: EntryType.Normal, term: 1, index, data }));
-  const { raft, log } = rig([1n, 2n, 3n], {}, extra);
+  const { raft, log } = createFixture([1n, 2n, 3n], {}, extra);
   raft.step({ ...draftMessage(MessageType.Heartbeat, 2n, 1n, 1), commit: 6 });
   const reading = context.mock.method(log, 'entries').mock;
   for (let election = 1; election <= 5; election++) raft.campaign();
@@ -298,10 +309,10 @@ test('who campaigns looks for unapplied conf changes (I13), but at no entry twic
   );
 });
 
-test('election timeouts are drawn from [electionTicks, 2 * electionTicks - 1], all of them', () => {
+test('election timeouts cover exactly [electionTicks, 2 * electionTicks - 1]', () => {
   const seen = new Set<number>();
   for (let seed = 0; seed < 300; seed++) {
-    const { raft } = rig([1n, 2n, 3n], { prng: new Prng(seed) });
+    const { raft } = createFixture([1n, 2n, 3n], { prng: new Prng(seed) });
     let ticks = 0;
     for (; raft.status.role === 0; ticks++) raft.tick();
     seen.add(ticks);

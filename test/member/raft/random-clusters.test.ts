@@ -6,14 +6,14 @@ import { Simulation } from './support/simulation.js';
 
 const clusters = seeds(50, 600);
 
-test(`${clusters.length} random clusters keep the laws and recover`, () => {
-  const total = { applied: 0, readsAnswered: 0, snapshotsInstalled: 0, confChanges: 0 };
+test(`${clusters.length} random clusters keep the Raft invariants under faults and recover`, () => {
+  const total = { applied: 0, readsConfirmed: 0, snapshotsInstalled: 0, confChanges: 0 };
   let recordsLost = 0;
   for (const seed of clusters) {
     try {
       const result = new Simulation(seed).run();
       total.applied += result.applied;
-      total.readsAnswered += result.readsAnswered;
+      total.readsConfirmed += result.readsConfirmed;
       total.snapshotsInstalled += result.snapshotsInstalled;
       recordsLost += result.recordsLost;
       total.confChanges += result.confChanges;
@@ -22,12 +22,12 @@ test(`${clusters.length} random clusters keep the laws and recover`, () => {
     }
   }
   if (clusters.length === 1) return;
-  // A simulation in which nothing happens finds nothing.
+  // Guard against a simulation that exercises too little to find bugs.
   for (const [what, count] of Object.entries(total)) assert.ok(count > clusters.length, `${what}: only ${count}`);
   assert.ok(recordsLost > clusters.length / 4, `records lost: only ${recordsLost}`);
 });
 
-test('the same seed is the same run (I24)', () => {
+test('the same seed reproduces the same Raft simulation run (I24)', () => {
   for (const seed of [7, 8, 9]) {
     assert.deepEqual(new Simulation(seed).run(), new Simulation(seed).run());
   }

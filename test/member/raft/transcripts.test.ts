@@ -1,7 +1,7 @@
 /**
- * The stories in transcripts/ are the specification of the core: each prints all of what happens, and must not change.
+ * The scenarios in transcripts/ specify the Raft core. Each records its complete output, which must not change.
  */
-import { Stage } from './support/stage.js';
+import { TestCluster } from './support/test-cluster.js';
 import { testTranscripts } from './support/transcript.js';
 
-testTranscripts('test/member/raft/transcripts', () => Stage.interpreter());
+testTranscripts('test/member/raft/transcripts', () => TestCluster.interpreter());

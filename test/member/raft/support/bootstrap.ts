@@ -1,4 +1,4 @@
-/** Members as a new cluster makes them: the first N conf changes in every log, committed, at term 1. */
+/** Creates the members of a new cluster: every log starts with N committed conf changes at term 1. */
 
 import { EMPTY_CONF_STATE } from '../../../../src/member/raft/conf-change.js';
 import { encodeConfChange } from '../../../../src/member/raft/conf-change-codec.js';
@@ -12,12 +12,12 @@ import {
 } from '../../../../src/member/raft/types.js';
 import { digest, type MachineState, type MemberEvents, type MemberSettings, TestMember } from './test-member.js';
 
-export interface MemberPlan {
+export interface MemberConfig {
   readonly settings: MemberSettings;
   readonly events: MemberEvents;
 }
 
-/** The entries of a new cluster's log. */
+/** Returns the entries of a new cluster's log. */
 export function bootstrapEntries(voters: readonly MemberId[]): Entry[] {
   return voters.map((nodeId, i) => ({
     type: EntryType.ConfChange,
@@ -27,8 +27,8 @@ export function bootstrapEntries(voters: readonly MemberId[]): Entry[] {
   }));
 }
 
-/** A member of a new cluster that has applied nothing. */
-export function bootstrap(id: MemberId, voters: readonly MemberId[], plan: MemberPlan): TestMember {
+/** Creates a member of a new cluster that has applied nothing. */
+export function bootstrap(id: MemberId, voters: readonly MemberId[], plan: MemberConfig): TestMember {
   const confState: ConfState = { ...EMPTY_CONF_STATE, voters };
   const state: MachineState = { index: 0, digest: 0, confState };
   return new TestMember(id, plan.settings, plan.events, state, log => {
@@ -37,12 +37,12 @@ export function bootstrap(id: MemberId, voters: readonly MemberId[], plan: Membe
   });
 }
 
-/** The same member after it has applied its bootstrap entries; `learners` as if they had been added in no time. */
+/** Creates a member that has applied its bootstrap entries. `learners` are in the configuration without log entries. */
 export function bootstrapApplied(
   id: MemberId,
   voters: readonly MemberId[],
   learners: readonly MemberId[],
-  plan: MemberPlan,
+  plan: MemberConfig,
 ): TestMember {
   const confState: ConfState = { ...EMPTY_CONF_STATE, voters, learners };
   const entries = bootstrapEntries(voters);
@@ -52,7 +52,7 @@ export function bootstrapApplied(
   });
 }
 
-/** A member that joins an existing cluster: it has nothing and listens. */
-export function joining(id: MemberId, plan: MemberPlan): TestMember {
+/** Creates an empty member that joins an existing cluster. */
+export function joining(id: MemberId, plan: MemberConfig): TestMember {
   return new TestMember(id, plan.settings, plan.events, { index: 0, digest: 0, confState: EMPTY_CONF_STATE }, () => {});
 }

@@ -1,6 +1,6 @@
 /**
- * What must hold across all members at all times, whatever is lost, late or crashed. It sees everything, and knows one
- * truth: the canonical history, made of what any member applied first.
+ * Checks the invariants that must hold across all members at all times, despite lost or delayed messages and crashes.
+ * It observes every member and compares it with the canonical history: the first entry applied at each index.
  */
 import assert from 'node:assert/strict';
 import { quorumVote } from '../../../../src/member/raft/quorum.js';
@@ -19,9 +19,9 @@ export class Checker {
   readonly #votes = new Map<string, MemberId>();
   readonly #reads = new Map<number, number>();
   readonly #members: ReadonlyMap<MemberId, TestMember>;
-  /** The highest commit index that any member ever knew. */
+  /** The highest commit index that any member has ever had. */
   committed = 0;
-  readsAnswered = 0;
+  readsConfirmed = 0;
 
   constructor(members: ReadonlyMap<MemberId, TestMember>, bootstrapped: MachineState) {
     this.#members = members;
@@ -33,7 +33,7 @@ export class Checker {
     return this.#history.length;
   }
 
-  /** After anything a member did. */
+  /** Checks the invariants after any action of a member. */
   afterStep(member: TestMember): void {
     const { raft } = member;
     if (raft.committedIndex > this.committed) {
@@ -53,18 +53,18 @@ export class Checker {
   entryApplied(member: TestMember, entry: Entry, state: MachineState): void {
     const known = this.#history[entry.index - 1];
     if (known === undefined) {
-      assert.equal(entry.index, this.#history.length + 1, 'applied without a gap');
+      assert.equal(entry.index, this.#history.length + 1, 'entries must be applied without gaps');
       this.#history.push({ digest: state.digest, committedInTermMax: member.raft.term });
     } else if (known.digest !== 0) {
-      assert.equal(state.digest, known.digest, `I5: ${member.id} applied something else at ${entry.index}`);
+      assert.equal(state.digest, known.digest, `I5: ${member.id} applied a different entry at ${entry.index}`);
     }
   }
 
   installed(member: TestMember, state: MachineState): void {
-    assert.ok(state.index <= this.#history.length, 'a snapshot of what nobody applied');
+    assert.ok(state.index <= this.#history.length, 'snapshot must not be ahead of the applied history');
     const known = this.#history[state.index - 1];
     if (known !== undefined && known.digest !== 0) {
-      assert.equal(state.digest, known.digest, `I5: ${member.id} installed another state at ${state.index}`);
+      assert.equal(state.digest, known.digest, `I5: ${member.id} installed a different state at ${state.index}`);
     }
   }
 
@@ -73,15 +73,15 @@ export class Checker {
     if (message.type === MessageType.Vote) this.#voted(message.from, message.term, message.from);
   }
 
-  readAsked(context: number): void {
+  readRequested(context: number): void {
     this.#reads.set(context, this.committed);
   }
 
   readConfirmed(index: number, context: number): void {
     const atLeast = this.#reads.get(context);
-    assert.ok(atLeast !== undefined, 'an answer to a question nobody asked');
-    assert.ok(index >= atLeast, `I16: read ${context} sees ${index}, but ${atLeast} was committed when it was asked`);
-    this.readsAnswered++;
+    assert.ok(atLeast !== undefined, 'read confirmation without a request');
+    assert.ok(index >= atLeast, `I16: read ${context} sees ${index}, but ${atLeast} was committed before the request`);
+    this.readsConfirmed++;
   }
 
   /** I3: where two logs agree on (index, term), they agree on everything up to there. */
@@ -105,7 +105,7 @@ export class Checker {
     const { voters, votersOutgoing } = raft.confState;
     const outcome = quorumVote(voters, votersOutgoing, id => {
       const theirs = this.#members.get(id)?.log;
-      // An acknowledgement may arrive after its sender has lost the entry.
+      // An acknowledgment may arrive after its sender has lost the entry.
       if (theirs !== undefined && theirs.uncertainTerm >= raft.term) return true;
       return theirs !== undefined && (theirs.firstIndex() > commit || theirs.term(commit) === term);
     });
@@ -134,6 +134,6 @@ function checkPair(a: TestMember, b: TestMember): void {
     agree ||= mine!.term === theirs!.term;
     if (!agree) continue;
     assert.equal(mine!.term, theirs!.term, `I3: ${a.id} and ${b.id} disagree at ${index}`);
-    assert.deepEqual(mine!.data, theirs!.data, `I3: ${a.id} and ${b.id} have other data at ${index}`);
+    assert.deepEqual(mine!.data, theirs!.data, `I3: ${a.id} and ${b.id} have different data at ${index}`);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The core's values as short lines of text: for transcripts, which compare them.
+ * Formats the core's values as short lines of text for transcripts.
  *
  *     1->2 App term=2 prev=4/1 commit=4 entries=[5/2 'x']          index/term everywhere
  */
@@ -43,8 +43,8 @@ export function describeMessage(message: Message): string {
 }
 
 export function describeEntry(entry: Entry): string {
-  const place = entry.index === 0 ? '' : `${entry.index}/${entry.term} `;
-  return place + describeData(entry);
+  const position = entry.index === 0 ? '' : `${entry.index}/${entry.term} `;
+  return position + describeData(entry);
 }
 
 export function describeSnapshot(snapshot: SnapshotMetadata): string {
@@ -72,7 +72,7 @@ export function describeConfChange(change: ConfChange): string {
   return transition + changes.join(', ');
 }
 
-/** A Ready as lines, in the order in which the member works through it. */
+/** Formats a Ready as lines, in the order in which the member processes it. */
 export function describeReady(ready: Ready): string[] {
   const lines: string[] = [];
   if (ready.softState !== undefined) {
@@ -96,7 +96,7 @@ export function describeReady(ready: Ready): string[] {
   return lines;
 }
 
-/** One line for the member, and on a leader one for every other member. */
+/** Formats one line for the member and, on a leader, one for every other member. */
 export function describeStatus(status: RaftStatus): string[] {
   const head =
     `${describeMember(status.id)} ${describeRole(status.role)} term=${status.term} ` +
@@ -128,7 +128,7 @@ function messageDetails(message: Message): string[] {
       return [`last=${index}/${logTerm}`, ...(message.campaignTransfer ? ['transfer'] : [])];
     case MessageType.VoteResp:
     case MessageType.PreVoteResp:
-      return [message.reject ? 'refused' : 'granted', ...(message.uncertain ? ['uncertain'] : [])];
+      return [message.reject ? 'rejected' : 'granted', ...(message.uncertain ? ['uncertain'] : [])];
     case MessageType.Heartbeat:
       return [`commit=${message.commit}`, ...context(message)];
     case MessageType.HeartbeatResp:
@@ -151,7 +151,7 @@ function describeData(entry: Entry): string {
   return `(${decoded === undefined ? 'malformed conf change' : describeConfChange(decoded.change)})`;
 }
 
-/** Short printable data as it is, everything else by its size. */
+/** Formats short printable data as text, and other data as its size. */
 function text(data: Uint8Array): string {
   const printable = data.length <= TEXT_BYTES_MAX && data.every(byte => byte >= 0x20 && byte < 0x7f);
   return printable ? `'${String.fromCharCode(...data)}'` : `${data.length} bytes`;

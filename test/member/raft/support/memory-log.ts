@@ -1,6 +1,6 @@
 /**
- * A log storage in memory that says what a crash would leave: appends are durable when asked to be, and a hard state
- * written without a sync may or may not survive.
+ * An in-memory log storage that models crashes: synced appends are durable, and a hard state written without a sync may
+ * be lost.
  */
 import { assert } from '../../../../src/base/assert.js';
 import { EMPTY_CONF_STATE } from '../../../../src/member/raft/conf-change.js';
@@ -16,7 +16,7 @@ import {
 } from '../../../../src/member/raft/types.js';
 
 export class MemoryLog implements LogStorage {
-  /** Its disk has no room for data. */
+  /** Simulates a full disk, which accepts only entries without data. */
   isFull = false;
   /** The stored value of `Raft.uncertainTerm`. */
   uncertainTerm = 0;
@@ -28,7 +28,7 @@ export class MemoryLog implements LogStorage {
   #syncedHardState: HardState = this.#hardState;
   #confState: ConfState = EMPTY_CONF_STATE;
 
-  /** A new member of a new cluster: `entries` in the log, committed, and the configuration they make. */
+  /** Initializes the log of a new cluster's member with committed `entries` and the resulting configuration. */
   bootstrap(entries: readonly Entry[], hardState: HardState, confState: ConfState): void {
     this.#entries = [...entries];
     this.#hardState = hardState;
@@ -54,7 +54,10 @@ export class MemoryLog implements LogStorage {
   }
 
   entries(lo: number, hi: number, bytesMax: number, atLeast: 0 | 1 = 1): readonly Entry[] {
-    assert(this.firstIndex() <= lo && lo < hi && hi <= this.lastIndex() + 1, 'a range inside the log', { lo, hi });
+    assert(this.firstIndex() <= lo && lo < hi && hi <= this.lastIndex() + 1, 'range must be within the log', {
+      lo,
+      hi,
+    });
     const range = this.#entries.slice(lo - this.firstIndex(), hi - this.firstIndex());
     let bytes = 0;
     for (let i = 0; i < range.length; i++) {
@@ -68,7 +71,7 @@ export class MemoryLog implements LogStorage {
     return this.#snapshot;
   }
 
-  takes(_pending: readonly Proposal[], entries: readonly Proposal[]): number {
+  countAppendable(_pending: readonly Proposal[], entries: readonly Proposal[]): number {
     if (!this.isFull) return entries.length;
     const end = entries.findIndex(({ data }) => data.length > 0);
     return end === -1 ? entries.length : end;
@@ -78,9 +81,9 @@ export class MemoryLog implements LogStorage {
     if (mustSync) this.#beforeLastRecord = { entries: [...this.#entries], commit: this.#syncedHardState.commit };
     const first = entries[0];
     if (first !== undefined) {
-      const kept = first.index - this.firstIndex();
-      assert(kept >= 0 && kept <= this.#entries.length, 'an append joins the log', { first: first.index });
-      this.#entries.length = kept;
+      const retained = first.index - this.firstIndex();
+      assert(retained >= 0 && retained <= this.#entries.length, 'append must not leave a gap', { first: first.index });
+      this.#entries.length = retained;
       this.#entries.push(...entries);
     }
     if (hardState !== undefined) this.#hardState = hardState;
@@ -95,7 +98,7 @@ export class MemoryLog implements LogStorage {
   /** Drops entries up to `index`, which the state covers; `confState` is the configuration there. */
   compact(index: number, confState: ConfState): void {
     const term = this.term(index);
-    assert(term !== undefined && index >= this.#snapshot.index, 'compacts what it has', { index });
+    assert(term !== undefined && index >= this.#snapshot.index, 'compaction index must be in the log', { index });
     this.#beforeLastRecord = undefined;
     this.#entries = this.#entries.slice(index - this.#snapshot.index);
     this.#snapshot = { index, term, confState };
@@ -108,7 +111,7 @@ export class MemoryLog implements LogStorage {
     this.#confState = snapshot.confState;
   }
 
-  /** A crash: whatever was written without a sync is lost. */
+  /** Simulates a crash, which loses everything that was written without a sync. */
   loseUnsynced(): void {
     this.#hardState = this.#syncedHardState;
   }

@@ -1,9 +1,11 @@
 /**
- * A whole cluster of cores in one thread, with a network that loses, delays, duplicates and cuts, and members that
- * crash in the middle of their loop. Everything is drawn from one seed, in separate streams.
+ * Simulates a cluster of Raft cores in one thread, with a network that drops, delays and duplicates messages and
+ * partitions, and members that crash in the middle of their loop. All randomness comes from one seed, in separate
+ * streams.
  *
- *     safety:    faults, with full disks and unreadable last records; the Checker watches every step
- *     liveness:  faults end, everybody is back; a leader must come, a write must commit, all must converge (I23)
+ *     safety:    inject faults, including full disks and unreadable last records; the Checker verifies every step
+ *     liveness:  stop the faults and restart all members; a leader must be elected, a write must commit, and all
+ *                members must converge (I23)
  */
 import assert from 'node:assert/strict';
 import { Prng } from '../../../../src/base/prng.js';
@@ -19,18 +21,18 @@ import {
   type Proposal,
   Role,
 } from '../../../../src/member/raft/types.js';
-import { bootstrapApplied, joining, type MemberPlan } from './bootstrap.js';
+import { bootstrapApplied, joining, type MemberConfig } from './bootstrap.js';
 import { Checker } from './checker.js';
 import { CrashPoint, type Envelope, type MemberSettings, type TestMember } from './test-member.js';
 
 const SAFETY_STEPS = 500;
 const MEMBERS_MAX = 6n;
-const CALM_ROUNDS_MAX = 20;
+const FAULT_FREE_ROUNDS_MAX = 20;
 
 export interface SimulationResult {
   readonly trace: number;
   readonly applied: number;
-  readonly readsAnswered: number;
+  readonly readsConfirmed: number;
   readonly elections: number;
   readonly snapshotsInstalled: number;
   readonly confChanges: number;
@@ -52,7 +54,7 @@ export class Simulation {
   readonly #membershipChanges: boolean;
   readonly #lossPercent: number;
   readonly #crashPercent: number;
-  /** Messages on their way, by the time of their arrival. */
+  /** In-flight messages, by arrival time. */
   readonly #inFlight = new Map<number, Envelope[]>();
   #faulty = true;
   #now = 0;
@@ -62,7 +64,7 @@ export class Simulation {
   #snapshotsInstalled = 0;
   #confChanges = 0;
   #recordsLost = 0;
-  /** The member that has lost a record last. */
+  /** The member that most recently lost a record. */
   #damaged: TestMember | undefined;
   #termMax = 1;
 
@@ -74,12 +76,12 @@ export class Simulation {
     const knobs = new Prng(seed * 4 + 3);
     this.#disks = new Prng(-1 - seed);
     this.#membershipChanges = knobs.nextBelow(3) > 0;
-    const careful = this.#membershipChanges;
+    const needsStableLeader = this.#membershipChanges;
     this.#settings = {
       electionTicks: 4 + knobs.nextBelow(8),
       heartbeatTicks: 1,
-      preVote: careful || knobs.nextBelow(2) === 0,
-      checkQuorum: careful || knobs.nextBelow(2) === 0,
+      preVote: needsStableLeader || knobs.nextBelow(2) === 0,
+      checkQuorum: needsStableLeader || knobs.nextBelow(2) === 0,
       messageBytesMax: knobs.nextBelow(2) === 0 ? 1 + knobs.nextBelow(1_300) : 65_536,
       committedBytesMax: knobs.nextBelow(2) === 0 ? 1 + knobs.nextBelow(1_300) : 65_536,
       inflightMessagesMax: 1 + knobs.nextBelow(8),
@@ -106,7 +108,7 @@ export class Simulation {
     return {
       trace: this.#trace,
       applied: this.#checker.applied,
-      readsAnswered: this.#checker.readsAnswered,
+      readsConfirmed: this.#checker.readsConfirmed,
       elections: this.#termMax,
       snapshotsInstalled: this.#snapshotsInstalled,
       confChanges: this.#confChanges,
@@ -114,7 +116,7 @@ export class Simulation {
     };
   }
 
-  #plan(id: MemberId): MemberPlan {
+  #plan(id: MemberId): MemberConfig {
     return {
       settings: { ...this.#settings, prng: new Prng(this.#seed * 64 + Number(id)) },
       events: {
@@ -135,22 +137,22 @@ export class Simulation {
   #send(envelope: Envelope): void {
     const { message } = envelope;
     this.#checker.sent(message);
-    this.#noteTrace(message);
+    this.#recordTrace(message);
     if (message.type === MessageType.Snap) this.#reportSnapshotLater(envelope);
-    else if (!this.#isLost()) this.#launch(envelope);
-    // A late duplicate, perhaps from long ago.
-    if (this.#faulty && this.#network.nextBelow(20) === 0) this.#launch(envelope, this.#network.nextBelow(60));
+    else if (!this.#isLost()) this.#enqueue(envelope);
+    // A delayed duplicate, possibly very old.
+    if (this.#faulty && this.#network.nextBelow(20) === 0) this.#enqueue(envelope, this.#network.nextBelow(60));
   }
 
   #reportSnapshotLater(envelope: Envelope): void {
     const { from, to } = envelope.message;
     const ok = !this.#isLost();
-    if (ok) this.#launch(envelope);
+    if (ok) this.#enqueue(envelope);
     if (!this.#faulty || this.#network.nextBelow(4) > 0) this.#members.get(from)!.raft.reportSnapshot(to, ok);
     else this.#members.get(from)!.raft.reportSnapshot(to, false);
   }
 
-  #launch(envelope: Envelope, delay = this.#faulty ? this.#network.nextBelow(4) : 0): void {
+  #enqueue(envelope: Envelope, delay = this.#faulty ? this.#network.nextBelow(4) : 0): void {
     const at = this.#now + 1 + delay;
     const sameTime = this.#inFlight.get(at);
     if (sameTime === undefined) this.#inFlight.set(at, [envelope]);
@@ -171,7 +173,7 @@ export class Simulation {
       if (member === undefined || this.#down.has(to) || this.#cuts.has(`${from}-${to}`)) continue;
       member.receive(envelope);
       this.#checker.afterStep(member);
-      // Sometimes a member's loop runs between two messages, sometimes it takes them as one batch.
+      // Randomly run the member's loop between two messages, or let them form one batch.
       if (this.#network.nextBelow(2) === 0) this.#runLoop(member);
     }
   }
@@ -182,7 +184,7 @@ export class Simulation {
     this.#now++;
     this.#deliver();
     // Without faults messages are much faster than ticks.
-    for (let i = 0; !this.#faulty && this.#inFlight.size > 0 && i < CALM_ROUNDS_MAX; i++) {
+    for (let i = 0; !this.#faulty && this.#inFlight.size > 0 && i < FAULT_FREE_ROUNDS_MAX; i++) {
       for (const member of this.#members.values()) this.#runLoop(member);
       this.#now++;
       this.#deliver();
@@ -202,14 +204,14 @@ export class Simulation {
 
   #runLoop(member: TestMember): void {
     while (!this.#down.has(member.id) && member.raft.hasReady()) {
-      const survived = member.processReady(this.#drawCrash());
+      const survived = member.processReady(this.#randomCrashPoint());
       if (!survived) this.#down.set(member.id, this.#now + this.#faults.nextBelow(40));
       else this.#checker.afterStep(member);
       this.#termMax = Math.max(this.#termMax, member.raft.term);
     }
   }
 
-  #drawCrash(): CrashPoint | undefined {
+  #randomCrashPoint(): CrashPoint | undefined {
     if (!this.#faulty || this.#faults.nextBelow(300) >= this.#crashPercent) return undefined;
     const points = Object.values(CrashPoint);
     return points[this.#faults.nextBelow(points.length)];
@@ -236,27 +238,27 @@ export class Simulation {
 
   #injectFaults(): void {
     const ids = [...this.#members.keys()];
-    const dice = this.#faults.nextBelow(100);
+    const roll = this.#faults.nextBelow(100);
     const victim = ids[this.#faults.nextBelow(ids.length)]!;
-    if (dice === 0) for (const other of ids) this.#cut(victim, other);
-    else if (dice === 1) this.#cutInHalves(ids);
-    else if (dice === 2) this.#cuts.add(`${victim}-${ids[this.#faults.nextBelow(ids.length)]}`);
-    else if (dice < 8) this.#cuts.clear();
-    else if (dice === 8) this.#paused.set(victim, this.#now + this.#faults.nextBelow(30));
-    else if (dice === 9 && this.#crashPercent > 0) this.#down.set(victim, this.#now + this.#faults.nextBelow(40));
+    if (roll === 0) for (const other of ids) this.#cut(victim, other);
+    else if (roll === 1) this.#partitionRandomly(ids);
+    else if (roll === 2) this.#cuts.add(`${victim}-${ids[this.#faults.nextBelow(ids.length)]}`);
+    else if (roll < 8) this.#cuts.clear();
+    else if (roll === 8) this.#paused.set(victim, this.#now + this.#faults.nextBelow(30));
+    else if (roll === 9 && this.#crashPercent > 0) this.#down.set(victim, this.#now + this.#faults.nextBelow(40));
     this.#fillDisks();
   }
 
-  /** Now and then one member's disk, or everybody's: they share one, most of the time. */
+  /** Occasionally fills the disk of one member, or of all members, because they usually share a disk. */
   #fillDisks(): void {
-    const dice = this.#disks.nextBelow(100);
+    const roll = this.#disks.nextBelow(100);
     const members = [...this.#members.values()];
-    if (dice === 0) members[this.#disks.nextBelow(members.length)]!.log.isFull = true;
-    else if (dice === 1) for (const { log } of members) log.isFull = true;
-    else if (dice < 8) for (const { log } of members) log.isFull = false;
+    if (roll === 0) members[this.#disks.nextBelow(members.length)]!.log.isFull = true;
+    else if (roll === 1) for (const { log } of members) log.isFull = true;
+    else if (roll < 8) for (const { log } of members) log.isFull = false;
   }
 
-  #cutInHalves(ids: readonly MemberId[]): void {
+  #partitionRandomly(ids: readonly MemberId[]): void {
     const left = ids.filter(() => this.#faults.nextBelow(2) === 0);
     for (const a of left) for (const b of ids) if (!left.includes(b)) this.#cut(a, b);
   }
@@ -269,16 +271,16 @@ export class Simulation {
     const ids = [...this.#members.keys()];
     const member = this.#members.get(ids[this.#workload.nextBelow(ids.length)]!)!;
     if (this.#down.has(member.id)) return;
-    const dice = this.#workload.nextBelow(100);
-    if (dice < 40) this.#propose(member);
-    else if (dice < 60) this.#read(member);
-    else if (dice < 64) member.saveState();
-    else if (dice < 68) this.#compact(member);
-    else if (dice < 72) this.#changeMembers(member);
-    else if (dice < 74) member.raft.transferLeadership(ids[this.#workload.nextBelow(ids.length)]!);
-    else if (dice < 75) member.raft.reportUnreachable(ids[this.#workload.nextBelow(ids.length)]!);
-    // Even when it is not true.
-    else if (dice < 76) member.raft.forgetLeader(member.raft.leader);
+    const roll = this.#workload.nextBelow(100);
+    if (roll < 40) this.#propose(member);
+    else if (roll < 60) this.#read(member);
+    else if (roll < 64) member.saveState();
+    else if (roll < 68) this.#compact(member);
+    else if (roll < 72) this.#changeMembers(member);
+    else if (roll < 74) member.raft.transferLeadership(ids[this.#workload.nextBelow(ids.length)]!);
+    else if (roll < 75) member.raft.reportUnreachable(ids[this.#workload.nextBelow(ids.length)]!);
+    // The leader may in fact be alive.
+    else if (roll < 76) member.raft.forgetLeader(member.raft.leader);
   }
 
   #propose(member: TestMember): void {
@@ -293,7 +295,7 @@ export class Simulation {
 
   #read(member: TestMember): void {
     const context = this.#nextContext++;
-    this.#checker.readAsked(context);
+    this.#checker.readRequested(context);
     member.raft.readIndex(context);
   }
 
@@ -303,12 +305,12 @@ export class Simulation {
     if (index >= member.log.firstIndex()) member.compact(index);
   }
 
-  /** Proposed on leaders only. A member that may be added exists from then on. */
+  /** Proposes a conf change if `member` is the leader, and creates any member that it might add. */
   #changeMembers(member: TestMember): void {
     if (!this.#membershipChanges || !member.raft.isLeader) return;
     const count = 1 + this.#workload.nextBelow(2);
     const changes: ConfChangeSingle[] = [];
-    for (let i = 0; i < count; i++) changes.push(this.#drawChange(member));
+    for (let i = 0; i < count; i++) changes.push(this.#randomChange(member));
     for (const { nodeId } of changes) {
       if (!this.#members.has(nodeId)) this.#members.set(nodeId, joining(nodeId, this.#plan(nodeId)));
     }
@@ -318,7 +320,7 @@ export class Simulation {
     else member.raft.propose([confChangeProposal(changes, explicit)]);
   }
 
-  #drawChange(member: TestMember): ConfChangeSingle {
+  #randomChange(member: TestMember): ConfChangeSingle {
     const nodeId = 1n + BigInt(this.#workload.nextBelow(Number(MEMBERS_MAX)));
     const few = member.raft.confState.voters.length <= 2;
     const types = few
@@ -338,18 +340,18 @@ export class Simulation {
 
   #converge(): void {
     const electionTicks = this.#settings.electionTicks;
-    // The cluster settles; then one more write and one more read must go through.
+    // Let the cluster stabilize; then one more write and one more read must succeed.
     for (let i = 0; i < 20 * electionTicks; i++) this.#advanceTime();
-    const answered = this.#checker.readsAnswered;
+    const confirmed = this.#checker.readsConfirmed;
     const target = this.#checker.applied + 1;
     for (let i = 0; i < 40 * electionTicks; i++) {
       this.#advanceTime();
       const leader = this.#leader();
       if (leader === undefined) continue;
       if (this.#checker.applied < target) leader.raft.propose([{ type: EntryType.Normal, data: Buffer.from('last') }]);
-      if (this.#checker.readsAnswered === answered) this.#read(leader);
+      if (this.#checker.readsConfirmed === confirmed) this.#read(leader);
       this.#runLoop(leader);
-      if (this.#checker.applied >= target && this.#checker.readsAnswered > answered && this.#agree(leader)) return;
+      if (this.#checker.applied >= target && this.#checker.readsConfirmed > confirmed && this.#agree(leader)) return;
     }
     const lines = [...this.#members.values()].map(({ raft }) => JSON.stringify(raft.status, bigintText));
     assert.fail(`I23: the cluster does not converge\n${lines.join('\n')}`);
@@ -374,7 +376,7 @@ export class Simulation {
     return status.lastIndex === leader.state.index && status.uncommittedBytes === 0;
   }
 
-  #noteTrace(message: Message): void {
+  #recordTrace(message: Message): void {
     const { type, to, from, term, index, logTerm, commit, context } = message;
     for (const number of [type, Number(to), Number(from), term, index, logTerm, commit, context]) {
       this.#trace = Math.imul(this.#trace ^ number, 0x01000193);

@@ -1,8 +1,8 @@
 /**
- * One member around the real Raft core: a log in memory, a state machine that hashes what it applies, and the loop of
- * types.ts, which can be made to crash at every step of it.
+ * A test member around the real Raft core: an in-memory log, a state machine that hashes what it applies, and the loop
+ * from types.ts, which can be made to crash at every step.
  *
- * The state is written behind the log, as the real one is: a restart begins at the last saved state and replays.
+ * As in the real member, the saved state lags behind the log: a restart begins at the last saved state and replays.
  */
 import { assert } from '../../../../src/base/assert.js';
 import { decodeConfChange } from '../../../../src/member/raft/conf-change-codec.js';
@@ -22,20 +22,20 @@ import {
 } from '../../../../src/member/raft/types.js';
 import { MemoryLog } from './memory-log.js';
 
-/** Everything a state machine is: how far it has applied, a hash of all it applied, and the configuration there. */
+/** The complete state of the state machine: the applied index, a hash of all applied entries, and the configuration. */
 export interface MachineState {
   readonly index: number;
   readonly digest: number;
   readonly confState: ConfState;
 }
 
-/** A message with what travels beside it: a snapshot's state. */
+/** A message and, for a MsgSnap, the state that accompanies it. */
 export interface Envelope {
   readonly message: Message;
   readonly state: MachineState | undefined;
 }
 
-/** Where in the loop a crash strikes: nothing after that point happens. */
+/** The point in the loop at which the member crashes. */
 export const CrashPoint = {
   BeforePersist: 0,
   AfterInstall: 1,
@@ -63,7 +63,7 @@ export class TestMember {
   state: MachineState;
   readonly #settings: MemberSettings;
   readonly #events: MemberEvents;
-  /** What a restart finds. */
+  /** The state that a restart loads. */
   #savedState: MachineState;
   /** The state that belongs to the log's snapshot. */
   #snapshotState: MachineState;
@@ -91,7 +91,7 @@ export class TestMember {
     this.raft.step(envelope.message);
   }
 
-  /** One round of the loop. False: the member crashed at `crashPoint`. */
+  /** Runs one round of the loop. Returns false if the member crashed at `crashPoint`. */
   processReady(crashPoint?: CrashPoint): boolean {
     const ready = this.raft.ready();
     this.#events.ready?.(ready);
@@ -111,17 +111,17 @@ export class TestMember {
     return true;
   }
 
-  /** The state reaches the disk, as it is now. */
+  /** Persists the current state. */
   saveState(): void {
     this.#savedState = this.state;
   }
 
   /** Snapshots the state and drops the log up to `index` or as far as it is applied. */
   compact(index: number): void {
-    assert(index <= this.state.index, 'compacts what is applied', { index, applied: this.state.index });
+    assert(index <= this.state.index, 'only applied entries can be compacted', { index, applied: this.state.index });
     this.saveState();
     this.#snapshotState = this.state;
-    // The snapshot is the state as of now; the log keeps what is behind `index`.
+    // The snapshot is the current state; the log keeps the entries after `index`.
     this.log.compact(index, this.state.confState);
   }
 
@@ -130,7 +130,7 @@ export class TestMember {
     return this.log.loseLastRecord(this.#savedState.index);
   }
 
-  /** Loses what a crash loses and boots from the rest. */
+  /** Discards all volatile state, as a crash does, and restarts. */
   restart(): void {
     this.log.loseUnsynced();
     this.state = this.#savedState;
@@ -156,19 +156,19 @@ export class TestMember {
     }
   }
 
-  /** The state sent may be newer than the snapshot raft asked for: then the message says so. */
+  /** Attaches the state to a MsgSnap. If it is newer than the snapshot that Raft requested, updates the metadata. */
   #withState(message: Message): Envelope {
     const state = this.#snapshotState;
     const { confState, index } = state;
     const term = this.log.term(index);
-    assert(term !== undefined && message.snapshot !== undefined, 'the snapshot joins the log', { index });
-    assert(index >= message.snapshot.index, 'the state is not older than promised', { index });
+    assert(term !== undefined && message.snapshot !== undefined, 'snapshot index must be in the log', { index });
+    assert(index >= message.snapshot.index, 'state must not be older than the snapshot', { index });
     return { message: { ...message, snapshot: { index, term, confState } }, state };
   }
 
   #install(snapshot: SnapshotMetadata): void {
     const state = this.#receivedStates.get(snapshot.index);
-    assert(state !== undefined, 'the state of a snapshot came with it');
+    assert(state !== undefined, 'snapshot must come with its state');
     this.#receivedStates.clear();
     this.log.installSnapshot(snapshot);
     this.state = state;
@@ -178,11 +178,11 @@ export class TestMember {
   }
 
   #apply(entry: Entry): void {
-    assert(entry.index === this.state.index + 1, 'entries are applied in order', { index: entry.index });
+    assert(entry.index === this.state.index + 1, 'entries must be applied in order', { index: entry.index });
     let { confState } = this.state;
     if (entry.type !== EntryType.Normal) {
       const decoded = decodeConfChange(entry);
-      assert(decoded !== undefined, 'a conf change in the log parses');
+      assert(decoded !== undefined, 'conf change in the log must be decodable');
       confState = this.raft.applyConfChange(decoded.change);
       this.log.setConfState(confState);
       this.#events.configured?.(confState, decoded.change);

@@ -1,12 +1,12 @@
 /**
- * Transcripts: a story told by commands and everything they print.
+ * Data-driven tests: a transcript is a scenario of commands together with their expected output.
  *
- *     # Comments and blank lines tell the story.
+ *     # Comments and blank lines describe the scenario.
  *     command argument name=value        one or more lines
  *     ----
  *     all of the output                  up to the next blank line; nothing printed is written as "ok"
  *
- * REWRITE=1 writes what the commands print into the file. The diff is the review: commit it only if it is understood.
+ * REWRITE=1 writes the actual output into the file. Review the diff before committing it.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -20,15 +20,15 @@ export interface Command {
   readonly named: ReadonlyMap<string, string>;
 }
 
-/** Runs commands one by one; answers with the lines each prints. Made new for every transcript. */
+/** Runs one command and returns its output lines. Each transcript gets a new interpreter. */
 export type Interpreter = (command: Command) => readonly string[];
 
-/** One test for every transcript in `directory` (relative to the repository). */
+/** Defines one test for every transcript in `directory` (relative to the repository). */
 export function testTranscripts(directory: string, newInterpreter: () => Interpreter): void {
   const path = join(repositoryRoot(), directory);
   for (const file of readdirSync(path).sort()) {
     if (!file.endsWith('.txt')) continue;
-    test(file, () => {
+    test(`Raft transcript ${file} produces the recorded output`, () => {
       const expected = readFileSync(join(path, file), 'utf8');
       const actual = replay(expected, newInterpreter());
       if (process.env.REWRITE === '1') writeFileSync(join(path, file), actual);
@@ -37,7 +37,7 @@ export function testTranscripts(directory: string, newInterpreter: () => Interpr
   }
 }
 
-/** The transcript as the commands in `text` make it now. */
+/** Runs the commands in `text` and returns the transcript with their actual output. */
 export function replay(text: string, interpret: Interpreter): string {
   const lines = text.split('\n');
   const out: string[] = [];
@@ -67,7 +67,7 @@ function run(line: string, interpret: Interpreter): readonly string[] {
   });
 }
 
-/** Tests run compiled, in some output directory inside the repository: walk up to the package. */
+/** Finds the package root by walking up from the directory of the compiled test. */
 function repositoryRoot(): string {
   let directory = dirname(fileURLToPath(import.meta.url));
   while (!existsSync(join(directory, 'package.json'))) {

@@ -1,17 +1,17 @@
 /**
- * The stage on which transcripts play: members, the messages between them, and the commands that move both.
+ * The interpreter for transcripts: members, the messages between them, and the commands that control both.
  *
  * Messages wait in one queue until `deliver` or `settle`. A member's election timeout is electionTicks + (id - 1), so
- * that stories can name who times out first.
+ * that scenarios can determine which member times out first.
  *
  *     cluster 1 2 3 [learners=4] [fresh] [SETTINGS]      members that share a bootstrapped log
- *     join 4 [SETTINGS]                                  a member with nothing
+ *     join 4 [SETTINGS]                                  an empty member
  *     campaign 1 | tick 1 [COUNT] | propose 1 a b | conf 1 +4 -2 learner:3 [transition=joint|explicit|auto] | leave 1
  *     read 1 7 | transfer 1 2 | forget 2 1 | unreachable 1 2 | report-snapshot 1 2 ok|failed
  *     ready 1                  one round of the member's loop        ready 1 crash=POINT     as far as POINT
- *     deliver [1] [type=App] [from=2] [count=N]      what waits for it, in order; deliver all: for everybody
- *     settle                   rounds and deliveries until nothing moves; quiet before a command hides its output
- *     drop / keep / replay     lose waiting messages, copy them, put the copies back
+ *     deliver [1] [type=App] [from=2] [count=N]      its queued messages, in order; deliver all: to all members
+ *     settle                   rounds and deliveries until idle; quiet before a command hides its output
+ *     drop / keep / replay     drop queued messages, copy them, requeue the copies
  *     cut 1 2 | heal           messages between them are lost from now on
  *     lose-record 1 | unreadable 1     the next restart lacks the last log record; it finds an unreadable one
  *     stop 1 | restart 1 | save 1 | compact 1 INDEX | status [1 2] | log 1 | waiting | inject TYPE from= to= ...
@@ -30,24 +30,24 @@ import {
   type RandomSource,
   type Ready,
 } from '../../../../src/member/raft/types.js';
-import { bootstrap, bootstrapApplied, joining, type MemberPlan } from './bootstrap.js';
+import { bootstrap, bootstrapApplied, joining, type MemberConfig } from './bootstrap.js';
 import { describeConfState, describeEntry, describeMessage, describeReady, describeStatus } from './describe.js';
 import { CrashPoint, type Envelope, type MemberSettings, type TestMember } from './test-member.js';
 import type { Command, Interpreter } from './transcript.js';
 
 const ROUNDS_MAX = 200;
 
-export class Stage {
+export class TestCluster {
   readonly #members = new Map<MemberId, TestMember>();
   readonly #stopped = new Set<MemberId>();
   readonly #cuts = new Set<string>();
   #waiting: Envelope[] = [];
-  #kept: Envelope[] = [];
+  #saved: Envelope[] = [];
   #printed: string[] = [];
 
   static interpreter(): Interpreter {
-    const stage = new Stage();
-    return command => stage.run(command);
+    const cluster = new TestCluster();
+    return command => cluster.run(command);
   }
 
   run(command: Command): readonly string[] {
@@ -78,12 +78,12 @@ export class Stage {
     return chosen.map(id => this.member(id));
   }
 
-  create(id: MemberId, args: Arguments, make: (plan: MemberPlan) => TestMember): void {
+  create(id: MemberId, args: Arguments, make: (plan: MemberConfig) => TestMember): void {
     const events = {
       send: (envelope: Envelope) => this.#post(envelope),
       ready: (ready: Ready) => this.print(...describeReady(ready)),
       configured: (confState: Parameters<typeof describeConfState>[0]) =>
-        this.print(`  in force: ${describeConfState(confState)}`),
+        this.print(`  new config: ${describeConfState(confState)}`),
     };
     this.#members.set(id, make({ settings: settings(id, args), events }));
   }
@@ -118,7 +118,7 @@ export class Stage {
       this.print(indent + describeMessage(envelope.message));
       const member = this.#members.get(envelope.message.to);
       if (member !== undefined && !this.#stopped.has(member.id)) member.receive(envelope);
-      else this.print(`${indent}  lost: nobody is there`);
+      else this.print(`${indent}  lost: member is down`);
     }
     this.#waiting = [...rest, ...this.#waiting];
     return count > 0;
@@ -141,7 +141,7 @@ export class Stage {
     assert.fail('the cluster does not settle');
   }
 
-  /** Takes matching messages out of the queue. */
+  /** Removes and returns the matching messages. */
   take(matches: (envelope: Envelope) => boolean): readonly Envelope[] {
     const taken = this.#waiting.filter(matches);
     this.#waiting = this.#waiting.filter(envelope => !matches(envelope));
@@ -150,13 +150,13 @@ export class Stage {
 
   keep(matches: (envelope: Envelope) => boolean): readonly Envelope[] {
     const copies = this.#waiting.filter(matches);
-    this.#kept.push(...copies);
+    this.#saved.push(...copies);
     return copies;
   }
 
-  replayKept(): readonly Envelope[] {
-    this.#waiting.push(...this.#kept);
-    return this.#kept.splice(0);
+  replaySaved(): readonly Envelope[] {
+    this.#waiting.push(...this.#saved);
+    return this.#saved.splice(0);
   }
 
   put(envelope: Envelope): void {
@@ -173,13 +173,13 @@ export class Stage {
     for (const id of rest) this.#cuts.add(`${first}-${id}`).add(`${id}-${first}`);
   }
 
-  /** A new story begins. */
+  /** Resets everything for a new scenario. */
   clear(): void {
     this.#members.clear();
     this.#stopped.clear();
     this.#cuts.clear();
     this.#waiting = [];
-    this.#kept = [];
+    this.#saved = [];
   }
 
   heal(): void {
@@ -201,7 +201,7 @@ export class Stage {
   }
 }
 
-/** A command's words, read as what the action expects. */
+/** Typed access to a command's arguments. */
 class Arguments {
   readonly positional: readonly string[];
   readonly #named: ReadonlyMap<string, string>;
@@ -233,11 +233,11 @@ class Arguments {
     return this.#named.get(name);
   }
 
-  number(name: string, otherwise: number): number {
-    return Number(this.#named.get(name) ?? otherwise);
+  number(name: string, fallback: number): number {
+    return Number(this.#named.get(name) ?? fallback);
   }
 
-  /** Which waiting messages are meant: to the positional members, and from=, type=. */
+  /** Returns a predicate for queued messages, built from the positional recipients, from= and type=. */
   filter(): (envelope: Envelope) => boolean {
     const to = this.ids;
     const from = this.option('from');
@@ -249,69 +249,70 @@ class Arguments {
   }
 }
 
-type Action = (stage: Stage, args: Arguments) => void;
+type Action = (cluster: TestCluster, args: Arguments) => void;
 
 const ACTIONS: Readonly<Record<string, Action>> = {
-  cluster(stage, args) {
-    stage.clear();
+  cluster(cluster, args) {
+    cluster.clear();
     const voters = args.ids;
     const learners = args.option('learners')?.split(',').map(BigInt) ?? [];
     const fresh = args.has('fresh');
     for (const id of [...voters, ...learners]) {
-      stage.create(id, args, plan =>
+      cluster.create(id, args, plan =>
         fresh ? bootstrap(id, voters, plan) : bootstrapApplied(id, voters, learners, plan),
       );
     }
   },
-  join: (stage, args) => stage.create(args.id(), args, plan => joining(args.id(), plan)),
-  campaign: (stage, args) => stage.member(args.id()).raft.campaign(),
-  tick(stage, args) {
+  join: (cluster, args) => cluster.create(args.id(), args, plan => joining(args.id(), plan)),
+  campaign: (cluster, args) => cluster.member(args.id()).raft.campaign(),
+  tick(cluster, args) {
     const count = Number(args.positional[1] ?? 1);
-    for (let i = 0; i < count; i++) stage.member(args.id()).raft.tick();
+    for (let i = 0; i < count; i++) cluster.member(args.id()).raft.tick();
   },
-  propose(stage, args) {
+  propose(cluster, args) {
     const size = args.option('bytes');
-    const datas = size === undefined ? args.positional.slice(1) : ['#'.repeat(Number(size))];
-    const proposals = datas.map(data => ({ type: EntryType.Normal, data: Buffer.from(data) }));
-    stage.print(stage.member(args.id()).raft.propose(proposals));
+    const values = size === undefined ? args.positional.slice(1) : ['#'.repeat(Number(size))];
+    const proposals = values.map(data => ({ type: EntryType.Normal, data: Buffer.from(data) }));
+    cluster.print(cluster.member(args.id()).raft.propose(proposals));
   },
-  conf: (stage, args) => stage.print(stage.member(args.id()).raft.propose([confChange(args)])),
-  leave: (stage, args) =>
-    stage.print(stage.member(args.id()).raft.propose([{ type: EntryType.ConfChangeV2, data: new Uint8Array(0) }])),
-  read: (stage, args) => stage.print(stage.member(args.id()).raft.readIndex(Number(args.word(1)))),
-  transfer: (stage, args) => stage.print(stage.member(args.id()).raft.transferLeadership(args.id(1))),
-  forget: (stage, args) => stage.member(args.id()).raft.forgetLeader(args.id(1)),
-  unreachable: (stage, args) => stage.member(args.id()).raft.reportUnreachable(args.id(1)),
-  'report-snapshot': (stage, args) => stage.member(args.id()).raft.reportSnapshot(args.id(1), args.word(2) === 'ok'),
-  ready(stage, args) {
+  conf: (cluster, args) => cluster.print(cluster.member(args.id()).raft.propose([confChange(args)])),
+  leave: (cluster, args) =>
+    cluster.print(cluster.member(args.id()).raft.propose([{ type: EntryType.ConfChangeV2, data: new Uint8Array(0) }])),
+  read: (cluster, args) => cluster.print(cluster.member(args.id()).raft.readIndex(Number(args.word(1)))),
+  transfer: (cluster, args) => cluster.print(cluster.member(args.id()).raft.transferLeadership(args.id(1))),
+  forget: (cluster, args) => cluster.member(args.id()).raft.forgetLeader(args.id(1)),
+  unreachable: (cluster, args) => cluster.member(args.id()).raft.reportUnreachable(args.id(1)),
+  'report-snapshot': (cluster, args) =>
+    cluster.member(args.id()).raft.reportSnapshot(args.id(1), args.word(2) === 'ok'),
+  ready(cluster, args) {
     const point = args.option('crash');
     const crashPoint = point === undefined ? undefined : CrashPoint[point as keyof typeof CrashPoint];
-    stage.ready(stage.member(args.id()), '', crashPoint);
+    cluster.ready(cluster.member(args.id()), '', crashPoint);
   },
-  deliver: (stage, args) => {
-    if (!stage.deliver(args.filter(), '', args.number('count', Infinity))) stage.print('nothing to deliver');
+  deliver: (cluster, args) => {
+    if (!cluster.deliver(args.filter(), '', args.number('count', Infinity))) cluster.print('nothing to deliver');
   },
-  settle: stage => stage.settle(),
-  drop: (stage, args) => stage.print(...stage.take(args.filter()).map(({ message }) => describeMessage(message))),
-  keep: (stage, args) => stage.print(...stage.keep(args.filter()).map(({ message }) => describeMessage(message))),
-  replay: stage => stage.print(...stage.replayKept().map(({ message }) => describeMessage(message))),
-  cut: (stage, args) => stage.cut(args.ids),
-  heal: stage => stage.heal(),
-  stop: (stage, args) => stage.stop(args.id()),
-  restart: (stage, args) => stage.restart(args.id()),
-  'lose-record': (stage, args) => assert.ok(stage.member(args.id()).loseLastRecord()),
-  unreadable: (stage, args) => stage.member(args.id()).log.markUncertain(),
-  save: (stage, args) => stage.member(args.id()).saveState(),
-  compact: (stage, args) => stage.member(args.id()).compact(Number(args.word(1))),
-  status: (stage, args) => {
-    for (const member of stage.members(args.ids)) stage.print(...describeStatus(member.raft.status));
+  settle: cluster => cluster.settle(),
+  drop: (cluster, args) => cluster.print(...cluster.take(args.filter()).map(({ message }) => describeMessage(message))),
+  keep: (cluster, args) => cluster.print(...cluster.keep(args.filter()).map(({ message }) => describeMessage(message))),
+  replay: cluster => cluster.print(...cluster.replaySaved().map(({ message }) => describeMessage(message))),
+  cut: (cluster, args) => cluster.cut(args.ids),
+  heal: cluster => cluster.heal(),
+  stop: (cluster, args) => cluster.stop(args.id()),
+  restart: (cluster, args) => cluster.restart(args.id()),
+  'lose-record': (cluster, args) => assert.ok(cluster.member(args.id()).loseLastRecord()),
+  unreadable: (cluster, args) => cluster.member(args.id()).log.markUncertain(),
+  save: (cluster, args) => cluster.member(args.id()).saveState(),
+  compact: (cluster, args) => cluster.member(args.id()).compact(Number(args.word(1))),
+  status: (cluster, args) => {
+    for (const member of cluster.members(args.ids)) cluster.print(...describeStatus(member.raft.status));
   },
-  log: (stage, args) => stage.print(...stage.member(args.id()).log.allEntries().map(describeEntry)),
-  config: (stage, args) => {
-    for (const { id, raft } of stage.members(args.ids)) stage.print(`${id} ${describeConfState(raft.confState)}`);
+  log: (cluster, args) => cluster.print(...cluster.member(args.id()).log.allEntries().map(describeEntry)),
+  config: (cluster, args) => {
+    for (const { id, raft } of cluster.members(args.ids)) cluster.print(`${id} ${describeConfState(raft.confState)}`);
   },
-  waiting: stage => stage.print(...stage.waiting().map(({ message }) => describeMessage(message))),
-  inject(stage, args) {
+  waiting: cluster => cluster.print(...cluster.waiting().map(({ message }) => describeMessage(message))),
+  inject(cluster, args) {
     const type = MessageType[args.word(0) as keyof typeof MessageType];
     const message = draftMessage(
       type,
@@ -325,7 +326,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     message.rejectHint = args.number('hint', 0);
     message.context = args.number('context', 0);
     message.reject = args.has('reject');
-    stage.put({ message, state: undefined });
+    cluster.put({ message, state: undefined });
   },
 };
 
