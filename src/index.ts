@@ -1,11 +1,11 @@
 /**
- * kvorum as a library: a whole etcd cluster in this process, and a client for it or for any etcd.
+ * The kvorum library: an etcd-compatible cluster that runs in this process, and a client for kvorum or etcd.
  *
  *     import { connect, startCluster } from 'kvorum';
  *     await using cluster = await startCluster();
  *     await cluster.client().put('greeting', 'hello');
  *
- *     const client = connect({ endpoints: 'etcd.example:2379' });      // the same calls; see client/client.ts
+ *     const client = connect({ endpoints: 'etcd.example:2379' }); // the same API over the network
  */
 import type { Cluster } from './host/cluster/cluster.js';
 import type { ClusterOptions } from './host/cluster-options.js';
@@ -13,8 +13,15 @@ import { MemberThreads } from './host/member/thread.js';
 import { resolveOptions } from './host/options.js';
 
 /**
- * Starts a cluster and resolves when it has a leader and serves. Without `dataDir` it lives in a temporary directory
- * that is removed on close. Rejects with StartError, one line that names the fix.
+ * Starts an etcd-compatible cluster in this process. Without `options.dataDir`, its data is stored in a temporary
+ * directory that is removed on close.
+ *
+ * @param options - The number of members, the data directory, the listen addresses and other settings.
+ * @returns The cluster, once it has a leader and serves requests.
+ * @throws {@link StartError} if the cluster cannot start. The message says how to fix the problem.
+ * @example
+ * await using cluster = await startCluster({ members: 3 });
+ * await cluster.client().put('greeting', 'hello');
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   // The members' threads load while this one loads the host.
@@ -72,6 +79,7 @@ export {
   type RangeStreamOptions,
   type ResponseHeader,
   type Roles,
+  type SnapshotChunk,
   type SnapshotPiece,
   type TimeToLiveOptions,
   type Transaction,
@@ -83,9 +91,9 @@ export {
   type WatchOptions,
 } from './client/client.js';
 export { type ConnectOptions, connect, type TlsOptions } from './client/connect.js';
-export type { Held, HoldOptions } from './client/holding.js';
 export type { DeleteSettings, GetSettings, PutSettings, RangeSettings } from './client/kv-requests.js';
 export type { LeaseSettings } from './client/lease.js';
+export type { Held, HoldOptions, Ownership, OwnershipOptions } from './client/ownership.js';
 export type { WatchSettings } from './client/watch-messages.js';
 export type {
   AddMemberOptions,

@@ -2,7 +2,7 @@
  * Validates arguments and options at run time. Every failure is a TypeError with a code.
  *
  *     put('port', 8080)             value must be a string or Uint8Array, not a number; convert it with String()
- *     put('a', 'b', { leese })      there is no option leese; did you mean lease?
+ *     put('a', 'b', { leese })      unknown option leese; did you mean lease?
  */
 import { isMap, isSet } from 'node:util/types';
 import { argumentError } from '../base/errors.js';
@@ -81,7 +81,7 @@ function findProblem(object: object, rules: OptionRules, noun: string): string |
     const rule = rules.get(name);
     if (rule === undefined) {
       const names = [...rules.keys()];
-      return `there is no ${noun} ${name}${didYouMean(name, names) || `; there are ${names.join(', ')}`}`;
+      return `unknown ${noun} ${name}${didYouMean(name, names) || `; expected one of ${names.join(', ')}`}`;
     }
     const problem = rule(value);
     if (problem !== undefined) return `${name} ${problem}`;

@@ -1,45 +1,49 @@
-/**
- * Users, roles and what they may do.
- *
- *     await client.user.add('root', 'secret');
- *     await client.user.grantRole('root', 'root');
- *     await client.role.add('readers');
- *     await client.role.grantPermission('readers', { prefix: 'public/' }, 'read');
- *     await client.user.add('ann', 'wonder');
- *     await client.user.grantRole('ann', 'readers');
- *     await client.auth.enable();                      // from here on every call needs a user
- *
- * Who may do this with auth on is a user with the role root, or the program that runs the cluster.
- */
+/** The client's API for authentication, users and roles. */
 
 import { Method } from '../wire/methods.js';
 import { decode, encode, type Message } from '../wire/schema.js';
 import { checkArgument } from './arguments.js';
-import { call, noRequest, nothing } from './call.js';
+import { call, encodeEmpty, ignoreResponse } from './call.js';
 import type { CallOptions, Channel } from './channel.js';
 import { withText } from './display.js';
-import { boundsOf, type Range } from './ranges.js';
+import { parseRange, type Range } from './ranges.js';
 import { oneOf, STRING } from './rules.js';
 
+/** The kind of access that a permission grants. */
 export type PermissionType = 'read' | 'write' | 'readwrite';
 
-const permissionTypes: readonly PermissionType[] = ['read', 'write', 'readwrite'];
+const PERMISSION_TYPES: readonly PermissionType[] = ['read', 'write', 'readwrite'];
 
-/** What a role may do, with which keys. */
+/** A role's permission for a key or a range of keys. */
 export interface Permission {
+  /** The kind of access. */
   readonly type: PermissionType;
+  /** The key, or the first key of the range. */
   readonly keyBytes: Uint8Array;
-  /** Empty: the one key; a zero byte: every key from there on; otherwise the first key behind the range. */
+  /** The exclusive end of the range. Empty for a single key; one zero byte for all keys from `keyBytes` on. */
   readonly rangeEndBytes: Uint8Array;
 }
 
+/** The result of {@link Auth.status}. */
 export interface AuthStatus {
+  /** True if authentication is enabled. */
   readonly enabled: boolean;
-  /** Raised by every change of users, roles and permissions. */
+  /** The auth revision, which increases with every change to users, roles and permissions. */
   readonly revision: number;
 }
 
-/** Auth as a whole. */
+/**
+ * Enables and disables authentication. Available as `client.auth`.
+ *
+ * While authentication is enabled, managing it requires a user with the `root` role, or the in-process client of the
+ * program that runs the cluster. Methods reject with {@link EtcdError} if the request fails, and with `TypeError` for
+ * an invalid argument.
+ *
+ * @example
+ * await client.user.add('root', 'secret');
+ * await client.user.grantRole('root', 'root');
+ * await client.auth.enable(); // from now on, every call needs a user
+ */
 export class Auth {
   readonly #channel: Channel;
 
@@ -47,18 +51,34 @@ export class Auth {
     this.#channel = channel;
   }
 
-  /** Refused until there is a user `root` with the role `root`. */
+  /**
+   * Enables authentication.
+   *
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} unless a user `root` with the role `root` exists.
+   */
   enable(options?: CallOptions): Promise<void> {
-    return call(this.#channel, Method.AuthEnable, options, { encode: noRequest, decode: nothing });
+    return call(this.#channel, Method.AuthEnable, options, { encode: encodeEmpty, decode: ignoreResponse });
   }
 
+  /**
+   * Disables authentication.
+   *
+   * @param options - Abort signal and timeout.
+   */
   disable(options?: CallOptions): Promise<void> {
-    return call(this.#channel, Method.AuthDisable, options, { encode: noRequest, decode: nothing });
+    return call(this.#channel, Method.AuthDisable, options, { encode: encodeEmpty, decode: ignoreResponse });
   }
 
+  /**
+   * Reads the authentication status.
+   *
+   * @param options - Abort signal and timeout.
+   * @returns Whether authentication is enabled, and the auth revision.
+   */
   status(options?: CallOptions): Promise<AuthStatus> {
     return call(this.#channel, Method.AuthStatus, options, {
-      encode: noRequest,
+      encode: encodeEmpty,
       decode: response => {
         const { enabled, authRevision } = decode('etcdserverpb.AuthStatusResponse', response);
         return { enabled, revision: Number(authRevision) };
@@ -66,15 +86,30 @@ export class Auth {
     });
   }
 
-  /** A token for a user, to be sent as metadata `token`; `connect({ username, password })` does this by itself. */
+  /**
+   * Exchanges a user name and password for a token. `connect({ username, password })` does this automatically.
+   *
+   * @param name - The user name.
+   * @param password - The user's password.
+   * @param options - Abort signal and timeout.
+   * @returns The token, to be sent as the gRPC metadata `token`.
+   * @throws {@link EtcdError} if the credentials are invalid or authentication is disabled.
+   */
   authenticate(name: string, password: string, options?: CallOptions): Promise<string> {
     return call(this.#channel, Method.Authenticate, options, {
-      encode: () => encode('etcdserverpb.AuthenticateRequest', texts({ name, password })),
+      encode: () => encode('etcdserverpb.AuthenticateRequest', checkStrings({ name, password })),
       decode: response => decode('etcdserverpb.AuthenticateResponse', response).token,
     });
   }
 }
 
+/**
+ * Manages users. Available as `client.user`. See {@link Auth} for the required role and the errors.
+ *
+ * @example
+ * await client.user.add('ann', 'wonder');
+ * await client.user.grantRole('ann', 'readers');
+ */
 export class Users {
   readonly #channel: Channel;
 
@@ -82,61 +117,119 @@ export class Users {
     this.#channel = channel;
   }
 
-  /** Without a password the user can only come with a client certificate of that name. */
+  /**
+   * Creates a user.
+   *
+   * @param name - The user name.
+   * @param password - The password. If undefined, the user can authenticate only with a client certificate whose common
+   *   name is `name`.
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} if the user already exists.
+   */
   add(name: string, password: string | undefined, options?: CallOptions): Promise<void> {
     return this.#change(Method.UserAdd, options, () => {
-      const withPassword = password === undefined ? { options: { no_password: true } } : texts({ password });
-      return encode('etcdserverpb.AuthUserAddRequest', { options: {}, ...texts({ name }), ...withPassword });
+      const withPassword = password === undefined ? { options: { no_password: true } } : checkStrings({ password });
+      return encode('etcdserverpb.AuthUserAddRequest', { options: {}, ...checkStrings({ name }), ...withPassword });
     });
   }
 
-  /** The user's roles, sorted. */
+  /**
+   * Reads a user's roles.
+   *
+   * @param name - The user name.
+   * @param options - Abort signal and timeout.
+   * @returns The names of the roles, sorted.
+   * @throws {@link EtcdError} if the user does not exist.
+   */
   get(name: string, options?: CallOptions): Promise<string[]> {
     return call(this.#channel, Method.UserGet, options, {
-      encode: () => encode('etcdserverpb.AuthUserGetRequest', texts({ name })),
+      encode: () => encode('etcdserverpb.AuthUserGetRequest', checkStrings({ name })),
       decode: response => decode('etcdserverpb.AuthUserGetResponse', response).roles,
     });
   }
 
-  /** Names, sorted. */
+  /**
+   * Lists all users.
+   *
+   * @param options - Abort signal and timeout.
+   * @returns The user names, sorted.
+   */
   list(options?: CallOptions): Promise<string[]> {
     return call(this.#channel, Method.UserList, options, {
-      encode: noRequest,
+      encode: encodeEmpty,
       decode: response => decode('etcdserverpb.AuthUserListResponse', response).users,
     });
   }
 
+  /**
+   * Deletes a user.
+   *
+   * @param name - The user name.
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} if the user does not exist.
+   */
   delete(name: string, options?: CallOptions): Promise<void> {
     return this.#change(Method.UserDelete, options, () =>
-      encode('etcdserverpb.AuthUserDeleteRequest', texts({ name })),
+      encode('etcdserverpb.AuthUserDeleteRequest', checkStrings({ name })),
     );
   }
 
-  /** The user's tokens end with it. */
+  /**
+   * Changes a user's password, which invalidates the user's tokens.
+   *
+   * @param name - The user name.
+   * @param password - The new password.
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} if the user does not exist.
+   */
   changePassword(name: string, password: string, options?: CallOptions): Promise<void> {
     return this.#change(Method.UserChangePassword, options, () =>
-      encode('etcdserverpb.AuthUserChangePasswordRequest', texts({ name, password })),
+      encode('etcdserverpb.AuthUserChangePasswordRequest', checkStrings({ name, password })),
     );
   }
 
+  /**
+   * Grants a role to a user.
+   *
+   * @param user - The user name.
+   * @param role - The role name.
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} if the user or the role does not exist.
+   */
   grantRole(user: string, role: string, options?: CallOptions): Promise<void> {
     return this.#change(Method.UserGrantRole, options, () =>
-      encode('etcdserverpb.AuthUserGrantRoleRequest', texts({ user, role })),
+      encode('etcdserverpb.AuthUserGrantRoleRequest', checkStrings({ user, role })),
     );
   }
 
+  /**
+   * Revokes a role from a user.
+   *
+   * @param user - The user name.
+   * @param role - The role name.
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} if the user does not exist or does not have the role.
+   */
   revokeRole(user: string, role: string, options?: CallOptions): Promise<void> {
     return this.#change(Method.UserRevokeRole, options, () => {
-      const { user: name, role: revoked } = texts({ user, role });
+      const { user: name, role: revoked } = checkStrings({ user, role });
       return encode('etcdserverpb.AuthUserRevokeRoleRequest', { name, role: revoked });
     });
   }
 
   #change(method: Method, options: CallOptions | undefined, encode: () => Uint8Array): Promise<void> {
-    return call(this.#channel, method, options, { encode, decode: nothing });
+    return call(this.#channel, method, options, { encode, decode: ignoreResponse });
   }
 }
 
+/**
+ * Manages roles and their permissions. Available as `client.role`. See {@link Auth} for the required role and the
+ * errors.
+ *
+ * @example
+ * await client.role.add('readers');
+ * await client.role.grantPermission('readers', { prefix: 'public/' }, 'read');
+ */
 export class Roles {
   readonly #channel: Channel;
 
@@ -144,60 +237,108 @@ export class Roles {
     this.#channel = channel;
   }
 
+  /**
+   * Creates a role without permissions.
+   *
+   * @param name - The role name.
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} if the role already exists.
+   */
   add(name: string, options?: CallOptions): Promise<void> {
-    return this.#change(Method.RoleAdd, options, () => encode('etcdserverpb.AuthRoleAddRequest', texts({ name })));
+    return this.#change(Method.RoleAdd, options, () =>
+      encode('etcdserverpb.AuthRoleAddRequest', checkStrings({ name })),
+    );
   }
 
+  /**
+   * Reads a role's permissions.
+   *
+   * @param role - The role name.
+   * @param options - Abort signal and timeout.
+   * @returns The permissions that were granted to the role.
+   * @throws {@link EtcdError} if the role does not exist.
+   */
   get(role: string, options?: CallOptions): Promise<Permission[]> {
     return call(this.#channel, Method.RoleGet, options, {
-      encode: () => encode('etcdserverpb.AuthRoleGetRequest', texts({ role })),
-      decode: response => decode('etcdserverpb.AuthRoleGetResponse', response).perm.map(permissionOf),
+      encode: () => encode('etcdserverpb.AuthRoleGetRequest', checkStrings({ role })),
+      decode: response => decode('etcdserverpb.AuthRoleGetResponse', response).perm.map(toPermission),
     });
   }
 
-  /** Names, sorted. */
+  /**
+   * Lists all roles.
+   *
+   * @param options - Abort signal and timeout.
+   * @returns The role names, sorted.
+   */
   list(options?: CallOptions): Promise<string[]> {
     return call(this.#channel, Method.RoleList, options, {
-      encode: noRequest,
+      encode: encodeEmpty,
       decode: response => decode('etcdserverpb.AuthRoleListResponse', response).roles,
     });
   }
 
+  /**
+   * Deletes a role and revokes it from all users.
+   *
+   * @param role - The role name.
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} if the role does not exist.
+   */
   delete(role: string, options?: CallOptions): Promise<void> {
     return this.#change(Method.RoleDelete, options, () =>
-      encode('etcdserverpb.AuthRoleDeleteRequest', texts({ role })),
+      encode('etcdserverpb.AuthRoleDeleteRequest', checkStrings({ role })),
     );
   }
 
-  /** The same range granted again takes the new type. */
+  /**
+   * Grants a role access to a key or range. Granting the same range again replaces its permission type.
+   *
+   * @param name - The role name.
+   * @param range - The key or range.
+   * @param type - The kind of access.
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} if the role does not exist.
+   */
   grantPermission(name: string, range: Range, type: PermissionType, options?: CallOptions): Promise<void> {
     return this.#change(Method.RoleGrantPermission, options, () => {
-      const { key, rangeEnd } = boundsOf(range);
-      const permType = permissionTypes.indexOf(checkArgument(type, 'type', oneOf(permissionTypes)));
+      const { key, rangeEnd } = parseRange(range);
+      const permType = PERMISSION_TYPES.indexOf(checkArgument(type, 'type', oneOf(PERMISSION_TYPES)));
       const perm = { permType, key, range_end: rangeEnd };
-      return encode('etcdserverpb.AuthRoleGrantPermissionRequest', { ...texts({ name }), perm });
+      return encode('etcdserverpb.AuthRoleGrantPermissionRequest', { ...checkStrings({ name }), perm });
     });
   }
 
-  /** Takes back what was granted for exactly this range. */
+  /**
+   * Revokes a permission from a role.
+   *
+   * @param role - The role name.
+   * @param range - The key or range, exactly as it was granted.
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} if the role does not exist or has no permission for this range.
+   */
   revokePermission(role: string, range: Range, options?: CallOptions): Promise<void> {
     return this.#change(Method.RoleRevokePermission, options, () => {
-      const { key, rangeEnd } = boundsOf(range);
-      return encode('etcdserverpb.AuthRoleRevokePermissionRequest', { ...texts({ role }), key, range_end: rangeEnd });
+      const { key, rangeEnd } = parseRange(range);
+      return encode('etcdserverpb.AuthRoleRevokePermissionRequest', {
+        ...checkStrings({ role }),
+        key,
+        range_end: rangeEnd,
+      });
     });
   }
 
   #change(method: Method, options: CallOptions | undefined, encode: () => Uint8Array): Promise<void> {
-    return call(this.#channel, method, options, { encode, decode: nothing });
+    return call(this.#channel, method, options, { encode, decode: ignoreResponse });
   }
 }
 
-function permissionOf({ permType, key, range_end }: Message<'authpb.Permission'>): Permission {
-  return withText({ type: permissionTypes[permType] ?? 'read', keyBytes: key, rangeEndBytes: range_end });
+function toPermission({ permType, key, range_end }: Message<'authpb.Permission'>): Permission {
+  return withText({ type: PERMISSION_TYPES[permType] ?? 'read', keyBytes: key, rangeEndBytes: range_end });
 }
 
-/** The same names and passwords; throws TypeError for one that is no text. */
-function texts<Names extends Readonly<Record<string, string>>>(names: Names): Names {
+/** Returns `names` unchanged. Throws a TypeError if one of its values is not a string. */
+function checkStrings<Names extends Readonly<Record<string, string>>>(names: Names): Names {
   for (const [argument, value] of Object.entries(names)) checkArgument(value, argument, STRING);
   return names;
 }

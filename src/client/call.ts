@@ -1,8 +1,8 @@
 /**
- * The client's rim: where a call leaves the user's program, and where its failure comes back.
+ * Makes unary calls, and gives their errors the caller's stack trace.
  *
- * An error is made where the answer arrives, far from the program's own lines. On its way out it is given the stack of
- * whoever awaits the call: V8 knows them once the call has failed, so that calls that succeed pay nothing.
+ * An error is created where the response arrives, so its stack does not contain the application's code. The stack is
+ * therefore captured again on the way out, when V8 knows the async callers. Successful calls pay nothing for this.
  */
 
 import { EMPTY_BYTES } from '../base/bytes.js';
@@ -11,56 +11,60 @@ import { CALL_OPTIONS, checkOptions, type OptionRules } from './arguments.js';
 import { type CallOptions, type Channel, EtcdError } from './channel.js';
 import { fromDecodeError } from './errors.js';
 
-/** How a call's arguments become its request, and the response its result. */
-export interface CallForm<Result> {
+/** Encodes the request of a call and decodes its response. */
+export interface CallCodec<Result> {
   readonly encode: () => Uint8Array;
   readonly decode: (response: Uint8Array) => Result;
-  /** Default: those of every call. */
+  /** The rules for the call's options. Defaults to `CALL_OPTIONS`. */
   readonly options?: OptionRules;
 }
 
-/** The request of calls that say no more than their name. */
-export function noRequest(): Uint8Array {
+/** Encodes a request that has no fields. */
+export function encodeEmpty(): Uint8Array {
   return EMPTY_BYTES;
 }
 
-/** The result of calls whose response says no more than that they are done. */
-export function nothing(): void {}
+/** Discards a response that carries no result. */
+export function ignoreResponse(): void {}
 
-/** Makes one call. Rejects with TypeError for wrong arguments, with EtcdError, or with the signal's reason. */
+/** Makes a unary call. Rejects with TypeError for invalid arguments, with EtcdError, or with the signal's reason. */
 export async function call<Result>(
   channel: Channel,
   method: Method,
   options: CallOptions | undefined,
-  { encode, decode, options: rules = CALL_OPTIONS }: CallForm<Result>,
+  { encode, decode, options: rules = CALL_OPTIONS }: CallCodec<Result>,
 ): Promise<Result> {
   try {
     checkOptions(options, rules);
     return decode(await channel.unary(method, encode(), options));
   } catch (error) {
-    throw atCaller(error, options, call);
+    throw setCallerStack(error, options, call);
   }
 }
 
-/** Settles as `work` does: something that is made of several calls, by functions of the client. */
-export async function traced<Value>(work: Promise<Value>, options?: CallOptions): Promise<Value> {
+/** Awaits `work`, an operation that consists of several calls, and gives its error the caller's stack trace. */
+export async function withCallerStack<Value>(work: Promise<Value>, options?: CallOptions): Promise<Value> {
   try {
     return await work;
   } catch (error) {
-    throw atCaller(error, options, traced);
+    throw setCallerStack(error, options, withCallerStack);
   }
 }
 
 /**
- * The error with the present stack, less `within` and what that called. Errors that are not the call's own stay as they
- * are: the reason of the caller's signal, and what is no EtcdError.
+ * Replaces the error's stack trace with the current one, omitting `within` and the frames above it. Errors that do not
+ * belong to the call are returned unchanged: the reason of the caller's signal, and anything but an EtcdError.
  */
-export function atCaller(thrown: unknown, options: CallOptions | undefined, within?: (...args: never[]) => unknown) {
+export function setCallerStack(
+  thrown: unknown,
+  options: CallOptions | undefined,
+  within?: (...args: never[]) => unknown,
+) {
   const error = fromDecodeError(thrown);
   if (!(error instanceof EtcdError) || error === options?.signal?.reason) return error;
   const { stack } = error;
   Error.captureStackTrace(error, within);
-  // Nobody awaits: the place where it was made says more than nothing.
+  // No caller is awaiting the call, so the original stack is more useful than an empty one.
   if (stack !== undefined && !error.stack?.includes('\n    at ')) error.stack = stack;
   return error;
 }

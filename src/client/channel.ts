@@ -1,19 +1,22 @@
-/**
- * What the client needs of whatever carries its calls: rings in this process, or a connection to an etcd server.
- */
+/** The interface between the client and its transport: rings in this process, or a connection to an etcd server. */
 import type { Clock } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import type { GrpcCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
 
-/** Ends of a call other than its answer. Without them the server's own request timeout is the only one. */
+/** The options that every call accepts. Without them, only the server's request timeout limits a call. */
 export interface CallOptions {
+  /** Cancels the call, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
+  /**
+   * Timeout in milliseconds. When it elapses, the call rejects with an {@link EtcdError} whose code is
+   * `GrpcCode.DeadlineExceeded`.
+   */
   readonly timeoutMs?: number;
 }
 
-/** Calls that may be made again when nobody knows what became of them. */
-export const reads: ReadonlySet<number> = new Set([
+/** Idempotent RPCs, which are safe to retry when the outcome is unknown. */
+export const IDEMPOTENT_METHODS: ReadonlySet<number> = new Set([
   Method.KvRange,
   Method.LeaseTimeToLive,
   Method.LeaseLeases,
@@ -28,38 +31,63 @@ export const reads: ReadonlySet<number> = new Set([
   Method.RoleList,
   Method.Leader,
   Method.HealthCheck,
-  // One login more changes nothing for anybody.
+  // An additional login has no visible effect.
   Method.Authenticate,
 ]);
 
-/** Hears a stream's answers. */
+/** Receives the responses of a stream. */
 export interface StreamListener {
-  /** One response message, the listener's to keep. */
+  /**
+   * Called for each response.
+   *
+   * @param bytes - The encoded message, which the listener may keep.
+   */
   message(bytes: Uint8Array): void;
-  /** The stream is over: with an error, or in order (undefined). Heard once, and nothing after it. */
+  /**
+   * Called once when the stream ends. No message follows.
+   *
+   * @param error - The failure, or undefined if the stream ended normally.
+   */
   end(error: EtcdError | undefined): void;
 }
 
-/** The caller's end of a stream. */
+/** The client side of a streaming call. */
 export interface ClientStream {
-  /** Sends one encoded request message; it is copied before the call returns. */
+  /**
+   * Sends a request.
+   *
+   * @param request - The encoded message. It is copied before this method returns.
+   */
   send(request: Uint8Array): void;
-  /** No more requests follow. */
+  /** Tells the server that no more requests follow. */
   halfClose(): void;
-  /** Gives the stream up: the listener hears nothing any more. */
+  /** Cancels the stream. The listener is not called again. */
   cancel(): void;
-  /** Asks for no more messages for now; a few that are on their way may still come. */
+  /** Stops the flow of responses. A few that are in flight may still arrive. */
   pause(): void;
+  /** Resumes the flow of responses after {@link ClientStream.pause}. */
   resume(): void;
 }
 
+/** The options of {@link Channel.stream}. */
 export interface StreamOptions {
-  /** etcd's `hasleader`: the server ends the stream when it knows no leader. */
+  /**
+   * Sends etcd's `hasleader` metadata, so that the server ends the stream when it has no leader.
+   *
+   * @default false
+   */
   readonly requireLeader?: boolean;
-  /** Rather at another server than the last one, which did not answer; a channel with one way only ignores it. */
+  /**
+   * Prefers the next endpoint to the current one, which has stopped responding. A channel with one endpoint ignores it.
+   *
+   * @default false
+   */
+  readonly failover?: boolean;
+  /** @deprecated Use {@link StreamOptions.failover}. */
   readonly elsewhere?: boolean;
 }
 
+/** The low-level transport of a client. It carries encoded protobuf messages. */
 export interface Channel {
   /**
    * The clock of the client's deadlines, retries and lease renewals. It is the real clock unless a simulation sets it.
@@ -68,23 +96,43 @@ export interface Channel {
    */
   readonly clock?: Clock;
   /**
-   * Sends one encoded request and resolves with the encoded response, which the caller may keep. Rejects with
-   * EtcdError, or with the signal's reason. The channel copies `request` before it returns.
+   * Makes a unary call.
+   *
+   * @param method - The RPC to call.
+   * @param request - The encoded request. It is copied before this method returns.
+   * @param options - Abort signal and timeout.
+   * @returns The encoded response, which the caller may keep.
+   * @throws {@link EtcdError}, or the signal's reason.
    */
   unary(method: Method, request: Uint8Array, options?: CallOptions): Promise<Uint8Array>;
-  /** Opens a stream. Failures, that of connecting too, come to `listener.end`, never before this returns. */
+  /**
+   * Opens a stream. Failures, including a failure to connect, are reported to `listener.end`, but never before this
+   * method returns.
+   *
+   * @param method - The RPC to call.
+   * @param listener - Receives the responses and the end of the stream.
+   * @param options - The leader requirement and the choice of endpoint.
+   * @returns The stream, which accepts requests immediately.
+   */
   stream(method: Method, listener: StreamListener, options?: StreamOptions): ClientStream;
   /**
-   * Whether a stream, or what was asked for on it, was refused for the login of the channel alone: whoever opens it again
-   * does so with another login. Absent where there are no logins.
+   * Checks whether a stream, or a request on it, was rejected only because of the channel's auth token. If so, the next
+   * stream is opened with a new token. Absent on channels that do not log in.
+   *
+   * @param error - The error that the server reported.
+   * @param stream - The stream that received the error.
+   * @returns True if opening the stream again may succeed.
    */
   isLoginRefusal?(error: EtcdError, stream: ClientStream | undefined): boolean;
   /**
-   * Keeps the process alive until `work` settles, and settles as it does: for who waits for a stream. Absent where
-   * connections keep it alive; where it is there, timers behind streams must not.
+   * Keeps the process alive while a caller waits for a stream. Absent on channels whose connections keep the process
+   * alive. If it is present, the timers that belong to streams must be unreferenced.
+   *
+   * @param work - The promise that the caller waits for.
+   * @returns A promise that settles like `work`.
    */
   awaited?<Value>(work: Promise<Value>): Promise<Value>;
-  /** Ends every call and stream with ClosedError, and all later ones; absent where the owner closes it otherwise. */
+  /** Fails all current and future calls and streams with `ClosedError`. Absent if the channel's owner closes it. */
   close?(): void;
 }
 
@@ -93,10 +141,15 @@ export function clockOf(channel: Channel): Clock {
   return channel.clock ?? realClock;
 }
 
-/** A call that failed: etcd's own text, and the gRPC status code it came with. */
+/** The error of a failed call, with etcd's error message and the gRPC status code. */
 export class EtcdError extends Error {
   override readonly name: string = 'EtcdError';
 
+  /**
+   * @param code - The gRPC status code.
+   * @param message - The error message.
+   * @param options - The cause of the error.
+   */
   constructor(
     /** The gRPC status code: a value of {@link GrpcCode}, unless the server sends a number that gRPC does not define. */
     readonly code: GrpcCode | (number & {}),

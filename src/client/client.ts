@@ -1,25 +1,10 @@
-/**
- * The typed client: the same calls whatever carries them (see Channel).
- *
- *     await client.put('greeting', 'hello');
- *     (await client.get('greeting'))?.value;                 // 'hello'
- *     await client.getAll({ prefix: 'users/' });             // { kvs, count, more, revision }
- *     for await (const kv of client.stream({ prefix: 'users/' })) console.log(kv.key);  // any number of keys
- *     await client.delete({ prefix: 'users/' });             // { deleted, previous, revision }
- *     for await (const event of client.watch({ prefix: 'users/' })) console.log(event.type, event.kv.key);
- *     const lease = await client.lease({ ttlSeconds: 10 });  // kept alive; lease.lost, lease.revoke()
- *     await using lock = await client.lock('jobs/nightly');  // lock.lost, lock.unlock()
- *     await client.election('scheduler').campaign('host-7'); // leadership.lost, proclaim(value), resign()
- *
- * Keys and values go in as text (UTF-8) or bytes. Every call takes
- * `signal` and `timeoutMs`, and rejects with EtcdError, whose message is etcd's own text, or with the signal's reason.
- */
+/** The typed client. Its API is the same for every transport (see `Channel`). */
 
 import { Method } from '../wire/methods.js';
 import { decode, encode, type Message } from '../wire/schema.js';
 import { CALL_RULES, checkArgument, invalidArgument, optionRules } from './arguments.js';
 import { Auth, Roles, Users } from './auth.js';
-import { call, noRequest, nothing, traced } from './call.js';
+import { call, encodeEmpty, ignoreResponse, withCallerStack } from './call.js';
 import type { CallOptions, Channel } from './channel.js';
 import { withJson } from './display.js';
 import { Election } from './election.js';
@@ -64,7 +49,7 @@ import {
   type RangeResult,
 } from './results.js';
 import { ARRAY, ID, NON_NEGATIVE_INTEGER, STRING } from './rules.js';
-import { readSnapshot, type SnapshotPiece } from './snapshot.js';
+import { readSnapshot, type SnapshotChunk } from './snapshot.js';
 import { decodeTxnResult, encodeTxn, type Transaction, type TxnResult } from './transaction.js';
 import { Watch, type WatchOptions } from './watch.js';
 
@@ -73,60 +58,91 @@ export type { Auth, AuthStatus, Permission, PermissionType, Roles, Users } from 
 export { type CallOptions, type Channel, EtcdError } from './channel.js';
 export type { CampaignOptions, Election, Leadership } from './election.js';
 export { ClosedError, CompactedError, LeaseLostError } from './errors.js';
-export { OwnershipLostError } from './holding.js';
 export type { DeleteOptions, GetOptions, LeaseRef, PutOptions, RangeOptions } from './kv-requests.js';
 export type { Lease, LeaseGrant, LeaseOptions, LeaseTimeToLive, TimeToLiveOptions } from './lease.js';
 export type { Lock, LockOptions } from './lock.js';
+export { OwnershipLostError } from './ownership.js';
 export type { RangeStreamOptions } from './range-stream.js';
 export type { Bytes, Range } from './ranges.js';
 export { type DeleteResult, KeyValue, type PutResult, type RangeResult, type ResponseHeader } from './results.js';
-export type { SnapshotPiece } from './snapshot.js';
+export type { SnapshotChunk, SnapshotPiece } from './snapshot.js';
 export type { Comparison, Operation, OperationResult, Transaction, TxnResult } from './transaction.js';
 export type { Watch, WatchBatch, WatchOptions } from './watch.js';
 export type { WatchEvent } from './watch-messages.js';
 
+/** The options of {@link EtcdClient.compact}. */
 export interface CompactOptions extends CallOptions {
-  /** Answer only when the history is really gone. */
+  /**
+   * Waits until the compacted revisions have been physically removed from the store.
+   *
+   * @default false
+   */
   readonly physical?: boolean;
 }
 
+/** The options of {@link EtcdClient.memberList}. */
 export interface MemberListOptions extends CallOptions {
-  /** Answer from the member asked, without a round to the quorum. */
+  /**
+   * Reads the connected member's local state without contacting a quorum. The result may be stale.
+   *
+   * @default false
+   */
   readonly serializable?: boolean;
 }
 
+/** The options of {@link EtcdClient.memberAdd}. */
 export interface MemberAddOptions extends CallOptions {
-  /** It gets everything and votes on nothing until it is promoted. */
+  /**
+   * Adds the member as a learner, which replicates the log but does not vote until it is promoted.
+   *
+   * @default false
+   */
   readonly learner?: boolean;
 }
 
-/** One member's own view of itself. */
+/** The status of one member, as that member reports it. */
 export interface MemberStatus {
+  /** The id of the cluster. */
   readonly clusterId: bigint;
+  /** The id of the member that responded. */
   readonly memberId: bigint;
-  /** 0n: it knows no leader. */
+  /** The id of the leader, or `0n` if the member has no leader. */
   readonly leader: bigint;
+  /** True if the member is a learner. */
   readonly isLearner: boolean;
-  /** Of the etcd it stands in for, e.g. `3.7.1`. */
+  /** The etcd version that the server reports, such as `3.7.1`. */
   readonly version: string;
+  /** The version of the storage schema. Empty for etcd before 3.6. */
   readonly storageVersion: string;
+  /** The current revision of the member's store. */
   readonly revision: number;
+  /** The member's current Raft term. */
   readonly raftTerm: number;
+  /** The member's Raft commit index. */
   readonly raftIndex: number;
+  /** The index of the last log entry that the member has applied. */
   readonly raftAppliedIndex: number;
+  /** The allocated size of the database, in bytes. */
   readonly dbSizeBytes: number;
+  /** The part of the database that is in use, in bytes. */
   readonly dbSizeInUseBytes: number;
+  /** The storage quota, in bytes. 0 for etcd before 3.6. */
   readonly dbSizeQuotaBytes: number;
-  /** Alarms, and that there is no leader, in etcd's words. */
+  /** etcd's messages for active alarms and for a missing leader. */
   readonly errors: readonly string[];
 }
 
+/** A member of the cluster. */
 export interface Member {
+  /** The member id. */
   readonly id: bigint;
-  /** Empty until the member has started once. */
+  /** The member's name. Empty until the member has started for the first time. */
   readonly name: string;
+  /** The URLs that the member advertises to its peers. */
   readonly peerUrls: readonly string[];
+  /** The URLs that the member advertises to clients. */
   readonly clientUrls: readonly string[];
+  /** True if the member is a learner, which does not vote. */
   readonly isLearner: boolean;
 }
 
@@ -134,12 +150,25 @@ const COMPACT_OPTIONS = optionRules<CompactOptions>({ physical: FLAG, ...CALL_RU
 const MEMBER_LIST_OPTIONS = optionRules<MemberListOptions>({ serializable: FLAG, ...CALL_RULES });
 const MEMBER_ADD_OPTIONS = optionRules<MemberAddOptions>({ learner: FLAG, ...CALL_RULES });
 
+/**
+ * A client for kvorum or etcd. Create one with `connect()` or `cluster.client()`.
+ *
+ * Keys and values are strings (encoded as UTF-8) or bytes. Every call accepts `signal` and `timeoutMs`. A call rejects
+ * with {@link EtcdError}, which has etcd's error message, if the request fails; with `TypeError` for an invalid
+ * argument; and with the signal's reason if it is aborted.
+ *
+ * @example
+ * await client.put('greeting', 'hello');
+ * console.log((await client.get('greeting'))?.value); // hello
+ */
 export class EtcdClient {
-  /** What carries the calls. */
+  /** The low-level transport. */
   readonly channel: Channel;
-  /** Users, roles and auth as a whole; see auth.ts. */
+  /** Enables and disables authentication. */
   readonly auth: Auth;
+  /** Manages users. */
   readonly user: Users;
+  /** Manages roles and their permissions. */
   readonly role: Roles;
   readonly #keeper: LeaseKeeper;
 
@@ -151,7 +180,17 @@ export class EtcdClient {
     this.#keeper = new LeaseKeeper(channel);
   }
 
-  /** Writes one key; resolves when a quorum has it on disk. */
+  /**
+   * Writes a key. Resolves when a quorum has persisted the write.
+   *
+   * @param key - The key, which must not be empty.
+   * @param value - The new value.
+   * @param options - The lease to attach, and other options.
+   * @returns The revision of the write and, if requested, the previous key-value pair.
+   * @throws {@link EtcdError} if the request fails. After `Unavailable` or a timeout, the write may have been applied.
+   * @example
+   * await client.put('nodes/a', 'up', { lease });
+   */
   put(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
     return call(this.channel, Method.KvPut, options, {
       encode: () => encodePut(key, value, options),
@@ -160,7 +199,16 @@ export class EtcdClient {
     });
   }
 
-  /** The key's present value, or undefined when it does not exist. */
+  /**
+   * Reads a key. The read is linearizable unless `options.serializable` is set.
+   *
+   * @param key - The key. To read a range, use {@link EtcdClient.getAll}.
+   * @param options - The revision to read at, and other options.
+   * @returns The key-value pair, or undefined if the key does not exist.
+   * @throws {@link EtcdError} with `GrpcCode.OutOfRange` if `options.revision` is compacted or in the future.
+   * @example
+   * const value = (await client.get('greeting'))?.value;
+   */
   get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined> {
     return call(this.channel, Method.KvRange, options, {
       encode: () => encodeGet(key, options),
@@ -169,7 +217,16 @@ export class EtcdClient {
     });
   }
 
-  /** Every key of a range, by default ascending by key; `for (const kv of await client.getAll(range))` works too. */
+  /**
+   * Reads all keys in a range, by default in ascending key order.
+   *
+   * @param range - The key or range.
+   * @param options - The limit, sort order, filters and other options.
+   * @returns The key-value pairs and their count. The result is iterable.
+   * @throws {@link EtcdError} with `GrpcCode.OutOfRange` if `options.revision` is compacted or in the future.
+   * @example
+   * for (const { key, value } of await client.getAll({ prefix: 'users/' })) console.log(key, value);
+   */
   getAll(range: Range, options?: RangeOptions): Promise<RangeResult> {
     return call(this.channel, Method.KvRange, options, {
       encode: () => encodeRange(range, options),
@@ -179,14 +236,29 @@ export class EtcdClient {
   }
 
   /**
-   * The keys of a range one after the other, ascending, all as of one revision: for ranges too large for one answer.
-   * Ending the iteration early ends the call. Rejects as `getAll` does; what came until then is not the whole range.
+   * Streams a range that may be too large for one response. All keys are read at the same revision. Ending the
+   * iteration early cancels the call.
+   *
+   * @param range - The key or range.
+   * @param options - The limit, the revision to read at, and other options.
+   * @returns The key-value pairs in ascending key order.
+   * @throws The errors of {@link EtcdClient.getAll}, during iteration. The keys yielded until then are incomplete.
+   * @example
+   * for await (const { key } of client.stream({ prefix: 'users/' })) console.log(key);
    */
   stream(range: Range, options?: RangeStreamOptions): AsyncGenerator<KeyValue, void> {
     return streamRange(this.channel, range, options);
   }
 
-  /** Deletes a key or a range; deleting what is not there is no error. */
+  /**
+   * Deletes a key or a range. Deleting a key that does not exist is not an error.
+   *
+   * @param range - The key or range.
+   * @param options - Whether to return the deleted pairs, and other options.
+   * @returns The number of deleted keys and the revision.
+   * @example
+   * const { deleted } = await client.delete({ prefix: 'users/' });
+   */
   delete(range: Range, options?: DeleteOptions): Promise<DeleteResult> {
     return call(this.channel, Method.KvDeleteRange, options, {
       encode: () => encodeDelete(range, options),
@@ -195,7 +267,19 @@ export class EtcdClient {
     });
   }
 
-  /** Compares and acts in one step; see transaction.ts for the form. */
+  /**
+   * Runs a transaction: evaluates the comparisons and applies one of the two branches, atomically.
+   *
+   * @param transaction - The comparisons and the operations of both branches.
+   * @param options - Abort signal and timeout.
+   * @returns Whether the comparisons succeeded, and the results of the branch that ran.
+   * @example
+   * const { succeeded } = await client.txn({
+   *   compare: [{ key: 'leader', version: 0 }], // the key does not exist
+   *   success: [{ put: 'leader', value: 'me' }],
+   *   failure: [{ get: 'leader' }],
+   * });
+   */
   txn(transaction: Transaction, options?: CallOptions): Promise<TxnResult> {
     return call(this.channel, Method.KvTxn, options, {
       encode: () => encodeTxn(transaction),
@@ -203,49 +287,113 @@ export class EtcdClient {
     });
   }
 
-  /** The changes of a key or range, from now or from `startRevision` on; see watch.ts. Throws TypeError. */
+  /**
+   * Watches a key or range for changes, from now or from `options.startRevision`.
+   *
+   * @param range - The key or range.
+   * @param options - The start revision, filter and other options.
+   * @returns The watch, which has already been started.
+   * @throws `TypeError`, synchronously, for an invalid range or option.
+   * @example
+   * for await (const { type, kv } of client.watch({ prefix: 'users/' })) console.log(type, kv.key);
+   */
   watch(range: Range, options: WatchOptions = {}): Watch {
     return new Watch(this.channel, range, options);
   }
 
-  /** Grants a lease and keeps it alive until it is revoked, released or lost; see lease.ts. */
+  /**
+   * Grants a lease and keeps it alive until it is revoked, released or lost.
+   *
+   * @param options - The TTL and, optionally, the lease id.
+   * @returns The lease. Its `lost` signal is aborted if it expires or is revoked.
+   * @throws {@link EtcdError} with `GrpcCode.FailedPrecondition` if `options.id` is in use.
+   * @example
+   * await using lease = await client.lease({ ttlSeconds: 10 });
+   */
   lease(options: LeaseOptions): Promise<Lease> {
-    return traced(Lease.grant(this.channel, this.#keeper, options), options);
+    return withCallerStack(Lease.grant(this.channel, this.#keeper, options), options);
   }
 
-  /** Grants a lease that nobody keeps alive. */
+  /**
+   * Grants a lease without keeping it alive.
+   *
+   * @param options - The TTL and, optionally, the lease id.
+   * @returns The id and the granted TTL.
+   * @throws {@link EtcdError} with `GrpcCode.FailedPrecondition` if `options.id` is in use.
+   */
   leaseGrant(options: LeaseOptions): Promise<LeaseGrant> {
     return grantLease(this.channel, options);
   }
 
-  /** Ends a lease: its keys are deleted. */
+  /**
+   * Revokes a lease and deletes the keys that are attached to it.
+   *
+   * @param lease - The lease or its id.
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} with `GrpcCode.NotFound` if the lease does not exist.
+   */
   leaseRevoke(lease: LeaseRef, options?: CallOptions): Promise<void> {
     return revokeLease(this.channel, lease, options);
   }
 
-  /** What is left of a lease; undefined: there is no such lease. */
+  /**
+   * Reads the remaining TTL of a lease.
+   *
+   * @param lease - The lease or its id.
+   * @param options - Whether to list the attached keys, and other options.
+   * @returns The remaining and granted TTL, or undefined if the lease does not exist.
+   */
   leaseTimeToLive(lease: LeaseRef, options?: TimeToLiveOptions): Promise<LeaseTimeToLive | undefined> {
     return leaseTimeToLive(this.channel, lease, options);
   }
 
-  /** The ids of all leases. */
+  /**
+   * Lists all leases.
+   *
+   * @param options - Abort signal and timeout.
+   * @returns The lease ids.
+   */
   leases(options?: CallOptions): Promise<bigint[]> {
     return listLeases(this.channel, options);
   }
 
-  /** Waits for a lock and holds it until it is unlocked or lost; see lock.ts. */
+  /**
+   * Acquires the distributed lock `name`. Waiters are served in order of arrival. If the wait is aborted or times out,
+   * the waiter's key is removed.
+   *
+   * @param name - The name of the lock, which is the prefix of its keys.
+   * @param options - The lease or TTL, and the signal and timeout of the wait.
+   * @returns The lock. Its `lost` signal is aborted if the lease expires or the key is deleted.
+   * @throws {@link EtcdError} with `GrpcCode.DeadlineExceeded` when `options.timeoutMs` elapses.
+   * @example
+   * await using lock = await client.lock('jobs/nightly', { ttlSeconds: 10 });
+   */
   lock(name: Bytes, options: LockOptions = {}): Promise<Lock> {
-    return traced(Lock.acquire(this, name, options), options);
+    return withCallerStack(Lock.acquire(this, name, options), options);
   }
 
-  /** An election to campaign in or to observe; see election.ts. Throws TypeError. */
+  /**
+   * Returns a handle for the leader election `name`. No request is sent.
+   *
+   * @param name - The name of the election, which is the prefix of its keys.
+   * @returns The election, to campaign in or to observe.
+   * @throws `TypeError`, synchronously, for an invalid name.
+   * @example
+   * await using leadership = await client.election('scheduler').campaign('host-7');
+   */
   election(name: Bytes): Election;
   election(name: Bytes, options?: unknown): Election {
     if (options !== undefined) throw invalidArgument('election() takes only a name; pass the options to campaign()');
     return new Election(this, name);
   }
 
-  /** Drops the history before `revision`. */
+  /**
+   * Compacts the key history.
+   *
+   * @param revision - The oldest revision that remains readable.
+   * @param options - Whether to wait for the physical removal, and other options.
+   * @throws {@link EtcdError} with `GrpcCode.OutOfRange` if `revision` is already compacted or in the future.
+   */
   compact(revision: number, options?: CompactOptions): Promise<void> {
     return call(this.channel, Method.KvCompact, options, {
       encode: () => {
@@ -253,73 +401,125 @@ export class EtcdClient {
         checkArgument(typeof revision === 'bigint' ? Number(revision) : revision, 'revision', NON_NEGATIVE_INTEGER);
         return encode('etcdserverpb.CompactionRequest', { revision, physical: options?.physical ?? false });
       },
-      decode: nothing,
+      decode: ignoreResponse,
       options: COMPACT_OPTIONS,
     });
   }
 
-  /** What the member that is asked says of itself; answered without a leader too. */
+  /**
+   * Reads the status of the connected member. Works without a leader.
+   *
+   * @param options - Abort signal and timeout.
+   * @returns The member's own view of its state.
+   */
   status(options?: CallOptions): Promise<MemberStatus> {
-    return call(this.channel, Method.Status, options, { encode: noRequest, decode: statusOf });
+    return call(this.channel, Method.Status, options, { encode: encodeEmpty, decode: decodeStatus });
   }
 
-  /** A snapshot of the member that is asked, as the pieces of a file that etcd restores; see snapshot.ts. */
-  snapshot(options?: CallOptions): AsyncGenerator<SnapshotPiece, void> {
+  /**
+   * Downloads a snapshot of the connected member, in the file format that etcd restores. Ending the iteration early
+   * cancels the call.
+   *
+   * @param options - Abort signal and timeout.
+   * @returns The chunks of the file, in order. The last chunk is the SHA-256 digest of all earlier ones.
+   * @throws {@link EtcdError}, during iteration, if the transfer fails. The chunks until then are not a valid snapshot.
+   * @example
+   * for await (const { bytes } of client.snapshot()) await file.write(bytes);
+   */
+  snapshot(options?: CallOptions): AsyncGenerator<SnapshotChunk, void> {
     return readSnapshot(this.channel, options);
   }
 
-  /** The members of the cluster, ascending by id. */
+  /**
+   * Lists the members of the cluster.
+   *
+   * @param options - Whether a stale result is acceptable, and other options.
+   * @returns The members in ascending order of id.
+   */
   memberList(options?: MemberListOptions): Promise<Member[]> {
     return call(this.channel, Method.MemberList, options, {
       encode: () => encode('etcdserverpb.MemberListRequest', { linearizable: options?.serializable !== true }),
-      decode: response => decode('etcdserverpb.MemberListResponse', response).members.map(memberOf),
+      decode: response => decode('etcdserverpb.MemberListResponse', response).members.map(toMember),
       options: MEMBER_LIST_OPTIONS,
     });
   }
 
-  /** Adds a member that listens for its peers at these URLs; somebody has to start it. Resolves with it, its id chosen. */
+  /**
+   * Adds a member to the cluster's membership. This call does not start a server.
+   *
+   * @param peerUrls - The URLs at which the new member listens for its peers.
+   * @param options - Whether to add a learner, and other options.
+   * @returns The new member, with the id that the cluster has assigned.
+   * @throws {@link EtcdError} if a URL is in use or the change would endanger the quorum.
+   */
   memberAdd(peerUrls: readonly string[], options?: MemberAddOptions): Promise<Member> {
     return call(this.channel, Method.MemberAdd, options, {
       encode: () => {
         const isLearner = options?.learner === true;
-        return encode('etcdserverpb.MemberAddRequest', { peerURLs: urlsOf(peerUrls), isLearner });
+        return encode('etcdserverpb.MemberAddRequest', { peerURLs: checkPeerUrls(peerUrls), isLearner });
       },
       decode: response =>
-        memberOf(decode('etcdserverpb.MemberAddResponse', response).member as Message<'etcdserverpb.Member'>),
+        toMember(decode('etcdserverpb.MemberAddResponse', response).member as Message<'etcdserverpb.Member'>),
       options: MEMBER_ADD_OPTIONS,
     });
   }
 
-  /** Removes a member for ever. */
+  /**
+   * Removes a member permanently.
+   *
+   * @param id - The member id.
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} if the member does not exist or the change would endanger the quorum.
+   */
   memberRemove(id: bigint, options?: CallOptions): Promise<void> {
     return call(this.channel, Method.MemberRemove, options, {
       encode: () => encode('etcdserverpb.MemberRemoveRequest', { ID: checkArgument(id, 'id', ID) }),
-      decode: nothing,
+      decode: ignoreResponse,
     });
   }
 
-  /** Replaces a member's peer URLs. */
+  /**
+   * Replaces a member's peer URLs.
+   *
+   * @param id - The member id.
+   * @param peerUrls - The new URLs.
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} if the member does not exist or a URL is in use.
+   */
   memberUpdate(id: bigint, peerUrls: readonly string[], options?: CallOptions): Promise<void> {
     return call(this.channel, Method.MemberUpdate, options, {
       encode: () =>
-        encode('etcdserverpb.MemberUpdateRequest', { ID: checkArgument(id, 'id', ID), peerURLs: urlsOf(peerUrls) }),
-      decode: nothing,
+        encode('etcdserverpb.MemberUpdateRequest', {
+          ID: checkArgument(id, 'id', ID),
+          peerURLs: checkPeerUrls(peerUrls),
+        }),
+      decode: ignoreResponse,
     });
   }
 
-  /** Makes a voter of a learner that is in sync with the leader. */
+  /**
+   * Promotes a learner to a voting member.
+   *
+   * @param id - The learner's member id.
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} if the member is not a learner or has not caught up with the leader.
+   */
   memberPromote(id: bigint, options?: CallOptions): Promise<void> {
     return call(this.channel, Method.MemberPromote, options, {
       encode: () => encode('etcdserverpb.MemberPromoteRequest', { ID: checkArgument(id, 'id', ID) }),
-      decode: nothing,
+      decode: ignoreResponse,
     });
   }
 
-  /** Ends every call, watch and lease of a connected client with ClosedError. A cluster's own client ends with it. */
+  /**
+   * Closes the client. Its calls and watches fail with {@link ClosedError}, and its leases are no longer renewed. A
+   * client from `cluster.client()` is also closed when its cluster closes.
+   */
   close(): void {
     this.channel.close?.();
   }
 
+  /** Closes the client at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.close();
   }
@@ -329,7 +529,7 @@ export function createClient(channel: Channel): EtcdClient {
   return new EtcdClient(channel);
 }
 
-function statusOf(response: Uint8Array): MemberStatus {
+function decodeStatus(response: Uint8Array): MemberStatus {
   const { header, ...status } = decode('etcdserverpb.StatusResponse', response);
   return withJson({
     clusterId: header?.cluster_id ?? 0n,
@@ -349,13 +549,13 @@ function statusOf(response: Uint8Array): MemberStatus {
   });
 }
 
-function urlsOf(peerUrls: readonly string[]): readonly string[] {
+function checkPeerUrls(peerUrls: readonly string[]): readonly string[] {
   return checkArgument(peerUrls, 'peerUrls', ARRAY).map((url, index) =>
     checkArgument(url, `peerUrls[${index}]`, STRING),
   );
 }
 
-function memberOf(member: Message<'etcdserverpb.Member'>): Member {
+function toMember(member: Message<'etcdserverpb.Member'>): Member {
   const { ID: id, name, peerURLs: peerUrls, clientURLs: clientUrls, isLearner } = member;
   return withJson({ id, name, peerUrls, clientUrls, isLearner });
 }

@@ -1,20 +1,21 @@
-/**
- * A client of etcd servers that run elsewhere, kvorum or etcd alike.
- *
- *     import { connect } from 'kvorum';
- *     const client = connect({ endpoints: ['10.0.0.1:2379', '10.0.0.2:2379'], tls: { ca, cert, key } });
- *     await client.put('greeting', 'hello');
- *     client.close();
- *
- * With `username` and `password` it logs in before its first call, and again when its token is over.
- */
+/** Creates clients for remote servers. */
 import { EtcdClient } from './client.js';
 import type { ConnectOptions } from './connect-options.js';
 import { RemoteChannel } from './remote.js';
 
 export type { ConnectOptions, TlsOptions } from './connect-options.js';
 
-/** A client of the servers at `endpoints`. Nothing is opened before the first call; TypeError for what is no endpoint. */
+/**
+ * Creates a client for remote kvorum or etcd servers. It connects on the first call and fails over between endpoints.
+ * With `username` and `password`, it logs in before the first call and again when its token expires.
+ *
+ * @param options - The endpoints, TLS settings and credentials.
+ * @returns The client. Close it when it is no longer needed.
+ * @throws `TypeError` for an invalid endpoint or option.
+ * @example
+ * using client = connect({ endpoints: ['10.0.0.1:2379', '10.0.0.2:2379'], tls: { ca, cert, key } });
+ * await client.put('greeting', 'hello');
+ */
 export function connect(options: ConnectOptions): EtcdClient {
   return new EtcdClient(new RemoteChannel(options));
 }

@@ -1,8 +1,8 @@
 /**
- * How results look in logs and as JSON: text as text, other bytes readable, 64-bit ids as decimal text.
+ * Formats results for logs and JSON: valid UTF-8 as text, other bytes as hex or base64, 64-bit ids as decimal strings.
  *
- * What makes them so is hidden: results have the properties that their types name and no others, for spread, comparisons
- * and clones alike.
+ * The formatting hooks are non-enumerable, so spreading, comparing or cloning a result sees only the properties that
+ * its type declares.
  *
  *     console.log(await client.get('a'))                  KeyValue { key: 'a', value: 'b', createRevision: 5, … }
  *     JSON.stringify(await client.get('a'))               {"key":"a","value":"b","createRevision":5,…,"lease":"0"}
@@ -13,7 +13,7 @@ import { isUint8Array } from 'node:util/types';
 import { utf8Decode } from '../base/bytes.js';
 
 /** Node's `util.inspect.custom`. */
-export const inspectCustom: unique symbol = Symbol.for('nodejs.util.inspect.custom') as never;
+export const INSPECT_CUSTOM: unique symbol = Symbol.for('nodejs.util.inspect.custom') as never;
 
 type Inspect = (value: unknown, options: object) => string;
 
@@ -25,36 +25,36 @@ export function decodeText(bytes: Uint8Array): string {
   return LENIENT_DECODER.decode(bytes);
 }
 
-/** What `console.log` shows of an object of a class: its name and these properties. */
-export function inspected(name: string, shown: object, options: object, inspect: Inspect): string {
+/** Formats a class instance for `console.log` as its name followed by the properties of `shown`. */
+export function formatInstance(name: string, shown: object, options: object, inspect: Inspect): string {
   return `${name} ${inspect(shown, options)}`;
 }
 
-/** Bytes as `console.log` shows them: text, or what Node shows of a Buffer. */
-export function shownBytes(bytes: Uint8Array): string | Buffer {
+/** Returns bytes in a form for `console.log`: a string if they are valid UTF-8, otherwise a Buffer. */
+export function displayBytes(bytes: Uint8Array): string | Buffer {
   return utf8Decode(bytes) ?? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/** A value, and everything in it, as JSON can say it. */
-export function jsonOf(value: unknown): unknown {
+/** Converts a value recursively into one that `JSON.stringify` accepts. */
+export function toJsonValue(value: unknown): unknown {
   if (typeof value === 'bigint') return String(value);
   if (isUint8Array(value)) return utf8Decode(value) ?? { base64: Buffer.from(value).toString('base64') };
   if (typeof value !== 'object' || value === null) return value;
-  if (Array.isArray(value)) return value.map(jsonOf);
-  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, jsonOf(part)]));
+  if (Array.isArray(value)) return value.map(toJsonValue);
+  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, toJsonValue(part)]));
 }
 
-const hiddenToJson = {
+const TO_JSON_DESCRIPTOR = {
   value(this: object): unknown {
-    return jsonOf(this);
+    return toJsonValue(this);
   },
   configurable: true,
   writable: true,
 };
 
-const hiddenInspect = {
+const INSPECT_DESCRIPTOR = {
   value(this: object, _depth: number, options: object, inspect: Inspect): string {
-    const shown = (value: unknown): unknown => (isUint8Array(value) ? shownBytes(value) : value);
+    const shown = (value: unknown): unknown => (isUint8Array(value) ? displayBytes(value) : value);
     const properties = Object.entries(this).map(([name, value]) => {
       return [name, Array.isArray(value) ? value.map(shown) : shown(value)];
     });
@@ -64,7 +64,7 @@ const hiddenInspect = {
   writable: true,
 };
 
-const hiddenIterator = {
+const ITERATOR_DESCRIPTOR = {
   value(this: { readonly kvs: Iterable<unknown> }): Iterator<unknown> {
     return this.kvs[Symbol.iterator]();
   },
@@ -72,19 +72,19 @@ const hiddenIterator = {
   writable: true,
 };
 
-/** The same plain object or array, of which JSON can be made although it has 64-bit integers or bytes. */
+/** Adds a `toJSON` method that handles bigints and bytes to a plain object or array, and returns it. */
 export function withJson<Result extends object>(result: Result): Result {
-  return Object.defineProperty(result, 'toJSON', hiddenToJson);
+  return Object.defineProperty(result, 'toJSON', TO_JSON_DESCRIPTOR);
 }
 
-/** The same plain object, whose bytes `console.log` shows as text too. */
+/** Like `withJson`, and also makes `console.log` show the object's bytes as text. */
 export function withText<Result extends object>(result: Result): Result {
-  return Object.defineProperty(withJson(result), inspectCustom, hiddenInspect);
+  return Object.defineProperty(withJson(result), INSPECT_CUSTOM, INSPECT_DESCRIPTOR);
 }
 
-/** The same result, over whose `kvs` one can iterate. */
-export function iterable<Result extends { readonly kvs: readonly unknown[] }>(
+/** Makes a result iterable over its `kvs`, and returns it. */
+export function withIterator<Result extends { readonly kvs: readonly unknown[] }>(
   result: Result,
 ): Result & Iterable<Result['kvs'][number]> {
-  return Object.defineProperty(result, Symbol.iterator, hiddenIterator) as never;
+  return Object.defineProperty(result, Symbol.iterator, ITERATOR_DESCRIPTOR) as never;
 }

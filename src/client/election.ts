@@ -1,38 +1,44 @@
-/**
- * Elections: one leader at a time, with a value that everybody can read.
- *
- *     const election = client.election('scheduler');
- *     const leadership = await election.campaign('host-7', { ttlSeconds: 10, signal });   // waits for its turn
- *     await leadership.proclaim('host-7: draining');
- *     await leadership.resign();                                                          // or `await using`
- *
- *     (await election.leader())?.value;                                                   // undefined: nobody
- *     for await (const leader of election.observe({ signal })) console.log(leader.value);
- *
- * The same queue as a lock's, and the same for `etcdctl elect`, Go's concurrency package and the Election service.
- * `leadership.lost` is aborted when the lease is lost or someone deletes the key.
- */
+/** Leader election, built on the same queue as locks (queue.ts). */
 
 import { compareBytes } from '../base/bytes.js';
 import { GrpcCode } from '../wire/errors.js';
 import { CALL_OPTIONS, checkOptions } from './arguments.js';
-import { atCaller, traced } from './call.js';
+import { setCallerStack, withCallerStack } from './call.js';
 import { type CallOptions, clockOf, EtcdError } from './channel.js';
-import { Held, type HoldOptions, hold } from './holding.js';
-import { campaign, type Place, prefixOf, proclaim, type QueueClient, readOwner, type WireHeader } from './queue.js';
+import { acquireOwnership, Ownership, type OwnershipOptions } from './ownership.js';
+import {
+  campaign,
+  proclaim,
+  type QueueClient,
+  type QueueEntry,
+  queuePrefix,
+  readOwner,
+  type WireHeader,
+} from './queue.js';
 import { type Bytes, toBytes } from './ranges.js';
 import { KeyValue, type ResponseHeader } from './results.js';
 import { Scope } from './scope.js';
 import type { Watch } from './watch.js';
 
-export type CampaignOptions = HoldOptions;
+/** The options of {@link Election.campaign}. */
+export type CampaignOptions = OwnershipOptions;
 
-/** What an observer is told: a leader's key with its value, and the header it came with. */
-export interface Observed {
+/** A leader's key and value, with the header of the response that reported them. */
+export interface ObservedLeader {
   readonly header: ResponseHeader;
   readonly kv: KeyValue;
 }
 
+/**
+ * A leader election. There is at most one leader at a time, and it publishes a value that every client can read.
+ * Compatible with `etcdctl elect`, Go's concurrency package and etcd's Election service.
+ *
+ * @example
+ * const election = client.election('scheduler');
+ * const leadership = await election.campaign('host-7', { ttlSeconds: 10 });
+ * await leadership.proclaim('host-7: draining');
+ * await leadership.resign();
+ */
 export class Election {
   readonly #client: QueueClient;
   readonly #name: Uint8Array;
@@ -42,24 +48,44 @@ export class Election {
     this.#name = toBytes(name, 'name');
   }
 
-  /** Waits to become the leader. When it is given up, by signal or timeout, no key is left behind. */
+  /**
+   * Waits to become the leader. Candidates are elected in order of arrival. If the wait is aborted or times out, the
+   * candidate's key is removed.
+   *
+   * @param value - The value to publish as the leader.
+   * @param options - The lease or TTL, and the signal and timeout of the wait.
+   * @returns The leadership. Its `lost` signal is aborted if the lease expires or the key is deleted.
+   * @throws {@link EtcdError} with `GrpcCode.DeadlineExceeded` when `options.timeoutMs` elapses.
+   */
   campaign(value: Bytes, options: CampaignOptions = {}): Promise<Leadership> {
-    return traced(this.#campaign(value, options), options);
+    return withCallerStack(this.#campaign(value, options), options);
   }
 
-  /** The leader's key and value; undefined: there is none. */
+  /**
+   * Reads the current leader.
+   *
+   * @param options - Abort signal and timeout.
+   * @returns The leader's key and value, or undefined if there is no leader.
+   */
   leader(options?: CallOptions): Promise<KeyValue | undefined> {
-    return traced(this.#leader(options), options);
+    return withCallerStack(this.#leader(options), options);
   }
 
-  /** The present leader, then every new one and every new value, until the loop is left or the signal aborted. */
+  /**
+   * Observes the election until the loop exits, the signal is aborted or the timeout elapses.
+   *
+   * @param options - Abort signal and timeout.
+   * @returns The current leader, followed by every new leader and every proclaimed value.
+   * @example
+   * for await (const leader of election.observe({ signal })) console.log(leader.value);
+   */
   async *observe(options: CallOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
     checkOptions(options, CALL_OPTIONS);
     const scope = new Scope(clockOf(this.#client.channel), options);
     try {
       for await (const { kv } of observeLeader(this.#client, this.#name, scope.signal)) yield kv;
     } catch (error) {
-      throw atCaller(error, options);
+      throw setCallerStack(error, options);
     } finally {
       scope.end();
     }
@@ -67,9 +93,9 @@ export class Election {
 
   async #campaign(value: Bytes, options: CampaignOptions): Promise<Leadership> {
     const bytes = toBytes(value, 'value');
-    const take = (lease: bigint, signal: AbortSignal): Promise<Place> =>
+    const enqueue = (lease: bigint, signal: AbortSignal): Promise<QueueEntry> =>
       campaign(this.#client, this.#name, lease, bytes, signal);
-    return new Leadership(await hold(this.#client, options, take));
+    return new Leadership(await acquireOwnership(this.#client, options, enqueue));
   }
 
   async #leader(options: CallOptions | undefined): Promise<KeyValue | undefined> {
@@ -77,29 +103,40 @@ export class Election {
     const scope = new Scope(clockOf(this.#client.channel), options);
     try {
       const { kv } = await readOwner(this.#client.channel, this.#name, scope.signal);
-      return kv === undefined ? undefined : keyValueOf(kv);
+      return kv === undefined ? undefined : toKeyValue(kv);
     } finally {
       scope.end();
     }
   }
 }
 
-/** An election that was won. */
-export class Leadership extends Held implements AsyncDisposable {
+/** The leadership of an election, as returned by {@link Election.campaign}. */
+export class Leadership extends Ownership implements AsyncDisposable {
   protected override get kind(): string {
     return 'Leadership';
   }
 
-  /** Replaces the value; rejects with `election: not leader` once the leadership is lost. */
+  /**
+   * Publishes a new value without starting a new election.
+   *
+   * @param value - The new value.
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} with the message `election: not leader` if the leadership has been lost.
+   */
   proclaim(value: Bytes, options?: CallOptions): Promise<void> {
-    return traced(this.#proclaim(value, options), options);
+    return withCallerStack(this.#proclaim(value, options), options);
   }
 
-  /** Makes way for the next. A leadership that is lost already is no error. */
+  /**
+   * Gives up the leadership, so that the next candidate is elected. Succeeds even if it has already been lost.
+   *
+   * @param options - Abort signal and timeout.
+   */
   resign(options?: CallOptions): Promise<void> {
     return this.release(options);
   }
 
+  /** Resigns at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.release();
   }
@@ -107,9 +144,9 @@ export class Leadership extends Held implements AsyncDisposable {
   async #proclaim(value: Bytes, options: CallOptions | undefined): Promise<void> {
     checkOptions(options, CALL_OPTIONS);
     const bytes = toBytes(value, 'value');
-    const scope = new Scope(clockOf(this.holding.client.channel), options);
+    const scope = new Scope(clockOf(this.acquisition.client.channel), options);
     try {
-      await proclaim(this.holding.client.channel, this.holding.place, bytes, scope.signal);
+      await proclaim(this.acquisition.client.channel, this.acquisition.entry, bytes, scope.signal);
     } finally {
       scope.end();
     }
@@ -117,16 +154,16 @@ export class Leadership extends Held implements AsyncDisposable {
 }
 
 /**
- * The leaders one after the other, with every value of each; ends by the signal only, or when its reader leaves. A
- * reader that is slow misses nothing until what it has not seen is compacted: it then goes on with the present leader.
+ * Yields each leader and each of its values, until the signal is aborted or the consumer stops. A slow consumer misses
+ * nothing unless the unread history is compacted; it then continues with the current leader.
  */
 export async function* observeLeader(
   client: QueueClient,
   name: Uint8Array,
   signal: AbortSignal,
-): AsyncGenerator<Observed, void, undefined> {
+): AsyncGenerator<ObservedLeader, void, undefined> {
   let reported: KeyValue | undefined;
-  // The revision to look for a leader at; 0: now.
+  // The revision at which to read the leader, or 0 for the current one.
   let atRevision = 0;
   for (;;) {
     let watch: Watch | undefined;
@@ -135,8 +172,8 @@ export async function* observeLeader(
       const fromRevision = atRevision === 0 ? Number(header.revision) : atRevision;
       const leader =
         kv === undefined
-          ? await firstLeader(client, name, fromRevision, signal)
-          : { header: headerOf(header), kv: keyValueOf(kv) };
+          ? await waitForLeader(client, name, fromRevision, signal)
+          : { header: toResponseHeader(header), kv: toKeyValue(kv) };
       const startRevision = Math.max(fromRevision, leader.kv.modRevision) + 1;
       // Created before the reader gets control, so that the watch is canceled if the reader restores a checkpoint.
       watch = client.watch(leader.kv.keyBytes, { startRevision, signal });
@@ -145,11 +182,11 @@ export async function* observeLeader(
       // tell, because revisions repeat after a checkpoint is restored.
       if (kv === undefined || !isSameWrite(leader.kv, reported)) yield leader;
       reported = leader.kv;
-      reign: for await (const { header, events } of watch.batches()) {
+      leaderEvents: for await (const { header, events } of watch.batches()) {
         for (const { type, kv, revision } of events) {
           if (type === 'delete') {
             atRevision = revision;
-            break reign;
+            break leaderEvents;
           }
           yield { header, kv };
           reported = kv;
@@ -169,28 +206,28 @@ function isSameWrite(kv: KeyValue, other: KeyValue | undefined): boolean {
   return compareBytes(kv.keyBytes, other.keyBytes) === 0 && compareBytes(kv.valueBytes, other.valueBytes) === 0;
 }
 
-/** Waits for somebody where nobody was at `revision`. */
-async function firstLeader(
+/** Waits for the first candidate of an election that had none at `revision`. */
+async function waitForLeader(
   client: QueueClient,
   name: Uint8Array,
   revision: number,
   signal: AbortSignal,
-): Promise<Observed> {
-  const range = { prefix: prefixOf(name) };
+): Promise<ObservedLeader> {
+  const range = { prefix: queuePrefix(name) };
   const watch = client.watch(range, { startRevision: revision + 1, filter: 'noDelete', signal });
   for await (const { header, events } of watch.batches()) {
     const [first] = events;
-    // The batch may hold later puts, of this key too: they are to be watched.
+    // The batch may contain later puts, also of this key. The caller's watch must still deliver them.
     if (first !== undefined) return { header: { ...header, revision: first.revision }, kv: first.kv };
   }
   throw signal.reason;
 }
 
-function headerOf({ cluster_id, member_id, revision, raft_term }: WireHeader): ResponseHeader {
+function toResponseHeader({ cluster_id, member_id, revision, raft_term }: WireHeader): ResponseHeader {
   return { clusterId: cluster_id, memberId: member_id, revision: Number(revision), raftTerm: Number(raft_term) };
 }
 
-function keyValueOf(kv: NonNullable<Awaited<ReturnType<typeof readOwner>>['kv']>): KeyValue {
+function toKeyValue(kv: NonNullable<Awaited<ReturnType<typeof readOwner>>['kv']>): KeyValue {
   return new KeyValue({
     key: kv.key,
     value: kv.value,

@@ -1,19 +1,18 @@
-/**
- * The errors of the client that are more than a code and a text.
- *
- *     try { for await (const event of client.watch({ prefix: 'a/' }, { startRevision })) ... }
- *     catch (error) { if (error instanceof CompactedError) ...read anew, watch from there... }
- */
+/** The subclasses of EtcdError, and conversions to it. */
 import { EtcdErrorCode, etcdError, GrpcCode } from '../wire/errors.js';
 import { ProtoError } from '../wire/proto.js';
 import { EtcdError } from './channel.js';
 
-/** The history that a watch wanted is gone. What it had not delivered can only be read as the present state. */
+/**
+ * The revisions that a watch needs have been compacted, so the missed events cannot be delivered. Read the current
+ * state again, and start a new watch after the revision of that read.
+ */
 export class CompactedError extends EtcdError {
   override readonly name = 'CompactedError';
-  /** The oldest revision that can still be watched from. */
+  /** The oldest revision at which a watch can still start. */
   readonly compactRevision: number;
 
+  /** @param compactRevision - The oldest revision at which a watch can still start. */
   constructor(compactRevision: number) {
     const { grpcCode, message } = etcdError(EtcdErrorCode.Compacted);
     super(grpcCode, message);
@@ -21,22 +20,29 @@ export class CompactedError extends EtcdError {
   }
 }
 
-/** A lease is gone, or could not be renewed in time: whatever hung on it must be taken as gone. */
+/** A lease has expired, was revoked or could not be renewed in time. Treat the keys attached to it as deleted. */
 export class LeaseLostError extends EtcdError {
   override readonly name = 'LeaseLostError';
+  /** The id of the lease. */
   readonly lease: bigint;
 
-  constructor(lease: bigint, how: string, cause?: Error) {
-    super(GrpcCode.NotFound, `lease ${lease.toString(16)} is lost: ${how}`, cause && { cause });
+  /**
+   * @param lease - The id of the lease.
+   * @param reason - Why the lease was lost, for the message.
+   * @param cause - The underlying error, if any.
+   */
+  constructor(lease: bigint, reason: string, cause?: Error) {
+    super(GrpcCode.NotFound, `lease ${lease.toString(16)} is lost: ${reason}`, cause && { cause });
     this.lease = lease;
   }
 
+  /** Returns the error for `JSON.stringify`, with the lease id as a decimal string. */
   toJSON(): object {
     return { ...this, message: this.message, lease: String(this.lease) };
   }
 }
 
-/** The client was closed; a call under way may or may not have had its effect. */
+/** The client or its cluster was closed. A call that was in flight may or may not have taken effect. */
 export class ClosedError extends EtcdError {
   override readonly name = 'ClosedError';
 
@@ -45,8 +51,8 @@ export class ClosedError extends EtcdError {
   }
 }
 
-/** A row of the table as what a client sees. */
-export function tableError(code: EtcdErrorCode): EtcdError {
+/** Creates the EtcdError for an entry of etcd's error table. */
+export function errorFromCode(code: EtcdErrorCode): EtcdError {
   const { grpcCode, message } = etcdError(code);
   return new EtcdError(grpcCode, message);
 }

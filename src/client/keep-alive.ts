@@ -1,16 +1,14 @@
 /**
- * Keeps the leases of one client alive, all over one stream.
+ * Keeps the leases of one client alive over a single stream.
  *
- *   lease:  asked at t0 ---- TTL/3 ----> asked ---- TTL/3 ----> asked ...      lost at: last asked with success + TTL
+ *   request at t0 -- TTL/3 --> request -- TTL/3 --> request ...      lost at: last successful request + TTL
  *
- * A lease counts from the moment of the request that renewed it, not of the answer: the server cannot let it expire
- * earlier than this side says it is lost. All times are of a clock that goes on while the machine sleeps
- * (sleepless-clock.ts); a program that was suspended or blocked for longer than the TTL finds its leases lost when it
- * goes on.
- * An answer that takes longer than TTL/3 means that the server is of no use: the stream is opened anew, elsewhere if
- * there is an elsewhere.
+ * The TTL is counted from the time a renewal was sent, not from its response, so the server cannot expire a lease
+ * before the client reports it as lost. Times come from a suspend-aware clock: a program that was suspended or blocked
+ * for longer than the TTL finds its leases lost when it resumes.
+ * If a response takes longer than TTL/3, the stream is reopened, on another endpoint if there is one.
  *
- * `cluster.advance()` spares every lease that an open stream has renewed, and the protocol cannot take a lease off a
+ * `cluster.advance()` skips every lease that an open stream has renewed, and the protocol cannot take a lease off a
  * stream. Releasing a lease therefore replaces the stream with one that renews only the remaining leases.
  */
 import { type Clock, defer, TIMER_MS_MAX, type Timer } from '../runtime/clock.js';
@@ -19,31 +17,30 @@ import { decode, encode } from '../wire/schema.js';
 import { type Channel, type ClientStream, clockOf } from './channel.js';
 import { ClosedError } from './errors.js';
 import { backoffMs } from './scope.js';
-import { SleeplessClock } from './sleepless-clock.js';
+import { SuspendAwareClock } from './suspend-aware-clock.js';
 
-/** One lease's part in it. */
-export interface Kept {
+/** A lease to keep alive. */
+export interface LeaseHandle {
   readonly id: bigint;
-  /** Heard once, and nothing is renewed after it. */
-  lost(how: string, cause?: Error): void;
+  /** Called once when the lease is lost. It is not renewed afterward. */
+  lost(reason: string, cause?: Error): void;
 }
 
 interface Entry {
-  readonly kept: Kept;
+  readonly lease: LeaseHandle;
   ttlMs: number;
-  /** When the request was sent that last renewed it. */
+  /** When the last successful renewal was sent. */
   renewedAtMs: number;
-  /** When the request was sent that has no answer yet. */
-  askedAtMs: number | undefined;
+  /** When the outstanding renewal was sent, if there is one. */
+  requestedAtMs: number | undefined;
   /** When the first request without a response was sent, on this stream or an earlier one. */
   waitingSinceMs: number;
   timer: Timer | undefined;
 }
 
-/** Requests a TTL. */
-const renewalsPerTtl = 3;
-/** How often one looks whether the machine has slept: timers do not ring earlier for it. */
-const lookEveryMs = 500;
+const RENEWALS_PER_TTL = 3;
+/** How often to check whether the machine was suspended. Timers do not count the time in suspension. */
+const SUSPEND_CHECK_INTERVAL_MS = 500;
 
 export class LeaseKeeper {
   readonly #channel: Channel;
@@ -55,37 +52,37 @@ export class LeaseKeeper {
   #retry: Timer | undefined;
   #attempt = 0;
   readonly #clock: Clock;
-  readonly #leaseClock: SleeplessClock;
-  #looking: Timer | undefined;
+  readonly #leaseClock: SuspendAwareClock;
+  #suspendTimer: Timer | undefined;
 
   constructor(channel: Channel) {
     this.#channel = channel;
     this.#clock = clockOf(channel);
-    this.#leaseClock = new SleeplessClock(this.#clock);
+    this.#leaseClock = new SuspendAwareClock(this.#clock);
   }
 
-  /** The time that leases are kept by. */
+  /** Returns the current time on the clock that lease deadlines use. */
   nowMs(): number {
     return this.#leaseClock.nowMs();
   }
 
-  /** Keeps a lease that was granted by a request sent at `grantedAtMs` of `nowMs()`. */
-  keep(kept: Kept, ttlSeconds: number, grantedAtMs: number): void {
+  /** Starts renewing a lease. `grantedAtMs` is the `nowMs()` at which its grant request was sent. */
+  keep(lease: LeaseHandle, ttlSeconds: number, grantedAtMs: number): void {
     const ttlMs = ttlSeconds * 1000;
     const entry: Entry = {
-      kept,
+      lease,
       ttlMs,
       renewedAtMs: grantedAtMs,
-      askedAtMs: undefined,
+      requestedAtMs: undefined,
       waitingSinceMs: 0,
       timer: undefined,
     };
-    this.#entries.set(kept.id, entry);
-    // At once, as etcd's Go client does: the server knows then that somebody holds the lease.
-    this.#ask(entry, this.#leaseClock.nowMs());
-    this.#schedule(entry, grantedAtMs + ttlMs / renewalsPerTtl);
-    // The leases' own timers keep the process alive, as long as there are any.
-    this.#looking ??= this.#clock.setInterval(() => this.#look(), lookEveryMs).unref();
+    this.#entries.set(lease.id, entry);
+    // Renew immediately, as etcd's Go client does, so that the server knows that a client keeps the lease alive.
+    this.#sendRenewal(entry, this.#leaseClock.nowMs());
+    this.#schedule(entry, grantedAtMs + ttlMs / RENEWALS_PER_TTL);
+    // The renewal timers keep the process alive as long as there are leases.
+    this.#suspendTimer ??= this.#clock.setInterval(() => this.#checkSuspend(), SUSPEND_CHECK_INTERVAL_MS).unref();
   }
 
   /** Stops renewing a lease that still exists, and makes the server see that this client no longer keeps it alive. */
@@ -102,8 +99,8 @@ export class LeaseKeeper {
     entry.timer?.close();
     this.#entries.delete(id);
     if (this.#entries.size > 0) return;
-    this.#looking?.close();
-    this.#looking = undefined;
+    this.#suspendTimer?.close();
+    this.#suspendTimer = undefined;
     this.#retry?.close();
     this.#retry = undefined;
     this.#stream?.cancel();
@@ -124,91 +121,91 @@ export class LeaseKeeper {
     });
   }
 
-  /** After a sleep every lease is lost, or to be renewed at once. */
-  #look(): void {
-    if (this.#leaseClock.hasSlept()) for (const entry of [...this.#entries.values()]) this.#due(entry);
+  /** After a suspension, reports each lease as lost or renews it immediately. */
+  #checkSuspend(): void {
+    if (this.#leaseClock.consumeSuspended()) for (const entry of [...this.#entries.values()]) this.#onDue(entry);
   }
 
   #schedule(entry: Entry, atMs: number): void {
     entry.timer?.close();
     const dueMs = Math.min(atMs, entry.renewedAtMs + entry.ttlMs);
     const delayMs = Math.min(Math.max(dueMs - this.#leaseClock.nowMs(), 0), TIMER_MS_MAX);
-    entry.timer = this.#timer(() => this.#due(entry), delayMs);
+    entry.timer = this.#startTimer(() => this.#onDue(entry), delayMs);
   }
 
-  #due(entry: Entry): void {
+  #onDue(entry: Entry): void {
     const nowMs = this.#leaseClock.nowMs();
-    // A timer may ring a fraction of a millisecond early.
+    // A timer may fire a fraction of a millisecond early.
     if (nowMs + 1 >= entry.renewedAtMs + entry.ttlMs) {
-      this.release(entry.kept.id);
-      return entry.kept.lost('it could not be renewed in time');
+      this.release(entry.lease.id);
+      return entry.lease.lost('it could not be renewed in time');
     }
-    if (entry.askedAtMs === undefined) this.#ask(entry, nowMs);
+    if (entry.requestedAtMs === undefined) this.#sendRenewal(entry, nowMs);
     else if (isOverdue(entry, nowMs)) this.#reopen(true);
-    this.#schedule(entry, nowMs + entry.ttlMs / renewalsPerTtl);
+    this.#schedule(entry, nowMs + entry.ttlMs / RENEWALS_PER_TTL);
   }
 
-  #ask(entry: Entry, nowMs: number): void {
-    if (entry.askedAtMs === undefined) entry.waitingSinceMs = nowMs;
-    entry.askedAtMs = nowMs;
+  #sendRenewal(entry: Entry, nowMs: number): void {
+    if (entry.requestedAtMs === undefined) entry.waitingSinceMs = nowMs;
+    entry.requestedAtMs = nowMs;
     if (this.#retry !== undefined) return;
     if (this.#stream === undefined) this.#reopen(false);
-    else this.#stream.send(encode('etcdserverpb.LeaseKeepAliveRequest', { ID: entry.kept.id }));
+    else this.#stream.send(encode('etcdserverpb.LeaseKeepAliveRequest', { ID: entry.lease.id }));
   }
 
-  /** Opens a new stream and asks there for every lease: the server of now is to know who holds it. */
-  #reopen(elsewhere: boolean): void {
+  /** Opens a new stream and renews every lease on it, so that the new server knows which leases are kept alive. */
+  #reopen(failover: boolean): void {
     this.#retry?.close();
     this.#retry = undefined;
     this.#isStreamStale = false;
     const previous = this.#stream;
     const nowMs = this.#leaseClock.nowMs();
     const listener = {
-      message: (bytes: Uint8Array): void => this.#answer(bytes),
-      end: (error: Error | undefined): void => this.#ended(error),
+      message: (bytes: Uint8Array): void => this.#onResponse(bytes),
+      end: (error: Error | undefined): void => this.#onEnd(error),
     };
-    this.#stream = this.#channel.stream(Method.LeaseKeepAlive, listener, { requireLeader: true, elsewhere });
-    for (const entry of this.#entries.values()) this.#ask(entry, nowMs);
+    this.#stream = this.#channel.stream(Method.LeaseKeepAlive, listener, { requireLeader: true, failover });
+    for (const entry of this.#entries.values()) this.#sendRenewal(entry, nowMs);
     // Last, so that the leases are on an open stream at every moment.
     previous?.cancel();
   }
 
-  #answer(bytes: Uint8Array): void {
+  #onResponse(bytes: Uint8Array): void {
     const { ID: id, TTL: ttl } = decode('etcdserverpb.LeaseKeepAliveResponse', bytes);
     this.#attempt = 0;
     if (this.#isStreamStale) this.#scheduleReplacement();
     const entry = this.#entries.get(id);
-    if (entry?.askedAtMs === undefined) return;
-    if (ttl <= 0n) return this.#lose(entry, 'the server does not know it any more');
-    entry.renewedAtMs = entry.askedAtMs;
-    entry.askedAtMs = undefined;
+    if (entry?.requestedAtMs === undefined) return;
+    if (ttl <= 0n) return this.#markLost(entry, 'it has expired or was revoked');
+    entry.renewedAtMs = entry.requestedAtMs;
+    entry.requestedAtMs = undefined;
     entry.ttlMs = Number(ttl) * 1000;
-    this.#schedule(entry, entry.renewedAtMs + entry.ttlMs / renewalsPerTtl);
+    this.#schedule(entry, entry.renewedAtMs + entry.ttlMs / RENEWALS_PER_TTL);
   }
 
-  #ended(error: Error | undefined): void {
+  #onEnd(error: Error | undefined): void {
     this.#stream = undefined;
     if (error instanceof ClosedError) {
-      for (const entry of [...this.#entries.values()]) this.#lose(entry, 'the client is closed', error);
+      for (const entry of [...this.#entries.values()]) this.#markLost(entry, 'the client is closed', error);
       return;
     }
     const delayMs = backoffMs(this.#clock, this.#attempt);
     this.#attempt += 1;
-    this.#retry = this.#timer(() => this.#reopen(false), delayMs);
+    this.#retry = this.#startTimer(() => this.#reopen(false), delayMs);
   }
 
-  #timer(ring: () => void, delayMs: number): Timer {
-    const timer = this.#clock.setTimeout(ring, delayMs);
+  #startTimer(callback: () => void, delayMs: number): Timer {
+    const timer = this.#clock.setTimeout(callback, delayMs);
     return this.#channel.awaited === undefined ? timer : timer.unref();
   }
 
-  #lose(entry: Entry, how: string, cause?: Error): void {
-    this.drop(entry.kept.id);
-    entry.kept.lost(how, cause);
+  #markLost(entry: Entry, reason: string, cause?: Error): void {
+    this.drop(entry.lease.id);
+    entry.lease.lost(reason, cause);
   }
 }
 
 /** Returns true if a lease has waited for a response for half of its renewal interval. */
-function isOverdue({ askedAtMs, waitingSinceMs, ttlMs }: Entry, nowMs: number): boolean {
-  return askedAtMs !== undefined && nowMs - waitingSinceMs >= ttlMs / renewalsPerTtl / 2;
+function isOverdue({ requestedAtMs, waitingSinceMs, ttlMs }: Entry, nowMs: number): boolean {
+  return requestedAtMs !== undefined && nowMs - waitingSinceMs >= ttlMs / RENEWALS_PER_TTL / 2;
 }

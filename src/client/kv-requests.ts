@@ -1,12 +1,10 @@
-/**
- * The KV calls' options, and their requests encoded.
- */
+/** The options of the KV calls, and the encoding of their requests. */
 
 import { SortOrder, SortTarget } from '../wire/kv.js';
 import { ProtoWriter } from '../wire/proto.js';
 import { CALL_RULES, checkArgument, invalidArgument, optionRules } from './arguments.js';
 import type { CallOptions } from './channel.js';
-import { boundsOf, type Range } from './ranges.js';
+import { parseRange, type Range } from './ranges.js';
 import {
   BOOLEAN,
   BYTES,
@@ -25,53 +23,103 @@ import {
 /** A lease, or its id. */
 export type LeaseRef = bigint | { readonly id: bigint };
 
-/** Throws TypeError for what is no lease. */
-export function leaseIdOf(lease: LeaseRef): bigint {
+/** Returns the id of a lease. Throws a TypeError if the argument is neither a lease nor an id. */
+export function toLeaseId(lease: LeaseRef): bigint {
   checkArgument(lease, 'lease', LEASE);
   return typeof lease === 'bigint' ? lease : lease.id;
 }
 
-/** How a key is put; the same alone and in a transaction. */
+/** The settings of a put, as a call or as an operation in a transaction. */
 export interface PutSettings {
-  /** The lease to hang the key on; without it the key hangs on none. */
+  /** The lease to attach the key to. Without it, the key is detached from any lease. */
   readonly lease?: LeaseRef;
-  /** Answer what was there before. */
+  /**
+   * Returns the previous key-value pair.
+   *
+   * @default false
+   */
   readonly previous?: boolean;
-  /** Keep the present value (pass an empty one); the key must exist. */
+  /**
+   * Keeps the current value. The key must exist, and the value argument must be empty.
+   *
+   * @default false
+   */
   readonly ignoreValue?: boolean;
-  /** Keep the present lease; the key must exist. */
+  /**
+   * Keeps the current lease. The key must exist.
+   *
+   * @default false
+   */
   readonly ignoreLease?: boolean;
 }
 
-/** How one key is read. */
+/** The settings for reading a key. */
 export interface GetSettings {
-  /** Read the store as it was at this revision; default: now. */
+  /** The revision to read at. By default, the current one. */
   readonly revision?: number;
-  /** Answer from the member asked, without a round to the quorum: faster, possibly stale. */
+  /**
+   * Reads the connected member's local state without contacting a quorum. Faster, but possibly stale.
+   *
+   * @default false
+   */
   readonly serializable?: boolean;
 }
 
-/** How a range is read. */
+/** The settings for reading a range, as a call or as an operation in a transaction. */
 export interface RangeSettings extends GetSettings {
+  /** Maximum number of keys to return. By default, or if 0, there is no limit. */
   readonly limit?: number;
+  /**
+   * The field to sort by.
+   *
+   * @default 'key'
+   */
   readonly sortBy?: 'key' | 'version' | 'createRevision' | 'modRevision' | 'value';
+  /**
+   * Sorts in descending order.
+   *
+   * @default false
+   */
   readonly descending?: boolean;
+  /**
+   * Omits the values.
+   *
+   * @default false
+   */
   readonly keysOnly?: boolean;
+  /**
+   * Returns only the number of keys.
+   *
+   * @default false
+   */
   readonly countOnly?: boolean;
+  /** Omits keys whose `modRevision` is lower than this. */
   readonly minModRevision?: number;
+  /** Omits keys whose `modRevision` is higher than this. 0 means no maximum. */
   readonly maxModRevision?: number;
+  /** Omits keys whose `createRevision` is lower than this. */
   readonly minCreateRevision?: number;
+  /** Omits keys whose `createRevision` is higher than this. 0 means no maximum. */
   readonly maxCreateRevision?: number;
 }
 
+/** The settings of a delete, as a call or as an operation in a transaction. */
 export interface DeleteSettings {
-  /** Answer what was deleted. */
+  /**
+   * Returns the deleted key-value pairs.
+   *
+   * @default false
+   */
   readonly previous?: boolean;
 }
 
+/** The options of `client.put()`. */
 export interface PutOptions extends PutSettings, CallOptions {}
+/** The options of `client.get()`. */
 export interface GetOptions extends GetSettings, CallOptions {}
+/** The options of `client.getAll()`. */
 export interface RangeOptions extends RangeSettings, CallOptions {}
+/** The options of `client.delete()`. */
 export interface DeleteOptions extends DeleteSettings, CallOptions {}
 
 const SORT_TARGETS = {
@@ -149,7 +197,7 @@ export function writePut(writer: ProtoWriter, key: Bytes, value: Bytes, settings
   writeBytes(writer, 1, key, 'key');
   writeBytes(writer, 2, value, 'value');
   if (settings === undefined) return;
-  if (settings.lease != null) writer.bigint64Field(3, leaseIdOf(settings.lease));
+  if (settings.lease != null) writer.bigint64Field(3, toLeaseId(settings.lease));
   writer.boolField(4, settings.previous ?? false);
   writer.boolField(5, settings.ignoreValue ?? false);
   writer.boolField(6, settings.ignoreLease ?? false);
@@ -177,9 +225,9 @@ export function writeDelete(writer: ProtoWriter, range: Range, settings: DeleteS
 }
 
 function writeBounds(writer: ProtoWriter, range: Range): void {
-  // A key that is text, which most are, takes no bytes of its own.
+  // Most keys are strings, which can be written without an intermediate array.
   if (typeof range === 'string') return writer.stringField(1, range);
-  const { key, rangeEnd } = boundsOf(range);
+  const { key, rangeEnd } = parseRange(range);
   writer.bytesField(1, key);
   writer.bytesField(2, rangeEnd);
 }

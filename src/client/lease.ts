@@ -1,56 +1,56 @@
-/**
- * Leases: keys that hang on one are gone when it is.
- *
- *     const lease = await client.lease({ ttlSeconds: 10 });
- *     await client.put('workers/7', 'up', { lease });
- *     lease.lost.addEventListener('abort', () => console.log(lease.lost.reason));
- *     await lease.revoke();                                   // its keys are deleted; or `await using lease = ...`
- *     lease.release();                                        // instead: its keys stay until the TTL has passed
- *
- * A lease is renewed three times a TTL until it is revoked, released or lost. `lost` is aborted, with LeaseLostError as
- * the reason, when the server does not know the lease any more, when it could not be renewed for its whole TTL, and
- * when it was revoked here. It is a signal: pass it to whatever must not go on without the lease.
- */
+/** The lease calls, and the `Lease` class for leases that are kept alive. */
 
 import { GrpcCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
 import { decode, encode } from '../wire/schema.js';
 import { CALL_OPTIONS, CALL_RULES, checkOptions, invalidOption, optionRules } from './arguments.js';
-import { call, noRequest, nothing, traced } from './call.js';
+import { call, encodeEmpty, ignoreResponse, withCallerStack } from './call.js';
 import type { CallOptions, Channel } from './channel.js';
 import { EtcdError } from './channel.js';
 import { decodeText, withJson, withText } from './display.js';
 import { LeaseLostError } from './errors.js';
 import type { LeaseKeeper } from './keep-alive.js';
-import { FLAG, type LeaseRef, leaseIdOf } from './kv-requests.js';
+import { FLAG, type LeaseRef, toLeaseId } from './kv-requests.js';
 import { ID, NON_NEGATIVE_INTEGER, orNull } from './rules.js';
 
+/** The settings of a new lease. */
 export interface LeaseSettings {
-  /** How long keys outlive the last renewal; servers raise what is less than some seconds. */
+  /** How long the lease lives after its last renewal, in seconds. The server raises a TTL that is below its minimum. */
   readonly ttlSeconds: number;
-  /** The id to give it; default: the server picks one. */
+  /** The lease id. By default, the server chooses one. */
   readonly id?: bigint;
 }
 
+/** The options of `client.lease()` and `client.leaseGrant()`. */
 export interface LeaseOptions extends LeaseSettings, CallOptions {}
 
+/** The options of `client.leaseTimeToLive()` and {@link Lease.timeToLive}. */
 export interface TimeToLiveOptions extends CallOptions {
-  /** Name the keys that hang on it too. */
+  /**
+   * Also returns the keys that are attached to the lease.
+   *
+   * @default false
+   */
   readonly keys?: boolean;
 }
 
+/** The result of `client.leaseGrant()`. */
 export interface LeaseGrant {
+  /** The lease id. */
   readonly id: bigint;
-  /** What the server granted. */
+  /** The TTL that the server granted, in seconds. */
   readonly ttlSeconds: number;
 }
 
+/** The remaining lifetime of a lease. */
 export interface LeaseTimeToLive {
-  /** Whole seconds left. */
+  /** The remaining TTL, in whole seconds. */
   readonly ttlSeconds: number;
+  /** The TTL that the server granted, in seconds. */
   readonly grantedTtlSeconds: number;
-  /** Empty unless asked for. */
+  /** The attached keys. Empty unless the `keys` option was set. */
   readonly keys: readonly string[];
+  /** The attached keys, as bytes. Empty unless the `keys` option was set. */
   readonly keyBytes: readonly Uint8Array[];
 }
 
@@ -64,7 +64,7 @@ const TIME_TO_LIVE_OPTIONS = optionRules<TimeToLiveOptions>({ keys: FLAG, ...CAL
 
 export function grantLease(channel: Channel, options: LeaseOptions): Promise<LeaseGrant> {
   return call(channel, Method.LeaseGrant, options, {
-    encode: () => encode('etcdserverpb.LeaseGrantRequest', { TTL: ttlOf(options), ID: options.id ?? 0n }),
+    encode: () => encode('etcdserverpb.LeaseGrantRequest', { TTL: requireTtl(options), ID: options.id ?? 0n }),
     decode: response => {
       const { ID: id, TTL: ttl } = decode('etcdserverpb.LeaseGrantResponse', response);
       return withJson({ id, ttlSeconds: Number(ttl) });
@@ -73,7 +73,7 @@ export function grantLease(channel: Channel, options: LeaseOptions): Promise<Lea
   });
 }
 
-function ttlOf(options: LeaseOptions | undefined): number {
+function requireTtl(options: LeaseOptions | undefined): number {
   const ttlSeconds = options?.ttlSeconds;
   if (ttlSeconds === undefined) throw invalidOption('ttlSeconds is required; pass { ttlSeconds: 10 }, for example');
   return ttlSeconds;
@@ -81,19 +81,19 @@ function ttlOf(options: LeaseOptions | undefined): number {
 
 export function revokeLease(channel: Channel, lease: LeaseRef, options?: CallOptions): Promise<void> {
   return call(channel, Method.LeaseRevoke, options, {
-    encode: () => encode('etcdserverpb.LeaseRevokeRequest', { ID: leaseIdOf(lease) }),
-    decode: nothing,
+    encode: () => encode('etcdserverpb.LeaseRevokeRequest', { ID: toLeaseId(lease) }),
+    decode: ignoreResponse,
   });
 }
 
-/** Undefined: there is no such lease. */
+/** Resolves with undefined if the lease does not exist. */
 export function leaseTimeToLive(
   channel: Channel,
   lease: LeaseRef,
   options?: TimeToLiveOptions,
 ): Promise<LeaseTimeToLive | undefined> {
   return call(channel, Method.LeaseTimeToLive, options, {
-    encode: () => encode('etcdserverpb.LeaseTimeToLiveRequest', { ID: leaseIdOf(lease), keys: options?.keys ?? false }),
+    encode: () => encode('etcdserverpb.LeaseTimeToLiveRequest', { ID: toLeaseId(lease), keys: options?.keys ?? false }),
     decode: response => {
       const { TTL: ttl, grantedTTL, keys } = decode('etcdserverpb.LeaseTimeToLiveResponse', response);
       if (ttl < 0n) return undefined;
@@ -110,15 +110,25 @@ export function leaseTimeToLive(
 
 export function listLeases(channel: Channel, options?: CallOptions): Promise<bigint[]> {
   return call(channel, Method.LeaseLeases, options, {
-    encode: noRequest,
+    encode: encodeEmpty,
     decode: response => withJson(decode('etcdserverpb.LeaseLeasesResponse', response).leases.map(({ ID }) => ID)),
   });
 }
 
-/** A lease that is kept alive. */
+/**
+ * A lease that the client renews three times per TTL until it is revoked, released or lost. The keys that are attached
+ * to a lease are deleted when it expires or is revoked.
+ *
+ * @example
+ * const lease = await client.lease({ ttlSeconds: 10 });
+ * await client.put('workers/7', 'up', { lease });
+ * lease.lost.addEventListener('abort', () => console.log(lease.lost.reason));
+ * await lease.revoke(); // deletes workers/7
+ */
 export class Lease implements AsyncDisposable {
+  /** The lease id. */
   readonly id: bigint;
-  /** As the server granted it. */
+  /** The TTL that the server granted, in seconds. */
   readonly ttlSeconds: number;
   readonly #channel: Channel;
   readonly #keeper: LeaseKeeper;
@@ -132,46 +142,60 @@ export class Lease implements AsyncDisposable {
     this.#keeper = keeper;
   }
 
-  /** Grants a lease and begins to keep it. */
+  /** Grants a lease and starts renewing it. Applications call `client.lease()` instead. */
   static async grant(channel: Channel, keeper: LeaseKeeper, options: LeaseOptions): Promise<Lease> {
     const grantedAtMs = keeper.nowMs();
     const grant = await grantLease(channel, options);
     const lease = new Lease(channel, keeper, grant);
-    keeper.keep({ id: lease.id, lost: (how, cause) => lease.#lose(how, cause) }, lease.ttlSeconds, grantedAtMs);
+    keeper.keep(
+      { id: lease.id, lost: (reason, cause) => lease.#markLost(reason, cause) },
+      lease.ttlSeconds,
+      grantedAtMs,
+    );
     return lease;
   }
 
-  /** Aborted once the lease must be taken as gone. */
+  /**
+   * A signal that is aborted with a {@link LeaseLostError} when the server no longer has the lease, when no renewal has
+   * succeeded for a full TTL, or when {@link Lease.revoke} is called. Pass it to work that depends on the lease.
+   */
   get lost(): AbortSignal {
     return this.#lost.signal;
   }
 
   /**
-   * Ends the lease now: its keys are deleted, all in one revision. One that is gone already is no error. To keep the keys
-   * for the rest of the TTL: `release`.
+   * Revokes the lease and deletes its keys in one revision. Succeeds even if the lease no longer exists. To keep the
+   * keys for the rest of the TTL, use {@link Lease.release}.
+   *
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} if the request fails. The lease is then no longer renewed, and expires.
    */
   revoke(options?: CallOptions): Promise<void> {
-    return traced(this.#revoke(options), options);
+    return withCallerStack(this.#revoke(options), options);
   }
 
-  /**
-   * Renews the lease no more, and does nothing else: its keys stay until the TTL has passed, and are deleted then. To
-   * delete them now: `revoke`.
-   */
+  /** Stops renewing the lease. Its keys remain until the TTL expires. To delete them now, use {@link Lease.revoke}. */
   release(): void {
     if (this.#isKeptAlive) this.#keeper.release(this.id);
     this.#isKeptAlive = false;
   }
 
-  /** What the server says is left; undefined: it does not know the lease. */
+  /**
+   * Reads the remaining TTL from the server.
+   *
+   * @param options - Whether to list the attached keys, and other options.
+   * @returns The remaining and granted TTL, or undefined if the lease no longer exists.
+   */
   timeToLive(options?: TimeToLiveOptions): Promise<LeaseTimeToLive | undefined> {
     return leaseTimeToLive(this.#channel, this.id, options);
   }
 
+  /** Revokes the lease at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.revoke();
   }
 
+  /** Returns `id`, as a decimal string, and `ttlSeconds` for `JSON.stringify`. */
   toJSON(): object {
     return { id: String(this.id), ttlSeconds: this.ttlSeconds };
   }
@@ -180,7 +204,7 @@ export class Lease implements AsyncDisposable {
     checkOptions(options, CALL_OPTIONS);
     const wasKeptAlive = this.#isKeptAlive;
     if (wasKeptAlive) this.#keeper.drop(this.id);
-    this.#lose('it was revoked');
+    this.#markLost('it was revoked');
     try {
       await revokeLease(this.#channel, this.id, options);
     } catch (error) {
@@ -191,8 +215,8 @@ export class Lease implements AsyncDisposable {
     }
   }
 
-  #lose(how: string, cause?: Error): void {
+  #markLost(reason: string, cause?: Error): void {
     this.#isKeptAlive = false;
-    if (!this.#lost.signal.aborted) this.#lost.abort(new LeaseLostError(this.id, how, cause));
+    if (!this.#lost.signal.aborted) this.#lost.abort(new LeaseLostError(this.id, reason, cause));
   }
 }

@@ -1,50 +1,56 @@
 /**
- * A login with a name and a password, kept up: one token for all calls of a client.
+ * Obtains and caches the auth token that all calls of a client share.
  *
- *     first call -> log in --token--> calls -- refused because of the token --> log in again --> the call once more
+ *     first call -> log in --token--> calls -- token rejected --> log in again --> retry the call
  *
- * Logins are slow by design, so all calls that need one wait for the same. A server without auth gives no token: calls
- * then go without, until it asks for one.
+ * Password hashing makes logins slow, so concurrent calls wait for the same login. A server with authentication
+ * disabled issues no token. Calls are then sent without one, until the server requires it.
  */
 import { EtcdErrorCode, etcdError } from '../wire/errors.js';
 import { EtcdError } from './channel.js';
 
-/** What a server says of a call whose token alone was wrong: the call was not done. */
-const refusals: ReadonlySet<string> = new Set([
+/** The messages of errors that are caused only by the token. The server has not executed such a call. */
+const TOKEN_ERRORS: ReadonlySet<string> = new Set([
   ...[EtcdErrorCode.InvalidAuthToken, EtcdErrorCode.AuthOldRevision, EtcdErrorCode.UserEmpty].map(
     code => etcdError(code).message,
   ),
-  // The same from etcd's maintenance service before 3.6.
-  ...['auth: invalid auth token', 'auth: revision in header is old', 'auth: user name is empty'],
+  // The same errors from the Maintenance service of etcd before 3.6.
+  'auth: invalid auth token',
+  'auth: revision in header is old',
+  'auth: user name is empty',
 ]);
-const denied = etcdError(EtcdErrorCode.PermissionDenied).message;
-const authIsOff = etcdError(EtcdErrorCode.AuthNotEnabled).message;
+const PERMISSION_DENIED = etcdError(EtcdErrorCode.PermissionDenied).message;
+const AUTH_NOT_ENABLED = etcdError(EtcdErrorCode.AuthNotEnabled).message;
 
-/** No token: the server wanted none. */
-export const noToken = '';
+/** The token of a client whose server does not require one. */
+export const NO_TOKEN = '';
 
 export class Login {
   readonly #logIn: () => Promise<string>;
   #token: string | undefined;
-  #loggingIn: Promise<string> | undefined;
+  #pendingLogin: Promise<string> | undefined;
 
-  /** `logIn` resolves with a token; EtcdError otherwise. */
+  /** `logIn` must resolve with a token or reject with an EtcdError. */
   constructor(logIn: () => Promise<string>) {
     this.#logIn = logIn;
   }
 
-  /** The token to call with, noToken for none. Rejects with what the login failed of; the next call tries again. */
+  /**
+   * Returns the current token or NO_TOKEN, and logs in if necessary. After a failed login, the next call tries again.
+   */
   token(): string | Promise<string> {
     if (this.#token !== undefined) return this.#token;
-    this.#loggingIn ??= this.#renew();
-    return this.#loggingIn;
+    this.#pendingLogin ??= this.#renew();
+    return this.#pendingLogin;
   }
 
-  /** Whether a call was refused for its token alone. The token is then forgotten: another login precedes the next call. */
-  isRefusal(error: EtcdError, token: string): boolean {
-    // Without a token the call may have been its certificate's: the server has begun to ask who calls.
-    const isAnothers = token === noToken && error.message === denied;
-    if (!isAnothers && !refusals.has(error.message)) return false;
+  /**
+   * Returns true if a call was rejected only because of `token`, and discards it so that the next call logs in again.
+   */
+  isTokenError(error: EtcdError, token: string): boolean {
+    // Authentication has been enabled since the login, and the call was attributed to the client certificate's user.
+    const isLoginRequired = token === NO_TOKEN && error.message === PERMISSION_DENIED;
+    if (!isLoginRequired && !TOKEN_ERRORS.has(error.message)) return false;
     if (this.#token === token) this.#token = undefined;
     return true;
   }
@@ -53,10 +59,10 @@ export class Login {
     try {
       this.#token = await this.#logIn();
     } catch (error) {
-      if (!(error instanceof EtcdError) || error.message !== authIsOff) throw error;
-      this.#token = noToken;
+      if (!(error instanceof EtcdError) || error.message !== AUTH_NOT_ENABLED) throw error;
+      this.#token = NO_TOKEN;
     } finally {
-      this.#loggingIn = undefined;
+      this.#pendingLogin = undefined;
     }
     return this.#token;
   }

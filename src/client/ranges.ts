@@ -1,10 +1,10 @@
 /**
- * Keys and ranges as users write them, and as requests carry them: `key` and an exclusive `range_end`.
+ * Converts keys and ranges to their wire format: `key` and an exclusive `range_end`.
  *
- *   'a'                       the key a                  range_end empty
- *   { prefix: 'a' }           every key that begins so   range_end = the prefix with its last byte raised
+ *   'a'                       the key a                    range_end is empty
+ *   { prefix: 'a' }           all keys that start with a   range_end is the prefix with its last byte incremented
  *   { from: 'a', to: 'c' }    a <= key < c
- *   { from: 'a' }             every key >= a             range_end = one zero byte
+ *   { from: 'a' }             all keys >= a                range_end is one zero byte
  */
 import { EMPTY_BYTES, utf8Encode } from '../base/bytes.js';
 import { checkArgument, checkProperties, invalidArgument, isRecord, optionRules } from './arguments.js';
@@ -12,23 +12,31 @@ import { BYTES, type Bytes, isBytes, mustBe, UNCHECKED } from './rules.js';
 
 export type { Bytes } from './rules.js';
 
+/**
+ * A key or a range of keys:
+ *
+ * - `'a'`: the key `a`
+ * - `{ prefix: 'a' }`: all keys that start with `a`
+ * - `{ from: 'a', to: 'c' }`: the keys from `a` up to, but not including, `c`
+ * - `{ from: 'a' }`: all keys from `a` on
+ */
 export type Range = Bytes | { readonly prefix: Bytes } | { readonly from: Bytes; readonly to?: Bytes };
 
 const ZERO = new Uint8Array(1);
 
 const RANGE_PROPERTIES = optionRules({ prefix: UNCHECKED, from: UNCHECKED, to: UNCHECKED });
 
-/** The bytes of an argument; throws TypeError when it is neither text nor bytes. */
+/** Converts an argument to bytes. Throws a TypeError if it is neither a string nor a Uint8Array. */
 export function toBytes(text: Bytes, argument: string): Uint8Array {
   if (typeof text === 'string') return utf8Encode(text);
   return checkArgument(text, argument, BYTES);
 }
 
 /**
- * The first key of a range and its end. An empty prefix or start is the first possible key, a zero byte. Throws TypeError
- * for what is no range.
+ * Returns the first key and the end of a range. An empty prefix or start becomes the lowest possible key, a zero byte.
+ * Throws a TypeError for an invalid range.
  */
-export function boundsOf(
+export function parseRange(
   range: Range,
   argument = 'range',
 ): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
@@ -50,12 +58,12 @@ export function boundsOf(
   return { key: from.length === 0 ? ZERO : from, rangeEnd };
 }
 
-/** The first key behind all that begin with `prefix`; a zero byte, "to the end", when there is none. */
+/** Returns the first key after all keys that start with `prefix`, or a zero byte (no upper bound) if there is none. */
 function prefixEnd(prefix: Uint8Array): Uint8Array {
   for (let last = prefix.length - 1; last >= 0; last--) {
     const byte = prefix[last] as number;
     if (byte === 0xff) continue;
-    // A copy: the slice of a Buffer would be the caller's own bytes.
+    // Copy explicitly: `slice` on a Buffer would return a view of the caller's bytes.
     const end = Uint8Array.from(prefix.subarray(0, last + 1));
     end[last] = byte + 1;
     return end;

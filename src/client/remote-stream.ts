@@ -11,7 +11,7 @@ import type { GrpcCall } from './grpc/call.js';
 import type { CallHeaders, Connection } from './grpc/connection.js';
 import { frameMessage } from './grpc/framing.js';
 import type { Status } from './grpc/status.js';
-import { noToken } from './login.js';
+import { NO_TOKEN } from './login.js';
 
 /** The channel, as a stream sees it. */
 export interface StreamOwner {
@@ -23,7 +23,7 @@ export interface StreamOwner {
 
 export class RemoteStream implements ClientStream {
   /** The token that the stream was opened with. */
-  token = noToken;
+  token = NO_TOKEN;
   readonly #listener: StreamListener;
   readonly #owner: StreamOwner;
   #call: GrpcCall | undefined;
@@ -32,7 +32,7 @@ export class RemoteStream implements ClientStream {
   #wasRefused = false;
   #isHalfClosed = false;
   #isPaused = false;
-  #isOver = false;
+  #isEnded = false;
 
   constructor(listener: StreamListener, owner: StreamOwner) {
     this.#listener = listener;
@@ -40,7 +40,7 @@ export class RemoteStream implements ClientStream {
   }
 
   open(connection: Connection, headers: CallHeaders): void {
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     this.token = headers.token;
     const call = connection.startCall(headers, {
       message: message => this.#onMessage(message),
@@ -53,7 +53,7 @@ export class RemoteStream implements ClientStream {
   }
 
   send(request: Uint8Array): void {
-    if (this.#isOver || this.#isHalfClosed) return;
+    if (this.#isEnded || this.#isHalfClosed) return;
     const frame = frameMessage(request);
     this.#requests?.push(frame);
     this.#call?.send(frame);
@@ -65,8 +65,8 @@ export class RemoteStream implements ClientStream {
   }
 
   cancel(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isEnded) return;
+    this.#isEnded = true;
     this.#call?.cancel();
     this.#owner.ended(undefined);
   }
@@ -109,8 +109,8 @@ export class RemoteStream implements ClientStream {
   }
 
   #finish(error: EtcdError | undefined): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isEnded) return;
+    this.#isEnded = true;
     this.#owner.ended(error);
     this.#listener.end(error);
   }

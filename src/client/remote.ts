@@ -20,17 +20,17 @@ import {
   type Channel,
   type ClientStream,
   EtcdError,
-  reads,
+  IDEMPOTENT_METHODS,
   type StreamListener,
   type StreamOptions,
 } from './channel.js';
 import { type ConnectOptions, checkConnectOptions, endpointsOf } from './connect-options.js';
-import { ClosedError, tableError } from './errors.js';
+import { ClosedError, errorFromCode } from './errors.js';
 import type { CallHeaders, Connection } from './grpc/connection.js';
 import { Endpoint } from './grpc/endpoint.js';
 import { frameMessage } from './grpc/framing.js';
 import type { Status } from './grpc/status.js';
-import { Login, noToken } from './login.js';
+import { Login, NO_TOKEN } from './login.js';
 import { RemoteStream } from './remote-stream.js';
 import { backoffMs, orAborted, Scope } from './scope.js';
 
@@ -49,7 +49,7 @@ export class RemoteChannel implements Channel {
   readonly #login: Login | undefined;
   readonly #closing = new AbortController();
   /** Ends each open call and stream. A set, because adding a listener to a signal takes linear time. */
-  readonly #enders = new Set<(error: EtcdError) => void>();
+  readonly #abortCallbacks = new Set<(error: EtcdError) => void>();
   #current = 0;
 
   constructor(options: ConnectOptions) {
@@ -66,33 +66,34 @@ export class RemoteChannel implements Channel {
   }
 
   isLoginRefusal(error: EtcdError, stream: ClientStream | undefined): boolean {
-    return stream instanceof RemoteStream && this.#login?.isRefusal(error, stream.token) === true;
+    return stream instanceof RemoteStream && this.#login?.isTokenError(error, stream.token) === true;
   }
 
-  stream(method: Method, listener: StreamListener, { requireLeader, elsewhere }: StreamOptions = {}): ClientStream {
+  stream(method: Method, listener: StreamListener, options: StreamOptions = {}): ClientStream {
+    const { requireLeader, failover = options.elsewhere } = options;
     let endpoint: Endpoint | undefined;
     // Runs synchronously if a token and a connection are there, so that the stream keeps its order with other calls.
     const open = async (): Promise<void> => {
       const { signal } = this.#closing;
       if (signal.aborted) throw new ClosedError();
-      const login = this.#login?.token() ?? noToken;
+      const login = this.#login?.token() ?? NO_TOKEN;
       const token = typeof login === 'string' ? login : await waitForToken(login, signal);
       const giveUpAtMs = realClock.nowMs() + this.#connectTimeoutMs;
       while (this.#endpoint.connection === undefined) await this.#connect(giveUpAtMs, signal);
       endpoint = this.#endpoint;
-      stream.open(this.#endpoint.connection, { path: pathOf(method), token, requireLeader });
+      stream.open(this.#endpoint.connection, { path: methodPath(method), token, requireLeader });
     };
     const start = (): void => void open().catch((error: unknown) => stream.fail(toEtcdError(error)));
     const stream = new RemoteStream(listener, {
       reopen: () => defer(start),
       ended: error => {
-        this.#enders.delete(stream.fail);
+        this.#abortCallbacks.delete(stream.fail);
         if (error !== undefined) this.isLoginRefusal(error, stream);
-        if (error?.code === GrpcCode.Unavailable && endpoint !== undefined) this.#leave(endpoint);
+        if (error?.code === GrpcCode.Unavailable && endpoint !== undefined) this.#failOverFrom(endpoint);
       },
     });
-    this.#enders.add(stream.fail);
-    if (elsewhere === true) this.#leave(this.#endpoint);
+    this.#abortCallbacks.add(stream.fail);
+    if (failover === true) this.#failOverFrom(this.#endpoint);
     start();
     return stream;
   }
@@ -101,7 +102,7 @@ export class RemoteChannel implements Channel {
     if (this.#closing.signal.aborted) return;
     this.#closing.abort(new ClosedError());
     // Each call gets its own error, which will carry its caller's stack.
-    for (const end of [...this.#enders]) end(new ClosedError());
+    for (const end of [...this.#abortCallbacks]) end(new ClosedError());
     for (const endpoint of this.#endpoints) endpoint.close();
   }
 
@@ -123,36 +124,36 @@ export class RemoteChannel implements Channel {
     login: Login | undefined,
   ): Promise<Uint8Array> {
     if (this.#closing.signal.aborted) throw new ClosedError();
-    const path = pathOf(method);
+    const path = methodPath(method);
     const scope = new Scope(realClock, options);
     const end = (error: EtcdError): void => scope.abort(error);
-    this.#enders.add(end);
+    this.#abortCallbacks.add(end);
     const startMs = realClock.nowMs();
     const giveUpAtMs = startMs + this.#connectTimeoutMs;
     const deadlineMs = options?.timeoutMs === undefined ? undefined : startMs + options.timeoutMs;
     try {
       for (let attempt = 0, logins = 0; ; attempt++) {
         scope.throwIfAborted();
-        const pending = login?.token() ?? noToken;
+        const pending = login?.token() ?? NO_TOKEN;
         const token = typeof pending === 'string' ? pending : await waitForToken(pending, scope.signal);
         while (this.#endpoint.connection === undefined) await this.#connect(giveUpAtMs, scope.signal);
         const endpoint = this.#endpoint;
         const timeoutMs = deadlineMs === undefined ? undefined : deadlineMs - realClock.nowMs();
-        if (timeoutMs !== undefined && timeoutMs <= 0) throw tableError(EtcdErrorCode.ContextDeadlineExceeded);
+        if (timeoutMs !== undefined && timeoutMs <= 0) throw errorFromCode(EtcdErrorCode.ContextDeadlineExceeded);
         const outcome = await exchange(this.#endpoint.connection, { path, token, timeoutMs }, request, scope);
         if (!('code' in outcome)) return outcome;
         const error = toCallError(outcome, deadlineMs);
-        if (login?.isRefusal(error, token) === true && logins++ < LOGINS_MAX) continue;
+        if (login?.isTokenError(error, token) === true && logins++ < LOGINS_MAX) continue;
         if (error.code !== GrpcCode.Unavailable) throw error;
         // A server or proxy that recycles its connections refuses the calls in flight, but is healthy.
         if (outcome.isUnprocessed === true && attempt === 0) continue;
-        this.#leave(endpoint);
-        const isSafeToRetry = outcome.isUnprocessed === true || reads.has(method);
+        this.#failOverFrom(endpoint);
+        const isSafeToRetry = outcome.isUnprocessed === true || IDEMPOTENT_METHODS.has(method);
         if (!isSafeToRetry || realClock.nowMs() >= giveUpAtMs) throw error;
         await sleep(realClock, backoffMs(realClock, attempt), { signal: scope.signal });
       }
     } finally {
-      this.#enders.delete(end);
+      this.#abortCallbacks.delete(end);
       scope.end();
     }
   }
@@ -184,7 +185,7 @@ export class RemoteChannel implements Channel {
   }
 
   /** Sends later calls to the next endpoint, unless they already go to another one. */
-  #leave(endpoint: Endpoint): void {
+  #failOverFrom(endpoint: Endpoint): void {
     if (this.#endpoint === endpoint) this.#current = (this.#current + 1) % this.#endpoints.length;
   }
 }
@@ -226,9 +227,9 @@ async function waitForToken(token: Promise<string>, signal: AbortSignal): Promis
   }
 }
 
-function pathOf(method: Method): string {
+function methodPath(method: Method): string {
   const info = methodByNumber(method);
-  if (info === undefined) throw invalidArgument(`no method has the number ${method}`);
+  if (info === undefined) throw invalidArgument(`unknown method number ${method}`);
   return info.path;
 }
 
@@ -239,7 +240,7 @@ function toCallError({ code, message }: Status, deadlineMs: number | undefined):
     code === GrpcCode.DeadlineExceeded
       ? message.startsWith('Deadline exceeded')
       : code === GrpcCode.Canceled && hasExpired;
-  return isDeadline ? tableError(EtcdErrorCode.ContextDeadlineExceeded) : new EtcdError(code, message);
+  return isDeadline ? errorFromCode(EtcdErrorCode.ContextDeadlineExceeded) : new EtcdError(code, message);
 }
 
 function toEtcdError(error: unknown): EtcdError {

@@ -1,23 +1,23 @@
-/**
- * What calls answer, in the user's terms: numbers for revisions, text on demand for bytes.
- */
+/** The results of KV calls and their decoding. Revisions are numbers, and bytes are decoded to text on demand. */
 
 import type { KeyValue as WireKeyValue } from '../wire/kv.js';
 import { readKeyValue } from '../wire/kv.js';
 import { ProtoReader } from '../wire/proto.js';
-import { decodeText, inspectCustom, inspected, iterable, jsonOf, shownBytes } from './display.js';
+import { decodeText, displayBytes, formatInstance, INSPECT_CUSTOM, toJsonValue, withIterator } from './display.js';
 
-/** A key with its value and history. Text is decoded when asked for; bytes that are not UTF-8 become U+FFFD. */
+/** A key-value pair with its metadata. */
 export class KeyValue {
+  /** The key, as bytes. */
   readonly keyBytes: Uint8Array;
+  /** The value, as bytes. */
   readonly valueBytes: Uint8Array;
-  /** Revision of the put that created the key. */
+  /** The revision of the put that created the key. */
   readonly createRevision: number;
-  /** Revision of the last put. */
+  /** The revision of the last put. */
   readonly modRevision: number;
-  /** Puts since creation, from 1. */
+  /** The number of puts since the key was created, starting at 1. */
   readonly version: number;
-  /** The lease the key hangs on; 0n: none. */
+  /** The id of the lease that the key is attached to, or `0n` if there is none. */
   readonly lease: bigint;
 
   constructor(kv: WireKeyValue) {
@@ -29,50 +29,58 @@ export class KeyValue {
     this.lease = kv.lease;
   }
 
+  /** The key, decoded as UTF-8 on each access. Invalid bytes become U+FFFD. */
   get key(): string {
     return decodeText(this.keyBytes);
   }
 
+  /** The value, decoded as UTF-8 on each access. Invalid bytes become U+FFFD. */
   get value(): string {
     return decodeText(this.valueBytes);
   }
 
-  /** Text as text, other bytes as `{ base64 }`, the lease's id in decimal. */
+  /** Returns the pair for `JSON.stringify`: UTF-8 as text, other bytes as `{ base64 }`, the lease id in decimal. */
   toJSON(): object {
     const { keyBytes: key, valueBytes: value, createRevision, modRevision, version, lease } = this;
-    return jsonOf({ key, value, createRevision, modRevision, version, lease }) as object;
+    return toJsonValue({ key, value, createRevision, modRevision, version, lease }) as object;
   }
 
-  [inspectCustom](_depth: number, options: object, inspect: (value: unknown, options: object) => string): string {
+  /** Formats the pair for `console.log`. */
+  [INSPECT_CUSTOM](_depth: number, options: object, inspect: (value: unknown, options: object) => string): string {
     const { createRevision, modRevision, version, lease } = this;
-    const [key, value] = [shownBytes(this.keyBytes), shownBytes(this.valueBytes)];
+    const [key, value] = [displayBytes(this.keyBytes), displayBytes(this.valueBytes)];
     const shown = { key, value, createRevision, modRevision, version, ...(lease === 0n ? {} : { lease }) };
-    return inspected('KeyValue', shown, options, inspect);
+    return formatInstance('KeyValue', shown, options, inspect);
   }
 }
 
+/** The result of a put. */
 export interface PutResult {
   /** The store's revision after the put. */
   readonly revision: number;
-  /** What was there before, when asked for with `previous`. */
+  /** The previous key-value pair, if the key existed and the `previous` option was set. */
   readonly previous: KeyValue | undefined;
 }
 
-/** What a range holds; iterating over it is iterating over `kvs`. */
+/** The result of reading a range. Iterating over it yields the elements of `kvs`. */
 export interface RangeResult extends Iterable<KeyValue> {
+  /** The key-value pairs that were read. */
   readonly kvs: readonly KeyValue[];
-  /** Keys in the range, before limit and filters. */
+  /** The number of keys in the range, regardless of the limit and the filters. */
   readonly count: number;
-  /** Whether the limit cut something off. */
+  /** True if the limit excluded some keys. */
   readonly more: boolean;
   /** The store's revision when the range was read. */
   readonly revision: number;
 }
 
+/** The result of a delete. */
 export interface DeleteResult {
+  /** The number of deleted keys. */
   readonly deleted: number;
-  /** The deleted keys, when asked for with `previous`. */
+  /** The deleted key-value pairs. Empty unless the `previous` option was set. */
   readonly previous: readonly KeyValue[];
+  /** The store's revision after the delete. */
   readonly revision: number;
 }
 
@@ -94,10 +102,10 @@ export function readPutResult(reader: ProtoReader): PutResult {
 }
 
 export function decodeRangeResult(response: Uint8Array): RangeResult {
-  return iterable(readRangeResult(new ProtoReader(response)));
+  return withIterator(readRangeResult(new ProtoReader(response)));
 }
 
-/** Without the iterator, which is lost when the properties are copied. */
+/** Reads a RangeResponse. The caller adds the iterator, because copying the properties would drop it. */
 export function readRangeResult(reader: ProtoReader): Omit<RangeResult, typeof Symbol.iterator> {
   const kvs: KeyValue[] = [];
   let count = 0;
@@ -132,20 +140,24 @@ export function readDeleteResult(reader: ProtoReader): DeleteResult {
   return { deleted, previous, revision };
 }
 
-/** Who answered, and when: the store's revision and the raft term at that time. */
+/** The header of a response. */
 export interface ResponseHeader {
+  /** The id of the cluster. */
   readonly clusterId: bigint;
+  /** The id of the member that responded. */
   readonly memberId: bigint;
+  /** The store's revision at the time of the response. */
   readonly revision: number;
+  /** The member's Raft term at the time of the response. */
   readonly raftTerm: number;
 }
 
-export const noHeader: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
+export const EMPTY_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
 
-/** Reads a response header as a whole. */
+/** Reads all fields of a response header. */
 export function readHeader(reader: ProtoReader): ResponseHeader {
   const outer = reader.enter();
-  let { clusterId, memberId, revision, raftTerm } = noHeader;
+  let { clusterId, memberId, revision, raftTerm } = EMPTY_HEADER;
   while (reader.more()) {
     const tag = reader.tag();
     if (tag === 0x08) clusterId = reader.uint64();
@@ -158,7 +170,7 @@ export function readHeader(reader: ProtoReader): ResponseHeader {
   return { clusterId, memberId, revision, raftTerm };
 }
 
-/** Reads a response header, of which clients want the revision. */
+/** Reads a response header and returns only its revision. */
 export function readRevision(reader: ProtoReader): number {
   const outer = reader.enter();
   let revision = 0;

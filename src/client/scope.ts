@@ -10,7 +10,7 @@ import { type Clock, TIMER_MS_MAX, type Timer } from '../runtime/clock.js';
 import { allowManyListeners } from '../runtime/signals.js';
 import { EtcdErrorCode } from '../wire/errors.js';
 import type { CallOptions } from './channel.js';
-import { tableError } from './errors.js';
+import { errorFromCode } from './errors.js';
 
 export class Scope {
   /** Called on abort. Cheaper than a listener on `signal`, which most calls then never need to create. */
@@ -22,7 +22,7 @@ export class Scope {
 
   constructor(clock: Clock, options: CallOptions | undefined, ...others: readonly (AbortSignal | undefined)[]) {
     if (options?.timeoutMs !== undefined && options.timeoutMs <= TIMER_MS_MAX) {
-      const onTimeout = (): void => this.abort(tableError(EtcdErrorCode.ContextDeadlineExceeded));
+      const onTimeout = (): void => this.abort(errorFromCode(EtcdErrorCode.ContextDeadlineExceeded));
       this.#timer = clock.setTimeout(onTimeout, Math.max(options.timeoutMs, 0));
     }
     for (const signal of [options?.signal, ...others]) {

@@ -1,9 +1,9 @@
 /**
- * The answers of a call that has several, one after the other, as the reader takes them.
+ * Exposes the responses of a server-streaming call as an async iterator.
  *
  *     for await (const message of readStream(channel, Method.Snapshot, request)) ...
  *
- * A reader that is slow is waited for. Ending the iteration early ends the call.
+ * A slow consumer applies backpressure. Ending the iteration early cancels the call.
  */
 import type { Method } from '../wire/methods.js';
 import {
@@ -16,10 +16,10 @@ import {
 } from './channel.js';
 import { Scope } from './scope.js';
 
-/** Messages that may wait for their reader before the server is asked to stop for a while. */
-const waitingMax = 16;
+/** The number of unread messages at which the stream is paused. */
+const BUFFERED_MESSAGES_MAX = 16;
 
-/** Yields the encoded messages. Rejects with EtcdError, or with the signal's reason; what came until then was no whole. */
+/** Yields the encoded messages. If it rejects, with EtcdError or the signal's reason, the sequence is incomplete. */
 export async function* readStream(
   channel: Channel,
   method: Method,
@@ -30,12 +30,12 @@ export async function* readStream(
   const messages: Uint8Array[] = [];
   let end: { error: EtcdError | undefined } | undefined;
   let wake = (): void => {};
-  let isBegun = false;
+  let hasStarted = false;
   const listener: StreamListener = {
     message(bytes) {
-      isBegun = true;
+      hasStarted = true;
       messages.push(bytes);
-      if (messages.length === waitingMax) stream.pause();
+      if (messages.length === BUFFERED_MESSAGES_MAX) stream.pause();
       wake();
     },
     end(error) {
@@ -53,17 +53,18 @@ export async function* readStream(
   const onAbort = (): void => wake();
   scope.signal.addEventListener('abort', onAbort);
   try {
-    for (let renewals = 0; ; ) {
+    for (let loginRetries = 0; ; ) {
       scope.signal.throwIfAborted();
       const message = messages.shift();
       if (message !== undefined) {
-        if (messages.length === waitingMax / 2) stream.resume();
+        if (messages.length === BUFFERED_MESSAGES_MAX / 2) stream.resume();
         yield message;
         continue;
       }
       if (end?.error !== undefined) {
-        const mayRenew = !isBegun && renewals++ === 0 && channel.isLoginRefusal?.(end.error, stream) === true;
-        if (!mayRenew) throw end.error;
+        const canRetryLogin =
+          !hasStarted && loginRetries++ === 0 && channel.isLoginRefusal?.(end.error, stream) === true;
+        if (!canRetryLogin) throw end.error;
         end = undefined;
         stream = open();
       }

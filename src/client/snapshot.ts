@@ -1,28 +1,29 @@
-/**
- * A snapshot of the member that is asked, in the form etcd restores: the pieces of the file, one behind the other.
- *
- *     for await (const { bytes } of client.snapshot()) file.write(bytes);
- *
- * The last piece is the SHA-256 of all before. An error in the middle rejects; what came until then is no snapshot.
- */
+/** Downloads a snapshot file from the connected member, chunk by chunk. */
 import { EMPTY_BYTES } from '../base/bytes.js';
 import { Method } from '../wire/methods.js';
 import { decode } from '../wire/schema.js';
 import { CALL_OPTIONS, checkOptions } from './arguments.js';
-import { atCaller } from './call.js';
+import { setCallerStack } from './call.js';
 import type { CallOptions, Channel } from './channel.js';
 import { readStream } from './server-stream.js';
 
-export interface SnapshotPiece {
+/** A chunk of a snapshot file, as yielded by `client.snapshot()`. */
+export interface SnapshotChunk {
+  /** The content of the chunk. */
   readonly bytes: Uint8Array;
-  /** Bytes of the database behind this piece; 0 also for the digest. */
+  /**
+   * The number of database bytes after this chunk. 0 for the last database chunk and for the digest that follows it.
+   */
   readonly remainingBytes: number;
-  /** The release whose form the file has, e.g. `3.6.0`; empty from servers before 3.6. */
+  /** The etcd version of the file's storage format, such as `3.6.0`. Empty for servers before 3.6. */
   readonly version: string;
 }
 
-/** Asks for a snapshot and yields it. Ending the iteration early ends the call. */
-export async function* readSnapshot(channel: Channel, options?: CallOptions): AsyncGenerator<SnapshotPiece, void> {
+/** @deprecated Use {@link SnapshotChunk}. */
+export type SnapshotPiece = SnapshotChunk;
+
+/** Requests a snapshot and yields its chunks. Ending the iteration early cancels the call. */
+export async function* readSnapshot(channel: Channel, options?: CallOptions): AsyncGenerator<SnapshotChunk, void> {
   checkOptions(options, CALL_OPTIONS);
   try {
     for await (const message of readStream(channel, Method.Snapshot, EMPTY_BYTES, options)) {
@@ -30,6 +31,6 @@ export async function* readSnapshot(channel: Channel, options?: CallOptions): As
       yield { bytes: blob, remainingBytes: Number(remaining), version };
     }
   } catch (error) {
-    throw atCaller(error, options);
+    throw setCallerStack(error, options);
   }
 }

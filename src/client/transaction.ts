@@ -1,29 +1,21 @@
-/**
- * Transactions as plain data: comparisons, and what to do when all of them hold or not.
- *
- *     await client.txn({
- *       compare: [{ key: 'leader', version: 0 }],
- *       success: [{ put: 'leader', value: 'me' }],
- *       failure: [{ get: 'leader' }],
- *     });
- */
+/** The types of transactions and their results, with their validation, encoding and decoding. */
 
 import { ProtoReader, ProtoWriter, WireType } from '../wire/proto.js';
 import { CompareResult, CompareTarget } from '../wire/txn.js';
 import { checkOptions, checkProperties, invalidArgument, isRecord, optionRules, within } from './arguments.js';
-import { iterable } from './display.js';
+import { withIterator } from './display.js';
 import {
   type DeleteSettings,
   type LeaseRef,
-  leaseIdOf,
   OPERATION_OPTIONS,
   type PutSettings,
   type RangeSettings,
+  toLeaseId,
   writeDelete,
   writePut,
   writeRange,
 } from './kv-requests.js';
-import { boundsOf, type Range, toBytes } from './ranges.js';
+import { parseRange, type Range, toBytes } from './ranges.js';
 import {
   type DeleteResult,
   type PutResult,
@@ -35,7 +27,14 @@ import {
 } from './results.js';
 import { ARRAY, BYTES, type Bytes, INTEGER, isThenable, LEASE, mustBe, oneOf, orNull, UNCHECKED } from './rules.js';
 
-/** A key (or every key of a range) against one operand; `is` defaults to '='. A missing key has version 0. */
+/**
+ * A condition of a transaction. It compares one field of a key, or of every key in a range, with an operand. The
+ * operator `is` defaults to `'='`. A key that does not exist has version 0.
+ *
+ * @example
+ * const isAbsent: Comparison = { key: 'leader', version: 0 };
+ * const hasChanged: Comparison = { key: 'config', is: '>', modRevision: 41 };
+ */
 export type Comparison = { readonly key: Range; readonly is?: '=' | '!=' | '<' | '>' } & (
   | { readonly version: number }
   | { readonly createRevision: number }
@@ -44,30 +43,37 @@ export type Comparison = { readonly key: Range; readonly is?: '=' | '!=' | '<' |
   | { readonly lease: LeaseRef }
 );
 
+/** An operation in a transaction: a put, get, delete or nested transaction, with the settings of the matching call. */
 export type Operation =
   | ({ readonly put: Bytes; readonly value: Bytes } & PutSettings)
   | ({ readonly get: Range } & RangeSettings)
   | ({ readonly delete: Range } & DeleteSettings)
   | { readonly txn: Transaction };
 
+/** An atomic if-then-else over keys, for `client.txn()`. */
 export interface Transaction {
-  /** All must hold; none: holds. */
+  /** The conditions, all of which must be true. An empty list is true. */
   readonly compare?: readonly Comparison[];
+  /** The operations to apply if all conditions are true. */
   readonly success?: readonly Operation[];
+  /** The operations to apply otherwise. */
   readonly failure?: readonly Operation[];
 }
 
-/** One answer an operation of the branch that ran, in order. */
+/** The result of one operation in a transaction. `kind` names the operation. */
 export type OperationResult =
   | ({ readonly kind: 'put' } & PutResult)
   | ({ readonly kind: 'get' } & RangeResult)
   | ({ readonly kind: 'delete' } & DeleteResult)
   | ({ readonly kind: 'txn' } & TxnResult);
 
+/** The result of a transaction. */
 export interface TxnResult {
-  /** Whether the comparisons held. */
+  /** True if all comparisons were true, so that the `success` branch ran. */
   readonly succeeded: boolean;
+  /** One result for each operation of the branch that ran, in order. */
   readonly responses: readonly OperationResult[];
+  /** The store's revision after the transaction. */
   readonly revision: number;
 }
 
@@ -95,7 +101,7 @@ type Operands = Readonly<
 
 const scratch = new ProtoWriter();
 
-/** Throws TypeError for what is no transaction. */
+/** Encodes a TxnRequest. Throws a TypeError for an invalid transaction. */
 export function encodeTxn(transaction: Transaction): Uint8Array {
   writeTxn(scratch.reset(), transaction);
   return scratch.finish();
@@ -119,7 +125,7 @@ function writeTxn(writer: ProtoWriter, transaction: Transaction): void {
 
 function writeComparison(writer: ProtoWriter, comparison: Comparison): void {
   checkProperties(comparison, 'comparison', COMPARISON_PROPERTIES);
-  const { key, rangeEnd } = boundsOf(comparison.key, 'key');
+  const { key, rangeEnd } = parseRange(comparison.key, 'key');
   const operands = comparison as Comparison & Operands;
   const operand = findOperand(operands);
   writer.int64Field(1, RESULTS[comparison.is ?? '=']);
@@ -137,7 +143,7 @@ function writeComparison(writer: ProtoWriter, comparison: Comparison): void {
     writer.int64Field(2, CompareTarget.Lease);
     writer.bytesField(3, key);
     writer.tag(8, WireType.Varint);
-    writer.bigint64(leaseIdOf(operands.lease));
+    writer.bigint64(toLeaseId(operands.lease));
   }
   writer.bytesField(64, rangeEnd);
 }
@@ -155,7 +161,7 @@ function findOperand(comparison: Partial<Operands>): Operand {
   throw invalidArgument(`${missing} is undefined; to test that a key does not exist, compare with ${remedy}`);
 }
 
-/** A oneof's member is written even when zero. */
+/** Writes an integer operand. It belongs to a oneof, so it is written even if it is zero. */
 function writeOperand(writer: ProtoWriter, target: number, key: Uint8Array, field: number, operand: number): void {
   writer.int64Field(2, target);
   writer.bytesField(3, key);
@@ -218,7 +224,7 @@ function readTxnResult(reader: ProtoReader): TxnResult {
   return { succeeded, responses, revision };
 }
 
-/** Reads one ResponseOp: one result, or none from a server that answers what this client does not know. */
+/** Reads one ResponseOp. Returns its result, or an empty array if this client does not know its type. */
 function readOperationResults(reader: ProtoReader): OperationResult[] {
   const results: OperationResult[] = [];
   const outer = reader.enter();
@@ -229,7 +235,7 @@ function readOperationResults(reader: ProtoReader): OperationResult[] {
       continue;
     }
     const end = reader.enter();
-    if (tag === 0x0a) results.push(iterable({ kind: 'get' as const, ...readRangeResult(reader) }));
+    if (tag === 0x0a) results.push(withIterator({ kind: 'get' as const, ...readRangeResult(reader) }));
     else if (tag === 0x12) results.push({ kind: 'put', ...readPutResult(reader) });
     else if (tag === 0x1a) results.push({ kind: 'delete', ...readDeleteResult(reader) });
     else results.push({ kind: 'txn', ...readTxnResult(reader) });

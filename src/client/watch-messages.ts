@@ -1,40 +1,51 @@
-/**
- * The messages of a watch stream, in the user's terms.
- */
+/** Encodes and decodes the messages of a watch stream. */
 import { EMPTY_BYTES } from '../base/bytes.js';
 import { EtcdErrorCode, GrpcCode } from '../wire/errors.js';
 import { readKeyValue } from '../wire/kv.js';
 import { ProtoReader, ProtoWriter } from '../wire/proto.js';
 import { encode } from '../wire/schema.js';
 import { EtcdError } from './channel.js';
-import { CompactedError, tableError } from './errors.js';
-import { boundsOf, type Range } from './ranges.js';
-import { KeyValue, noHeader, type ResponseHeader, readHeader, readKv } from './results.js';
+import { CompactedError, errorFromCode } from './errors.js';
+import { parseRange, type Range } from './ranges.js';
+import { EMPTY_HEADER, KeyValue, type ResponseHeader, readHeader, readKv } from './results.js';
 
-/** One change of one key. */
+/** A change to one key. */
 export interface WatchEvent {
+  /** The kind of change. */
   readonly type: 'put' | 'delete';
-  /** The key with its new value; of a delete only key and modRevision mean something. */
+  /** The key with its new value. For a delete, only the key and `modRevision` are meaningful. */
   readonly kv: KeyValue;
-  /** What was there before; only when asked for with `previous`, when there was something, and when it is not compacted. */
+  /** The previous key-value pair, if the `previous` option was set, the key existed, and the pair is not compacted. */
   readonly previous: KeyValue | undefined;
   /** The revision of the change. */
   readonly revision: number;
-  /** Whether the key did not exist before. */
+  /** True if this put created the key. */
   readonly isCreate: boolean;
 }
 
-/** What a watcher is created with. */
+/** The settings that a watch sends to the server. */
 export interface WatchSettings {
-  /** Deliver changes from this revision on, also past ones; default: those after the watch was created. */
+  /** The first revision to deliver, which may be in the past. By default, the one after the watch is created. */
   readonly startRevision?: number;
-  /** Deliver what was there before the change. */
+  /**
+   * Includes the previous key-value pair in each event.
+   *
+   * @default false
+   */
   readonly previous?: boolean;
-  /** Leave out one kind of change. */
+  /** Omits put events or delete events. */
   readonly filter?: 'noPut' | 'noDelete';
-  /** Have the server tell now and then, without events, up to which revision everything was delivered. */
+  /**
+   * Requests periodic progress notifications, which report the revision up to which all events have been delivered.
+   *
+   * @default false
+   */
   readonly progressNotify?: boolean;
-  /** Let the server cut large responses; they are put together again here, one revision is never torn. */
+  /**
+   * Allows the server to split large responses. The client reassembles them, so a revision is never split.
+   *
+   * @default false
+   */
   readonly fragment?: boolean;
 }
 
@@ -46,24 +57,24 @@ export interface WatchResponse {
   readonly isCanceled: boolean;
   readonly compactRevision: number;
   readonly cancelReason: string;
-  /** More of the same revision follows. */
+  /** True if the next message continues this response. */
   readonly isFragment: boolean;
   readonly events: WatchEvent[];
 }
 
-const emptyKv = new KeyValue(readKeyValue(new ProtoReader(EMPTY_BYTES)));
-const filters = { noPut: 0, noDelete: 1 } as const;
+const EMPTY_KV = new KeyValue(readKeyValue(new ProtoReader(EMPTY_BYTES)));
+const FILTERS = { noPut: 0, noDelete: 1 } as const;
 const writer = new ProtoWriter(4_096);
 
-/** Encodes the request for a watcher; the bytes are valid until the next call. */
+/** Encodes a WatchCreateRequest. The bytes are valid until the next call. */
 export function encodeWatchCreate(range: Range, settings: WatchSettings, startRevision: number): Uint8Array {
-  const { key, rangeEnd } = boundsOf(range);
+  const { key, rangeEnd } = parseRange(range);
   const create = writer.reset().open(1);
   writer.bytesField(1, key);
   writer.bytesField(2, rangeEnd);
   writer.int64Field(3, startRevision);
   writer.boolField(4, settings.progressNotify ?? false);
-  if (settings.filter !== undefined) writer.messageField(5, Uint8Array.of(filters[settings.filter]));
+  if (settings.filter !== undefined) writer.messageField(5, Uint8Array.of(FILTERS[settings.filter]));
   writer.boolField(6, settings.previous ?? false);
   writer.boolField(8, settings.fragment ?? false);
   writer.close(create);
@@ -74,10 +85,10 @@ export function encodeProgressRequest(): Uint8Array {
   return encode('etcdserverpb.WatchRequest', { progress_request: {} });
 }
 
-/** Decodes one message; keys and values are views of it. */
+/** Decodes a WatchResponse. The keys and values are views of `bytes`. */
 export function decodeWatchResponse(bytes: Uint8Array): WatchResponse {
   const reader = new ProtoReader(bytes);
-  let header = noHeader;
+  let header = EMPTY_HEADER;
   let watchId = 0;
   let isCreated = false;
   let isCanceled = false;
@@ -100,13 +111,13 @@ export function decodeWatchResponse(bytes: Uint8Array): WatchResponse {
   return { header, watchId, isCreated, isCanceled, compactRevision, cancelReason, isFragment, events };
 }
 
-/** Why the server ended a watcher. */
-export function cancelError({ compactRevision, cancelReason }: WatchResponse): EtcdError {
+/** Returns the error for a watcher that the server has canceled. */
+export function toCancelError({ compactRevision, cancelReason }: WatchResponse): EtcdError {
   if (compactRevision !== 0) return new CompactedError(compactRevision);
-  if (cancelReason === '') return tableError(EtcdErrorCode.FutureRev);
-  const compacted = tableError(EtcdErrorCode.Compacted);
+  if (cancelReason === '') return errorFromCode(EtcdErrorCode.FutureRev);
+  const compacted = errorFromCode(EtcdErrorCode.Compacted);
   if (cancelReason === compacted.message) return compacted;
-  // A status that the server wrote out as text.
+  // The reason may be a gRPC status that the server has formatted as text.
   const [, name = '', text] = /^rpc error: code = (\w+) desc = (.*)$/s.exec(cancelReason) ?? [];
   const code = (GrpcCode as Readonly<Record<string, number>>)[name];
   return new EtcdError(code ?? GrpcCode.Unknown, text ?? cancelReason);
@@ -125,7 +136,7 @@ function readEvent(reader: ProtoReader): WatchEvent {
     else reader.skip(tag);
   }
   reader.leave(outer);
-  kv ??= emptyKv;
+  kv ??= EMPTY_KV;
   const isCreate = !isDelete && kv.createRevision === kv.modRevision;
   return { type: isDelete ? 'delete' : 'put', kv, previous, revision: kv.modRevision, isCreate };
 }

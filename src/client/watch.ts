@@ -1,49 +1,45 @@
 /**
- * Watches: the changes of a range, in order, every one exactly once.
+ * Watches deliver the changes to a range in order and exactly once.
  *
- *     for await (const event of client.watch({ prefix: 'users/' }))
- *       console.log(event.type, event.kv.key, event.kv.value, event.revision);
+ * When the stream fails with a transient error, it is reopened on any reachable server and resumes at `#nextRevision`.
  *
- *     const watch = client.watch('a', { startRevision: 7, previous: true, signal });
- *     await watch.created;                                    // changes from here on are seen
- *     for await (const { revision, events, isProgress } of watch.batches()) ...
- *     watch.cancel();                                         // or leave the loop, or abort the signal
+ *   server -> stream -> queue -> reader        #nextRevision = 1 + the latest revision that is queued or complete
  *
- * A watch begins when it is made, not when it is first read. It is opened anew, wherever a server is found, when its
- * stream ends for a reason that may pass, and goes on at `next`: behind all that it was given.
- *
- *   server -> stream -> queue -> reader        next = 1 + the newest revision that was queued, or known to be complete
- *
- * A batch is all events of one or several revisions: a revision is never torn, so `next` never skips one. A reader that
- * is slow stops the stream once the queue holds `queueBytesMax`; what it has not read waits in the server's store.
- * The end: the caller's (cancel, signal), or an error: CompactedError when the history after `next` is gone.
+ * A batch contains all events of one or more revisions. Revisions are never split, so resuming skips no event. When the
+ * queue reaches QUEUE_BYTES_MAX, the stream is paused, and the unread events remain in the server's store. A watch ends
+ * when the caller cancels or aborts it, or with an error: CompactedError if `#nextRevision` is compacted.
  */
 
 import type { Timer } from '../runtime/clock.js';
 import { GrpcCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
 import { CALL_RULES, checkOptions, optionRules } from './arguments.js';
-import { atCaller } from './call.js';
+import { setCallerStack } from './call.js';
 import { type CallOptions, type Channel, type ClientStream, clockOf, EtcdError } from './channel.js';
 import { withJson } from './display.js';
 import { ClosedError, CompactedError, fromDecodeError } from './errors.js';
 import { encodeRange, FLAG, REVISION } from './kv-requests.js';
-import { boundsOf, type Range } from './ranges.js';
+import { parseRange, type Range } from './ranges.js';
 import { decodeRangeResult, type ResponseHeader } from './results.js';
 import { BOOLEAN, oneOf } from './rules.js';
 import { backoffMs, Scope } from './scope.js';
 import {
-  cancelError,
   decodeWatchResponse,
   encodeProgressRequest,
   encodeWatchCreate,
+  toCancelError,
   type WatchEvent,
   type WatchResponse,
   type WatchSettings,
 } from './watch-messages.js';
 
+/** The options of `client.watch()`. `signal` and `timeoutMs` apply to the entire watch. */
 export interface WatchOptions extends WatchSettings, CallOptions {
-  /** Leave a server that knows no leader, and with it maybe nothing new, for another; default true. */
+  /**
+   * Fails over to another server if the connected one has no leader and may therefore miss changes.
+   *
+   * @default true
+   */
   readonly requireLeader?: boolean;
 }
 
@@ -57,31 +53,43 @@ const WATCH_OPTIONS = optionRules<WatchOptions>({
   ...CALL_RULES,
 });
 
-/** The changes of one or several revisions, whole; or, without any, the word that there are none up to `revision`. */
+/** All events of one or more revisions, or a progress notification without events. */
 export interface WatchBatch {
-  /** The store's revision when the server sent it. */
+  /** The store's revision when the server sent the batch. */
   readonly revision: number;
+  /** The events in order of revision. Empty for a progress notification. */
   readonly events: readonly WatchEvent[];
-  /** An answer to `progressNotify` or `requestProgress`. */
+  /** True for a progress notification, caused by the `progressNotify` option or by {@link Watch.requestProgress}. */
   readonly isProgress: boolean;
+  /** The header of the server's response. */
   readonly header: ResponseHeader;
 }
 
-interface Queued {
+interface QueuedBatch {
   readonly batch: WatchBatch;
   readonly sizeBytes: number;
 }
 
-/** The stream is stopped when the queue holds so much, and goes on at the half. */
-const queueBytesMax = 1024 * 1024;
-/** What a batch costs beyond its message. */
-const batchOverheadBytes = 512;
+/** The queue size at which the stream is paused. It resumes at half of this size. */
+const QUEUE_BYTES_MAX = 1024 * 1024;
+/** The estimated memory of a batch in addition to its message. */
+const BATCH_OVERHEAD_BYTES = 512;
 
-/** Logins in a row that did not help. */
-const renewalsMax = 5;
+/** Maximum number of consecutive attempts with a new token. */
+const LOGIN_RETRIES_MAX = 5;
 
-const passing: ReadonlySet<number> = new Set([GrpcCode.Unavailable, GrpcCode.Internal, GrpcCode.Canceled]);
+const TRANSIENT_CODES: ReadonlySet<number> = new Set([GrpcCode.Unavailable, GrpcCode.Internal, GrpcCode.Canceled]);
 
+/**
+ * A watch on a key or range. It starts when it is created, not when it is first read, and delivers every change in
+ * order and exactly once. After a disconnect it reconnects and resumes automatically. A slow reader applies
+ * backpressure and misses nothing, unless the unread revisions are compacted.
+ *
+ * @example
+ * using watch = client.watch({ prefix: 'users/' });
+ * await watch.created;
+ * for await (const { type, kv, revision } of watch) console.log(type, kv.key, kv.value, revision);
+ */
 export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   readonly #channel: Channel;
   readonly #range: Range;
@@ -90,7 +98,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   readonly #created: Promise<number>;
   #resolveCreated: (revision: number) => void = () => {};
   #rejectCreated: (error: Error) => void = () => {};
-  #next: number;
+  #nextRevision: number;
   /** The highest revision that a server has reported to this watch. */
   #seenRevision = 0;
   #stream: ClientStream | undefined;
@@ -98,27 +106,27 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   #attempt = 0;
   #fragments: WatchEvent[] = [];
   #fragmentsBytes = 0;
-  #queue: Queued[] = [];
+  #queue: QueuedBatch[] = [];
   #queueBytes = 0;
-  #paused = false;
-  #over = false;
+  #isPaused = false;
+  #isEnded = false;
   #isBackground = false;
   #failure: Error | undefined;
   #readers: (() => void)[] = [];
 
   constructor(channel: Channel, range: Range, options: WatchOptions) {
     checkOptions(options, WATCH_OPTIONS);
-    // What is no range is refused here, before anything is opened.
-    boundsOf(range);
+    // Validate the range before a stream is opened.
+    parseRange(range);
     this.#channel = channel;
     this.#range = range;
     this.#options = options;
-    this.#next = options.startRevision ?? 0;
+    this.#nextRevision = options.startRevision ?? 0;
     this.#created = new Promise((resolve, reject) => {
       this.#resolveCreated = resolve;
       this.#rejectCreated = reject;
     });
-    // Nobody has to ask for it: the reader hears the same error.
+    // Awaiting `created` is optional, because the reader receives the same error.
     this.#created.catch(() => {});
     this.#scope = new Scope(clockOf(channel), options);
     const { signal } = this.#scope;
@@ -127,54 +135,72 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     else this.#open();
   }
 
-  /** Resolves with the revision after which changes are seen, once the server has begun to watch. */
+  /**
+   * Resolves when the server has registered the watch, with the revision after which all changes are delivered. Rejects
+   * if the watch ends before that.
+   */
   get created(): Promise<number> {
     this.#channel.awaited?.(this.#created).catch(() => {});
     return this.#created;
   }
 
-  /** One event after the other; ending the loop ends the watch. */
+  /**
+   * Iterates over the events. Exiting the loop cancels the watch.
+   *
+   * @returns The events in order of revision.
+   * @throws The errors of {@link Watch.batches}.
+   */
   async *[Symbol.asyncIterator](): AsyncGenerator<WatchEvent, void, undefined> {
     for await (const { events } of this.batches()) yield* events;
   }
 
-  /** The same as they came: whole revisions, and progress; ending the loop ends the watch. */
+  /**
+   * Iterates over batches of complete revisions and progress notifications. Exiting the loop cancels the watch.
+   *
+   * @returns The batches in order of arrival.
+   * @throws {@link CompactedError} if the revisions that the watch needs have been compacted.
+   * @throws {@link EtcdError} for any other permanent failure, or the signal's reason.
+   */
   async *batches(): AsyncGenerator<WatchBatch, void, undefined> {
     try {
       for (;;) {
-        const batch = await this.#take();
+        const batch = await this.#nextBatch();
         if (batch === undefined) return;
         yield batch;
       }
     } catch (error) {
-      throw atCaller(error, this.#options);
+      throw setCallerStack(error, this.#options);
     } finally {
       this.cancel();
     }
   }
 
   /**
-   * Asks for a batch with `isProgress`: everything up to its revision has then been delivered. A server that is behind
-   * does not answer, and etcd before 3.5.8 answers even then: there, trust `progressNotify` only.
+   * Requests a progress notification: a batch with `isProgress`, which means that all events up to its revision have
+   * been delivered. The server does not respond while the watch is catching up. etcd before 3.5.8 responds even then,
+   * so rely only on `progressNotify` there.
    */
   requestProgress(): void {
     this.#stream?.send(encodeProgressRequest());
   }
 
   /**
-   * A reader that waits for changes of a cluster in this process keeps the process alive. Not of this watch, from now on;
-   * to be called before it is read.
+   * Allows the process to exit while a reader waits for this watch. By default, waiting for changes of an in-process
+   * cluster keeps the process alive. Call it before reading.
+   *
+   * @returns This watch.
    */
   unref(): this {
     this.#isBackground = true;
     return this;
   }
 
-  /** Ends the watch: its readers get the end, and nothing more of what is queued. */
+  /** Cancels the watch. Its iterators finish, and queued events are discarded. */
   cancel(): void {
     this.#finish(undefined);
   }
 
+  /** Cancels the watch at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.cancel();
   }
@@ -184,16 +210,16 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     this.#fragments = [];
     this.#fragmentsBytes = 0;
     const listener = {
-      message: (bytes: Uint8Array): void => this.#message(bytes),
-      end: (error: EtcdError | undefined): void => this.#ended(error),
+      message: (bytes: Uint8Array): void => this.#onMessage(bytes),
+      end: (error: EtcdError | undefined): void => this.#onEnd(error),
     };
     const { requireLeader = true } = this.#options;
     this.#stream = this.#channel.stream(Method.Watch, listener, { requireLeader });
-    this.#stream.send(encodeWatchCreate(this.#range, this.#options, this.#next));
+    this.#stream.send(encodeWatchCreate(this.#range, this.#options, this.#nextRevision));
   }
 
-  #message(bytes: Uint8Array): void {
-    if (this.#over) return;
+  #onMessage(bytes: Uint8Array): void {
+    if (this.#isEnded) return;
     let response: WatchResponse;
     try {
       response = decodeWatchResponse(bytes);
@@ -201,16 +227,16 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
       return this.#finish(fromDecodeError(error) as Error);
     }
     const { header } = response;
-    if (response.isCanceled) return this.#refused(cancelError(response));
+    if (response.isCanceled) return this.#onCanceled(toCancelError(response));
     if (response.isCreated) {
       this.#attempt = 0;
-      if (this.#next === 0) this.#next = header.revision + 1;
-      this.#resolveCreated(this.#next - 1);
+      if (this.#nextRevision === 0) this.#nextRevision = header.revision + 1;
+      this.#resolveCreated(this.#nextRevision - 1);
       if (header.revision < this.#seenRevision) void this.#failIfRestored();
     }
     this.#seenRevision = Math.max(this.#seenRevision, header.revision);
-    if (response.events.length > 0) this.#events(response, bytes.length);
-    else if (!response.isCreated) this.#progress(response);
+    if (response.events.length > 0) this.#onEvents(response, bytes.length);
+    else if (!response.isCreated) this.#onProgress(response);
   }
 
   /**
@@ -229,51 +255,51 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     }
   }
 
-  #events(response: WatchResponse, sizeBytes: number): void {
+  #onEvents(response: WatchResponse, sizeBytes: number): void {
     const { header, events, isFragment } = response;
-    // A server that begins earlier than it was asked to must not make the reader see anything twice.
-    for (const event of events) if (event.revision >= this.#next) this.#fragments.push(event);
+    // Drop duplicates from a server that starts earlier than requested.
+    for (const event of events) if (event.revision >= this.#nextRevision) this.#fragments.push(event);
     this.#fragmentsBytes += sizeBytes;
     if (isFragment) return;
-    const whole = this.#fragments;
-    const last = whole.at(-1);
-    const wholeBytes = this.#fragmentsBytes;
+    const assembled = this.#fragments;
+    const last = assembled.at(-1);
+    const assembledBytes = this.#fragmentsBytes;
     this.#fragments = [];
     this.#fragmentsBytes = 0;
     if (last === undefined) return;
-    this.#next = last.revision + 1;
-    this.#push({ revision: header.revision, events: whole, isProgress: false, header }, wholeBytes);
+    this.#nextRevision = last.revision + 1;
+    this.#push({ revision: header.revision, events: assembled, isProgress: false, header }, assembledBytes);
   }
 
-  #progress({ header, watchId }: WatchResponse): void {
-    // Answers to requests (id -1) come from old servers even when events are still to come: nothing is built on them.
-    if (watchId >= 0) this.#next = Math.max(this.#next, header.revision + 1);
+  #onProgress({ header, watchId }: WatchResponse): void {
+    // Old servers respond to a progress request (id -1) while events are pending, so it is not safe to resume there.
+    if (watchId >= 0) this.#nextRevision = Math.max(this.#nextRevision, header.revision + 1);
     this.#push({ revision: header.revision, events: [], isProgress: true, header }, 0);
   }
 
   #push(batch: WatchBatch, messageBytes: number): void {
     withJson(batch.header);
-    const sizeBytes = messageBytes + batchOverheadBytes;
+    const sizeBytes = messageBytes + BATCH_OVERHEAD_BYTES;
     this.#queue.push({ batch, sizeBytes });
     this.#queueBytes += sizeBytes;
-    if (!this.#paused && this.#queueBytes >= queueBytesMax) {
-      this.#paused = true;
+    if (!this.#isPaused && this.#queueBytes >= QUEUE_BYTES_MAX) {
+      this.#isPaused = true;
       this.#stream?.pause();
     }
     this.#wakeReaders();
   }
 
-  /** The next batch; undefined: the watch was cancelled. */
-  async #take(): Promise<WatchBatch | undefined> {
+  /** Returns the next batch, or undefined if the watch was canceled. */
+  async #nextBatch(): Promise<WatchBatch | undefined> {
     for (;;) {
       const queued = this.#queue.shift();
       if (queued !== undefined) {
         this.#queueBytes -= queued.sizeBytes;
-        if (this.#paused && this.#queueBytes <= queueBytesMax / 2) this.#goOn();
+        if (this.#isPaused && this.#queueBytes <= QUEUE_BYTES_MAX / 2) this.#resume();
         return queued.batch;
       }
       if (this.#failure !== undefined) throw this.#failure;
-      if (this.#over) return undefined;
+      if (this.#isEnded) return undefined;
       const woken = new Promise<void>(resolve => {
         this.#readers.push(resolve);
       });
@@ -281,56 +307,56 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     }
   }
 
-  #goOn(): void {
-    this.#paused = false;
-    if (this.#over) return;
+  #resume(): void {
+    this.#isPaused = false;
+    if (this.#isEnded) return;
     if (this.#stream !== undefined) this.#stream.resume();
     else if (this.#retry === undefined) this.#open();
   }
 
-  /** The watcher was ended, not the stream. */
-  #refused(error: EtcdError): void {
-    if (!this.#mayRenew(error)) return this.#finish(error);
+  /** Handles the server canceling the watcher while the stream stays open. */
+  #onCanceled(error: EtcdError): void {
+    if (!this.#canRetryLogin(error)) return this.#finish(error);
     this.#stream?.cancel();
-    this.#openLater();
+    this.#scheduleReopen();
   }
 
-  #ended(error: EtcdError | undefined): void {
-    if (this.#over) return;
-    const isPassing = passing.has(error?.code ?? GrpcCode.Unavailable) && !(error instanceof ClosedError);
-    if (error !== undefined && !isPassing && !this.#mayRenew(error)) return this.#finish(error);
-    this.#openLater();
+  #onEnd(error: EtcdError | undefined): void {
+    if (this.#isEnded) return;
+    const isTransient = TRANSIENT_CODES.has(error?.code ?? GrpcCode.Unavailable) && !(error instanceof ClosedError);
+    if (error !== undefined && !isTransient && !this.#canRetryLogin(error)) return this.#finish(error);
+    this.#scheduleReopen();
   }
 
-  /** Whether another login may help; one that never does is not made for ever. */
-  #mayRenew(error: EtcdError): boolean {
-    return this.#attempt < renewalsMax && this.#channel.isLoginRefusal?.(error, this.#stream) === true;
+  /** Returns true if a new token may fix `error`. The number of attempts is limited. */
+  #canRetryLogin(error: EtcdError): boolean {
+    return this.#attempt < LOGIN_RETRIES_MAX && this.#channel.isLoginRefusal?.(error, this.#stream) === true;
   }
 
-  #openLater(): void {
+  #scheduleReopen(): void {
     this.#stream = undefined;
     const clock = clockOf(this.#channel);
     const delayMs = backoffMs(clock, this.#attempt);
     this.#attempt += 1;
     this.#retry = clock.setTimeout(() => {
       this.#retry = undefined;
-      // A reader that is behind first reads what it has.
-      if (!this.#paused) this.#open();
+      // While paused, the stream is reopened only after the reader has drained the queue.
+      if (!this.#isPaused) this.#open();
     }, delayMs);
     if (this.#channel.awaited !== undefined) this.#retry.unref();
   }
 
   #finish(failure: Error | undefined): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#isEnded) return;
+    this.#isEnded = true;
     this.#failure = failure;
-    // Who gave up wants nothing more; a failed watch still delivers what came before the failure.
+    // Canceling or aborting discards the queue. A failed watch still delivers the events that preceded the failure.
     if (failure === undefined || this.#scope.signal.aborted) this.#queue = [];
     this.#retry?.close();
     this.#scope.end();
     this.#stream?.cancel();
     this.#stream = undefined;
-    this.#rejectCreated(failure ?? new EtcdError(GrpcCode.Canceled, 'the watch was cancelled before it was created'));
+    this.#rejectCreated(failure ?? new EtcdError(GrpcCode.Canceled, 'the watch was canceled before it was created'));
     this.#wakeReaders();
   }
 

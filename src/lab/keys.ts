@@ -3,7 +3,7 @@
  */
 import { compareBytes, isOpenEnded, keyBehind } from '../base/bytes.js';
 import type { EtcdClient } from '../client/client.js';
-import { boundsOf } from '../client/ranges.js';
+import { parseRange } from '../client/ranges.js';
 import type { Supervised } from '../host/cluster/supervised.js';
 import { LabError } from './error.js';
 import type { Asked } from './queries.js';
@@ -89,6 +89,6 @@ export async function history(
 
 /** The first key behind all that begin with `prefix`; undefined: there is none. */
 function behind(prefix: Uint8Array): Uint8Array | undefined {
-  const { rangeEnd } = boundsOf({ prefix });
+  const { rangeEnd } = parseRange({ prefix });
   return isOpenEnded(rangeEnd) ? undefined : rangeEnd;
 }

@@ -3,7 +3,7 @@
  */
 import { equalBytes, isOpenEnded } from '../base/bytes.js';
 import type { EtcdClient } from '../client/client.js';
-import { boundsOf } from '../client/ranges.js';
+import { parseRange } from '../client/ranges.js';
 import type { Supervised } from '../host/cluster/supervised.js';
 import type { WatcherView } from '../transport/control.js';
 import { limitOf } from './keys.js';
@@ -39,7 +39,7 @@ function rangeOf({ key, rangeEnd }: WatcherView): object {
   if (rangeEnd.length === 0) return named('key', key);
   // An empty prefix is watched from the first possible key on.
   const prefix = key.length === 1 && key[0] === 0 ? key.subarray(1) : key;
-  if (equalBytes(boundsOf({ prefix }).rangeEnd, rangeEnd)) return named('prefix', prefix);
+  if (equalBytes(parseRange({ prefix }).rangeEnd, rangeEnd)) return named('prefix', prefix);
   return { ...named('from', key), ...(isOpenEnded(rangeEnd) ? {} : named('to', rangeEnd)) };
 }
 

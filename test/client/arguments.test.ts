@@ -5,8 +5,8 @@ import { type Channel, createClient, type EtcdClient, EtcdError } from '../../sr
 import { connect } from '../../src/client/connect.js';
 import { GrpcCode } from '../../src/wire/errors.js';
 
-/** A client whose calls all fail, were any sent. */
-function clientOfNobody() {
+/** Returns a client that counts its calls and fails each of them. */
+function createOfflineClient() {
   let sent = 0;
   const channel: Channel = {
     unary: () => {
@@ -18,7 +18,7 @@ function clientOfNobody() {
   return { client: createClient(channel), sent: () => sent };
 }
 
-/** What JavaScript passes where the types would not let it. */
+/** Bypasses the type checker, to pass values that a JavaScript caller could pass. */
 function untyped(value: unknown): never {
   return value as never;
 }
@@ -29,9 +29,9 @@ const promise = untyped(Promise.resolve('a'));
 const { signal } = new AbortController();
 
 /** The expected code, the names and the advice that the message must mention in this order, and the call. */
-type Mistake = readonly [code: string, mentions: string, run: (client: EtcdClient) => unknown];
+type InvalidCall = readonly [code: string, mentions: string, run: (client: EtcdClient) => unknown];
 
-const MISTAKES: Readonly<Record<string, readonly Mistake[]>> = {
+const INVALID_CALLS: Readonly<Record<string, readonly InvalidCall[]>> = {
   'keys and values of the wrong type': [
     [ARGUMENT, 'key', client => client.put(untyped(undefined), 'v')],
     [ARGUMENT, 'value String()', client => client.put('port', untyped(8080))],
@@ -73,7 +73,7 @@ const MISTAKES: Readonly<Record<string, readonly Mistake[]>> = {
     [OPTION, 'startRevision await', client => client.watch('k', { startRevision: promise })],
   ],
   'invalid numbers': [
-    ...[Number.NaN, -1, 1.5, '5', 5n].map(untyped).flatMap((value): Mistake[] => [
+    ...[Number.NaN, -1, 1.5, '5', 5n].map(untyped).flatMap((value): InvalidCall[] => [
       [OPTION, 'ttlSeconds', client => client.lease({ ttlSeconds: value })],
       [OPTION, 'ttlSeconds', client => client.lock('k', { ttlSeconds: value })],
       [OPTION, 'revision', client => client.get('k', { revision: value })],
@@ -137,7 +137,7 @@ const MISTAKES: Readonly<Record<string, readonly Mistake[]>> = {
         ['operand', { key: 'a' }],
       ] as const
     ).map(
-      ([mentions, comparison]): Mistake => [
+      ([mentions, comparison]): InvalidCall => [
         ARGUMENT,
         `compare[0] ${mentions}`,
         client => client.txn({ compare: [untyped(comparison)] }),
@@ -151,10 +151,10 @@ function mentioning(mentions: string): RegExp {
   return new RegExp(mentions.replaceAll(/[^\w ]/g, '\\$&').replaceAll(' ', '.*'));
 }
 
-for (const [kind, mistakes] of Object.entries(MISTAKES)) {
+for (const [kind, calls] of Object.entries(INVALID_CALLS)) {
   test(`the client rejects ${kind} before it sends anything`, async () => {
-    for (const [code, mentions, run] of mistakes) {
-      const { client, sent } = clientOfNobody();
+    for (const [code, mentions, run] of calls) {
+      const { client, sent } = createOfflineClient();
       await assert.rejects(async () => run(client), { name: 'TypeError', code, message: mentioning(mentions) });
       assert.equal(sent(), 0, mentions);
     }
@@ -162,7 +162,7 @@ for (const [kind, mistakes] of Object.entries(MISTAKES)) {
 }
 
 test('the client accepts unusual values that have a meaning', async () => {
-  const { client } = clientOfNobody();
+  const { client } = createOfflineClient();
   const calls = [
     client.get('k', { timeoutMs: Number.POSITIVE_INFINITY, revision: 0 }),
     client.get('k', { timeoutMs: -0.5 }),
@@ -201,20 +201,23 @@ test('connect rejects invalid options', () => {
 });
 
 test('a response that cannot be decoded is an EtcdError', async () => {
-  const client = createClient({ ...clientOfNobody().client.channel, unary: async () => Uint8Array.of(0x0a, 0x7f) });
+  const client = createClient({
+    ...createOfflineClient().client.channel,
+    unary: async () => Uint8Array.of(0x0a, 0x7f),
+  });
   await assert.rejects(client.get('k'), { name: 'EtcdError', code: GrpcCode.Internal });
   await assert.rejects(client.election('e').leader(), { name: 'EtcdError', code: GrpcCode.Internal });
 });
 
-test("a prefix given as a Buffer stays the caller's", async () => {
-  const { client } = clientOfNobody();
+test('getAll does not modify a prefix that is passed as a Buffer', async () => {
+  const { client } = createOfflineClient();
   const prefix = Buffer.from('users/');
   await assert.rejects(client.getAll({ prefix }), { code: GrpcCode.Unavailable });
   assert.equal(prefix.toString(), 'users/');
 });
 
-test('options that are undefined are none; bytes of another realm are bytes', async () => {
-  const { client, sent } = clientOfNobody();
+test('the client ignores undefined options and accepts a Uint8Array from another realm', async () => {
+  const { client, sent } = createOfflineClient();
   const foreign = runInNewContext('new Uint8Array([1, 2])') as Uint8Array;
   await assert.rejects(client.put('k', foreign, untyped({ colour: undefined })), { code: GrpcCode.Unavailable });
   await assert.rejects(client.getAll({ prefix: foreign }), { code: GrpcCode.Unavailable });

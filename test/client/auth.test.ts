@@ -1,17 +1,15 @@
-/**
- * The client with auth on: against a real etcd and against kvorum, the same cases.
- */
+/** The client's auth API and login handling. The same cases run against etcd and kvorum. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { connect, type EtcdClient, startCluster } from 'kvorum';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 
-interface Place {
+interface Server {
   readonly endpoints: readonly string[];
   stop(): Promise<void>;
 }
 
-const places: Readonly<Record<string, (context: TestContext) => Promise<Place | undefined>>> = {
+const SERVERS: Readonly<Record<string, (context: TestContext) => Promise<Server | undefined>>> = {
   'etcd 3.5': async context => {
     if ((await requireEtcd(context, '3.5')) === undefined) return undefined;
     return startEtcd({ version: '3.5', members: 1, flags: ['--bcrypt-cost', '4'] });
@@ -22,43 +20,46 @@ const places: Readonly<Record<string, (context: TestContext) => Promise<Place | 
   },
 };
 
-for (const [name, start] of Object.entries(places)) {
-  test(name, async context => {
-    const place = await start(context);
-    if (place === undefined) return;
+for (const [name, start] of Object.entries(SERVERS)) {
+  test(`client authentication against ${name}`, async context => {
+    const server = await start(context);
+    if (server === undefined) return;
     const clients: EtcdClient[] = [];
-    const as = (username?: string, password?: string): EtcdClient => {
+    const connectAs = (username?: string, password?: string): EtcdClient => {
       const credentials = username === undefined ? {} : { username, password: password ?? '' };
-      const client = connect({ endpoints: place.endpoints, ...credentials });
+      const client = connect({ endpoints: server.endpoints, ...credentials });
       clients.push(client);
       return client;
     };
     try {
-      await program(context, as);
+      await runCases(context, connectAs);
     } finally {
       for (const client of clients) client.close();
-      await place.stop();
+      await server.stop();
     }
   });
 }
 
-async function program(context: TestContext, as: (username?: string, password?: string) => EtcdClient): Promise<void> {
-  const nobody = as();
-  const root = as('root', 'secret');
-  const ann = as('ann', 'wonder');
+async function runCases(
+  context: TestContext,
+  connectAs: (username?: string, password?: string) => EtcdClient,
+): Promise<void> {
+  const anonymous = connectAs();
+  const root = connectAs('root', 'secret');
+  const ann = connectAs('ann', 'wonder');
 
-  await context.test('users and roles', async () => {
-    await nobody.user.add('root', 'secret');
-    await nobody.user.add('ann', 'wonder');
-    await nobody.user.add('bare', undefined);
-    await assert.rejects(nobody.user.add('ann', 'x'), { code: 9, message: 'etcdserver: user name already exists' });
-    await assert.rejects(nobody.user.add('long', 'x'.repeat(73)), { message: /bcrypt|72/ });
-    assert.deepEqual(await nobody.user.list(), ['ann', 'bare', 'root']);
-    await nobody.role.add('readers');
-    await nobody.role.add('root');
-    await nobody.role.grantPermission('readers', { prefix: 'public/' }, 'read');
-    await nobody.role.grantPermission('readers', 'own', 'readwrite');
-    const granted = (await nobody.role.get('readers')).map(({ type, keyBytes, rangeEndBytes }) => [
+  await context.test('users, roles and permissions can be added, listed and removed', async () => {
+    await anonymous.user.add('root', 'secret');
+    await anonymous.user.add('ann', 'wonder');
+    await anonymous.user.add('bare', undefined);
+    await assert.rejects(anonymous.user.add('ann', 'x'), { code: 9, message: 'etcdserver: user name already exists' });
+    await assert.rejects(anonymous.user.add('long', 'x'.repeat(73)), { message: /bcrypt|72/ });
+    assert.deepEqual(await anonymous.user.list(), ['ann', 'bare', 'root']);
+    await anonymous.role.add('readers');
+    await anonymous.role.add('root');
+    await anonymous.role.grantPermission('readers', { prefix: 'public/' }, 'read');
+    await anonymous.role.grantPermission('readers', 'own', 'readwrite');
+    const granted = (await anonymous.role.get('readers')).map(({ type, keyBytes, rangeEndBytes }) => [
       type,
       Buffer.from(keyBytes).toString(),
       Buffer.from(rangeEndBytes).toString(),
@@ -67,28 +68,28 @@ async function program(context: TestContext, as: (username?: string, password?: 
       ['readwrite', 'own', ''],
       ['read', 'public/', 'public0'],
     ]);
-    await nobody.role.add('gone');
-    await nobody.role.delete('gone');
-    assert.deepEqual(await nobody.role.list(), ['readers', 'root']);
-    await nobody.user.grantRole('ann', 'readers');
-    await nobody.user.grantRole('root', 'root');
-    assert.deepEqual(await nobody.user.get('ann'), ['readers']);
-    const { enabled, revision } = await nobody.auth.status();
+    await anonymous.role.add('gone');
+    await anonymous.role.delete('gone');
+    assert.deepEqual(await anonymous.role.list(), ['readers', 'root']);
+    await anonymous.user.grantRole('ann', 'readers');
+    await anonymous.user.grantRole('root', 'root');
+    assert.deepEqual(await anonymous.user.get('ann'), ['readers']);
+    const { enabled, revision } = await anonymous.auth.status();
     assert.equal(enabled, false);
-    await nobody.role.revokePermission('readers', 'own');
-    await nobody.role.grantPermission('readers', 'own', 'readwrite');
-    assert.equal((await nobody.auth.status()).revision, revision + 2);
+    await anonymous.role.revokePermission('readers', 'own');
+    await anonymous.role.grantPermission('readers', 'own', 'readwrite');
+    assert.equal((await anonymous.auth.status()).revision, revision + 2);
   });
 
-  await context.test('a client with a password before auth is on, and after', async () => {
+  await context.test('a client with credentials works before and after authentication is enabled', async () => {
     await ann.put('own', 'before');
-    await assert.rejects(nobody.auth.authenticate('ann', 'wonder'), {
+    await assert.rejects(anonymous.auth.authenticate('ann', 'wonder'), {
       code: 9,
       message: 'etcdserver: authentication is not enabled',
     });
-    await nobody.auth.enable();
+    await anonymous.auth.enable();
     assert.equal((await ann.get('own'))?.value, 'before');
-    await assert.rejects(nobody.get('own'), { code: 3, message: 'etcdserver: user name is empty' });
+    await assert.rejects(anonymous.get('own'), { code: 3, message: 'etcdserver: user name is empty' });
     await root.put('public/a', '1');
     assert.equal((await ann.get('public/a'))?.value, '1');
     const denied = { code: 7, message: 'etcdserver: permission denied' };
@@ -99,32 +100,32 @@ async function program(context: TestContext, as: (username?: string, password?: 
     assert.deepEqual(await root.auth.status().then(({ enabled }) => enabled), true);
   });
 
-  await context.test('logins that fail', async () => {
+  await context.test('a login fails with a wrong or missing password or an unknown user', async () => {
     const failed = { code: 3, message: 'etcdserver: authentication failed, invalid user ID or password' };
-    await assert.rejects(as('ann', 'wrong').get('own'), failed);
-    await assert.rejects(as('nobody', 'x').get('own'), failed);
-    await assert.rejects(as('ann').get('own'), failed);
-    await assert.rejects(as('bare', 'x').get('own'), { message: /password was given for no password user/ });
+    await assert.rejects(connectAs('ann', 'wrong').get('own'), failed);
+    await assert.rejects(connectAs('nobody', 'x').get('own'), failed);
+    await assert.rejects(connectAs('ann').get('own'), failed);
+    await assert.rejects(connectAs('bare', 'x').get('own'), { message: /password was given for no password user/ });
     assert.match(await root.auth.authenticate('ann', 'wonder'), /^[a-zA-Z]{16}\.\d+$/);
   });
 
-  await context.test('tokens that end under a client: calls, watches, leases and snapshots go on', async () => {
-    // Setting a password, if only to what it is, ends the user's tokens.
-    const endTokens = async (): Promise<void> => {
+  await context.test('calls, watches, leases and snapshots log in again after the token is invalidated', async () => {
+    // Setting a password invalidates the user's tokens, even if the password is the same.
+    const invalidateTokens = async (): Promise<void> => {
       await root.user.changePassword('ann', 'wonder');
       await root.user.changePassword('root', 'secret');
     };
     await ann.get('own');
-    await endTokens();
+    await invalidateTokens();
     const gets = Array.from({ length: 20 }, () => ann.get('own'));
     for (const kv of await Promise.all(gets)) assert.equal(kv?.value, 'before');
     await ann.put('own', 'after');
 
-    await endTokens();
+    await invalidateTokens();
     await using lease = await root.lease({ ttlSeconds: 60 });
     await root.put('public/leased', 'x', { lease });
 
-    await endTokens();
+    await invalidateTokens();
     using watch = ann.watch({ prefix: 'public/' });
     await watch.created;
     await root.put('public/b', '3');
@@ -133,21 +134,21 @@ async function program(context: TestContext, as: (username?: string, password?: 
       break;
     }
 
-    await endTokens();
+    await invalidateTokens();
     let bytes = 0;
-    for await (const piece of root.snapshot()) bytes += piece.bytes.length;
+    for await (const chunk of root.snapshot()) bytes += chunk.bytes.length;
     assert.ok(bytes > 10_000);
 
-    using refused = ann.watch('other');
-    await assert.rejects(refused.created, { code: 7, message: 'etcdserver: permission denied' });
+    using deniedWatch = ann.watch('other');
+    await assert.rejects(deniedWatch.created, { code: 7, message: 'etcdserver: permission denied' });
   });
 
-  await context.test('auth off again', async () => {
+  await context.test('clients with and without credentials work after authentication is disabled', async () => {
     await root.auth.disable();
-    await nobody.put('other', 'x');
+    await anonymous.put('other', 'x');
     assert.equal((await ann.get('other'))?.value, 'x');
-    await nobody.user.revokeRole('ann', 'readers');
-    await nobody.user.delete('ann');
-    assert.deepEqual(await nobody.user.list(), ['bare', 'root']);
+    await anonymous.user.revokeRole('ann', 'readers');
+    await anonymous.user.delete('ann');
+    assert.deepEqual(await anonymous.user.list(), ['bare', 'root']);
   });
 }

@@ -5,19 +5,19 @@ import { type CallOptions, type Channel, createClient, EtcdError } from '../../s
 import { methodByNumber } from '../../src/wire/methods.js';
 import { decode, encode, type MessageInput, type MessageName } from '../../src/wire/schema.js';
 
-interface Sent {
+interface SentRequest {
   readonly path: string;
   readonly request: Uint8Array;
   readonly options: CallOptions | undefined;
 }
 
-/** Answers every call with one message and remembers what was sent. */
-function clientAnswering<Name extends MessageName>(name: Name, answer: MessageInput<Name>) {
-  const sent: Sent[] = [];
+/** Returns a client whose channel records each request and responds with `response`. */
+function createStubClient<Name extends MessageName>(name: Name, response: MessageInput<Name>) {
+  const sent: SentRequest[] = [];
   const channel: Channel = {
     unary: (method, request, options) => {
       sent.push({ path: methodByNumber(method)!.path, request: request.slice(), options });
-      return Promise.resolve(encode(name, answer));
+      return Promise.resolve(encode(name, response));
     },
     stream: () => assert.fail('no stream is opened'),
   };
@@ -34,12 +34,12 @@ const kv = {
   lease: 2n ** 62n,
 };
 
-function requestOf<Name extends MessageName>(name: Name, { request }: Sent) {
+function decodeRequest<Name extends MessageName>(name: Name, { request }: SentRequest) {
   return decode(name, request);
 }
 
-test('put: text and bytes, settings, revision and former value', async () => {
-  const { client, sent } = clientAnswering('etcdserverpb.PutResponse', { header, prev_kv: kv });
+test('put encodes text, bytes and options, and returns the revision and the previous value', async () => {
+  const { client, sent } = createStubClient('etcdserverpb.PutResponse', { header, prev_kv: kv });
   const signal = new AbortController().signal;
   const options = { lease: -1n, previous: true, ignoreValue: true, ignoreLease: true, signal, timeoutMs: 5 };
   const result = await client.put('schlüssel', new Uint8Array([0, 255]), options);
@@ -49,7 +49,7 @@ test('put: text and bytes, settings, revision and former value', async () => {
   assert.equal(sent[0]?.path, '/etcdserverpb.KV/Put');
   assert.equal(sent[0]?.options?.signal, signal);
   assert.equal(sent[0]?.options?.timeoutMs, 5);
-  assert.deepEqual(requestOf('etcdserverpb.PutRequest', sent[0]!), {
+  assert.deepEqual(decodeRequest('etcdserverpb.PutRequest', sent[0]!), {
     key: utf8Encode('schlüssel'),
     value: new Uint8Array([0, 255]),
     lease: -1n,
@@ -58,23 +58,23 @@ test('put: text and bytes, settings, revision and former value', async () => {
     ignore_lease: true,
   });
   await client.put('k', 'v'.repeat(200));
-  assert.equal(requestOf('etcdserverpb.PutRequest', sent[1]!).value.length, 200);
+  assert.equal(decodeRequest('etcdserverpb.PutRequest', sent[1]!).value.length, 200);
 });
 
-test('get: one key or undefined', async () => {
-  const found = clientAnswering('etcdserverpb.RangeResponse', { header, kvs: [kv], count: 1 });
+test('get returns the key-value pair, or undefined for a missing key', async () => {
+  const found = createStubClient('etcdserverpb.RangeResponse', { header, kvs: [kv], count: 1 });
   const result = await found.client.get('a', { revision: 9, serializable: true });
   assert.deepEqual([result?.key, result?.value, result?.version], ['a', 'ü', 2]);
   assert.deepEqual([result?.createRevision, result?.modRevision], [5, 7]);
   assert.deepEqual(result?.keyBytes, utf8Encode('a'));
-  const request = requestOf('etcdserverpb.RangeRequest', found.sent[0]!);
+  const request = decodeRequest('etcdserverpb.RangeRequest', found.sent[0]!);
   assert.deepEqual([request.revision, request.serializable, request.range_end.length], [9n, true, 0]);
-  const missing = clientAnswering('etcdserverpb.RangeResponse', { header });
+  const missing = createStubClient('etcdserverpb.RangeResponse', { header });
   assert.equal(await missing.client.get('a'), undefined);
 });
 
-test('getAll: every setting reaches the request', async () => {
-  const { client, sent } = clientAnswering('etcdserverpb.RangeResponse', {
+test('getAll encodes every option into the request', async () => {
+  const { client, sent } = createStubClient('etcdserverpb.RangeResponse', {
     header,
     kvs: [kv, kv],
     count: 9,
@@ -95,7 +95,7 @@ test('getAll: every setting reaches the request', async () => {
     },
   );
   assert.deepEqual([result.kvs.length, result.count, result.more, result.revision], [2, 9, true, 42]);
-  assert.deepEqual(requestOf('etcdserverpb.RangeRequest', sent[0]!), {
+  assert.deepEqual(decodeRequest('etcdserverpb.RangeRequest', sent[0]!), {
     key: utf8Encode('a'),
     range_end: utf8Encode('c'),
     limit: 2n,
@@ -111,11 +111,11 @@ test('getAll: every setting reaches the request', async () => {
     max_create_revision: 4n,
   });
   await client.getAll('a', { sortBy: 'value' });
-  assert.equal(requestOf('etcdserverpb.RangeRequest', sent[1]!).sort_order, 1);
+  assert.equal(decodeRequest('etcdserverpb.RangeRequest', sent[1]!).sort_order, 1);
 });
 
-test('ranges: a key, a prefix, from here on, everything', async () => {
-  const { client, sent } = clientAnswering('etcdserverpb.DeleteRangeResponse', { header, deleted: 3, prev_kvs: [kv] });
+test('delete encodes keys, prefixes and open-ended ranges', async () => {
+  const { client, sent } = createStubClient('etcdserverpb.DeleteRangeResponse', { header, deleted: 3, prev_kvs: [kv] });
   const cases = [
     ['a', '61', ''],
     [{ prefix: 'ab' }, '6162', '6163'],
@@ -128,13 +128,13 @@ test('ranges: a key, a prefix, from here on, everything', async () => {
   for (const [i, [range, key, rangeEnd]] of cases.entries()) {
     const result = await client.delete(range, { previous: true });
     assert.deepEqual([result.deleted, result.previous[0]?.key, result.revision], [3, 'a', 42]);
-    const request = requestOf('etcdserverpb.DeleteRangeRequest', sent[i]!);
+    const request = decodeRequest('etcdserverpb.DeleteRangeRequest', sent[i]!);
     assert.deepEqual([bytesToHex(request.key), bytesToHex(request.range_end), request.prev_kv], [key, rangeEnd, true]);
   }
 });
 
-test('txn: comparisons and operations out, results in', async () => {
-  const { client, sent } = clientAnswering('etcdserverpb.TxnResponse', {
+test('txn encodes comparisons and operations, and decodes their results', async () => {
+  const { client, sent } = createStubClient('etcdserverpb.TxnResponse', {
     header,
     succeeded: true,
     responses: [
@@ -194,30 +194,30 @@ test('txn: comparisons and operations out, results in', async () => {
   assert.equal(sent[1]?.request.length, 0);
 });
 
-test('compact, status, memberList', async () => {
-  const compaction = clientAnswering('etcdserverpb.CompactionResponse', { header });
+test('compact, status and memberList encode their requests and decode their responses', async () => {
+  const compaction = createStubClient('etcdserverpb.CompactionResponse', { header });
   await compaction.client.compact(12, { physical: true });
-  const request = requestOf('etcdserverpb.CompactionRequest', compaction.sent[0]!);
+  const request = decodeRequest('etcdserverpb.CompactionRequest', compaction.sent[0]!);
   assert.deepEqual(request, { revision: 12n, physical: true });
 
-  const answer = { header, version: '3.7.1', leader: 2n ** 63n, raftIndex: 8, dbSize: 4096, errors: ['e'] };
-  const status = await clientAnswering('etcdserverpb.StatusResponse', answer).client.status();
+  const response = { header, version: '3.7.1', leader: 2n ** 63n, raftIndex: 8, dbSize: 4096, errors: ['e'] };
+  const status = await createStubClient('etcdserverpb.StatusResponse', response).client.status();
   assert.deepEqual(
     [status.version, status.leader, status.raftIndex, status.dbSizeBytes, status.errors, status.revision],
     ['3.7.1', 2n ** 63n, 8, 4096, ['e'], 42],
   );
 
   const member = { ID: 2n ** 64n - 1n, name: 'm1', peerURLs: ['p'], clientURLs: ['c'], isLearner: true };
-  const list = clientAnswering('etcdserverpb.MemberListResponse', { header, members: [member] });
+  const list = createStubClient('etcdserverpb.MemberListResponse', { header, members: [member] });
   assert.deepEqual(await list.client.memberList(), [
     { id: 2n ** 64n - 1n, name: 'm1', peerUrls: ['p'], clientUrls: ['c'], isLearner: true },
   ]);
-  assert.equal(requestOf('etcdserverpb.MemberListRequest', list.sent[0]!).linearizable, true);
+  assert.equal(decodeRequest('etcdserverpb.MemberListRequest', list.sent[0]!).linearizable, true);
   await list.client.memberList({ serializable: true });
-  assert.equal(requestOf('etcdserverpb.MemberListRequest', list.sent[1]!).linearizable, false);
+  assert.equal(decodeRequest('etcdserverpb.MemberListRequest', list.sent[1]!).linearizable, false);
 });
 
-test('what the channel rejects with comes out as it is', async () => {
+test('a call rejects with the unchanged error of the channel', async () => {
   const failure = new EtcdError(3, 'etcdserver: key is not provided');
   const client = createClient({
     unary: () => Promise.reject(failure),
@@ -227,10 +227,10 @@ test('what the channel rejects with comes out as it is', async () => {
   await assert.rejects(client.get(''), { name: 'EtcdError', code: 3, message: 'etcdserver: key is not provided' });
 });
 
-test('bytes that are not UTF-8 become replacement characters in text only', async () => {
-  const wild = { key: new Uint8Array([0xff]), value: new Uint8Array([0xfe, 0x61]) };
-  const { client } = clientAnswering('etcdserverpb.RangeResponse', { header, kvs: [wild], count: 1 });
+test('invalid UTF-8 becomes U+FFFD in key and value, and is preserved in valueBytes', async () => {
+  const nonUtf8 = { key: new Uint8Array([0xff]), value: new Uint8Array([0xfe, 0x61]) };
+  const { client } = createStubClient('etcdserverpb.RangeResponse', { header, kvs: [nonUtf8], count: 1 });
   const result = await client.get('x');
   assert.deepEqual([result?.key, result?.value], ['\ufffd', '\ufffda']);
-  assert.deepEqual(result?.valueBytes, wild.value);
+  assert.deepEqual(result?.valueBytes, nonUtf8.value);
 });

@@ -3,44 +3,54 @@ import { inspect } from 'node:util';
 import { LeaseLostError } from '../../src/client/client.js';
 import { againstEveryTarget, take } from './targets.js';
 
-/** The properties that comparisons, spread and clones see. */
-function shapeOf(result: object): string[] {
+/** Returns the properties that comparisons, spreading and cloning see. */
+function enumerableKeys(result: object): string[] {
   return Reflect.ownKeys({ ...result }).map(String);
 }
 
 againstEveryTarget({
-  'a key and its value are logged and written as text, other bytes readably': async target => {
+  'KeyValue is logged and serialized as text, or as hex and base64 if it is not UTF-8': async target => {
     const client = target.client();
     const { revision } = await client.put('display/a', 'ü');
     await client.put('display/b', new Uint8Array([0xff, 0x00]));
     const [text, bytes] = (await client.getAll({ prefix: 'display/' })).kvs;
     assert.deepEqual(JSON.parse(JSON.stringify(text)), {
-      ...{ key: 'display/a', value: 'ü', createRevision: revision, modRevision: revision, version: 1, lease: '0' },
+      key: 'display/a',
+      value: 'ü',
+      createRevision: revision,
+      modRevision: revision,
+      version: 1,
+      lease: '0',
     });
     assert.deepEqual(JSON.parse(JSON.stringify(bytes)).value, { base64: '/wA=' });
     const numbers = `createRevision: ${revision}, modRevision: ${revision}, version: 1`;
     assert.equal(inspect(text, { breakLength: 200 }), `KeyValue { key: 'display/a', value: 'ü', ${numbers} }`);
     assert.match(inspect(bytes), /value: <Buffer ff 00>/);
-    assert.deepEqual(shapeOf(text!), [
-      ...['keyBytes', 'valueBytes', 'createRevision', 'modRevision', 'version', 'lease'],
+    assert.deepEqual(enumerableKeys(text!), [
+      'keyBytes',
+      'valueBytes',
+      'createRevision',
+      'modRevision',
+      'version',
+      'lease',
     ]);
   },
 
-  'getAll is iterable, in a transaction too, and a plain object all the same': async target => {
+  'a range result is an iterable plain object, also in a transaction': async target => {
     const client = target.client();
     await client.put('display/a', '1');
     const result = await client.getAll({ prefix: 'display/' });
     assert.deepEqual([...result], result.kvs);
     const { kvs, count, more, revision } = result;
     assert.deepEqual(result, { kvs, count, more, revision });
-    assert.deepEqual(shapeOf(result), ['kvs', 'count', 'more', 'revision']);
+    assert.deepEqual(enumerableKeys(result), ['kvs', 'count', 'more', 'revision']);
     const { responses } = await client.txn({ success: [{ get: { prefix: 'display/' } }] });
     const [got] = responses;
     assert.ok(got?.kind === 'get');
     assert.deepEqual([...got], kvs);
   },
 
-  'JSON can be made of every result, whatever 64-bit integers are in it': async target => {
+  'JSON.stringify accepts every result, including those with 64-bit integers': async target => {
     const client = target.client();
     const grant = await client.leaseGrant({ ttlSeconds: 100, id: 2n ** 61n + 1n });
     assert.equal(JSON.stringify(grant), `{"id":"2305843009213693953","ttlSeconds":${grant.ttlSeconds}}`);

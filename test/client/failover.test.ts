@@ -1,28 +1,28 @@
 /**
- * Three members, the leader killed again and again while a client watches, keeps a lease and writes.
+ * Client failover: the leader of three members is killed repeatedly while a client watches, renews a lease and writes.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Cluster, connect, type EtcdClient, EtcdError, startCluster, type WatchEvent } from 'kvorum';
 
-const writes = 60;
-const killEvery = 30;
+const WRITES = 60;
+const KILL_INTERVAL = 30;
 
-const kinds: Readonly<Record<string, (cluster: Cluster) => EtcdClient>> = {
+const CLIENTS: Readonly<Record<string, (cluster: Cluster) => EtcdClient>> = {
   remote: cluster => connect({ endpoints: cluster.endpoints }),
   'in process': cluster => cluster.client(),
 };
 
-for (const [kind, open] of Object.entries(kinds)) {
-  test(`${kind}: every event once and in order over the death of leaders; the lease lives`, async () => {
+for (const [kind, open] of Object.entries(CLIENTS)) {
+  test(`${kind}: a watch delivers every event once and in order, and a lease survives, when leaders are killed`, async () => {
     await using cluster = await startCluster({ members: 3, logLevel: 'silent' });
     const client = open(cluster);
     const lease = await client.lease({ ttlSeconds: 30 });
     const watch = client.watch({ prefix: 'n/' });
     const startRevision = (await watch.created) + 1;
     const live = collect(watch);
-    for (let i = 0; i < writes; i++) {
-      if (i % killEvery === killEvery / 2) {
+    for (let i = 0; i < WRITES; i++) {
+      if (i % KILL_INTERVAL === KILL_INTERVAL / 2) {
         const leader = cluster.leader() ?? cluster.members[0]!;
         await leader.kill();
         await put(client, `n/${i % 7}`, String(i), lease.id);
@@ -33,12 +33,12 @@ for (const [kind, open] of Object.entries(kinds)) {
     }
     await put(client, 'n/end', '', lease.id);
     const seen = await live;
-    // A write without an answer was done again: what there is to see is what the store says, not how often was asked.
+    // A write without a response was retried and may have been applied twice, so compare with the store's history.
     assert.deepEqual(seen, await collect(client.watch({ prefix: 'n/' }, { startRevision })));
     const values = seen.flatMap(line => /=(\d+)$/.exec(line)?.[1] ?? []);
     assert.deepEqual(
       [...new Set(values)].map(Number),
-      Array.from({ length: writes }, (_, i) => i),
+      Array.from({ length: WRITES }, (_, i) => i),
     );
     assert.equal(lease.lost.aborted, false);
     await lease.revoke();
@@ -55,7 +55,7 @@ async function collect(watch: AsyncIterable<WatchEvent>): Promise<string[]> {
   return lines;
 }
 
-/** Puts until it is done: the same put twice is no harm. */
+/** Retries a put until it succeeds. Applying the same put twice is harmless here. */
 async function put(client: EtcdClient, key: string, value: string, lease: bigint): Promise<void> {
   for (;;) {
     try {
@@ -67,8 +67,8 @@ async function put(client: EtcdClient, key: string, value: string, lease: bigint
   }
 }
 
-for (const [kind, open] of Object.entries(kinds)) {
-  test(`${kind}: reads that the death of a leader interrupts are answered by the next one`, async () => {
+for (const [kind, open] of Object.entries(CLIENTS)) {
+  test(`${kind}: reads in flight when the leader is killed are retried and succeed`, async () => {
     await using cluster = await startCluster({ logLevel: 'silent' });
     const client = open(cluster);
     await client.put('a', '1');

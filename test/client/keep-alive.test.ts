@@ -7,9 +7,9 @@ import { GrpcCode } from '../../src/wire/errors.js';
 import { followGlobalTimers } from '../support/mock-clock.js';
 import { ScriptedChannel, type ScriptedStream } from './scripted-channel.js';
 
-const gone = new EtcdError(GrpcCode.Unavailable, 'gone');
+const UNAVAILABLE = new EtcdError(GrpcCode.Unavailable, 'gone');
 
-/** A keeper on a clock that the test turns. */
+/** Creates a LeaseKeeper with a scripted channel and a mock clock. */
 function start(context: TestContext) {
   let nowMs = 1_000;
   let wallMs = 1_000_000;
@@ -24,12 +24,12 @@ function start(context: TestContext) {
     channel,
     keeper,
     lost,
-    /** A lease is asked for at once, so that the server knows who holds it. What a test sees comes after that. */
+    /** Starts keeping a lease alive, responds to its immediate first renewal, and clears the recorded requests. */
     keep: (id: bigint, ttlSeconds: number) => {
-      keeper.keep({ id, lost: how => lost.push(`${id} ${how}`) }, ttlSeconds, nowMs);
+      keeper.keep({ id, lost: reason => lost.push(`${id} ${reason}`) }, ttlSeconds, nowMs);
       const stream = channel.streams[0]!;
-      assert.deepEqual(asked(stream), [id]);
-      answer(stream, id, ttlSeconds);
+      assert.deepEqual(requestedIds(stream), [id]);
+      respond(stream, id, ttlSeconds);
       stream.requests.length = 0;
     },
     advance: (ms: number) => {
@@ -39,133 +39,133 @@ function start(context: TestContext) {
         context.mock.timers.tick(100);
       }
     },
-    /** Sets the wall clock, as a sleep does. */
-    sleep: (ms: number) => {
+    /** Moves only the wall clock, as a suspension does. */
+    suspend: (ms: number) => {
       wallMs += ms;
     },
   };
 }
 
-function asked(stream: ScriptedStream | undefined): bigint[] {
+function requestedIds(stream: ScriptedStream | undefined): bigint[] {
   return stream?.sent('etcdserverpb.LeaseKeepAliveRequest').map(({ ID }) => ID) ?? [];
 }
 
-function answer(stream: ScriptedStream, id: bigint, ttlSeconds: number): void {
-  stream.answer('etcdserverpb.LeaseKeepAliveResponse', { ID: id, TTL: ttlSeconds });
+function respond(stream: ScriptedStream, id: bigint, ttlSeconds: number): void {
+  stream.respond('etcdserverpb.LeaseKeepAliveResponse', { ID: id, TTL: ttlSeconds });
 }
 
-test('asks three times a TTL, over one stream for all leases, until dropped', context => {
+test('LeaseKeeper renews all leases on one stream three times per TTL until they are dropped', context => {
   const { channel, keeper, lost, keep, advance } = start(context);
   keep(1n, 9);
   keep(2n, 18);
   advance(2_900);
-  assert.deepEqual(asked(channel.streams[0]), []);
+  assert.deepEqual(requestedIds(channel.streams[0]), []);
   for (let i = 0; i < 6; i++) {
     advance(3_000);
     const stream = channel.streams[0]!;
-    const fresh = asked(stream).slice(-2);
-    answer(stream, 1n, 9);
-    if (fresh.includes(2n)) answer(stream, 2n, 18);
+    const fresh = requestedIds(stream).slice(-2);
+    respond(stream, 1n, 9);
+    if (fresh.includes(2n)) respond(stream, 2n, 18);
   }
   assert.equal(channel.streams.length, 1);
   assert.equal(channel.streams[0]?.options.requireLeader, true);
-  assert.equal(asked(channel.streams[0]).filter(id => id === 1n).length, 6);
-  assert.equal(asked(channel.streams[0]).filter(id => id === 2n).length, 3);
+  assert.equal(requestedIds(channel.streams[0]).filter(id => id === 1n).length, 6);
+  assert.equal(requestedIds(channel.streams[0]).filter(id => id === 2n).length, 3);
   keeper.drop(1n);
-  assert.equal(channel.streams[0]?.cancelled, false);
+  assert.equal(channel.streams[0]?.canceled, false);
   keeper.drop(2n);
-  assert.equal(channel.streams[0]?.cancelled, true);
+  assert.equal(channel.streams[0]?.canceled, true);
   advance(60_000);
   assert.deepEqual(lost, []);
 });
 
-test('a lease counts from the request, not from the answer', context => {
+test('LeaseKeeper counts the TTL from the renewal request, not from its response', context => {
   const { channel, lost, keep, advance } = start(context);
   keep(1n, 9);
   advance(3_000);
   advance(2_900);
-  answer(channel.streams[0]!, 1n, 9);
-  // Asked at 3 s, answered at 5.9 s: it lives until 12 s, whatever is asked in between.
+  respond(channel.streams[0]!, 1n, 9);
+  // Requested at 3 s and confirmed at 5.9 s: the lease is valid until 12 s, despite later requests.
   advance(6_000);
   assert.deepEqual(lost, []);
   advance(200);
   assert.deepEqual(lost, ['1 it could not be renewed in time']);
 });
 
-test('no answer: another stream, elsewhere, for all that wait; lost when its time has passed', context => {
+test('LeaseKeeper fails over when a renewal gets no response, and reports the lease as lost after its TTL', context => {
   const { channel, lost, keep, advance } = start(context);
   keep(1n, 9);
   keep(2n, 9);
   advance(3_000);
-  assert.deepEqual(asked(channel.streams[0]), [1n, 2n]);
-  answer(channel.streams[0]!, 2n, 9);
+  assert.deepEqual(requestedIds(channel.streams[0]), [1n, 2n]);
+  respond(channel.streams[0]!, 2n, 9);
   advance(3_000);
-  assert.equal(channel.streams[0]?.cancelled, true);
-  assert.equal(channel.streams[1]?.options.elsewhere, true);
-  assert.deepEqual(asked(channel.streams[1]), [1n, 2n]);
-  // An answer to what the first stream was asked is not heard any more; one of the new stream is.
-  answer(channel.streams[1]!, 2n, 9);
+  assert.equal(channel.streams[0]?.canceled, true);
+  assert.equal(channel.streams[1]?.options.failover, true);
+  assert.deepEqual(requestedIds(channel.streams[1]), [1n, 2n]);
+  // Only responses on the new stream count.
+  respond(channel.streams[1]!, 2n, 9);
   advance(3_000);
   assert.deepEqual(lost, ['1 it could not be renewed in time']);
 });
 
-test('a stream that ends is opened again after a while', context => {
+test('LeaseKeeper reopens an ended stream after a backoff', context => {
   const { channel, lost, keep, advance } = start(context);
   keep(1n, 9);
   advance(3_000);
-  channel.streams[0]?.listener.end(gone);
+  channel.streams[0]?.listener.end(UNAVAILABLE);
   assert.equal(channel.streams.length, 1);
   advance(100);
-  assert.deepEqual(asked(channel.streams[1]), [1n]);
-  answer(channel.streams[1]!, 1n, 9);
+  assert.deepEqual(requestedIds(channel.streams[1]), [1n]);
+  respond(channel.streams[1]!, 1n, 9);
   channel.streams[1]?.listener.end(undefined);
   advance(3_000);
-  assert.deepEqual(asked(channel.streams.at(-1)), [1n]);
+  assert.deepEqual(requestedIds(channel.streams.at(-1)), [1n]);
   assert.deepEqual(lost, []);
 });
 
-test('unknown to the server, or a closed client: lost at once', context => {
+test('LeaseKeeper reports a lease as lost immediately if the server does not have it or the client is closed', context => {
   const { channel, lost, keep, advance } = start(context);
   keep(1n, 9);
   keep(2n, 9);
   keep(3n, 9);
   advance(3_000);
-  answer(channel.streams[0]!, 2n, 0);
-  assert.deepEqual(lost, ['2 the server does not know it any more']);
+  respond(channel.streams[0]!, 2n, 0);
+  assert.deepEqual(lost, ['2 it has expired or was revoked']);
   channel.streams[0]?.listener.end(new ClosedError());
   assert.deepEqual(lost.slice(1), ['1 the client is closed', '3 the client is closed']);
   advance(60_000);
   assert.equal(channel.streams.length, 1);
 });
 
-test('a TTL longer than any timer', context => {
+test('LeaseKeeper handles a TTL above the maximum timer delay', context => {
   const { channel, lost, keep, advance } = start(context);
   keep(1n, 9_000_000_000);
   advance(10_000);
-  assert.deepEqual(asked(channel.streams[0]), []);
+  assert.deepEqual(requestedIds(channel.streams[0]), []);
   assert.deepEqual(lost, []);
 });
 
-test('what ran out while the machine slept is lost at once, not at the next renewal', context => {
-  const { lost, keep, advance, sleep } = start(context);
+test('LeaseKeeper reports a lease that expired during a suspension without waiting for the next renewal', context => {
+  const { lost, keep, advance, suspend } = start(context);
   keep(1n, 90);
   keep(2n, 900);
   advance(1_000);
-  sleep(100_000);
+  suspend(100_000);
   advance(500);
   assert.deepEqual(lost, ['1 it could not be renewed in time']);
 });
 
-test('after a short sleep a lease is renewed at once, and lives from then on', context => {
-  const { channel, lost, keep, advance, sleep } = start(context);
+test('LeaseKeeper renews a lease immediately after a suspension shorter than its TTL', context => {
+  const { channel, lost, keep, advance, suspend } = start(context);
   keep(1n, 90);
-  sleep(60_000);
+  suspend(60_000);
   advance(500);
-  assert.deepEqual(asked(channel.streams[0]), [1n]);
-  answer(channel.streams[0]!, 1n, 90);
+  assert.deepEqual(requestedIds(channel.streams[0]), [1n]);
+  respond(channel.streams[0]!, 1n, 90);
   advance(29_000);
-  // A clock that is set back takes nothing.
-  sleep(-200_000);
+  // Setting the wall clock back does not expire the lease.
+  suspend(-200_000);
   advance(500);
   assert.deepEqual(lost, []);
 });
@@ -175,14 +175,14 @@ test('releasing leases replaces the stream once, and opens the new one before it
   for (const id of [1n, 2n, 3n, 4n]) keep(id, 9);
   let renewedBeforeCancel: bigint[] = [];
   context.mock.method(channel.streams[0]!, 'cancel', () => {
-    renewedBeforeCancel = asked(channel.streams[1]);
+    renewedBeforeCancel = requestedIds(channel.streams[1]);
   });
   keeper.release(1n);
   keeper.release(3n);
   await Promise.resolve();
   assert.deepEqual(renewedBeforeCancel, [2n, 4n]);
   assert.equal(channel.streams.length, 2);
-  assert.equal(channel.streams[1]?.options.elsewhere, false);
+  assert.equal(channel.streams[1]?.options.failover, false);
 });
 
 test('releasing the last lease opens no stream', async context => {
@@ -192,7 +192,7 @@ test('releasing the last lease opens no stream', async context => {
   keeper.release(2n);
   await Promise.resolve();
   assert.deepEqual(
-    channel.streams.map(stream => stream.cancelled),
+    channel.streams.map(stream => stream.canceled),
     [true],
   );
 });
@@ -204,8 +204,8 @@ test('a lease that could not be renewed in time is taken off the stream', async 
   advance(9_000);
   assert.equal(lost.length, 1);
   await Promise.resolve();
-  const open = channel.streams.filter(stream => !stream.cancelled);
-  assert.deepEqual(open.map(asked), [[2n]]);
+  const open = channel.streams.filter(stream => !stream.canceled);
+  assert.deepEqual(open.map(requestedIds), [[2n]]);
 });
 
 test('releases that come faster than responses neither starve a lease nor change the server', async context => {
@@ -218,10 +218,10 @@ test('releases that come faster than responses neither starve a lease nor change
     await Promise.resolve();
     // A response arrives only on a stream that has outlived the next release.
     const stream = channel.streams.at(-1)!;
-    if (stream === previous) answer(stream, 1n, 9);
+    if (stream === previous) respond(stream, 1n, 9);
     previous = stream;
     advance(100);
   }
   assert.deepEqual(lost, []);
-  assert.ok(channel.streams.every(stream => stream.options.elsewhere === false));
+  assert.ok(channel.streams.every(stream => stream.options.failover === false));
 });

@@ -4,7 +4,7 @@ import { GrpcCode } from '../../src/wire/errors.js';
 import { aborted, againstEveryTarget, take } from './targets.js';
 
 againstEveryTarget({
-  'keys hang on a lease, are named, and go with it': async target => {
+  'a lease lists its attached keys, and revoking it deletes them in one revision': async target => {
     const client = target.client();
     const lease = await client.lease({ ttlSeconds: 30 });
     const { revision } = await client.put('l/1', 'x', { lease });
@@ -35,7 +35,7 @@ againstEveryTarget({
     });
   },
 
-  'an id of the caller, once': async target => {
+  'a lease id chosen by the caller cannot be granted twice': async target => {
     const client = target.client();
     const { id } = await client.leaseGrant({ ttlSeconds: 20, id: 4711n });
     assert.equal(id, 4711n);
@@ -48,13 +48,13 @@ againstEveryTarget({
     assert.equal(await client.leaseTimeToLive(4711n), undefined);
   },
 
-  'kept alive beyond its time; released it ends': async target => {
+  'a lease is kept alive beyond its TTL and expires after release': async target => {
     const client = target.client();
     const lease = await client.lease({ ttlSeconds: 2 });
     await client.put('k', 'x', { lease });
     const watch = client.watch('k');
     await watch.created;
-    // Another lease of the same time, not kept, shows when the time has passed.
+    // A second lease with the same TTL, which is not renewed, shows when the TTL has elapsed.
     const clock = await client.leaseGrant({ ttlSeconds: 2 });
     await client.put('clock', 'x', { lease: clock });
     for await (const { type } of client.watch('clock')) if (type === 'delete') break;
@@ -66,20 +66,20 @@ againstEveryTarget({
     watch.cancel();
   },
 
-  'revoke deletes the keys, release leaves them their time': async target => {
+  'revoke deletes the attached keys, and release keeps them until the TTL expires': async target => {
     const client = target.client();
-    for (const [how, kept] of [
+    for (const [method, expected] of [
       ['release', 'x'],
       ['revoke', undefined],
     ] as const) {
       const lease = await client.lease({ ttlSeconds: 600 });
-      await client.put('hangs', 'x', { lease });
-      await lease[how]();
-      assert.equal((await client.get('hangs'))?.value, kept, how);
+      await client.put('attached', 'x', { lease });
+      await lease[method]();
+      assert.equal((await client.get('attached'))?.value, expected, method);
     }
   },
 
-  'revoked by another: noticed at the next renewal': async target => {
+  'a lease that another client revokes is reported as lost at the next renewal': async target => {
     const lease = await target.client().lease({ ttlSeconds: 2 });
     await target.client().leaseRevoke(lease.id);
     const reason = await aborted(lease.lost);
@@ -87,7 +87,7 @@ againstEveryTarget({
     assert.equal(reason.lease, lease.id);
   },
 
-  'lost when the server is gone for the whole time, kept when it comes back before': async target => {
+  'a lease is lost if the server is down for its entire TTL, and survives a shorter outage': async target => {
     const client = target.client();
     const short = await client.lease({ ttlSeconds: 2 });
     const long = await client.lease({ ttlSeconds: 60 });

@@ -3,11 +3,11 @@ import { type EtcdClient, LeaseLostError, OwnershipLostError } from 'kvorum';
 import { createClient } from '../../src/client/client.js';
 import { realClock } from '../../src/runtime/real-clock.js';
 import { GrpcCode } from '../../src/wire/errors.js';
-import { cutClient } from './cut-channel.js';
+import { createDisconnectableClient } from './disconnectable-client.js';
 import { aborted, againstEveryTarget, take } from './targets.js';
 
-/** Resolves when `count` participants stand below the name. */
-async function participants(client: EtcdClient, name: string, count: number): Promise<string[]> {
+/** Waits until the queue `name` has exactly `count` participants, and returns their keys. */
+async function waitForParticipants(client: EtcdClient, name: string, count: number): Promise<string[]> {
   const range = { prefix: `${name}/` };
   const watch = client.watch(range);
   await watch.created;
@@ -23,7 +23,7 @@ async function participants(client: EtcdClient, name: string, count: number): Pr
 }
 
 againstEveryTarget({
-  'one holder at a time, in the order of asking': async target => {
+  'a lock has one holder at a time, in order of arrival': async target => {
     const clients = [target.client(), target.client(), target.client()];
     const order: number[] = [];
     let inside = 0;
@@ -35,21 +35,21 @@ againstEveryTarget({
           assert.equal(inside, 1);
           order.push(number);
           assert.equal((await client.get(lock.key))?.createRevision, lock.revision);
-          if (number === 0) await participants(client, 'fair', 3);
+          if (number === 0) await waitForParticipants(client, 'fair', 3);
           inside -= 1;
           await lock.unlock();
           assert.equal(lock.lost.aborted, false);
         }),
       );
-      if (number < 2) await participants(client, 'fair', number + 1);
+      if (number < 2) await waitForParticipants(client, 'fair', number + 1);
     }
     await Promise.all(waiting);
     assert.deepEqual(order, [0, 1, 2]);
-    assert.deepEqual(await participants(clients[0]!, 'fair', 0), []);
+    assert.deepEqual(await waitForParticipants(clients[0]!, 'fair', 0), []);
     assert.deepEqual(await clients[0]!.leases(), []);
   },
 
-  'the key is named by the lease; one lease holds a lock once': async target => {
+  'a lock key is named after the lease, and callers with the same lease share it': async target => {
     const client = target.client();
     await using lease = await client.lease({ ttlSeconds: 20 });
     const lock = await client.lock('named', { lease });
@@ -63,7 +63,7 @@ againstEveryTarget({
     assert.notEqual(await lease.timeToLive(), undefined);
   },
 
-  'given up while waiting: by signal, by timeout, with either kind of lease': async target => {
+  'a waiter that is aborted or times out removes its key, with a dedicated or an existing lease': async target => {
     const client = target.client();
     await using holder = await client.lock('given-up');
     await using lease = await client.lease({ ttlSeconds: 20 });
@@ -72,24 +72,24 @@ againstEveryTarget({
       const reason = new Error('enough');
       const waiting = client.lock('given-up', { ttlSeconds: 600, ...options, signal: controller.signal });
       waiting.catch(() => {});
-      await participants(client, 'given-up', 2);
+      await waitForParticipants(client, 'given-up', 2);
       controller.abort(reason);
       await assert.rejects(waiting, reason);
-      assert.deepEqual(await participants(client, 'given-up', 1), [holder.key]);
+      assert.deepEqual(await waitForParticipants(client, 'given-up', 1), [holder.key]);
       await assert.rejects(client.lock('given-up', { ...options, timeoutMs: 100 }), {
         code: GrpcCode.DeadlineExceeded,
       });
-      assert.deepEqual(await participants(client, 'given-up', 1), [holder.key]);
+      assert.deepEqual(await waitForParticipants(client, 'given-up', 1), [holder.key]);
     }
-    // What takes longer than a second is removed behind its back.
+    // Cleanup that takes longer than a second continues in the background.
     while ((await client.leases()).length > 2);
   },
 
-  'lost when the lease is revoked: the next one has it': async target => {
+  'a lock passes to the next waiter when its lease is revoked': async target => {
     const client = target.client();
     const first = await client.lock('handover', { ttlSeconds: 60 });
     const second = target.client().lock('handover');
-    await participants(client, 'handover', 2);
+    await waitForParticipants(client, 'handover', 2);
     const lease = (await client.get(first.key))!.lease;
     await client.leaseRevoke(lease);
     assert.ok((await aborted(first.lost)) instanceof OwnershipLostError);
@@ -100,7 +100,7 @@ againstEveryTarget({
     await lock.unlock();
   },
 
-  'lost when the machine was suspended for longer than the TTL': async target => {
+  'a lock is lost when the machine was suspended for longer than the TTL': async target => {
     // During a suspension the wall clock advances, while timers and the monotonic clock do not.
     let suspendedMs = 0;
     const { channel } = target.client();
@@ -115,14 +115,14 @@ againstEveryTarget({
     await lock.unlock();
   },
 
-  "lost with the caller's lease, waiting and held": async target => {
+  "revoking the caller's lease fails a waiting lock and aborts a held one": async target => {
     const client = target.client();
     const lease = await client.lease({ ttlSeconds: 20 });
     const held = await client.lock('with-lease', { lease });
     const other = await client.lease({ ttlSeconds: 20 });
     const waiting = client.lock('with-lease', { lease: other });
     waiting.catch(() => {});
-    await participants(client, 'with-lease', 2);
+    await waitForParticipants(client, 'with-lease', 2);
     await other.revoke();
     await assert.rejects(waiting, LeaseLostError);
     await lease.revoke();
@@ -133,27 +133,27 @@ againstEveryTarget({
     });
   },
 
-  'an expired session is noticed when its turn comes': async target => {
+  'a waiter whose lease has expired fails when it reaches the head of the queue': async target => {
     const client = target.client();
     const holder = await client.lock('expired');
     const { id } = await client.leaseGrant({ ttlSeconds: 20 });
     const waiting = client.lock('expired', { lease: id });
     waiting.catch(() => {});
-    await participants(client, 'expired', 2);
+    await waitForParticipants(client, 'expired', 2);
     await client.leaseRevoke(id);
-    await participants(client, 'expired', 1);
+    await waitForParticipants(client, 'expired', 1);
     await holder.unlock();
     await assert.rejects(waiting, { code: GrpcCode.Unknown, message: 'mutex: session is expired' });
   },
 
-  'an election: campaign, proclaim, resign, the next one': async target => {
+  'an election passes the leadership to the next candidate after proclaim and resign': async target => {
     const client = target.client();
     const election = client.election('e');
     assert.equal(await election.leader(), undefined);
     const first = await election.campaign('one');
     assert.equal((await election.leader())?.value, 'one');
     const second = target.client().election('e').campaign('two');
-    await participants(client, 'e', 2);
+    await waitForParticipants(client, 'e', 2);
     await first.proclaim('one!');
     assert.equal((await election.leader())?.value, 'one!');
     await first.resign();
@@ -168,7 +168,7 @@ againstEveryTarget({
     assert.equal(await election.leader(), undefined);
   },
 
-  'campaigning again with one lease replaces the value': async target => {
+  'campaigning again with the same lease replaces the value': async target => {
     const client = target.client();
     await using lease = await client.lease({ ttlSeconds: 20 });
     const election = client.election('again');
@@ -179,7 +179,7 @@ againstEveryTarget({
     await second.resign();
   },
 
-  'observers see the leader, then every value and every leader': async target => {
+  'observe yields the current leader, then every new value and leader': async target => {
     const client = target.client();
     const election = client.election('seen');
     const early = election.observe();
@@ -190,7 +190,7 @@ againstEveryTarget({
     assert.equal((await late.next()).value?.value, 'one');
     await leadership.proclaim('two');
     const next = target.client().election('seen').campaign('three');
-    await participants(client, 'seen', 2);
+    await waitForParticipants(client, 'seen', 2);
     await leadership.resign();
     const other = await next;
     await other.proclaim('four');
@@ -204,62 +204,62 @@ againstEveryTarget({
     await other.resign();
   },
 
-  'a campaign and an observer given up': async target => {
+  'aborting a campaign or an observer rejects with the reason and leaves no key': async target => {
     const client = target.client();
     await using leader = await client.election('quit').campaign('one');
     const controller = new AbortController();
     const reason = new Error('enough');
     const campaign = target.client().election('quit').campaign('two', { signal: controller.signal });
     campaign.catch(() => {});
-    await participants(client, 'quit', 2);
+    await waitForParticipants(client, 'quit', 2);
     const observer = client.election('nobody').observe({ signal: controller.signal });
     const next = observer.next();
     next.catch(() => {});
     controller.abort(reason);
     await assert.rejects(campaign, reason);
     await assert.rejects(next, reason);
-    assert.deepEqual(await participants(client, 'quit', 1), [leader.key]);
+    assert.deepEqual(await waitForParticipants(client, 'quit', 1), [leader.key]);
   },
 
-  'history compacted while the streams were cut: waiting, holding, observing go on': async target => {
+  'waiters, holders and observers recover from a compaction while their streams are disconnected': async target => {
     const client = target.client();
-    const { client: cuttable, cut, mend } = cutClient(client);
-    const held = await cuttable.lock('cut/held', { ttlSeconds: 60 });
+    const { client: disconnectable, disconnect, reconnect } = createDisconnectableClient(client);
+    const held = await disconnectable.lock('cut/held', { ttlSeconds: 60 });
     const before = await client.lock('cut/waited', { ttlSeconds: 60 });
-    const waiting = cuttable.lock('cut/waited', { ttlSeconds: 60 });
-    await participants(client, 'cut/waited', 2);
+    const waiting = disconnectable.lock('cut/waited', { ttlSeconds: 60 });
+    await waitForParticipants(client, 'cut/waited', 2);
     const leadership = await client.election('cut/e').campaign('one', { ttlSeconds: 60 });
-    const observer = cuttable.election('cut/e').observe();
+    const observer = disconnectable.election('cut/e').observe();
     assert.equal((await observer.next()).value?.value, 'one');
     const next = observer.next();
-    // What has been opened by now is cut, whether it was answered or not.
-    cut();
+    // Disconnects every stream opened so far, whether or not it has received a response.
+    disconnect();
     await leadership.proclaim('two');
     await leadership.proclaim('three');
     await before.unlock();
     await client.compact((await client.put('cut/x', '')).revision);
-    mend();
+    reconnect();
     assert.equal((await next).value?.value, 'three');
     const lock = await waiting;
     await observer.return();
     assert.equal(held.lost.aborted, false);
     await client.delete(held.keyBytes);
-    // By name: the client that can be cut comes from the sources, with a class of its own.
+    // Compare by name: this client is imported from the sources, so its error classes differ from the bundle's.
     assert.equal(((await aborted(held.lost)) as Error).name, 'OwnershipLostError');
     for (const one of [held, lock]) await one.unlock();
     await leadership.resign();
   },
 
-  'a lock outlives a restart of the server': async target => {
+  'a lock survives a server restart': async target => {
     const client = target.client();
     const lock = await client.lock('restart', { ttlSeconds: 60 });
     const waiting = client.lock('restart', { ttlSeconds: 60 });
-    await participants(client, 'restart', 2);
+    await waitForParticipants(client, 'restart', 2);
     await target.down();
     await target.up();
     assert.equal(lock.lost.aborted, false);
     await lock.unlock();
     await (await waiting).unlock();
-    assert.deepEqual(await participants(client, 'restart', 0), []);
+    assert.deepEqual(await waitForParticipants(client, 'restart', 0), []);
   },
 });

@@ -13,8 +13,8 @@ import { ownDirectory, startServer } from '../support/server-process.js';
 
 const run = promisify(execFile);
 
-/** A certificate for one name, signed by itself, and its key. */
-async function certify(directory: string, name: string): Promise<{ cert: string; key: string }> {
+/** Creates a self-signed certificate for `name`, and its key. */
+async function createCertificate(directory: string, name: string): Promise<{ cert: string; key: string }> {
   const [cert, key] = [join(directory, `${name}.pem`), join(directory, `${name}.key`)];
   const extensions = ['-addext', `subjectAltName=DNS:${name}`, '-addext', 'basicConstraints=critical,CA:TRUE'];
   const newKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-days', '2'];
@@ -33,11 +33,11 @@ async function certify(directory: string, name: string): Promise<{ cert: string;
   return { cert, key };
 }
 
-// Node says it once in a process.
+// Node emits each warning only once per process.
 const warnings: string[] = [];
 process.on('warning', ({ message }) => warnings.push(message));
 
-test('an address is compared with the certificate, and is no name to tell the server', async () => {
+test('an IP address is verified against the server certificate and is not sent as SNI', async () => {
   const { ca, of } = await certificates();
   for (const name of ['server', 'elsewhere'] as const) {
     const { certFile, keyFile } = of[name];
@@ -58,22 +58,41 @@ test('an address is compared with the certificate, and is no name to tell the se
   assert.deepEqual(warnings, []);
 });
 
-test('TLS: the server is who it should be, and the client has a certificate', async context => {
+test('mutual TLS with etcd requires a trusted CA, a matching server name and a client certificate', async context => {
   const binaries = await requireEtcd(context, '3.4');
   if (binaries === undefined) return;
   const openssl = await run('openssl', ['version']).catch(() => undefined);
   if (openssl === undefined) return missingPeer(context, 'openssl');
   const directory = await ownDirectory('kvorum-tls-');
   const [clientPort, peerPort] = await freePorts(2);
-  const server = await certify(directory.path, 'etcd.test');
-  const user = await certify(directory.path, 'user.test');
+  const server = await createCertificate(directory.path, 'etcd.test');
+  const user = await createCertificate(directory.path, 'user.test');
   const url = `https://127.0.0.1:${clientPort}`;
   const peerUrl = `http://127.0.0.1:${peerPort}`;
   const flags = [
-    ...['--name', 'm1', '--data-dir', join(directory.path, 'data'), '--logger', 'zap'],
-    ...['--listen-client-urls', url, '--advertise-client-urls', url, '--initial-cluster', `m1=${peerUrl}`],
-    ...['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl],
-    ...['--cert-file', server.cert, '--key-file', server.key, '--client-cert-auth', '--trusted-ca-file', user.cert],
+    '--name',
+    'm1',
+    '--data-dir',
+    join(directory.path, 'data'),
+    '--logger',
+    'zap',
+    '--listen-client-urls',
+    url,
+    '--advertise-client-urls',
+    url,
+    '--initial-cluster',
+    `m1=${peerUrl}`,
+    '--listen-peer-urls',
+    peerUrl,
+    '--initial-advertise-peer-urls',
+    peerUrl,
+    '--cert-file',
+    server.cert,
+    '--key-file',
+    server.key,
+    '--client-cert-auth',
+    '--trusted-ca-file',
+    user.cert,
   ];
   const isReady = (line: string) => line.includes('serving client traffic securely') || undefined;
   const etcd = await startServer('etcd 3.4', binaries.server, flags, isReady);
@@ -85,11 +104,11 @@ test('TLS: the server is who it should be, and the client has a certificate', as
       return (await client.put('a', 'b')).revision;
     };
     assert.equal(await attempt(full, patienceMs), 2);
-    const refused = (message: RegExp) => ({ code: GrpcCode.Unavailable, message });
-    await assert.rejects(attempt({ ...full, serverName: 'other.test' }), refused(/other\.test/));
-    await assert.rejects(attempt({ ca: ca!, serverName: 'etcd.test' }), refused(/./));
-    await assert.rejects(attempt({ cert: cert!, key: key!, serverName: 'etcd.test' }), refused(/self-signed/));
-    await assert.rejects(attempt(undefined), refused(/self-signed/));
+    const unavailable = (message: RegExp) => ({ code: GrpcCode.Unavailable, message });
+    await assert.rejects(attempt({ ...full, serverName: 'other.test' }), unavailable(/other\.test/));
+    await assert.rejects(attempt({ ca: ca!, serverName: 'etcd.test' }), unavailable(/./));
+    await assert.rejects(attempt({ cert: cert!, key: key!, serverName: 'etcd.test' }), unavailable(/self-signed/));
+    await assert.rejects(attempt(undefined), unavailable(/self-signed/));
   } finally {
     await etcd.server.end();
     await directory.remove();

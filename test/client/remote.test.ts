@@ -14,10 +14,10 @@ import { encode } from '../../src/wire/schema.js';
 import { freePorts } from '../support/etcd.js';
 import { patienceMs } from '../support/patience.js';
 
-const asItIs = (bytes: Buffer): Buffer => bytes;
-type Handler = (answer: grpc.sendUnaryData<Buffer>) => void;
+const identity = (bytes: Buffer): Buffer => bytes;
+type Handler = (respond: grpc.sendUnaryData<Buffer>) => void;
 
-/** A gRPC server that answers KV calls as it is told. */
+/** Starts a gRPC server that handles KV calls with `handlers`. */
 async function startFake(handlers: { Range?: Handler; Put?: Handler }, port = 0) {
   const server = new grpc.Server();
   const methods = Object.keys(handlers) as (keyof typeof handlers)[];
@@ -28,13 +28,15 @@ async function startFake(handlers: { Range?: Handler; Put?: Handler }, port = 0)
         path: `/etcdserverpb.KV/${name}`,
         requestStream: false,
         responseStream: false,
-        ...{ requestSerialize: asItIs, requestDeserialize: asItIs },
-        ...{ responseSerialize: asItIs, responseDeserialize: asItIs },
+        requestSerialize: identity,
+        requestDeserialize: identity,
+        responseSerialize: identity,
+        responseDeserialize: identity,
       },
     ]),
   );
-  const handler = (name: keyof typeof handlers) => (_: unknown, answer: grpc.sendUnaryData<Buffer>) =>
-    handlers[name]?.(answer);
+  const handler = (name: keyof typeof handlers) => (_: unknown, respond: grpc.sendUnaryData<Buffer>) =>
+    handlers[name]?.(respond);
   server.addService(definition, Object.fromEntries(methods.map(name => [name, handler(name)])));
   const bound = await promisify(server.bindAsync.bind(server))(
     `127.0.0.1:${port}`,
@@ -45,16 +47,16 @@ async function startFake(handlers: { Range?: Handler; Put?: Handler }, port = 0)
 
 const put = encode('etcdserverpb.PutResponse', { header: { revision: 5 } });
 const range = encode('etcdserverpb.RangeResponse', { header: { revision: 6 }, count: 3 });
-const answerWith =
+const respondWith =
   (bytes: Uint8Array): Handler =>
-  answer =>
-    answer(null, Buffer.from(bytes));
-const refuse =
+  respond =>
+    respond(null, Buffer.from(bytes));
+const failWith =
   (code: number, details: string): Handler =>
-  answer =>
-    answer({ code, details });
+  respond =>
+    respond({ code, details });
 
-test('importing the library does not load node:http2, a call does', async () => {
+test('node:http2 is loaded by the first call, not by importing the library', async () => {
   const index = new URL('../../lib/src/index.js', import.meta.url).href;
   const script = `
     const { connect } = await import('${index}');
@@ -70,16 +72,16 @@ test('importing the library does not load node:http2, a call does', async () => 
   assert.equal(stdout.trim(), 'false true');
 });
 
-test('the first endpoint that takes connections is used, and the next one when it fails', async () => {
+test('the client uses the first reachable endpoint and fails over to the next one', async () => {
   const [dead] = await freePorts(1);
-  const answered: string[] = [];
-  const stopped = refuse(GrpcCode.Unavailable, 'etcdserver: server stopped');
+  const respondedBy: string[] = [];
+  const stopped = failWith(GrpcCode.Unavailable, 'etcdserver: server stopped');
   const handler =
     (name: string): Handler =>
-    answer => {
-      answered.push(name);
-      if (name === 'second' && answered.length > 1) stopped(answer);
-      else answerWith(put)(answer);
+    respond => {
+      respondedBy.push(name);
+      if (name === 'second' && respondedBy.length > 1) stopped(respond);
+      else respondWith(put)(respond);
     };
   using second = await startFake({ Put: handler('second') });
   using third = await startFake({ Put: handler('third') });
@@ -88,17 +90,17 @@ test('the first endpoint that takes connections is used, and the next one when i
   await assert.rejects(client.put('a', 'b'), { message: 'etcdserver: server stopped' });
   await client.put('a', 'b');
   await client.put('a', 'b');
-  assert.deepEqual(answered, ['second', 'second', 'third', 'third']);
+  assert.deepEqual(respondedBy, ['second', 'second', 'third', 'third']);
 });
 
-test('reads are sent again after Unavailable, writes are not, other errors are final', async () => {
+test('only reads are retried after Unavailable, and other errors are never retried', async () => {
   const counts = { range: 0, put: 0 };
-  const unavailable = refuse(GrpcCode.Unavailable, 'etcdserver: leader changed');
+  const unavailable = failWith(GrpcCode.Unavailable, 'etcdserver: leader changed');
   using server = await startFake({
-    Range: answer => (++counts.range < 3 ? unavailable(answer) : answerWith(range)(answer)),
-    Put: answer => {
+    Range: respond => (++counts.range < 3 ? unavailable(respond) : respondWith(range)(respond)),
+    Put: respond => {
       counts.put += 1;
-      unavailable(answer);
+      unavailable(respond);
     },
   });
   using client = connect({ endpoints: server.endpoint });
@@ -110,12 +112,12 @@ test('reads are sent again after Unavailable, writes are not, other errors are f
     return true;
   });
   assert.equal(counts.put, 1);
-  using strict = await startFake({ Range: refuse(GrpcCode.OutOfRange, 'etcdserver: ü % no') });
+  using strict = await startFake({ Range: failWith(GrpcCode.OutOfRange, 'etcdserver: ü % no') });
   using other = connect({ endpoints: strict.endpoint });
   await assert.rejects(other.get('a'), { code: GrpcCode.OutOfRange, message: 'etcdserver: ü % no' });
 });
 
-test('no server: Unavailable with the addresses, after the time to connect', async () => {
+test('a call fails with Unavailable and lists the endpoints if none is reachable within connectTimeoutMs', async () => {
   const ports = await freePorts(2);
   using client = connect({ endpoints: ports.map(port => `127.0.0.1:${port}`), connectTimeoutMs: 100 });
   await assert.rejects(client.put('a', 'b'), {
@@ -127,12 +129,12 @@ test('no server: Unavailable with the addresses, after the time to connect', asy
 test('a write waits for the first connection', async () => {
   const [port] = await freePorts(1);
   using client = connect({ endpoints: `127.0.0.1:${port}` });
-  const answer = client.put('a', 'b');
-  using _server = await startFake({ Put: answerWith(put) }, port);
-  assert.equal((await answer).revision, 5);
+  const result = client.put('a', 'b');
+  using _server = await startFake({ Put: respondWith(put) }, port);
+  assert.equal((await result).revision, 5);
 });
 
-test('signal and timeout end a call that gets no answer, and one that gets no connection', async () => {
+test('signal and timeoutMs abort a call that is waiting for a response or a connection', async () => {
   using server = await startFake({ Put: () => {} });
   const silent = createServer();
   const sockets: Socket[] = [];
@@ -155,7 +157,7 @@ test('signal and timeout end a call that gets no answer, and one that gets no co
   silent.close();
 });
 
-test('close ends what is under way, and everything later', async () => {
+test('close rejects in-flight and later calls with ClosedError', async () => {
   const { promise: arrived, resolve: onArrived } = deferred();
   using server = await startFake({ Put: () => onArrived() });
   const client = connect({ endpoints: server.endpoint });
@@ -170,7 +172,7 @@ test('close ends what is under way, and everything later', async () => {
   client.close();
 });
 
-test('one signal for many calls and watches is no leak that Node warns of', async () => {
+test('sharing one signal among many calls and watches causes no listener leak warning', async () => {
   const [port] = await freePorts(1);
   const warnings: Error[] = [];
   const onWarning = (warning: Error): number => warnings.push(warning);
@@ -179,14 +181,14 @@ test('one signal for many calls and watches is no leak that Node warns of', asyn
   using client = connect({ endpoints: `127.0.0.1:${port}`, connectTimeoutMs: patienceMs });
   const calls = Array.from({ length: 40 }, () => client.get('a', { signal, timeoutMs: patienceMs }));
   const watches = Array.from({ length: 40 }, () => client.watch('a', { signal }));
-  using _server = await startFake({ Range: answerWith(range) }, port);
+  using _server = await startFake({ Range: respondWith(range) }, port);
   await Promise.all(calls);
   for (const watch of watches) watch.cancel();
   process.off('warning', onWarning);
   assert.deepEqual(warnings, []);
 });
 
-test('what is no endpoint is refused at once', () => {
+test('connect throws for an invalid endpoint', () => {
   for (const endpoints of ['', 'ftp://a:1', 'a:b', 'a b:1', [] as string[]]) {
     assert.throws(() => connect({ endpoints }), TypeError);
   }
@@ -195,43 +197,43 @@ test('what is no endpoint is refused at once', () => {
 
 function deferred(): { promise: Promise<void>; resolve: () => void } {
   let resolve!: () => void;
-  const promise = new Promise<void>(yes => {
-    resolve = yes;
+  const promise = new Promise<void>(onResolve => {
+    resolve = onResolve;
   });
   return { promise, resolve };
 }
 
-test('a proxy that the environment names is not asked for this machine, but for others', async context => {
-  const asked: string[] = [];
+test('http_proxy is used for remote hosts but not for loopback', async context => {
+  const tunneled: string[] = [];
   const proxy = createHttpServer().listen(0, '127.0.0.1');
   proxy.on('connect', ({ url }, socket) => {
-    asked.push(String(url));
+    tunneled.push(String(url));
     socket.end('HTTP/1.1 403 Forbidden\r\n\r\n');
   });
   await once(proxy, 'listening');
-  // Whoever is not reached through the proxy is not reached at all.
+  // Resolve every name to loopback, so that a direct connection cannot leave this machine.
   context.mock.method(dns, 'lookup', (async () => [{ address: '127.0.0.1', family: 4 }]) as never);
-  const former = { ...process.env };
+  const originalEnv = { ...process.env };
   for (const name of ['grpc_proxy', 'https_proxy', 'no_grpc_proxy', 'no_proxy']) delete process.env[name];
   process.env.http_proxy = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
   try {
-    using server = await startFake({ Range: answerWith(range) });
+    using server = await startFake({ Range: respondWith(range) });
     for (const host of ['127.0.0.1', 'localhost', '127.1.2.3']) {
       using client = connect({ endpoints: `${host}:${server.port}`, connectTimeoutMs: 500 });
-      // Nobody listens at the last one.
+      // No server listens on the last address.
       await client.get('a').catch(() => assert.equal(host, '127.1.2.3'));
     }
-    assert.equal(asked.length, 0);
+    assert.equal(tunneled.length, 0);
     using client = connect({ endpoints: `elsewhere.test:${server.port}`, connectTimeoutMs: 500 });
     await assert.rejects(client.get('a'), { code: GrpcCode.Unavailable });
-    assert.ok(asked.includes(`elsewhere.test:${server.port}`));
+    assert.ok(tunneled.includes(`elsewhere.test:${server.port}`));
   } finally {
-    process.env = former;
+    process.env = originalEnv;
     proxy.close();
   }
 });
 
-/** Another address of a server, until it is taken away with every connection. */
+/** Forwards a TCP address to the server. Disposing of it closes all of its connections. */
 async function forward(host: string, port: number, serverPort: number) {
   const sockets = new Set<Socket>();
   const forwarder = createServer(socket => {
@@ -251,10 +253,10 @@ async function forward(host: string, port: number, serverPort: number) {
   return { port: (forwarder.address() as AddressInfo).port, [Symbol.asyncDispose]: stop };
 }
 
-test('a name is looked up again when its server has moved', async context => {
+test('a host name is resolved again after its server has moved', async context => {
   let address = '127.0.0.1';
   context.mock.method(dns, 'lookup', (async () => [{ address, family: 4 }]) as never);
-  using server = await startFake({ Range: answerWith(range) });
+  using server = await startFake({ Range: respondWith(range) });
   const first = await forward(address, 0, server.port);
   using client = connect({ endpoints: `moving.test:${first.port}`, connectTimeoutMs: 20_000 });
   await client.get('a');

@@ -1,13 +1,11 @@
-/**
- * A channel played by the test: it sees what the client asks for and answers when the test says so.
- */
+/** A mock channel that records the client's requests and lets the test send the responses. */
 import type { Channel, ClientStream, StreamListener, StreamOptions } from '../../src/client/channel.js';
 import { type Method, methodByNumber } from '../../src/wire/methods.js';
 import { decode, encode, type Message, type MessageInput, type MessageName } from '../../src/wire/schema.js';
 
 export class ScriptedStream implements ClientStream {
   readonly requests: Uint8Array[] = [];
-  cancelled = false;
+  canceled = false;
   paused = false;
 
   constructor(
@@ -16,12 +14,12 @@ export class ScriptedStream implements ClientStream {
     readonly options: StreamOptions,
   ) {}
 
-  /** The requests that were sent, decoded. */
+  /** Returns the decoded requests. */
   sent<Name extends MessageName>(name: Name): Message<Name>[] {
     return this.requests.map(bytes => decode(name, bytes));
   }
 
-  answer<Name extends MessageName>(name: Name, message: MessageInput<Name>): void {
+  respond<Name extends MessageName>(name: Name, message: MessageInput<Name>): void {
     this.listener.message(encode(name, message));
   }
 
@@ -32,7 +30,7 @@ export class ScriptedStream implements ClientStream {
   halfClose(): void {}
 
   cancel(): void {
-    this.cancelled = true;
+    this.canceled = true;
   }
 
   pause(): void {
@@ -49,7 +47,7 @@ export class ScriptedChannel implements Channel {
   #waiting: (() => void) | undefined;
 
   unary(method: Method): Promise<Uint8Array> {
-    return Promise.reject(new Error(`no answer for ${methodByNumber(method)?.path}`));
+    return Promise.reject(new Error(`no scripted response for ${methodByNumber(method)?.path}`));
   }
 
   stream(method: Method, listener: StreamListener, options: StreamOptions = {}): ClientStream {
@@ -59,7 +57,7 @@ export class ScriptedChannel implements Channel {
     return stream;
   }
 
-  /** The stream that was opened as the `number`-th, from 0; waits for it. */
+  /** Waits for the stream with the given zero-based index to be opened, and returns it. */
   async opened(number: number): Promise<ScriptedStream> {
     while (this.streams.length <= number) {
       await new Promise<void>(resolve => {

@@ -1,12 +1,10 @@
-/**
- * Whoever reads a failed call's stack must find the line that awaits it, whatever carried the call.
- */
+/** The stack trace of a failed call must contain the line that awaits it, with every transport. */
 import assert from 'node:assert/strict';
 import { CompactedError, type EtcdClient, EtcdError } from 'kvorum';
 import { againstEveryTarget } from './targets.js';
 
-/** How calls fail; each is awaited in a function of its name. */
-const failures: Readonly<Record<string, (client: EtcdClient) => Promise<unknown>>> = {
+/** Calls that fail. Each is awaited in a named function, which the stack trace must contain. */
+const FAILING_CALLS: Readonly<Record<string, (client: EtcdClient) => Promise<unknown>>> = {
   async awaitsPut(client) {
     await client.put('stack', 'v', { lease: 99n });
   },
@@ -40,23 +38,23 @@ const failures: Readonly<Record<string, (client: EtcdClient) => Promise<unknown>
 };
 
 againstEveryTarget({
-  'the stack of a failed call leads to the line that awaits it': async target => {
+  'the stack trace of a failed call contains the line that awaits it': async target => {
     const client = target.client();
     await using _taken = await client.lock('taken');
     const { revision } = await client.put('stack', 'v');
     await client.compact(revision);
-    for (const [name, run] of Object.entries(failures)) {
+    for (const [name, run] of Object.entries(FAILING_CALLS)) {
       const error = await run(client).then(
         () => assert.fail(`${name} did not fail`),
         (reason: unknown) => reason,
       );
       assert.ok(error instanceof EtcdError, `${name}: ${error}`);
       assert.match(error.stack ?? '', new RegExp(`at async (Object\\.)?${name} .*stack\\.test`), name);
-      assert.ok(error.stack?.includes(error.message), `${name} says what happened`);
+      assert.ok(error.stack?.includes(error.message), `the stack of ${name} contains the message`);
     }
   },
 
-  'calls that fail together have a stack each, and the reason of a signal keeps its own': async target => {
+  "concurrent failures have separate stack traces, and a signal's reason keeps its own": async target => {
     const client = target.client();
     const first = async () => await client.get('a', { revision: 2 ** 40 });
     const second = async () => await client.get('b', { revision: 2 ** 40 });

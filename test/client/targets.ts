@@ -1,7 +1,7 @@
 /**
- * What the client tests run against: a real etcd over the network, kvorum over the network, kvorum in this process.
+ * The targets of the client tests: etcd over the network, kvorum over the network, and kvorum in this process.
  *
- * A target is one server (or one cluster) of its own, that can be taken away and brought back with its data.
+ * Each target is a dedicated server that can be killed and restarted with its data.
  */
 import { type TestContext, test } from 'node:test';
 import { connect, type EtcdClient, startCluster } from 'kvorum';
@@ -10,44 +10,44 @@ import { ownDirectory, type ServerProcess, startServer } from '../support/server
 
 export interface Target {
   readonly isKvorum: boolean;
-  /** A client; remote ones are connections of their own. All are closed with the target. */
+  /** Returns a client. Each remote client has its own connection. All are closed with the target. */
   client(): EtcdClient;
-  /** Takes the server away, as a crash would. */
+  /** Stops the server, as a crash would. */
   down(): Promise<void>;
-  /** Brings it back. */
+  /** Restarts the server. */
   up(): Promise<void>;
   close(): Promise<void>;
 }
 
 export type StartTarget = (test: TestContext) => Promise<Target | undefined>;
 
-const inProcess = 'kvorum, in process';
+const IN_PROCESS = 'kvorum, in process';
 
-/** Name -> how to start it; undefined: skipped, loudly. */
-const targets: Readonly<Record<string, StartTarget>> = {
+/** The start function of each target. It resolves with undefined if it has marked the test as skipped. */
+const TARGETS: Readonly<Record<string, StartTarget>> = {
   'etcd 3.4': startEtcdTarget,
   'kvorum, remote': startKvorumTarget('network'),
-  [inProcess]: startKvorumTarget('process'),
+  [IN_PROCESS]: startKvorumTarget('process'),
 };
 
 export type Case = (target: Target) => Promise<void>;
 
-/** Runs every case against every target: one server a target, the cases one after the other. */
+/** Runs the cases sequentially against every target, with one server per target. */
 export function againstEveryTarget(cases: Readonly<Record<string, Case>>): void {
-  runAgainst(Object.keys(targets), cases);
+  runAgainst(Object.keys(TARGETS), cases);
 }
 
-/** As againstEveryTarget, for what only a server answers. */
+/** Like `againstEveryTarget`, but without the in-process client, for services that exist only over the network. */
 export function againstEveryServer(cases: Readonly<Record<string, Case>>): void {
   runAgainst(
-    Object.keys(targets).filter(name => name !== inProcess),
+    Object.keys(TARGETS).filter(name => name !== IN_PROCESS),
     cases,
   );
 }
 
 function runAgainst(names: readonly string[], cases: Readonly<Record<string, Case>>): void {
   for (const name of names) {
-    const start = targets[name]!;
+    const start = TARGETS[name]!;
     test(name, async context => {
       const target = await start(context);
       if (target === undefined) return;
@@ -62,7 +62,7 @@ function runAgainst(names: readonly string[], cases: Readonly<Record<string, Cas
   }
 }
 
-/** The next `count` elements. */
+/** Returns the next `count` elements, or fewer if the iterator ends. */
 export async function take<Element>(iterator: AsyncIterator<Element>, count: number): Promise<Element[]> {
   const elements: Element[] = [];
   while (elements.length < count) {
@@ -89,9 +89,22 @@ async function startEtcdTarget(test: TestContext): Promise<Target | undefined> {
   const clientUrl = `http://127.0.0.1:${clientPort}`;
   const peerUrl = `http://127.0.0.1:${peerPort}`;
   const flags = [
-    ...['--name', 'm1', '--data-dir', directory.path, '--logger', 'zap', '--initial-cluster', `m1=${peerUrl}`],
-    ...['--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl],
-    ...['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl],
+    '--name',
+    'm1',
+    '--data-dir',
+    directory.path,
+    '--logger',
+    'zap',
+    '--initial-cluster',
+    `m1=${peerUrl}`,
+    '--listen-client-urls',
+    clientUrl,
+    '--advertise-client-urls',
+    clientUrl,
+    '--listen-peer-urls',
+    peerUrl,
+    '--initial-advertise-peer-urls',
+    peerUrl,
   ];
   let server: ServerProcess | undefined;
   const up = async (): Promise<void> => {
@@ -112,15 +125,15 @@ async function startEtcdTarget(test: TestContext): Promise<Target | undefined> {
   return { isKvorum: false, client: () => clients.open(), down, up, close };
 }
 
-/** One cluster of a single member; `over`: how its clients reach it. */
-function startKvorumTarget(over: 'network' | 'process'): StartTarget {
+/** Returns the start function of a single-member cluster whose clients use `transport`. */
+function startKvorumTarget(transport: 'network' | 'process'): StartTarget {
   return async () => {
     const cluster = await startCluster({ members: 1, logLevel: 'silent', keepProcessAlive: true });
     const member = cluster.members[0]!;
     const remote = (): EtcdClient => connect({ endpoints: cluster.endpoints });
-    const clients = new Clients(over === 'network' ? remote : () => cluster.client());
+    const clients = new Clients(transport === 'network' ? remote : () => cluster.client());
     const close = async (): Promise<void> => {
-      if (over === 'network') clients.close();
+      if (transport === 'network') clients.close();
       await cluster.close();
     };
     const [down, up] = [() => member.kill(), () => member.start()];

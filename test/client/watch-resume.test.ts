@@ -12,10 +12,10 @@ import { take } from './targets.js';
 
 type Response = MessageInput<'etcdserverpb.WatchResponse'>;
 
-const gone = new EtcdError(GrpcCode.Unavailable, 'gone');
+const UNAVAILABLE = new EtcdError(GrpcCode.Unavailable, 'gone');
 
-function answer(stream: ScriptedStream, response: Response): void {
-  stream.answer('etcdserverpb.WatchResponse', response);
+function respond(stream: ScriptedStream, response: Response): void {
+  stream.respond('etcdserverpb.WatchResponse', response);
 }
 
 function events(revision: number, ...revisions: number[]): Response {
@@ -25,7 +25,7 @@ function events(revision: number, ...revisions: number[]): Response {
   return { header: { revision }, events: list };
 }
 
-function startOf(stream: ScriptedStream): bigint | undefined {
+function startRevisionOf(stream: ScriptedStream): bigint | undefined {
   return stream.sent('etcdserverpb.WatchRequest')[0]?.create_request?.start_revision;
 }
 
@@ -36,38 +36,38 @@ async function open(options = {}) {
   return { channel, watch, stream, batches: watch.batches() };
 }
 
-test('goes on behind the last event, and behind the creation when there was none', async () => {
+test('a watch resumes after its last event, or after its creation revision if there was none', async () => {
   const { channel, watch, stream, batches } = await open();
-  assert.equal(startOf(stream), 0n);
+  assert.equal(startRevisionOf(stream), 0n);
   assert.equal(stream.options.requireLeader, true);
-  answer(stream, { header: { revision: 7 }, created: true });
+  respond(stream, { header: { revision: 7 }, created: true });
   assert.equal(await watch.created, 7);
-  stream.listener.end(gone);
+  stream.listener.end(UNAVAILABLE);
   const second = await channel.opened(1);
-  assert.equal(startOf(second), 8n);
-  answer(second, { header: { revision: 9 }, created: true });
-  answer(second, events(12, 10, 11));
+  assert.equal(startRevisionOf(second), 8n);
+  respond(second, { header: { revision: 9 }, created: true });
+  respond(second, events(12, 10, 11));
   second.listener.end(new EtcdError(GrpcCode.Internal, 'reset'));
   const third = await channel.opened(2);
-  assert.equal(startOf(third), 12n);
-  // A server that starts too early repeats itself.
-  answer(third, events(13, 11, 12, 13));
+  assert.equal(startRevisionOf(third), 12n);
+  // A server that starts too early sends duplicates.
+  respond(third, events(13, 11, 12, 13));
   const seen = (await take(batches, 2)).flatMap(batch => batch.events.map(event => event.revision));
   assert.deepEqual(seen, [10, 11, 12, 13]);
   watch.cancel();
-  assert.equal(third.cancelled, true);
+  assert.equal(third.canceled, true);
 });
 
-test('goes on behind what a notification says is complete, not behind an answer to a request', async () => {
+test('a watch resumes after a progress notification, but not after the response to a progress request', async () => {
   const { channel, watch, stream, batches } = await open({ startRevision: 5 });
-  answer(stream, { header: { revision: 9 }, created: true });
-  answer(stream, { header: { revision: 20 }, watch_id: -1 });
+  respond(stream, { header: { revision: 9 }, created: true });
+  respond(stream, { header: { revision: 20 }, watch_id: -1 });
   stream.listener.end(undefined);
   const second = await channel.opened(1);
-  assert.equal(startOf(second), 5n);
-  answer(second, { header: { revision: 20 } });
-  second.listener.end(gone);
-  assert.equal(startOf(await channel.opened(2)), 21n);
+  assert.equal(startRevisionOf(second), 5n);
+  respond(second, { header: { revision: 20 } });
+  second.listener.end(UNAVAILABLE);
+  assert.equal(startRevisionOf(await channel.opened(2)), 21n);
   assert.deepEqual(
     (await take(batches, 2)).map(({ isProgress, revision }) => [isProgress, revision]),
     [
@@ -78,15 +78,15 @@ test('goes on behind what a notification says is complete, not behind an answer 
   watch.cancel();
 });
 
-test('fragments are one batch; one that was cut off is asked for again', async () => {
+test('a watch joins fragments into one batch, and requests an incomplete batch again', async () => {
   const { channel, watch, stream, batches } = await open({ fragment: true });
-  answer(stream, { header: { revision: 1 }, created: true });
-  answer(stream, { ...events(2, 2, 2), fragment: true });
-  stream.listener.end(gone);
+  respond(stream, { header: { revision: 1 }, created: true });
+  respond(stream, { ...events(2, 2, 2), fragment: true });
+  stream.listener.end(UNAVAILABLE);
   const second = await channel.opened(1);
-  assert.equal(startOf(second), 2n);
-  answer(second, { ...events(2, 2, 2), fragment: true });
-  answer(second, events(2, 2));
+  assert.equal(startRevisionOf(second), 2n);
+  respond(second, { ...events(2, 2, 2), fragment: true });
+  respond(second, events(2, 2));
   const [batch] = await take(batches, 1);
   assert.deepEqual(
     batch?.events.map(event => event.revision),
@@ -95,44 +95,44 @@ test('fragments are one batch; one that was cut off is asked for again', async (
   watch.cancel();
 });
 
-test('the stream stands while a mebibyte waits, also over a disconnect', async context => {
+test('a watch pauses its stream while 1 MiB is queued, also across a disconnect', async context => {
   const { channel, watch, stream, batches } = await open();
-  answer(stream, { header: { revision: 1 }, created: true });
+  respond(stream, { header: { revision: 1 }, created: true });
   const value = new Uint8Array(300_000);
   const big = (revision: number): Response => ({
     header: { revision },
     events: [{ kv: { key: utf8Encode('k'), value, mod_revision: revision } }],
   });
-  for (const revision of [2, 3, 4]) answer(stream, big(revision));
+  for (const revision of [2, 3, 4]) respond(stream, big(revision));
   assert.equal(stream.paused, false);
-  answer(stream, big(5));
+  respond(stream, big(5));
   assert.equal(stream.paused, true);
   await take(batches, 1);
   assert.equal(stream.paused, true);
   await take(batches, 2);
   assert.equal(stream.paused, false);
-  for (const revision of [6, 7, 8]) answer(stream, big(revision));
+  for (const revision of [6, 7, 8]) respond(stream, big(revision));
   assert.equal(stream.paused, true);
   followGlobalTimers(context);
   context.mock.timers.enable({ apis: ['setTimeout'] });
-  stream.listener.end(gone);
+  stream.listener.end(UNAVAILABLE);
   await take(batches, 1);
   context.mock.timers.tick(60_000);
-  assert.equal(channel.streams.length, 1, 'who is behind opens nothing new');
+  assert.equal(channel.streams.length, 1, 'a paused watch does not reconnect');
   await take(batches, 3);
-  assert.equal(startOf(await channel.opened(1)), 9n);
+  assert.equal(startRevisionOf(await channel.opened(1)), 9n);
   watch.cancel();
 });
 
-test('ends for good: compaction, refusals, a closed client, a message that is none', async () => {
+test('a watch fails permanently on compaction, rejection, a closed client or a malformed message', async () => {
   const ends: readonly [(stream: ScriptedStream) => void, (error: Error) => boolean][] = [
     [
-      stream => answer(stream, { canceled: true, compact_revision: 9 }),
+      stream => respond(stream, { canceled: true, compact_revision: 9 }),
       error => error instanceof CompactedError && error.compactRevision === 9,
     ],
     [
       stream =>
-        answer(stream, {
+        respond(stream, {
           created: true,
           canceled: true,
           watch_id: -1,
@@ -144,7 +144,7 @@ test('ends for good: compaction, refusals, a closed client, a message that is no
         error.message === 'etcdserver: permission denied',
     ],
     [
-      stream => answer(stream, { canceled: true, cancel_reason: 'mvcc: watcher range is empty' }),
+      stream => respond(stream, { canceled: true, cancel_reason: 'mvcc: watcher range is empty' }),
       error => error instanceof EtcdError && error.message === 'mvcc: watcher range is empty',
     ],
     [stream => stream.listener.end(new ClosedError()), error => error instanceof ClosedError],
@@ -159,10 +159,10 @@ test('ends for good: compaction, refusals, a closed client, a message that is no
   ];
   for (const [end, check] of ends) {
     const { watch, stream, batches } = await open();
-    answer(stream, { header: { revision: 1 }, created: true });
-    answer(stream, events(2, 2));
+    respond(stream, { header: { revision: 1 }, created: true });
+    respond(stream, events(2, 2));
     end(stream);
-    assert.equal((await take(batches, 1)).length, 1, 'what came before is delivered');
+    assert.equal((await take(batches, 1)).length, 1, 'events before the failure are delivered');
     await assert.rejects(batches.next(), check);
     assert.equal((await batches.next()).done, true);
     watch.cancel();

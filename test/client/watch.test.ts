@@ -3,12 +3,12 @@ import { CompactedError, EtcdError, type WatchEvent } from 'kvorum';
 import { GrpcCode } from '../../src/wire/errors.js';
 import { againstEveryTarget, take } from './targets.js';
 
-function brief({ type, kv, revision }: WatchEvent): string {
+function formatEvent({ type, kv, revision }: WatchEvent): string {
   return `${type} ${kv.key}=${kv.value} @${revision}`;
 }
 
 againstEveryTarget({
-  'events of a prefix in order, with what was there before': async target => {
+  'a prefix watch delivers events in order, with previous values': async target => {
     const client = target.client();
     const watch = client.watch({ prefix: 'a/' }, { previous: true });
     const revision = await watch.created;
@@ -17,7 +17,7 @@ againstEveryTarget({
     await client.put('a/1', 'y');
     await client.delete('a/1');
     const events = await take(watch[Symbol.asyncIterator](), 3);
-    assert.deepEqual(events.map(brief), [
+    assert.deepEqual(events.map(formatEvent), [
       `put a/1=x @${revision + 1}`,
       `put a/1=y @${revision + 3}`,
       `delete a/1= @${revision + 4}`,
@@ -34,7 +34,7 @@ againstEveryTarget({
     assert.deepEqual(await take(watch[Symbol.asyncIterator](), 1), []);
   },
 
-  'history from a revision on; a filter; whole revisions': async target => {
+  'a watch replays history from startRevision, applies a filter, and never splits a revision': async target => {
     const client = target.client();
     const { revision } = await client.put('h/1', '1');
     await client.txn({
@@ -57,7 +57,7 @@ againstEveryTarget({
     assert.deepEqual([...sizes.values()], [1, 3, 1]);
   },
 
-  'a future revision: nothing before it': async target => {
+  'a watch at a future revision delivers no earlier events': async target => {
     const client = target.client();
     const { revision } = await client.put('f', '0');
     const watch = client.watch('f', { startRevision: revision + 3 });
@@ -68,7 +68,7 @@ againstEveryTarget({
     watch.cancel();
   },
 
-  'a compacted revision is an error of its own': async target => {
+  'a watch at a compacted revision fails with CompactedError': async target => {
     const client = target.client();
     const { revision } = await client.put('c', '1');
     await client.put('c', '2');
@@ -88,13 +88,13 @@ againstEveryTarget({
     }
   },
 
-  'a refused watch says why': async target => {
+  'a watch that the server rejects fails with an EtcdError': async target => {
     const watch = target.client().watch({ from: 'b', to: 'a' });
     await assert.rejects(take(watch[Symbol.asyncIterator](), 1), EtcdError);
     await assert.rejects(watch.created, EtcdError);
   },
 
-  'progress on request': async target => {
+  'requestProgress yields a progress batch': async target => {
     const client = target.client();
     const watch = client.watch('p');
     await watch.created;
@@ -108,7 +108,7 @@ againstEveryTarget({
     watch.cancel();
   },
 
-  'abort, before and during': async target => {
+  'a watch rejects when it is aborted before or during iteration, or times out': async target => {
     const client = target.client();
     const controller = new AbortController();
     const iterator = client.watch('x', { signal: controller.signal })[Symbol.asyncIterator]();
@@ -122,7 +122,7 @@ againstEveryTarget({
     await assert.rejects(late, { code: GrpcCode.DeadlineExceeded });
   },
 
-  'a slow reader stops its stream and misses nothing': async target => {
+  'a watch with a slow reader misses no event': async target => {
     const client = target.client();
     const slow = client.watch({ prefix: 's/' });
     await slow.created;
@@ -137,7 +137,7 @@ againstEveryTarget({
     slow.cancel();
   },
 
-  'a server that comes back: every event once': async target => {
+  'a watch delivers every event once across a server restart': async target => {
     const client = target.client();
     const writer = target.client();
     const idle = client.watch('r/idle');
@@ -149,8 +149,8 @@ againstEveryTarget({
     assert.equal((await take(iterator, 1))[0]?.kv.key, 'r/1');
     await target.down();
     await target.up();
-    // A leader may not be there at once: a write that fails so had no effect, or is done again with the same value.
-    await untilDone(() => writer.put('r/2', '2'));
+    // There may be no leader yet. A write that fails for this reason is retried with the same value.
+    await retryUnavailable(() => writer.put('r/2', '2'));
     await writer.put('r/idle', '3');
     const seen = await take(iterator, 2);
     assert.deepEqual([...new Set(seen.map(event => event.kv.key))], ['r/2', 'r/idle']);
@@ -162,8 +162,8 @@ againstEveryTarget({
   },
 });
 
-/** Repeats what may be repeated while the server is not there yet. */
-async function untilDone<Value>(work: () => Promise<Value>): Promise<Value> {
+/** Retries an idempotent operation while the server is unavailable. */
+async function retryUnavailable<Value>(work: () => Promise<Value>): Promise<Value> {
   for (;;) {
     try {
       return await work();

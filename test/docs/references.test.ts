@@ -112,7 +112,15 @@ async function flagsOfTheCommand(): Promise<Set<string>> {
 /** What users write in objects: interface -> the pages that explain its members. */
 const optionTypes = [
   ...['ClusterOptions', 'EdgeOptions', 'ClusterTlsOptions', 'AddMemberOptions', 'Faults', 'ClusterMember'],
-  ...['ConnectOptions', 'TlsOptions', 'CallOptions', 'WatchSettings', 'WatchOptions', 'LeaseSettings', 'HoldOptions'],
+  ...[
+    'ConnectOptions',
+    'TlsOptions',
+    'CallOptions',
+    'WatchSettings',
+    'WatchOptions',
+    'LeaseSettings',
+    'OwnershipOptions',
+  ],
   ...['PutSettings', 'GetSettings', 'RangeSettings', 'DeleteSettings', 'CompactOptions', 'MemberAddOptions'],
 ];
 

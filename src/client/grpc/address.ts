@@ -28,7 +28,7 @@ export function parseAddress(text: string): Address {
   const [, scheme, host, port = DEFAULT_PORT] =
     /^(?:(https?):\/\/)?(\[[0-9a-fA-F:.%]+\]|[^\s/:[\]]+)(?::(\d+))?\/?$/.exec(text.trim()) ?? [];
   if (host === undefined || Number(port) > PORT_MAX) {
-    throw invalidOption(`connect: not an endpoint: "${text}" (wanted: host:port, http://host:port or unix:///path)`);
+    throw invalidOption(`"${text}" is not an endpoint; use host:port, http://host:port or unix:///path`);
   }
   return {
     target: { host: withoutBrackets(host), port: Number(port) },

@@ -22,7 +22,7 @@ export interface CallListener {
 export interface CallOwner {
   /** Returns the status of a stream that has ended because of the connection, or undefined if that is not the cause. */
   statusOfLostStream(streamId: number): Status | undefined;
-  /** Called once, when the call has ended or is cancelled. */
+  /** Called once, when the call has ended or is canceled. */
   release(call: GrpcCall): void;
 }
 
@@ -39,7 +39,7 @@ export class GrpcCall {
   /** The status that the server has sent. It is reported after the last message. */
   #status: Status | undefined;
   #unsent: Buffer[] | undefined;
-  #isOver = false;
+  #isEnded = false;
 
   constructor(stream: ClientHttp2Stream, owner: CallOwner, listener: CallListener) {
     this.#stream = stream;
@@ -74,7 +74,7 @@ export class GrpcCall {
 
   /** Stops reading, so that the server's flow-control window runs out. */
   pause(): void {
-    if (!this.#isOver) this.#stream.pause();
+    if (!this.#isEnded) this.#stream.pause();
   }
 
   resume(): void {
@@ -83,16 +83,16 @@ export class GrpcCall {
   }
 
   cancel(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isEnded) return;
+    this.#isEnded = true;
     this.#dispose();
     this.#owner.release(this);
   }
 
   /** Ends the call and reports `status` to the listener. */
   finish(status: Status): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isEnded) return;
+    this.#isEnded = true;
     const stream = this.#stream;
     // After a complete exchange, the stream closes without a reset.
     if (!(stream.readableEnded && stream.writableFinished)) this.#dispose();
@@ -114,15 +114,15 @@ export class GrpcCall {
   }
 
   #onData(chunk: Buffer): void {
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     const messages = this.#reader.read(chunk);
     if (messages === undefined) return this.finish(this.#status?.code ? this.#status : INVALID_FRAMING);
-    for (const message of messages) if (!this.#isOver) this.#listener.message(message);
+    for (const message of messages) if (!this.#isEnded) this.#listener.message(message);
   }
 
   #onEnd(): void {
     const stream = this.#stream;
-    if (this.#isOver) {
+    if (this.#isEnded) {
       // Node would wait forever for an unfinished write.
       if (stream.closed && !stream.destroyed && !stream.writableFinished) this.#dispose();
       return;

@@ -15,7 +15,7 @@ const BACKOFF = { firstMs: 100, maxMs: 2_000, multiplier: 1.6, jitter: 0.2 } as 
 const DIAL_TIMEOUT_MS = 20_000;
 /** How long a call waits for an endpoint whose previous attempt has failed, before it tries the others. */
 const FAILING_WAIT_MS = 50;
-const NO_RESPONSE = 'no answer in time';
+const NO_RESPONSE = 'connection timed out';
 
 export class Endpoint {
   /** As the user wrote it. */

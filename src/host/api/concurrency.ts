@@ -11,13 +11,13 @@
  */
 import type { EtcdClient } from '../../client/client.js';
 import { EtcdError } from '../../client/client.js';
-import { type Observed, observeLeader } from '../../client/election.js';
+import { type ObservedLeader, observeLeader } from '../../client/election.js';
 import {
   acquire,
   campaign,
   leave,
-  type Place,
   proclaim,
+  type QueueEntry,
   readOwner,
   type WireHeader,
   type WireKeyValue,
@@ -181,7 +181,9 @@ async function sessionOf(client: EtcdClient, lease: bigint, signal: AbortSignal)
 }
 
 /** The leader as Campaign returned it and the client sends it back. */
-function placeOf(leader: Message<'v3electionpb.LeaderKey'> | undefined): Pick<Place, 'key' | 'revision' | 'lease'> {
+function placeOf(
+  leader: Message<'v3electionpb.LeaderKey'> | undefined,
+): Pick<QueueEntry, 'key' | 'revision' | 'lease'> {
   if (leader === undefined) throw refusal(EtcdErrorCode.LeaderFieldMissing);
   return { key: leader.key, revision: Number(leader.rev), lease: leader.lease };
 }
@@ -190,7 +192,7 @@ function encodeLeader(header: WireHeader, kv: WireKeyValue): Uint8Array {
   return encode('v3electionpb.LeaderResponse', { header, kv });
 }
 
-function encodeObserved({ header, kv }: Observed): Uint8Array {
+function encodeObserved({ header, kv }: ObservedLeader): Uint8Array {
   return encode('v3electionpb.LeaderResponse', {
     header: {
       cluster_id: header.clusterId,

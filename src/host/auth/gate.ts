@@ -5,7 +5,7 @@
  *     source 2   ●            only delays its own.
  *     source 3   ●●
  */
-import { tableError } from '../../client/errors.js';
+import { errorFromCode } from '../../client/errors.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 
 export class Gate {
@@ -38,7 +38,7 @@ export class Gate {
         this.#free -= 1;
         return resolve();
       }
-      if (this.#waiting >= this.#waitingMax) return reject(tableError(EtcdErrorCode.RequestTooManyRequests));
+      if (this.#waiting >= this.#waitingMax) return reject(errorFromCode(EtcdErrorCode.RequestTooManyRequests));
       const pass = (): void => {
         this.#remove(source, pass);
         signal?.removeEventListener('abort', giveUp);

@@ -10,7 +10,7 @@ import { randomInt } from 'node:crypto';
 import { utf8Encode } from '../../base/bytes.js';
 import type { CallOptions } from '../../client/channel.js';
 import { EtcdError } from '../../client/channel.js';
-import { tableError } from '../../client/errors.js';
+import { errorFromCode } from '../../client/errors.js';
 import { decodeAuthenticated, decodePasswordFacts, encodeAuthenticate } from '../../transport/authentication.js';
 import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
@@ -75,11 +75,11 @@ async function authenticate(
   const context: CallContext = { ...serverContext, requireLeader };
   for (;;) {
     const facts = decodePasswordFacts(await askMember(port, Method.AuthPassword, utf8Encode(name), options, context));
-    if (!facts.enabled) throw tableError(EtcdErrorCode.AuthNotEnabled);
+    if (!facts.enabled) throw errorFromCode(EtcdErrorCode.AuthNotEnabled);
     if (facts.noPassword) throw refused(log, name, EtcdErrorCode.NoPasswordUser);
     const isRight = facts.hash !== '' && (await comparePassword(password, facts.hash, options.signal, source));
     if (!isRight) throw refused(log, name, EtcdErrorCode.AuthFailed);
-    if (tokens?.canSign === false) throw tableError(EtcdErrorCode.VerifyOnlyKey);
+    if (tokens?.canSign === false) throw errorFromCode(EtcdErrorCode.VerifyOnlyKey);
     const prefix = tokens === undefined ? tokenPrefix() : '';
     try {
       const login = encodeAuthenticate(facts.revision, name, prefix);
@@ -96,7 +96,7 @@ async function authenticate(
 
 /** The error for a failed login, which is logged in etcd's words. */
 function refused(log: HostAuth['log'], userName: string, code: EtcdErrorCode): EtcdError {
-  const error = tableError(code);
+  const error = errorFromCode(code);
   const user = userName.slice(0, loggedNameLengthMax);
   log.warn({ user, error: error.message.replace('etcdserver:', 'auth:') }, 'invalid authentication was requested');
   return error;

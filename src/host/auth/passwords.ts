@@ -11,7 +11,7 @@
 import { availableParallelism } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import type { Piscina } from 'piscina';
-import { tableError } from '../../client/errors.js';
+import { errorFromCode } from '../../client/errors.js';
 import type { ComparePasswordTask, HashPasswordTask } from '../../transport/tasks.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { taskPool } from '../tasks.js';
@@ -56,7 +56,7 @@ export async function hashPassword(
   signal?: AbortSignal,
   source?: number,
 ): Promise<string> {
-  if (Buffer.byteLength(password) > passwordBytesMax) throw tableError(EtcdErrorCode.PasswordTooLong);
+  if (Buffer.byteLength(password) > passwordBytesMax) throw errorFromCode(EtcdErrorCode.PasswordTooLong);
   const task = (): HashPasswordTask => ({ password, cost, rests: isServing() });
   const hash = (await gate.run(() => run('hashPassword', task()), signal, source)) as string;
   return Buffer.from(hash).toString('base64');

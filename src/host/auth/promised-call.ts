@@ -2,7 +2,7 @@
  * The gRPC side of a call in password-calls.ts.
  */
 import { EtcdError } from '../../client/channel.js';
-import { tableError } from '../../client/errors.js';
+import { errorFromCode } from '../../client/errors.js';
 import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import type { Call } from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
@@ -40,4 +40,4 @@ export class PromisedCall extends OneRequest {
   }
 }
 
-const canceled = tableError(EtcdErrorCode.ContextCanceled);
+const canceled = errorFromCode(EtcdErrorCode.ContextCanceled);

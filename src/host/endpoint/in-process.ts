@@ -8,7 +8,7 @@ import {
   type Channel,
   type ClientStream,
   EtcdError,
-  reads,
+  IDEMPOTENT_METHODS,
   type StreamListener,
 } from '../../client/channel.js';
 import { ClosedError, createClient, type EtcdClient } from '../../client/client.js';
@@ -135,7 +135,9 @@ function readingAgain(channel: Channel, clock: Clock): Channel {
   return {
     ...channel,
     unary: (method, request, options) =>
-      reads.has(method) ? unary(method, Uint8Array.from(request), options) : channel.unary(method, request, options),
+      IDEMPOTENT_METHODS.has(method)
+        ? unary(method, Uint8Array.from(request), options)
+        : channel.unary(method, request, options),
   };
 }
 
