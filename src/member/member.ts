@@ -72,7 +72,7 @@ import {
 } from './open.js';
 import { PeerLinks } from './peer-links.js';
 import { OpenCalls } from './pending/open-calls.js';
-import { PeerCalls, PeerQuestion } from './pending/peer-calls.js';
+import { PeerCalls, PeerRequest } from './pending/peer-calls.js';
 import { type Proposal, Proposals } from './pending/proposals.js';
 import { Reads } from './pending/reads.js';
 import {
@@ -384,7 +384,7 @@ export class Member implements Turning {
     if (this.#proposals.hasUnsent && !this.#peers.isBackedUp(raft.leader)) {
       more = this.#proposals.offer(raft, this.#open.state.store.roomFor(this.#proposals.bytes)) || more;
     }
-    this.#reads.ask(raft, nowMs);
+    this.#reads.requestReadIndex(raft, nowMs);
     this.#appliedBytes = 0;
     const gatherMs = this.#onlyWrites ? this.#gathering.waitMs(raft, nowMs) : 0;
     while (gatherMs === 0 && this.#appliedBytes < weightPerTurn && raft.hasReady()) {
@@ -488,7 +488,7 @@ export class Member implements Turning {
 
   peerCall(from: bigint, method: number, callId: number, payload: Uint8Array): void {
     this.#wantChores();
-    const question = new PeerQuestion(this.#peers, from, callId);
+    const question = new PeerRequest(this.#peers, from, callId);
     if (method === Method.MemberPromote) this.#membership.peerCall(question, payload);
     else if (method === Method.HashKv || method === Method.KvCompact) this.#upkeep.peerCall(question, method, payload);
     else this.#leases.peerCall(question, method, payload);

@@ -297,7 +297,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   'a leader renews without asking whether it leads': {
     file: 'calls/lease',
-    from: 'const isRecent = this.#nowMs - reads.ledAtMs < open.boot.settings.electionTimeoutMs / 2;',
+    from: 'const isRecent = this.#nowMs - reads.leaderConfirmedMs < open.boot.settings.electionTimeoutMs / 2;',
     to: 'const isRecent = true;',
     by: ['leases'],
     plan: { members: 3, clients: 6, restMs: 3_000, faults: lateLeaders, settings: {}, limits: {} },

@@ -1,5 +1,5 @@
 /** Clients' calls of a member that has no host: what each was told, in words. */
-import { type AnswerLink, type OpenCall, OpenCalls } from '../../src/member/pending/open-calls.js';
+import { type OpenCall, OpenCalls, type ResponseLink } from '../../src/member/pending/open-calls.js';
 import type { Principal } from '../../src/transport/principal.js';
 import { type EtcdErrorCode, etcdErrorName } from '../../src/wire/errors.js';
 
@@ -9,7 +9,7 @@ export class ToldCalls extends OpenCalls {
   /** `describe`: a response or a message in words. */
   constructor(describe: (message: Uint8Array, id: number) => string = () => 'done') {
     const told: string[] = [];
-    const host: AnswerLink = {
+    const host: ResponseLink = {
       reply: (id, message) => void told.push(`${id}: ${describe(message, id)}`),
       message: (id, message) => void told.push(`${id}: ${describe(message, id)}`),
       part: id => void told.push(`${id}: some`),

@@ -60,12 +60,12 @@ class KeyRead<Request> implements WaitingRead, CallHandler {
     this.#kind = kind;
   }
 
-  get isOfKeys(): boolean {
+  get isKeyRead(): boolean {
     return true;
   }
 
-  get over(): boolean {
-    return this.#call.over;
+  get closed(): boolean {
+    return this.#call.closed;
   }
 
   get source(): number {

@@ -127,7 +127,7 @@ export class LabCalls {
     const { call, held } = this.#jump;
     const { lessor } = this.#context.open.state.applier;
     if (lessor.forceScan()) return true;
-    if ((lessor.isRevoking || this.#context.upkeep.isCompacting) && !call.over) return false;
+    if ((lessor.isRevoking || this.#context.upkeep.isCompacting) && !call.closed) return false;
     this.#jump = undefined;
     const expired = lessor.takeExpired();
     call.reply(encode('kvorumpb.LabResponse', { expired, held }));

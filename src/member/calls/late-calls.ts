@@ -68,7 +68,7 @@ class LateCall implements CallHandler {
       } catch (error) {
         this.#call.endUndecodable(error);
       }
-      if (this.#call.over) return;
+      if (this.#call.closed) return;
     }
   }
 }

@@ -184,7 +184,7 @@ export class LeaseCalls {
     if (this.#queue.length === 0 && this.#times.length === 0) return;
     if (this.#context.open.raft.leader === NO_MEMBER || nowMs < this.#notBeforeMs) return;
     if (this.#round === undefined) this.#startRound();
-    this.#times = this.#times.filter(({ call }) => !call.over);
+    this.#times = this.#times.filter(({ call }) => !call.closed);
     for (const question of this.#times) if (!question.isAsked) this.#askTime(question);
   }
 
@@ -194,7 +194,7 @@ export class LeaseCalls {
     const isLate = ({ startedMs }: { readonly startedMs: number }): boolean => nowMs - startedMs >= timeoutMs;
     for (const { call } of this.#times.filter(isLate)) call.end(error);
     for (const { stream } of [...this.#queue, ...(this.#round ?? [])].filter(isLate)) stream.call.end(error);
-    this.#times = this.#times.filter(({ call }) => !call.over);
+    this.#times = this.#times.filter(({ call }) => !call.closed);
     this.#queue = this.#queue.filter(isWanted);
   }
 
@@ -211,7 +211,7 @@ export class LeaseCalls {
     const lost = (): void => this.#roundLost();
     if (isLeader) {
       if (this.#mayRenewAtOnce(round)) this.#renewOwn();
-      else reads.add({ over: false, confirmed: () => this.#renewOwn(), failed: lost });
+      else reads.add({ closed: false, confirmed: () => this.#renewOwn(), failed: lost });
       return;
     }
     const ids = new DataView(new ArrayBuffer(round.length * 8));
@@ -223,14 +223,14 @@ export class LeaseCalls {
       if (payload.length !== round.length * 8) lost();
       else this.#roundAnswered((_renewal, at) => ttls.getBigInt64(at * 8, true));
     };
-    const caller = { answered, refused: () => this.#refused(lost), lost };
+    const caller = { onResponse: answered, onError: () => this.#refused(lost), onLost: lost };
     calls.call(leader, Method.LeaseKeepAlive, new Uint8Array(ids.buffer), caller, this.#nowMs);
   }
 
   #mayRenewAtOnce(round: readonly Renewal[]): boolean {
     const { open, reads } = this.#context;
     const { lessor } = open.state.applier;
-    const isRecent = this.#nowMs - reads.ledAtMs < open.boot.settings.electionTimeoutMs / 2;
+    const isRecent = this.#nowMs - reads.leaderConfirmedMs < open.boot.settings.electionTimeoutMs / 2;
     return isRecent && lessor.isPrimary && round.every(({ leaseId }) => lessor.has(leaseId));
   }
 
@@ -251,7 +251,7 @@ export class LeaseCalls {
       this.#answerAsLeader(Method.LeaseTimeToLive, question.payload, answered, lost);
       return;
     }
-    const caller = { answered, refused: () => this.#refused(lost), lost };
+    const caller = { onResponse: answered, onError: () => this.#refused(lost), onLost: lost };
     calls.call(open.raft.leader, Method.LeaseTimeToLive, question.payload, caller, this.#nowMs);
   }
 
@@ -266,7 +266,7 @@ export class LeaseCalls {
       if (!this.#context.open.state.applier.lessor.isPrimary) failed(EtcdErrorCode.NotLeader);
       else answered(method === Method.LeaseKeepAlive ? this.#renewAll(viewOf(payload)) : this.#timeToLiveBody(payload));
     };
-    this.#context.reads.add({ over: false, confirmed, failed });
+    this.#context.reads.add({ closed: false, confirmed, failed });
   }
 
   /** Renews the leases of this member's own clients: this member led after their requests had arrived. */
@@ -300,7 +300,7 @@ export class LeaseCalls {
   /** Checks the client's permission with auth on. Without it, the stream ends with the error. */
   #mayRenew({ stream, leaseId }: Renewal): boolean {
     const { principals } = this.#context;
-    if (!principals.enabled || stream.call.over) return !stream.call.over;
+    if (!principals.enabled || stream.call.closed) return !stream.call.closed;
     const error = principals.refuse(stream.call.principal, (_auth, rights, identity) =>
       identity.authRevision === 0 ? EtcdErrorCode.UserEmpty : rights.checkLease(identity, leaseId),
     );
@@ -315,7 +315,7 @@ export class LeaseCalls {
     round.forEach((renewal, at) => {
       const { stream, leaseId } = renewal;
       const ttlSeconds = answer(renewal, at);
-      if (stream.call.over) return;
+      if (stream.call.closed) return;
       if (ttlSeconds === askAgain) stream.notBeforeMs = this.#nowMs + askAgainMs;
       if (stream.notBeforeMs > this.#nowMs) {
         again.push(renewal);
@@ -385,7 +385,7 @@ export class LeaseCalls {
 }
 
 function isWanted({ stream }: Renewal): boolean {
-  return !stream.call.over;
+  return !stream.call.closed;
 }
 
 function viewOf(bytes: Uint8Array): DataView {

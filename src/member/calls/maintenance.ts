@@ -103,12 +103,12 @@ export class Maintenance {
       if (open.raft.leader === target) call.reply(EMPTY_BYTES);
       else if (nowMs - startedMs >= requestTimeoutMs) call.end(EtcdErrorCode.TimeoutLeaderTransfer);
     }
-    this.#transfers = this.#transfers.filter(({ call }) => !call.over);
+    this.#transfers = this.#transfers.filter(({ call }) => !call.closed);
   }
 
   /** A snapshot has replaced the state: hashes start again on the new one. */
   stateReplaced(): void {
-    const hashes = [...this.#hashes].filter(({ call }) => !call.over);
+    const hashes = [...this.#hashes].filter(({ call }) => !call.closed);
     this.#hashes.clear();
     for (const hashing of hashes) {
       const error = this.#hash({ ...hashing });
@@ -136,7 +136,7 @@ export class Maintenance {
     this.#hashes.add(hashing);
     const error = hashing.begin(state.applier, response => {
       // If the state was replaced meanwhile, this hash is void and another one was started.
-      if (!this.#hashes.delete(hashing) || hashing.call.over) return;
+      if (!this.#hashes.delete(hashing) || hashing.call.closed) return;
       cells.observe(hashing.took, (performance.now() - beganMs) / 1_000);
       hashing.call.reply(response);
     });

@@ -21,7 +21,7 @@ import { type ClusterView, checkAddition, checkPromotion, checkRemoval } from '.
 import type { OpenMember } from '../open.js';
 import type { PeerLinks } from '../peer-links.js';
 import type { OpenCall, Waiter } from '../pending/open-calls.js';
-import { type PeerCalls, PeerQuestion } from '../pending/peer-calls.js';
+import { type PeerCalls, PeerRequest } from '../pending/peer-calls.js';
 import type { Proposals } from '../pending/proposals.js';
 import { encodeConfChange } from '../raft/conf-change-codec.js';
 import { ConfChangeType, EntryType, type MemberId, NO_MEMBER } from '../raft/types.js';
@@ -89,7 +89,7 @@ export class MembershipCalls {
   }
 
   /** Another member asks for a promotion and takes this one for the leader. */
-  peerCall(question: PeerQuestion, payload: Uint8Array): void {
+  peerCall(question: PeerRequest, payload: Uint8Array): void {
     const { ID: id } = decode('etcdserverpb.MemberPromoteRequest', payload);
     const error = this.#promote(question, id);
     if (error !== undefined) question.end(error);
@@ -131,14 +131,14 @@ export class MembershipCalls {
     for (const { call, startedMs } of this.#promotions) if (nowMs - startedMs >= timeoutMs) call.end(error);
     for (const [counter, { waiter, sentMs }] of this.#changes) {
       const isLate = sentMs !== undefined && nowMs - sentMs >= timeoutMs;
-      if (isLate && waiter instanceof PeerQuestion) this.#changes.delete(counter);
+      if (isLate && waiter instanceof PeerRequest) this.#changes.delete(counter);
     }
   }
 
   /** Drops what belongs to calls that are over. A change that Raft has not accepted is then never made. */
   #forget(): void {
-    for (const promotion of this.#promotions) if (promotion.call.over) this.#promotions.delete(promotion);
-    for (const [counter, { waiter }] of this.#changes) if (waiter.over) this.#changes.delete(counter);
+    for (const promotion of this.#promotions) if (promotion.call.closed) this.#promotions.delete(promotion);
+    for (const [counter, { waiter }] of this.#changes) if (waiter.closed) this.#changes.delete(counter);
   }
 
   #add(waiter: Waiter, payload: Uint8Array): EtcdErrorCode | undefined {
@@ -201,7 +201,13 @@ export class MembershipCalls {
       call.reply(encode('etcdserverpb.MemberPromoteResponse', { header: this.#header(), members }));
     };
     const request = encode('etcdserverpb.MemberPromoteRequest', { ID: id });
-    calls.call(open.raft.leader, Method.MemberPromote, request, { answered, refused, lost }, this.#nowMs);
+    calls.call(
+      open.raft.leader,
+      Method.MemberPromote,
+      request,
+      { onResponse: answered, onError: refused, onLost: lost },
+      this.#nowMs,
+    );
   }
 
   /** Only the leader knows how much of the log a learner has. */

@@ -105,7 +105,7 @@ export class UnaryCalls {
     // Removed records stay in memory until they are committed, so nothing is removed while the disk is full.
     const more = this.#pace.step(state.applier, recordsMax, compacts && !state.store.waitsForRoom);
     if (this.#compactions.length === 0) return more;
-    this.#compactions = this.#compactions.filter(({ call }) => !call.over);
+    this.#compactions = this.#compactions.filter(({ call }) => !call.closed);
     const done = this.#compactions.filter(({ revision }) => state.applier.compacted(revision));
     if (done.length === 0) return more;
     // A physical compaction is answered once it is on disk (etcd: after a backend commit).

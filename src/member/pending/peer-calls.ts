@@ -1,14 +1,14 @@
 /**
  * Requests from one member to another (etcd sends them over HTTP on the peer port). Most go to the leader, on behalf of
- * a client that called another member. Requests to a member regardless of its role (`anyone`) are not affected by a
- * change of the leader.
+ * a client that called another member. Requests to a member regardless of its role (`anyRole`) are not affected by a
+ * leader change.
  *
- *     call(leader, method, payload) --PeerCall--> leader confirms that it leads --PeerReply--> answered(payload | error)
+ *     call(leader, method, payload) --PeerCall--> leader confirms its leadership --PeerReply--> onResponse | onError
  *
- * Requests and answers can get lost, like all messages between members. If no answer arrives in time, or the leader
- * changes, the call ends as `lost`, and the part of the member that made it tries again.
+ * Requests and responses can get lost, like all messages between members. If no response arrives in time, or the leader
+ * changes, `onLost` is called and the caller retries.
  *
- * Invariant: every call ends once, as answered, refused or lost.
+ * Invariant: every call completes exactly once, with `onResponse`, `onError` or `onLost`.
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import type { EtcdErrorCode } from '../../wire/errors.js';
@@ -17,16 +17,16 @@ import type { PeerLinks } from '../peer-links.js';
 import type { MemberId } from '../raft/types.js';
 import type { Waiter } from './open-calls.js';
 
-/** The part of the member that made the request. `payload` is a view and only valid during the call. */
+/** Callbacks for the outcome of a request. `payload` is a view that is valid only during the callback. */
 export interface PeerCaller {
-  answered(payload: Uint8Array): void;
-  refused(error: EtcdErrorCode): void;
-  lost(): void;
+  onResponse(payload: Uint8Array): void;
+  onError(error: EtcdErrorCode): void;
+  onLost(): void;
 }
 
-/** A request of another member that this member has to answer. */
-export class PeerQuestion implements Waiter {
-  over = false;
+/** An incoming request from another member. */
+export class PeerRequest implements Waiter {
+  closed = false;
   readonly #peers: Pick<PeerLinks, 'sendReply'>;
   readonly #from: MemberId;
   readonly #callId: number;
@@ -38,30 +38,30 @@ export class PeerQuestion implements Waiter {
   }
 
   reply(message: Uint8Array): void {
-    this.#answer(0, message);
+    this.#respond(0, message);
   }
 
   end(error: EtcdErrorCode): void {
-    this.#answer(error, EMPTY_BYTES);
+    this.#respond(error, EMPTY_BYTES);
   }
 
-  #answer(errorCode: EtcdErrorCode | 0, payload: Uint8Array): void {
-    if (this.over) return;
-    this.over = true;
+  #respond(errorCode: EtcdErrorCode | 0, payload: Uint8Array): void {
+    if (this.closed) return;
+    this.closed = true;
     this.#peers.sendReply(this.#from, this.#callId, errorCode, payload);
   }
 }
 
-interface Outstanding {
+interface OutstandingCall {
   readonly to: MemberId;
   readonly caller: PeerCaller;
-  readonly untilMs: number;
-  readonly ofLeader: boolean;
+  readonly deadlineMs: number;
+  readonly isToLeader: boolean;
 }
 
-/** A request to a member regardless of its role. It has a timeout of its own, since such requests may take longer. */
-interface AnyoneOptions {
-  readonly anyone: true;
+/** Options for a request to a member regardless of its role. It has a separate timeout, because it may take longer. */
+interface AnyRoleOptions {
+  readonly anyRole: true;
   readonly timeoutMs: number;
 }
 
@@ -69,13 +69,10 @@ export class PeerCalls {
   readonly #peers: PeerLinks;
   readonly #timeoutMs: number;
   /** By id, oldest first. */
-  readonly #outstanding = new Map<number, Outstanding>();
+  readonly #outstanding = new Map<number, OutstandingCall>();
   #nextId: number;
 
-  /**
-   * `incarnation` separates the ids of this thread from those of the thread before it: an answer to an old request may
-   * still arrive.
-   */
+  /** `incarnation` separates the ids of this thread from those of its predecessor, whose responses may still arrive. */
   constructor(peers: PeerLinks, incarnation: number, timeoutMs: number) {
     this.#peers = peers;
     this.#timeoutMs = timeoutMs;
@@ -88,13 +85,13 @@ export class PeerCalls {
     payload: Uint8Array,
     caller: PeerCaller,
     nowMs: number,
-    options?: AnyoneOptions,
+    options?: AnyRoleOptions,
   ): void {
     const id = this.#nextId;
     this.#nextId = (id + 1) >>> 0;
-    const untilMs = nowMs + (options?.timeoutMs ?? this.#timeoutMs);
-    this.#outstanding.set(id, { to, caller, untilMs, ofLeader: options === undefined });
-    // If the ring is full, the request is lost like any other message. The call then ends as `lost` at its timeout.
+    const deadlineMs = nowMs + (options?.timeoutMs ?? this.#timeoutMs);
+    this.#outstanding.set(id, { to, caller, deadlineMs, isToLeader: options === undefined });
+    // If the ring is full, the request is lost like any other message, and `onLost` is called at its timeout.
     this.#peers.sendCall(to, method, id, payload);
   }
 
@@ -102,25 +99,25 @@ export class PeerCalls {
     const outstanding = this.#outstanding.get(id);
     if (outstanding === undefined || outstanding.to !== from) return;
     this.#outstanding.delete(id);
-    if (isEtcdErrorCode(errorCode)) outstanding.caller.refused(errorCode);
-    else outstanding.caller.answered(payload);
+    if (isEtcdErrorCode(errorCode)) outstanding.caller.onError(errorCode);
+    else outstanding.caller.onResponse(payload);
   }
 
-  /** The leader has changed or is unknown: requests to the former leader are lost. */
+  /** Treats requests to the previous leader as lost, after the leader has changed or become unknown. */
   leaderChanged(leader: MemberId): void {
-    this.#lose(({ to, ofLeader }) => ofLeader && to !== leader);
+    this.#dropLost(({ to, isToLeader }) => isToLeader && to !== leader);
   }
 
-  /** Called each tick: requests that were not answered in time are lost. */
+  /** Treats requests that have timed out as lost. Called each tick. */
   tick(nowMs: number): void {
-    this.#lose(({ untilMs }) => nowMs >= untilMs);
+    this.#dropLost(({ deadlineMs }) => nowMs >= deadlineMs);
   }
 
-  #lose(isLost: (outstanding: Outstanding) => boolean): void {
+  #dropLost(isLost: (outstanding: OutstandingCall) => boolean): void {
     for (const [id, outstanding] of this.#outstanding) {
       if (!isLost(outstanding)) continue;
       this.#outstanding.delete(id);
-      outstanding.caller.lost();
+      outstanding.caller.onLost();
     }
   }
 }

@@ -2,16 +2,16 @@
  * The proposals of this member, from the request until the entry is applied. Some are made for clients, some by the
  * member itself.
  *
- * A proposal keeps its entry until Raft accepts it. Raft refuses entries while there is no leader, the leader's ring is
- * full, a leadership transfer is running, too much is uncommitted, or the disk lacks room. A refused entry is offered
- * again every turn. An accepted entry is never offered again: it may already be in the log, and a second copy would be
- * a second write. Either way the proposal fails at the request timeout.
+ * A proposal keeps its entry until Raft accepts it. Raft drops entries while there is no leader, the leader's ring is
+ * full, a leadership transfer is in progress, too much is uncommitted, or the disk is full. A dropped entry is retried
+ * every turn. An accepted entry is never retried: it may already be in the log, and a second copy would be a second
+ * write. Either way, a proposal that is not applied fails at the request timeout.
  *
  * Request ids are built as in etcd: the low 16 bits of the member id above a 48-bit counter that starts at the boot
  * time. This file identifies proposals by the counter alone, which is a safe integer.
  *
  * Invariant (B2): every proposal is removed exactly once: when its entry is applied, at its timeout, or when its call
- * is over.
+ * closes.
  */
 import { assert } from '../../base/assert.js';
 import { crc32c } from '../../base/crc32c.js';
@@ -22,13 +22,13 @@ import { proposedPerTurn } from '../turn-limits.js';
 import type { WriteProbe } from '../write-probe.js';
 import type { CallHandler, OpenCall } from './open-calls.js';
 
-/** From this size on, one checksum for all members costs less than their own (raft/types.ts). */
-const summedBytesMin = 16 * 1024;
+/** Entry size from which one shared checksum is cheaper than each member computing its own (raft/types.ts). */
+const CHECKSUM_BYTES_MIN = 16 * 1024;
 
 class Proposal implements CallHandler {
   readonly counter: number;
   readonly startedMs: number;
-  /** The call that waits for the outcome; undefined if the member made the proposal by itself. */
+  /** The call that waits for the outcome; undefined for an internal proposal of the member. */
   readonly call: OpenCall | undefined;
   /** Only for a login: the auth revision at which the password was compared. */
   readonly authRevision: number | undefined;
@@ -50,7 +50,7 @@ class Proposal implements CallHandler {
     this.counter = counter;
     this.data = data;
     this.bytes = data.length;
-    this.checksum = data.length < summedBytesMin ? undefined : crc32c(data);
+    this.checksum = data.length < CHECKSUM_BYTES_MIN ? undefined : crc32c(data);
     this.startedMs = startedMs;
     this.call = call;
     this.authRevision = authRevision;
@@ -63,20 +63,20 @@ class Proposal implements CallHandler {
 
 export type { Proposal };
 
-const counterModulus = 2 ** 48;
+const COUNTER_MODULUS = 2 ** 48;
 
 export class Proposals {
   /** By counter, oldest first. */
   readonly #waiting = new Map<number, Proposal>();
   /** Proposals that Raft has not accepted yet. Withdrawn ones stay here until the next tick and have no `data`. */
   #unsent: Proposal[] = [];
-  /** The bytes of all proposals that are not applied, and of those among them that Raft has accepted. */
+  /** Total size of all unapplied proposals, and of those among them that Raft has accepted. */
   #bytes = 0;
   #sentBytes = 0;
   #counter: number;
   /** The number of proposals that timed out or whose call ended before they were applied. */
   failed = 0;
-  /** Measures the steps of some of the writes. */
+  /** Samples the latency of each stage of a write. */
   readonly #probe: Pick<WriteProbe, 'begin'> | undefined;
 
   /** `startTimeMs` is the Unix time of this start. It keeps the request ids of successive starts distinct. */
@@ -99,9 +99,9 @@ export class Proposals {
     return this.#bytes;
   }
 
-  /** The next request id's counter (low 48 bits). */
+  /** Returns the counter (low 48 bits) for the next request id. */
   nextCounter(): number {
-    this.#counter = (this.#counter + 1) % counterModulus;
+    this.#counter = (this.#counter + 1) % COUNTER_MODULUS;
     return this.#counter;
   }
 
@@ -110,7 +110,7 @@ export class Proposals {
    * the outcome. `authRevision` is only for a login: the auth revision at which the password was compared.
    */
   add(counter: number, data: Uint8Array, startedMs: number, call?: OpenCall, authRevision?: number): void {
-    assert(!this.#waiting.has(counter), 'request ids are unique', { counter });
+    assert(!this.#waiting.has(counter), 'request id must be unique', { counter });
     const proposal = new Proposal(this, counter, data, startedMs, call, authRevision);
     this.#waiting.set(counter, proposal);
     this.#bytes += proposal.bytes;
@@ -121,9 +121,9 @@ export class Proposals {
   }
 
   /**
-   * Offers Raft the proposals that it has not accepted, oldest first, up to the limit of one turn. Returns true if Raft
-   * accepted them all and more are waiting. At most `sentBytesMax` bytes may be accepted but not applied at a time; the
-   * proposals beyond that wait. A proposal that is larger than `sentBytesMax` by itself fails with NoSpace.
+   * Offers Raft the proposals that it has not accepted yet, oldest first, up to the limit of one turn. Returns true if
+   * Raft accepted them all and more are waiting. At most `sentBytesMax` bytes may be accepted but unapplied at a time;
+   * further proposals wait. A single proposal that is larger than `sentBytesMax` fails with NoSpace.
    */
   offer(raft: Raft, sentBytesMax = Number.POSITIVE_INFINITY): boolean {
     const entries: RaftProposal[] = [];
@@ -157,21 +157,18 @@ export class Proposals {
   /** Removes and returns the proposal whose entry was applied; undefined if it was withdrawn before. */
   applied(counter: number): Proposal | undefined {
     const proposal = this.#waiting.get(counter);
-    if (proposal !== undefined) this.#leave(proposal);
+    if (proposal !== undefined) this.#remove(proposal);
     return proposal;
   }
 
-  /**
-   * Gives a proposal up. If Raft has already accepted its entry, the entry may still be committed; otherwise it never
-   * is.
-   */
+  /** Abandons a proposal. Its entry may still be committed if Raft has already accepted it, and never is otherwise. */
   withdraw(proposal: Proposal): void {
-    if (!this.#leave(proposal)) return;
+    if (!this.#remove(proposal)) return;
     this.failed += 1;
     proposal.data = undefined;
   }
 
-  #leave(proposal: Proposal): boolean {
+  #remove(proposal: Proposal): boolean {
     if (!this.#waiting.delete(proposal.counter)) return false;
     this.#bytes -= proposal.bytes;
     if (proposal.data === undefined) this.#sentBytes -= proposal.bytes;
@@ -179,13 +176,13 @@ export class Proposals {
   }
 
   /**
-   * Called each tick: fails the proposals that are older than `timeoutMs`. As in etcd, the error tells whether Raft had
-   * accepted the entry, and whether a failed leader explains the delay.
+   * Fails the proposals that are older than `timeoutMs`. Called each tick. As in etcd, the error shows whether Raft had
+   * accepted the entry, and whether a leader failure explains the delay.
    */
   tick(nowMs: number, timeoutMs: number, leader: { electedMs: number; electionTimeoutMs: number }): void {
     if (this.#unsent.length > 0) this.#unsent = this.#unsent.filter(({ data }) => data !== undefined);
     for (const proposal of this.#waiting.values()) {
-      // The map is ordered by age, so the first proposal that is young enough ends the loop.
+      // The map is ordered by age, so no later proposal has timed out either.
       if (nowMs - proposal.startedMs < timeoutMs) break;
       const isUnsent = proposal.data !== undefined;
       this.withdraw(proposal);

@@ -110,11 +110,11 @@ export class CompactHashCheck {
         if (round.waiting === 0 && this.#round === round) this.#judge(round, hash);
       };
       const caller = {
-        answered: (response: Uint8Array) => settle(answerOf(response)),
-        refused: () => settle(undefined),
-        lost: () => settle(undefined),
+        onResponse: (response: Uint8Array) => settle(answerOf(response)),
+        onError: () => settle(undefined),
+        onLost: () => settle(undefined),
       };
-      calls.call(id, Method.KvCompact, payload, caller, this.#nowMs, { anyone: true, timeoutMs });
+      calls.call(id, Method.KvCompact, payload, caller, this.#nowMs, { anyRole: true, timeoutMs });
     }
   }
 

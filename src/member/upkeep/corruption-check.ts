@@ -167,7 +167,7 @@ export class CorruptionCheck {
     }
     round.confirming = true;
     this.#context.reads.add({
-      over: false,
+      closed: false,
       // Confirmed: this member was still the leader after all others had answered.
       confirmed: () => {
         if (this.#round === round) this.#hash(round, again => this.#conclude(round, again));
@@ -194,14 +194,14 @@ export class CorruptionCheck {
       round.toAsk.set(id, this.#nowMs + askAgainMs);
     };
     const caller = {
-      answered: (payload: Uint8Array) => settle(answerOf(payload)),
-      refused: (error: number) => (error === EtcdErrorCode.FutureRev ? again() : settle(undefined)),
-      lost: again,
+      onResponse: (payload: Uint8Array) => settle(answerOf(payload)),
+      onError: (error: number) => (error === EtcdErrorCode.FutureRev ? again() : settle(undefined)),
+      onLost: again,
     };
     const { restores } = this.#context.open.state.checkpoints;
     const payload = encode('kvorumpb.HashQuestion', { revision, restores });
     const timeoutMs = round.kind === 'initial' ? this.#electionMs : round.untilMs - this.#nowMs;
-    this.#context.calls.call(id, Method.HashKv, payload, caller, this.#nowMs, { anyone: true, timeoutMs });
+    this.#context.calls.call(id, Method.HashKv, payload, caller, this.#nowMs, { anyRole: true, timeoutMs });
   }
 
   #conclude(round: CorruptionRound, confirmed: HashAnswer | undefined): void {

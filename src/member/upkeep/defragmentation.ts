@@ -59,7 +59,7 @@ export class Defragmentation {
   /** Does a slice of the work. Returns whether there is more to do at once. */
   turn(nowMs: number): boolean {
     if (this.#run === undefined) {
-      this.#waiting = this.#waiting.filter(({ over }) => !over);
+      this.#waiting = this.#waiting.filter(({ closed }) => !closed);
       if (this.#waiting.length === 0) return false;
       if (!this.#knowsSurvivors()) return true;
       if (!this.#commit()) return false;

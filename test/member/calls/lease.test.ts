@@ -11,7 +11,7 @@ import { Principals } from '../../../src/member/calls/principals.js';
 import { Lessor } from '../../../src/member/lease/lessor.js';
 import type { OpenMember } from '../../../src/member/open.js';
 import type { PeerLinks } from '../../../src/member/peer-links.js';
-import { PeerCalls, PeerQuestion } from '../../../src/member/pending/peer-calls.js';
+import { PeerCalls, PeerRequest } from '../../../src/member/pending/peer-calls.js';
 import type { Read, Reads } from '../../../src/member/pending/reads.js';
 import { MetricCells } from '../../../src/transport/metric-cells.js';
 import { EtcdErrorCode, etcdErrorName } from '../../../src/wire/errors.js';
@@ -74,7 +74,7 @@ class Stage {
   }
 
   readonly confirmations = {
-    ledAtMs: Number.NEGATIVE_INFINITY,
+    leaderConfirmedMs: Number.NEGATIVE_INFINITY,
     add: (read: Read) => void this.reads.push(read),
   };
 
@@ -117,7 +117,7 @@ class Stage {
 
   /** Another member asks this one. */
   peerCall(callId: number, method: number, payload: Uint8Array): void {
-    this.leases.peerCall(new PeerQuestion(this.#peers, other, callId), method, payload);
+    this.leases.peerCall(new PeerRequest(this.#peers, other, callId), method, payload);
   }
 
   /** The leader's answer to the newest call. */
@@ -173,7 +173,7 @@ test('a leader that was confirmed a moment ago renews what it knows at once', ()
   stage.lead(me);
   stage.lessor.grant(5n, 60n);
   stage.open(1);
-  stage.confirmations.ledAtMs = 1_000;
+  stage.confirmations.leaderConfirmedMs = 1_000;
   stage.nowMs = 1_499;
   stage.keepAlive(1, 5n);
   stage.turn(1_499);

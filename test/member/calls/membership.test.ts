@@ -9,7 +9,7 @@ import { bootstrapLog } from '../../../src/member/membership/bootstrap.js';
 import { Members, type MembershipStore } from '../../../src/member/membership/members.js';
 import type { OpenMember } from '../../../src/member/open.js';
 import type { PeerLinks } from '../../../src/member/peer-links.js';
-import { PeerCalls, PeerQuestion } from '../../../src/member/pending/peer-calls.js';
+import { PeerCalls, PeerRequest } from '../../../src/member/pending/peer-calls.js';
 import { Proposals } from '../../../src/member/pending/proposals.js';
 import type { Proposal } from '../../../src/member/raft/types.js';
 import { EtcdErrorCode, etcdErrorName } from '../../../src/wire/errors.js';
@@ -103,7 +103,7 @@ class Stage {
   /** Another member asks for a promotion. */
   peerCall(callId: number, ID: bigint): void {
     const payload = encode('etcdserverpb.MemberPromoteRequest', { ID });
-    this.calls.peerCall(new PeerQuestion(this.#peers, other, callId), payload);
+    this.calls.peerCall(new PeerRequest(this.#peers, other, callId), payload);
   }
 
   heard(): string[] {

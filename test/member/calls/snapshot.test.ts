@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { SnapshotStreams } from '../../../src/member/calls/snapshot.js';
 import type { OpenMember } from '../../../src/member/open.js';
-import { type AnswerLink, OpenCalls } from '../../../src/member/pending/open-calls.js';
+import { OpenCalls, type ResponseLink } from '../../../src/member/pending/open-calls.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
 import { StateStore } from '../../../src/member/store/state-store.js';
 import { visitTuple } from '../../../src/member/transfer/content.js';
@@ -36,7 +36,7 @@ async function stage(t: Parameters<typeof temporaryDirectory>[0]) {
     endStream: (id: number) => void ends.push([id, undefined]),
     reply: () => assert.fail('a stream has no one answer'),
     part: () => assert.fail('a stream has no one answer'),
-  } satisfies AnswerLink;
+  } satisfies ResponseLink;
   const calls = new OpenCalls(host);
   const open = {
     cells: new MetricCells(),

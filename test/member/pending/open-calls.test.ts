@@ -1,4 +1,4 @@
-/** A call ends once, whoever ends it first, and who works on it is told. */
+/** Tests that a call is closed exactly once and that its handler is notified. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CALLS_MAX } from '../../../src/transport/envelope.js';
@@ -6,21 +6,21 @@ import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import { ProtoError } from '../../../src/wire/proto.js';
 import { ToldCalls } from '../../support/open-calls.js';
 
-const empty = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
-test('the first end counts: answered, failed, ended in order, or given up', () => {
+test('a call is closed by the first reply, error, finish or cancel, and later ones are ignored', () => {
   const calls = new ToldCalls();
-  const [answered, failed, finished, cancelled] = [1, 2, 3, 4].map(id => calls.make(id));
-  answered?.reply(empty);
+  const [replied, failed, finished, canceled] = [1, 2, 3, 4].map(id => calls.make(id));
+  replied?.reply(EMPTY);
   failed?.end(EtcdErrorCode.NoSpace);
-  finished?.message(empty);
+  finished?.message(EMPTY);
   finished?.finish();
   calls.cancel(4);
   assert.deepEqual(calls.told(), ['1: done', '2: NoSpace', '3: done', '3: end']);
-  for (const call of [answered, failed, finished, cancelled]) {
-    assert.equal(call?.over, true);
-    call?.reply(empty);
-    call?.message(empty);
+  for (const call of [replied, failed, finished, canceled]) {
+    assert.equal(call?.closed, true);
+    call?.reply(EMPTY);
+    call?.message(EMPTY);
     call?.finish();
     call?.end(EtcdErrorCode.Timeout);
   }
@@ -28,12 +28,12 @@ test('the first end counts: answered, failed, ended in order, or given up', () =
   assert.deepEqual(calls.told(), []);
 });
 
-test('the handler is told of the end once, and finds the call over', () => {
+test("a call's handler is notified once, after the call is marked closed", () => {
   const calls = new ToldCalls();
   const ended: boolean[] = [];
   for (const id of [1, 2]) {
     const call = calls.make(id);
-    call.handler = { ended: () => void ended.push(call.over) };
+    call.handler = { ended: () => void ended.push(call.closed) };
   }
   calls.cancel(1);
   calls.cancel(1);
@@ -42,28 +42,28 @@ test('the handler is told of the end once, and finds the call over', () => {
   assert.deepEqual(calls.told(), ['2: Stopped']);
 });
 
-test('a slot’s next call has nothing to do with the last one', () => {
+test('a call that reuses a slot is unaffected by operations on the previous call', () => {
   const calls = new ToldCalls();
   const slot = 5;
   const first = calls.make(slot);
-  first.reply(empty);
+  first.reply(EMPTY);
   const next = calls.make(slot + 4095 * CALLS_MAX);
   assert.equal(calls.get(slot), undefined);
   assert.equal(calls.get(next.id), next);
   calls.cancel(slot);
   first.end(EtcdErrorCode.Timeout);
-  assert.equal(next.over, false);
+  assert.equal(next.closed, false);
   assert.throws(() => calls.make(slot), /slot/);
 });
 
-test('only what cannot be decoded is the client’s mistake', () => {
+test('endUndecodable fails the call on a ProtoError and rethrows other errors', () => {
   const calls = new ToldCalls();
-  calls.make(1).endUndecodable(new ProtoError('cut short'));
+  calls.make(1).endUndecodable(new ProtoError('truncated'));
   assert.deepEqual(calls.told(), ['1: Undecodable']);
-  assert.throws(() => calls.make(2).endUndecodable(new TypeError('a mistake of ours')), TypeError);
+  assert.throws(() => calls.make(2).endUndecodable(new TypeError('a server bug')), TypeError);
 });
 
-test('the calls that are meant end, all others stay', () => {
+test('endAll fails only the calls that match the predicate', () => {
   const calls = new ToldCalls();
   calls.make(1).requiresLeader = true;
   calls.make(2);

@@ -6,53 +6,53 @@ import type { ProposalResult, Proposal as RaftProposal } from '../../../src/memb
 import { proposedPerTurn } from '../../../src/member/turn-limits.js';
 import { ToldCalls } from '../../support/open-calls.js';
 
-/** A Raft that answers as told and keeps what it took. */
-function fakeRaft(answer: () => ProposalResult): { raft: Raft; taken: Uint8Array[] } {
-  const taken: Uint8Array[] = [];
+/** Creates a fake Raft that returns the given result and records the entries that it accepts. */
+function fakeRaft(getResult: () => ProposalResult): { raft: Raft; accepted: Uint8Array[] } {
+  const accepted: Uint8Array[] = [];
   const propose = (batch: readonly RaftProposal[]): ProposalResult => {
-    const result = answer();
-    if (result !== 'dropped') taken.push(...batch.map(({ data }) => data));
+    const result = getResult();
+    if (result !== 'dropped') accepted.push(...batch.map(({ data }) => data));
     return result;
   };
-  return { raft: { propose } as unknown as Raft, taken };
+  return { raft: { propose } as unknown as Raft, accepted };
 }
 
 const leader = { electedMs: Number.NEGATIVE_INFINITY, electionTimeoutMs: 1000 };
 const data = (byte: number): Uint8Array => new Uint8Array([byte]);
 
-test('what Raft drops is offered again, what it takes never', () => {
+test('a dropped proposal is retried, and an accepted one never is', () => {
   const proposals = new Proposals(0);
   let result: ProposalResult = 'dropped';
-  const { raft, taken } = fakeRaft(() => result);
+  const { raft, accepted } = fakeRaft(() => result);
   proposals.add(proposals.nextCounter(), data(1), 0);
   proposals.offer(raft);
-  assert.equal(taken.length, 0);
+  assert.equal(accepted.length, 0);
   result = 'forwarded';
   proposals.add(proposals.nextCounter(), data(2), 0);
   proposals.offer(raft);
   proposals.offer(raft);
-  assert.deepEqual(taken, [data(1), data(2)]);
+  assert.deepEqual(accepted, [data(1), data(2)]);
 });
 
-test('what has piled up without a leader is proposed in pieces, in order', () => {
+test('a backlog of proposals is offered in order, in batches limited per turn', () => {
   const proposals = new Proposals(0);
-  const { raft, taken } = fakeRaft(() => 'accepted');
+  const { raft, accepted } = fakeRaft(() => 'accepted');
   const sent = Array.from({ length: 6 }, (_, at) => new Uint8Array(proposedPerTurn / 2).fill(at));
   for (const bytes of sent) proposals.add(proposals.nextCounter(), bytes, 0);
-  const pieces: number[] = [];
+  const batchSizes: number[] = [];
   let more = true;
   while (more) {
-    const before = taken.length;
+    const before = accepted.length;
     more = proposals.offer(raft);
-    pieces.push(taken.length - before);
+    batchSizes.push(accepted.length - before);
   }
-  assert.deepEqual(pieces, [2, 2, 2]);
-  assert.deepEqual(taken, sent);
+  assert.deepEqual(batchSizes, [2, 2, 2]);
+  assert.deepEqual(accepted, sent);
 });
 
-test('what the disk has no room for at once waits until the others are applied; what is larger is refused', () => {
+test('proposals beyond sentBytesMax wait until others are applied, and an oversized one is rejected', () => {
   const proposals = new Proposals(0);
-  const { raft, taken } = fakeRaft(() => 'accepted');
+  const { raft, accepted } = fakeRaft(() => 'accepted');
   const counters = [90, 30, 40, 50].map(bytes => {
     const counter = proposals.nextCounter();
     proposals.add(counter, new Uint8Array(bytes), 0);
@@ -61,16 +61,16 @@ test('what the disk has no room for at once waits until the others are applied; 
   assert.equal(proposals.offer(raft, 80), false);
   assert.equal(proposals.offer(raft, 80), false);
   assert.deepEqual(
-    taken.map(({ length }) => length),
+    accepted.map(({ length }) => length),
     [30, 40],
   );
   proposals.applied(counters[2] as number);
   proposals.offer(raft, 80);
-  assert.equal(taken.length, 3);
+  assert.equal(accepted.length, 3);
   assert.equal(proposals.bytes, 80);
 });
 
-test('an applied entry finds its proposal once', () => {
+test('Proposals.applied returns a proposal only once', () => {
   const proposals = new Proposals(0);
   const call = new ToldCalls().make(7);
   const counter = proposals.nextCounter();
@@ -83,38 +83,38 @@ test('an applied entry finds its proposal once', () => {
   assert.equal(proposals.failed, 0);
 });
 
-test('a proposal whose client gave up is never made, or forgotten when Raft has it', () => {
+test('a canceled proposal is never offered, or is forgotten if Raft has already accepted it', () => {
   const proposals = new Proposals(0);
   const calls = new ToldCalls();
-  const { raft, taken } = fakeRaft(() => 'accepted');
+  const { raft, accepted } = fakeRaft(() => 'accepted');
   const [first, second] = [proposals.nextCounter(), proposals.nextCounter()];
   proposals.add(first, data(1), 0, calls.make(1));
   proposals.add(second, data(2), 0, calls.make(2));
   calls.cancel(1);
   assert.equal(proposals.offer(raft), false);
-  assert.deepEqual(taken, [data(2)]);
+  assert.deepEqual(accepted, [data(2)]);
   calls.cancel(2);
   assert.equal(proposals.applied(second), undefined);
   assert.deepEqual([proposals.size, proposals.failed], [0, 2]);
   assert.equal(proposals.offer(raft), false);
-  assert.deepEqual(taken, [data(2)]);
+  assert.deepEqual(accepted, [data(2)]);
 });
 
-test('what clients gave up behind a proposal that Raft does not take costs nothing for long', () => {
+test('proposals that are canceled while Raft drops entries are not offered after the next tick', () => {
   const proposals = new Proposals(0);
   const calls = new ToldCalls();
   let result: ProposalResult = 'dropped';
-  const { raft, taken } = fakeRaft(() => result);
+  const { raft, accepted } = fakeRaft(() => result);
   for (const id of [1, 2, 3]) proposals.add(proposals.nextCounter(), data(id), 0, calls.make(id));
   proposals.offer(raft);
   for (const id of [1, 3]) calls.cancel(id);
   proposals.tick(100, 7000, leader);
   result = 'accepted';
   assert.equal(proposals.offer(raft), false);
-  assert.deepEqual(taken, [data(2)]);
+  assert.deepEqual(accepted, [data(2)]);
 });
 
-test('time runs out with the error etcd gives', () => {
+test("a proposal times out with etcd's error for an accepted or an unsent entry", () => {
   const proposals = new Proposals(0);
   const calls = new ToldCalls();
   let result: ProposalResult = 'accepted';
@@ -132,7 +132,7 @@ test('time runs out with the error etcd gives', () => {
   assert.equal(proposals.size, 1);
 });
 
-test('a proposal that met the end of a leader says so', () => {
+test('a proposal made around a leader failure times out with TimeoutDueToLeaderFail', () => {
   const proposals = new Proposals(0);
   const calls = new ToldCalls();
   const { raft } = fakeRaft(() => 'forwarded');
@@ -142,7 +142,7 @@ test('a proposal that met the end of a leader says so', () => {
   assert.deepEqual(calls.told(), ['1: TimeoutDueToLeaderFail']);
 });
 
-test('ids of a later start never meet those of an earlier one', () => {
+test('request ids of a later start begin above those of an earlier one', () => {
   const earlier = new Proposals(1_700_000_000_000);
   const later = new Proposals(1_700_000_000_001);
   assert.equal(later.nextCounter() - earlier.nextCounter(), 256);

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type PeerCaller, PeerQuestion } from '../../../src/member/pending/peer-calls.js';
+import { type PeerCaller, PeerRequest } from '../../../src/member/pending/peer-calls.js';
 import { CompactHashCheck, type CompactHashCheckContext } from '../../../src/member/upkeep/compact-hash-check.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import { Method } from '../../../src/wire/methods.js';
@@ -74,10 +74,10 @@ class Stage {
   answer(hashes: Readonly<Record<string, number | undefined>>): void {
     for (const [to, revision, caller] of this.calls.splice(0)) {
       const hash = hashes[String(to)];
-      if (hash === undefined) caller.refused(EtcdErrorCode.Compacted);
+      if (hash === undefined) caller.onError(EtcdErrorCode.Compacted);
       else {
         const fields = { hash, compact_revision: revision - 10, hash_revision: revision };
-        caller.answered(encode('etcdserverpb.HashKVResponse', { header: { revision: 40 }, ...fields }));
+        caller.onResponse(encode('etcdserverpb.HashKVResponse', { header: { revision: 40 }, ...fields }));
       }
     }
   }
@@ -168,7 +168,7 @@ test('a member that is asked says what it has and computes nothing', () => {
   const sendReply = (_to: bigint, _id: number, error: number, bytes: Uint8Array): void =>
     void stage.sent.push([error, bytes[0] ?? 0]);
   for (const revision of [20, 25]) {
-    const question = new PeerQuestion({ sendReply }, 2n, 7);
+    const question = new PeerRequest({ sendReply }, 2n, 7);
     stage.check.peerCall(question, encode('etcdserverpb.HashKVRequest', { revision }));
   }
   assert.deepEqual(stage.sent, [

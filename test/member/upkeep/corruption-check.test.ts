@@ -88,15 +88,15 @@ class Stage {
   }
 
   answer(id: bigint, answer: Answer): void {
-    this.#taken(id).answered(response(answer));
+    this.#taken(id).onResponse(response(answer));
   }
 
   refuse(id: bigint, error: EtcdErrorCode): void {
-    this.#taken(id).refused(error);
+    this.#taken(id).onError(error);
   }
 
   lose(id: bigint): void {
-    this.#taken(id).lost();
+    this.#taken(id).onLost();
   }
 
   /** The last check's outcome as it was logged. */
