@@ -82,7 +82,7 @@ const pureFolders = [
   'src/http2',
   'src/snapshot',
 ];
-const rims = new Set(['src/http2/socket.ts', 'src/http2/paced-socket.ts', 'src/snapshot/file.ts']);
+const rims = new Set(['src/http2/socket.ts', 'src/http2/throttled-socket.ts', 'src/snapshot/file.ts']);
 const impure =
   /\b(Date\.now|Math\.random|performance\.now|setTimeout|setInterval|setImmediate|async |await |new Promise)\b/;
 

@@ -10,7 +10,7 @@
 import { readFileSync } from 'node:fs';
 import { BlockList } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { type Http2Limits, http2LimitsDefault } from '../http2/limits.js';
+import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from '../http2/limits.js';
 import { type EdgeOptions, nameOf } from './cluster-options.js';
 import { invalidOption, StartError } from './start-error.js';
 
@@ -28,7 +28,7 @@ const memberFiles = 30;
 /** The limits for each of `listeners` listeners, which belong to `members` members. Throws StartError. */
 export function edgeLimits(options: EdgeOptions, members: number, listeners: number): Partial<Http2Limits> {
   const { maxConcurrentStreams = uint32Max, grpcKeepaliveMinTimeMs = keepaliveMinTimeMsDefault } = options;
-  const { keepaliveIntervalMs, keepaliveTimeoutMs, connectionsMax } = http2LimitsDefault;
+  const { keepaliveIntervalMs, keepaliveTimeoutMs, connectionsMax } = HTTP2_LIMITS_DEFAULT;
   if (!Number.isInteger(maxConcurrentStreams) || maxConcurrentStreams < 0 || maxConcurrentStreams > uint32Max) {
     throw invalidOption(
       `${nameOf('maxConcurrentStreams')} must be a whole number from 0 to ${uint32Max}, not ${maxConcurrentStreams}`,

@@ -1,7 +1,7 @@
 /**
  * The server side of one HTTP/2 connection (RFC 9113) as a pure state machine: bytes in, bytes out.
  *
- * socket.ts connects it to a socket; the host's gRPC server and its JSON gateway answer the requests.
+ * socket.ts connects it to a socket; the host's gRPC server and JSON gateway handle the requests.
  *
  *     receive(bytes) -> frames -> StreamTable -> the receivers that `accept` returned
  *     respond, sendData, ... -> SendSide -> output -> takeOutput()
@@ -9,20 +9,19 @@
  *     Preface --client preface--> Settings --SETTINGS--> Open --shutdown()--> Draining --last stream--> Finished
  *        \______________________________\_____ connection error: GOAWAY _____/___________________________^
  *
- * Frames are parsed in place; only a frame that is split between two reads is copied. The scope of an error depends on
- * where it is reported: here, and by `fail`, it ends the connection, while StreamTable ends single streams.
+ * Frames are parsed in place; only a frame that spans two reads is copied. Errors reported here or through `fail` are
+ * connection errors; StreamTable handles stream errors.
  *
  * Invariants: the first frame sent is SETTINGS. Stream ids only increase. After Finished nothing is read or written,
- * and every receiver has been told of the end of its stream.
+ * and every receiver has been notified that its stream ended.
  */
 import { assert } from '../base/assert.js';
-import { ConnectionBudgets } from './connection-budgets.js';
 import { ErrorCode } from './error-codes.js';
 import * as frames from './frames.js';
 import {
   Flag,
+  FRAME_HEADER_BYTES,
   FrameType,
-  frameHeaderBytes,
   readUint16,
   readUint24,
   readUint31,
@@ -33,6 +32,7 @@ import { HeaderBlocks } from './header-blocks.js';
 import { Keepalive } from './keepalive.js';
 import type { Http2Limits } from './limits.js';
 import { OutputBuffer, type Segment, type SegmentPool } from './output.js';
+import { ConnectionRateLimits } from './rate-limits.js';
 import type { RequestHead } from './request-head.js';
 import { type SendOptions, SendSide } from './send-side.js';
 import { ownSettings, settingError } from './settings.js';
@@ -48,19 +48,16 @@ export interface ConnectionOptions extends SendOptions {
   readonly pool: SegmentPool;
   /** Returns the receiver for a request. Called for each one, before any of its data. */
   readonly accept: (stream: Stream, head: RequestHead) => StreamReceiver;
-  /** There is output, or the connection is finished: `takeOutput` should be called soon. Called once until then. */
+  /** Signals that there is output or the connection has finished. Not called again until `takeOutput` has run. */
   readonly wake: () => void;
 }
 
-/**
- * The most that a request costs that is refused or reset as it arrives, and the cost of a byte of a head that came in
- * pieces.
- */
-const fruitlessWorkMs = 0.01;
-const headByteWorkMs = 1e-5;
+/** Upper estimates of CPU time: per request rejected or reset on arrival, and per byte of a fragmented header block. */
+const WASTED_REQUEST_WORK_MS = 0.01;
+const HEAD_BYTE_WORK_MS = 1e-5;
 
 /** The payload of the ping between the two GOAWAY frames of a shutdown. */
-const shutdownPing = Uint8Array.of(0x6b, 0x76, 0x6f, 0x72, 0x75, 0x6d, 0x00, 0x01);
+const SHUTDOWN_PING = Uint8Array.of(0x6b, 0x76, 0x6f, 0x72, 0x75, 0x6d, 0x00, 0x01);
 /** The payload of the pings of `ping`. */
 const ROUND_TRIP_PING = Uint8Array.of(0x6b, 0x76, 0x6f, 0x72, 0x75, 0x6d, 0x00, 0x03);
 
@@ -68,7 +65,7 @@ export class Connection {
   readonly #options: ConnectionOptions;
   readonly #limits: Http2Limits;
   readonly #output: OutputBuffer;
-  readonly #budgets: ConnectionBudgets;
+  readonly #rateLimits: ConnectionRateLimits;
   readonly #blocks: HeaderBlocks;
   readonly #send: SendSide;
   readonly #streams: StreamTable;
@@ -76,18 +73,18 @@ export class Connection {
   readonly #pingCallbacks: (() => void)[] = [];
   #phase: Phase = Phase.Preface;
   #prefaceSeen = 0;
-  /** The beginning of a frame that has not arrived completely. */
-  #held = new Uint8Array(0);
-  #heldLength = 0;
+  /** The start of a partially received frame. */
+  #partial = new Uint8Array(0);
+  #partialLength = 0;
   #receiving = false;
   #awake = false;
-  /** The connection's receive window: what the peer may still send, and what has arrived since the last update. */
+  /** The connection's receive window, and the bytes received since the last WINDOW_UPDATE. */
   #receiveWindow: number;
   #receivedBytes = 0;
   #dataFramesCredited = 0;
-  #peerLeft = false;
+  #goawayReceived = false;
   readonly #openedMs: number;
-  #blockBegunMs = 0;
+  #blockStartedMs = 0;
   #shutdownMs = 0;
   /** The number of frames that the peer has sent. */
   frames = 0;
@@ -97,26 +94,26 @@ export class Connection {
     this.#options = options;
     this.#limits = options.limits;
     this.#output = new OutputBuffer(options.pool);
-    this.#budgets = new ConnectionBudgets(options.limits, options.clock);
+    this.#rateLimits = new ConnectionRateLimits(options.limits, options.clock);
     this.#blocks = new HeaderBlocks(options.limits);
     this.#openedMs = options.clock();
     this.#keepalive = new Keepalive(options.limits, this.#openedMs);
     this.#receiveWindow = options.limits.connectionWindowBytes;
     this.#streams = new StreamTable({
       limits: options.limits,
-      budgets: this.#budgets,
+      rateLimits: this.#rateLimits,
       blocks: this.#blocks,
       output: this.#output,
       accept: options.accept,
       fail: (code, text) => this.fail(code, text),
-      touch: () => this.#touch(),
+      notifyOutput: () => this.#notifyOutput(),
     });
     this.#send = new SendSide(this.#output, options, stream => this.#streams.localEnd(stream));
     this.#streams.send = this.#send;
     frames.sendSettings(this.#output, ownSettings(options.limits));
-    const widerBytes = options.limits.connectionWindowBytes - frames.windowBytesDefault;
-    assert(widerBytes >= 0, 'the connection window may not be smaller than the protocol makes it', { widerBytes });
-    if (widerBytes > 0) frames.sendWindowUpdate(this.#output, 0, widerBytes);
+    const extraBytes = options.limits.connectionWindowBytes - frames.WINDOW_BYTES_DEFAULT;
+    assert(extraBytes >= 0, 'the connection window must be at least the protocol default', { extraBytes });
+    if (extraBytes > 0) frames.sendWindowUpdate(this.#output, 0, extraBytes);
   }
 
   get phase(): Phase {
@@ -130,55 +127,55 @@ export class Connection {
 
   /** The number of streams that are open or whose handler is still running. */
   get handlers(): number {
-    return this.#streams.held;
+    return this.#streams.activeCount;
   }
 
-  /** Response bytes that still wait for a window or the socket. */
+  /** Response bytes that are waiting for flow control or the socket. */
   get unsentBytes(): number {
     return this.#send.unsentBytes;
   }
 
   /**
-   * The estimated time, in milliseconds, spent on requests that were refused or reset and on large heads. Their bytes
-   * and frames tell less than this.
+   * Estimated CPU time spent on rejected or reset requests and on large header blocks. Byte and frame counts alone
+   * underestimate it.
    */
-  get dearWorkMs(): number {
-    return this.#streams.fruitless * fruitlessWorkMs + this.#blocks.allCollectedBytes * headByteWorkMs;
+  get overheadWorkMs(): number {
+    return this.#streams.wastedRequests * WASTED_REQUEST_WORK_MS + this.#blocks.allCollectedBytes * HEAD_BYTE_WORK_MS;
   }
 
   /**
-   * False if so much output waits that nothing more should be read, because reading creates output: acknowledgements,
-   * errors, answers.
+   * False if so much output is pending that reading should pause. Reading produces more output: acks, errors,
+   * responses.
    */
   get wantsInput(): boolean {
-    return this.#send.hasRoom;
+    return this.#send.hasCapacity;
   }
 
   /** Handles bytes from the peer. Receivers get views that are only valid during the call. */
   receive(bytes: Uint8Array): void {
-    assert(!this.#receiving, 'a connection received from within its own receivers');
+    assert(!this.#receiving, 'Connection.receive was reentered from a stream receiver');
     this.#receiving = true;
-    this.#keepalive.heard = true;
+    this.#keepalive.sawInput = true;
     this.#streams.beginRead();
     let at = this.#phase === Phase.Preface ? this.#readPreface(bytes) : 0;
-    if (this.#heldLength > 0) at = this.#completeHeld(bytes, at);
-    while (this.#phase !== Phase.Finished && bytes.length - at >= frameHeaderBytes) {
+    if (this.#partialLength > 0) at = this.#completePartial(bytes, at);
+    while (this.#phase !== Phase.Finished && bytes.length - at >= FRAME_HEADER_BYTES) {
       const length = readUint24(bytes, at);
       if (length > this.#limits.frameBytesMax) {
         this.fail(ErrorCode.FrameSizeError, 'frame larger than SETTINGS_MAX_FRAME_SIZE');
         break;
       }
-      if (bytes.length - at < frameHeaderBytes + length) break;
-      this.#frame(bytes, at, length);
-      at += frameHeaderBytes + length;
+      if (bytes.length - at < FRAME_HEADER_BYTES + length) break;
+      this.#handleFrame(bytes, at, length);
+      at += FRAME_HEADER_BYTES + length;
     }
     if (this.#phase !== Phase.Finished) {
-      if (at < bytes.length) this.#hold(bytes, at);
+      if (at < bytes.length) this.#bufferRest(bytes, at);
       this.#send.pump();
       this.#finishIfIdle();
     }
     this.#receiving = false;
-    this.#touch();
+    this.#notifyOutput();
   }
 
   /** Returns what has to be written to the socket now. The segments go back to the pool afterwards. */
@@ -188,50 +185,47 @@ export class Connection {
     return this.#output.take();
   }
 
-  /**
-   * Whether there are answered requests that have not ended. `settleEarly` should be called after giving them some
-   * time.
-   */
+  /** Returns whether any response finished before its request. If so, call `resetEarlyEnded` after a grace period. */
   hasEndedEarly(): boolean {
     return this.#streams.hasEndedEarly();
   }
 
-  /** Resets the streams of requests that are answered but have not ended. */
-  settleEarly(): void {
+  /** Resets streams whose response is complete while the request is still open. */
+  resetEarlyEnded(): void {
     if (this.#phase === Phase.Finished) return;
-    this.#streams.settleEarly();
+    this.#streams.resetEarlyEnded();
     this.#finishIfIdle();
-    this.#touch();
+    this.#notifyOutput();
   }
 
-  /** Sets how many bytes the socket has not sent yet. To be called after writing, and when the socket has drained. */
+  /** Sets the number of bytes buffered in the socket. Call after each write and on 'drain'. */
   setBacklog(bytes: number): void {
     this.#send.backlogBytes = bytes;
     if (this.#phase === Phase.Finished) return;
     this.#send.pump();
-    this.#touch();
+    this.#notifyOutput();
   }
 
-  /** Checks all timeouts. To be called about once a second. */
+  /** Checks all timeouts. Call about once a second. */
   tick(nowMs: number) {
     if (this.#phase === Phase.Finished) return;
     const limits = this.#limits;
     if (this.#phase <= Phase.Settings && nowMs - this.#openedMs > limits.prefaceTimeoutMs) {
-      return this.fail(ErrorCode.SettingsTimeout, 'no SETTINGS in time');
+      return this.fail(ErrorCode.SettingsTimeout, 'timed out waiting for SETTINGS');
     }
-    if (this.#blocks.collectingStreamId !== 0 && nowMs - this.#blockBegunMs > limits.headerBlockTimeoutMs) {
-      return this.fail(ErrorCode.EnhanceYourCalm, 'header block not finished in time');
+    if (this.#blocks.collectingStreamId !== 0 && nowMs - this.#blockStartedMs > limits.headerBlockTimeoutMs) {
+      return this.fail(ErrorCode.EnhanceYourCalm, 'timed out waiting for the end of a header block');
     }
-    if (this.#phase === Phase.Draining && this.#streams.lastAcceptedId === frames.streamIdLargest) {
+    if (this.#phase === Phase.Draining && this.#streams.lastAcceptedId === frames.STREAM_ID_LARGEST) {
       if (nowMs - this.#shutdownMs > limits.keepaliveTimeoutMs) this.#announceLastStream();
     }
-    if (this.#streams.isMistaken) return this.fail(ErrorCode.ProtocolError, 'RST_STREAM on an idle stream');
-    if (this.#send.isStalled(nowMs)) return this.fail(ErrorCode.EnhanceYourCalm, 'responses are not read');
-    const word = this.#keepalive.tick(nowMs);
-    if (word === 'dead') return this.fail(ErrorCode.NoError, 'keepalive ping not answered');
-    if (word === 'ping') frames.sendPing(this.#output, false, Keepalive.data, 0);
+    if (this.#streams.hasResetIdleStream) return this.fail(ErrorCode.ProtocolError, 'RST_STREAM on an idle stream');
+    if (this.#send.isStalled(nowMs)) return this.fail(ErrorCode.EnhanceYourCalm, 'peer is not reading responses');
+    const action = this.#keepalive.tick(nowMs);
+    if (action === 'dead') return this.fail(ErrorCode.NoError, 'keepalive ping timed out');
+    if (action === 'ping') frames.sendPing(this.#output, false, Keepalive.data, 0);
     this.#finishIfIdle();
-    this.#touch();
+    this.#notifyOutput();
   }
 
   /** Sends a ping, and calls `acknowledged` when its ack arrives. Returns false unless the connection is open. */
@@ -239,22 +233,22 @@ export class Connection {
     if (this.#phase !== Phase.Open) return false;
     this.#pingCallbacks.push(acknowledged);
     frames.sendPing(this.#output, false, ROUND_TRIP_PING, 0);
-    this.#touch();
+    this.#notifyOutput();
     return true;
   }
 
-  /** Ends the connection when all streams under way are complete (§6.8). */
+  /** Starts a graceful shutdown: the connection closes once all in-flight streams have completed (§6.8). */
   shutdown() {
     if (this.#phase >= Phase.Draining) return;
     if (this.#phase !== Phase.Open) return this.fail(ErrorCode.NoError, 'shutdown');
     this.#phase = Phase.Draining;
     this.#shutdownMs = this.#options.clock();
-    frames.sendGoaway(this.#output, frames.streamIdLargest, ErrorCode.NoError, '');
-    frames.sendPing(this.#output, false, shutdownPing, 0);
-    this.#touch();
+    frames.sendGoaway(this.#output, frames.STREAM_ID_LARGEST, ErrorCode.NoError, '');
+    frames.sendPing(this.#output, false, SHUTDOWN_PING, 0);
+    this.#notifyOutput();
   }
 
-  /** A connection error: sends GOAWAY, ends every stream and reads nothing more (§5.4.1). */
+  /** Raises a connection error: sends GOAWAY, aborts every stream and stops reading (§5.4.1). */
   fail(code: ErrorCode, text: string): void {
     if (this.#phase === Phase.Finished) return;
     const last = Math.min(this.#streams.lastStreamId, this.#streams.lastAcceptedId);
@@ -262,7 +256,7 @@ export class Connection {
     this.#finish(code);
   }
 
-  /** The socket was closed: ends every stream without sending anything. */
+  /** Aborts every stream without sending anything. Call when the socket has closed. */
   abort(): void {
     if (this.#phase !== Phase.Finished) this.#finish(ErrorCode.NoError);
     this.#output.discard();
@@ -270,7 +264,7 @@ export class Connection {
 
   #finish(code: ErrorCode): void {
     this.#phase = Phase.Finished;
-    this.#held = new Uint8Array(0);
+    this.#partial = new Uint8Array(0);
     this.#blocks.drop();
     this.#streams.abort(code);
     this.#awake = true;
@@ -279,11 +273,11 @@ export class Connection {
 
   #finishIfIdle(): void {
     if (this.#streams.size > 0 || this.#phase < Phase.Open) return;
-    const drained = this.#phase === Phase.Draining && this.#streams.lastAcceptedId !== frames.streamIdLargest;
-    if (drained || this.#peerLeft) this.#finish(ErrorCode.NoError);
+    const drained = this.#phase === Phase.Draining && this.#streams.lastAcceptedId !== frames.STREAM_ID_LARGEST;
+    if (drained || this.#goawayReceived) this.#finish(ErrorCode.NoError);
   }
 
-  #touch(): void {
+  #notifyOutput(): void {
     if (this.#awake || this.#output.length === 0) return;
     this.#awake = true;
     this.#options.wake();
@@ -292,11 +286,11 @@ export class Connection {
   // Bytes to frames. --------------------------------------------------------------------------------------------------
 
   #readPreface(bytes: Uint8Array): number {
-    const expected = frames.clientPreface;
+    const expected = frames.CLIENT_PREFACE;
     let at = 0;
     while (at < bytes.length && this.#prefaceSeen < expected.length) {
       if (bytes[at] !== expected[this.#prefaceSeen]) {
-        this.fail(ErrorCode.ProtocolError, 'not the client preface');
+        this.fail(ErrorCode.ProtocolError, 'invalid connection preface');
         return bytes.length;
       }
       at += 1;
@@ -306,91 +300,91 @@ export class Connection {
     return at;
   }
 
-  #hold(bytes: Uint8Array, from: number): void {
-    this.#holdUpTo(bytes, from, bytes.length);
+  #bufferRest(bytes: Uint8Array, from: number): void {
+    this.#bufferRange(bytes, from, bytes.length);
   }
 
-  #holdUpTo(bytes: Uint8Array, from: number, to: number): void {
-    const length = this.#heldLength + to - from;
-    if (length > this.#held.length) {
+  #bufferRange(bytes: Uint8Array, from: number, to: number): void {
+    const length = this.#partialLength + to - from;
+    if (length > this.#partial.length) {
       const grown = new Uint8Array(Math.max(length, Math.min(256 + length * 2, this.#limits.frameBytesMax)));
-      grown.set(this.#held.subarray(0, this.#heldLength));
-      this.#held = grown;
+      grown.set(this.#partial.subarray(0, this.#partialLength));
+      this.#partial = grown;
     }
-    frames.copyInto(this.#held, this.#heldLength, bytes, from, to);
-    this.#heldLength = length;
+    frames.copyInto(this.#partial, this.#partialLength, bytes, from, to);
+    this.#partialLength = length;
   }
 
-  /** Adds to the frame that is kept until it is complete. Returns the position after what was used. */
-  #completeHeld(bytes: Uint8Array, from: number): number {
-    let at = Math.min(bytes.length, from + Math.max(0, frameHeaderBytes - this.#heldLength));
-    this.#holdUpTo(bytes, from, at);
-    if (this.#heldLength < frameHeaderBytes) return at;
-    const length = readUint24(this.#held, 0);
+  /** Appends to the partial frame and handles it once it is complete. Returns the offset of the first unused byte. */
+  #completePartial(bytes: Uint8Array, from: number): number {
+    let at = Math.min(bytes.length, from + Math.max(0, FRAME_HEADER_BYTES - this.#partialLength));
+    this.#bufferRange(bytes, from, at);
+    if (this.#partialLength < FRAME_HEADER_BYTES) return at;
+    const length = readUint24(this.#partial, 0);
     if (length > this.#limits.frameBytesMax) {
       this.fail(ErrorCode.FrameSizeError, 'frame larger than SETTINGS_MAX_FRAME_SIZE');
       return bytes.length;
     }
-    const end = Math.min(bytes.length, at + frameHeaderBytes + length - this.#heldLength);
-    this.#holdUpTo(bytes, at, end);
+    const end = Math.min(bytes.length, at + FRAME_HEADER_BYTES + length - this.#partialLength);
+    this.#bufferRange(bytes, at, end);
     at = end;
-    if (this.#heldLength < frameHeaderBytes + length) return at;
-    const frame = this.#held;
-    this.#heldLength = 0;
-    this.#frame(frame, 0, length);
+    if (this.#partialLength < FRAME_HEADER_BYTES + length) return at;
+    const frame = this.#partial;
+    this.#partialLength = 0;
+    this.#handleFrame(frame, 0, length);
     return at;
   }
 
-  #frame(bytes: Uint8Array, at: number, length: number) {
+  #handleFrame(bytes: Uint8Array, at: number, length: number) {
     this.frames += 1;
     const type = bytes[at + 3]!;
     const flags = bytes[at + 4]!;
     const streamId = readUint31(bytes, at + 5);
-    const from = at + frameHeaderBytes;
+    const from = at + FRAME_HEADER_BYTES;
     const to = from + length;
     if ((flags & Flag.EndStream) !== 0 && type <= FrameType.Headers) this.requests += 1;
     const collecting = this.#blocks.collectingStreamId;
     if (collecting !== 0 && (type !== FrameType.Continuation || streamId !== collecting)) {
-      return this.fail(ErrorCode.ProtocolError, 'a frame inside a header block');
+      return this.fail(ErrorCode.ProtocolError, 'unexpected frame inside a header block');
     }
     if (this.#phase === Phase.Settings && (type !== FrameType.Settings || (flags & Flag.Ack) !== 0)) {
       return this.fail(ErrorCode.ProtocolError, 'the first frame is not SETTINGS');
     }
     switch (type) {
       case FrameType.Data:
-        return this.#data(streamId, flags, bytes, from, to);
+        return this.#handleData(streamId, flags, bytes, from, to);
       case FrameType.Headers:
-        return this.#headers(streamId, flags, bytes, from, to);
+        return this.#handleHeaders(streamId, flags, bytes, from, to);
       case FrameType.Priority:
-        return this.#priority(streamId, bytes, from, length);
+        return this.#handlePriority(streamId, bytes, from, length);
       case FrameType.RstStream:
-        return this.#rstStream(streamId, bytes, from, length);
+        return this.#handleRstStream(streamId, bytes, from, length);
       case FrameType.Settings:
-        return this.#settings(streamId, flags, bytes, from, to);
+        return this.#handleSettings(streamId, flags, bytes, from, to);
       case FrameType.PushPromise:
         return this.fail(ErrorCode.ProtocolError, 'PUSH_PROMISE from a client');
       case FrameType.Ping:
-        return this.#ping(streamId, flags, bytes, from, length);
+        return this.#handlePing(streamId, flags, bytes, from, length);
       case FrameType.Goaway:
-        return this.#goaway(streamId, length);
+        return this.#handleGoaway(streamId, length);
       case FrameType.WindowUpdate:
-        return this.#windowUpdate(streamId, bytes, from, length);
+        return this.#handleWindowUpdate(streamId, bytes, from, length);
       case FrameType.Continuation:
-        return this.#continuation(streamId, flags, bytes, from, to);
+        return this.#handleContinuation(streamId, flags, bytes, from, to);
       default:
-        this.#idleFrame();
+        this.#countNoopFrame();
     }
   }
 
-  // Frames of streams. ------------------------------------------------------------------------------------------------
+  // Stream frames. ----------------------------------------------------------------------------------------------------
 
-  #data(streamId: number, flags: number, bytes: Uint8Array, from: number, to: number) {
+  #handleData(streamId: number, flags: number, bytes: Uint8Array, from: number, to: number) {
     if (streamId === 0) return this.fail(ErrorCode.ProtocolError, 'DATA on stream 0');
     const frameBytes = to - from;
     if (frameBytes > this.#receiveWindow) return this.fail(ErrorCode.FlowControlError, 'connection window exceeded');
     this.#receiveWindow -= frameBytes;
     this.#receivedBytes += frameBytes;
-    if (this.#receivedBytes * 2 >= this.#limits.connectionWindowBytes) this.#giveBack();
+    if (this.#receivedBytes * 2 >= this.#limits.connectionWindowBytes) this.#replenishWindow();
     let first = from;
     let last = to;
     if ((flags & Flag.Padded) !== 0) {
@@ -402,13 +396,13 @@ export class Connection {
     this.#streams.data(streamId, (flags & Flag.EndStream) !== 0, bytes, first, last, frameBytes);
   }
 
-  #giveBack(): void {
+  #replenishWindow(): void {
     frames.sendWindowUpdate(this.#output, 0, this.#receivedBytes);
     this.#receiveWindow += this.#receivedBytes;
     this.#receivedBytes = 0;
   }
 
-  #headers(streamId: number, flags: number, bytes: Uint8Array, from: number, to: number) {
+  #handleHeaders(streamId: number, flags: number, bytes: Uint8Array, from: number, to: number) {
     if (streamId === 0) return this.fail(ErrorCode.ProtocolError, 'HEADERS on stream 0');
     let first = from;
     let last = to;
@@ -426,54 +420,54 @@ export class Connection {
     }
     const endStream = (flags & Flag.EndStream) !== 0;
     if ((flags & Flag.EndHeaders) !== 0) return this.#streams.headers(streamId, endStream, bytes, first, last);
-    this.#blockBegunMs = this.#options.clock();
-    if (!this.#blocks.begin(streamId, endStream, bytes, first, last)) this.#blockTooLarge();
+    this.#blockStartedMs = this.#options.clock();
+    if (!this.#blocks.begin(streamId, endStream, bytes, first, last)) this.#failBlockTooLarge();
   }
 
-  #continuation(streamId: number, flags: number, bytes: Uint8Array, from: number, to: number) {
-    if (this.#blocks.collectingStreamId === 0) return this.fail(ErrorCode.ProtocolError, 'CONTINUATION of nothing');
-    if (!this.#blocks.add(bytes, from, to)) return this.#blockTooLarge();
+  #handleContinuation(streamId: number, flags: number, bytes: Uint8Array, from: number, to: number) {
+    if (this.#blocks.collectingStreamId === 0) return this.fail(ErrorCode.ProtocolError, 'unexpected CONTINUATION');
+    if (!this.#blocks.add(bytes, from, to)) return this.#failBlockTooLarge();
     if ((flags & Flag.EndHeaders) === 0) return;
     const endStream = this.#blocks.collectingEndStream;
     const block = this.#blocks.finish();
     this.#streams.headers(streamId, endStream, block, 0, block.length);
   }
 
-  #blockTooLarge(): void {
+  #failBlockTooLarge(): void {
     this.fail(ErrorCode.EnhanceYourCalm, 'header block too large');
   }
 
-  #priority(streamId: number, bytes: Uint8Array, from: number, length: number) {
+  #handlePriority(streamId: number, bytes: Uint8Array, from: number, length: number) {
     if (streamId === 0) return this.fail(ErrorCode.ProtocolError, 'PRIORITY on stream 0');
-    if (length !== 5) return this.fail(ErrorCode.FrameSizeError, 'PRIORITY of a wrong size');
+    if (length !== 5) return this.fail(ErrorCode.FrameSizeError, 'invalid PRIORITY length');
     if (readUint31(bytes, from) === streamId) return this.#streams.selfDependency(streamId);
-    this.#idleFrame();
+    this.#countNoopFrame();
   }
 
-  #rstStream(streamId: number, bytes: Uint8Array, from: number, length: number) {
+  #handleRstStream(streamId: number, bytes: Uint8Array, from: number, length: number) {
     if (streamId === 0) return this.fail(ErrorCode.ProtocolError, 'RST_STREAM on stream 0');
-    if (length !== 4) return this.fail(ErrorCode.FrameSizeError, 'RST_STREAM of a wrong size');
+    if (length !== 4) return this.fail(ErrorCode.FrameSizeError, 'invalid RST_STREAM length');
     this.#streams.rstStream(streamId, readUint32(bytes, from));
   }
 
-  // Frames of the connection. -----------------------------------------------------------------------------------------
+  // Connection frames. ------------------------------------------------------------------------------------------------
 
-  #settings(streamId: number, flags: number, bytes: Uint8Array, from: number, to: number) {
+  #handleSettings(streamId: number, flags: number, bytes: Uint8Array, from: number, to: number) {
     if (streamId !== 0) return this.fail(ErrorCode.ProtocolError, 'SETTINGS on a stream');
     if ((flags & Flag.Ack) !== 0) {
       if (from !== to) return this.fail(ErrorCode.FrameSizeError, 'SETTINGS ack with a payload');
-      return this.#idleFrame();
+      return this.#countNoopFrame();
     }
-    if ((to - from) % 6 !== 0) return this.fail(ErrorCode.FrameSizeError, 'SETTINGS of a wrong size');
+    if ((to - from) % 6 !== 0) return this.fail(ErrorCode.FrameSizeError, 'invalid SETTINGS length');
     if (to - from > 6 * this.#limits.settingsPerFrameMax) {
       return this.fail(ErrorCode.EnhanceYourCalm, 'too many settings in one frame');
     }
-    if (!this.#budgets.settings.spend()) return this.fail(ErrorCode.EnhanceYourCalm, 'too many SETTINGS');
+    if (!this.#rateLimits.settings.tryTake()) return this.fail(ErrorCode.EnhanceYourCalm, 'too many SETTINGS');
     for (let at = from; at < to; at += 6) {
       const id = readUint16(bytes, at);
       const value = readUint32(bytes, at + 2);
       const error = settingError(id, value);
-      if (error !== undefined) return this.fail(error, `setting ${id} may not be ${value}`);
+      if (error !== undefined) return this.fail(error, `invalid value ${value} for setting ${id}`);
       this.#apply(id, value);
     }
     if (this.#phase === Phase.Finished) return;
@@ -489,15 +483,15 @@ export class Connection {
       this.#send.initialWindowBytes = value;
       this.#streams.initialWindowChanged(deltaBytes);
     } else if (id === Setting.MaxFrameSize) {
-      this.#send.frameBytesMax = Math.min(value, frames.frameBytesDefault);
+      this.#send.frameBytesMax = Math.min(value, frames.FRAME_BYTES_DEFAULT);
     }
   }
 
-  #ping(streamId: number, flags: number, bytes: Uint8Array, from: number, length: number) {
+  #handlePing(streamId: number, flags: number, bytes: Uint8Array, from: number, length: number) {
     if (streamId !== 0) return this.fail(ErrorCode.ProtocolError, 'PING on a stream');
-    if (length !== 8) return this.fail(ErrorCode.FrameSizeError, 'PING of a wrong size');
-    if ((flags & Flag.Ack) !== 0) return this.#pong(bytes, from);
-    if (!this.#budgets.pings.spend()) return this.fail(ErrorCode.EnhanceYourCalm, 'too many PINGs');
+    if (length !== 8) return this.fail(ErrorCode.FrameSizeError, 'invalid PING length');
+    if ((flags & Flag.Ack) !== 0) return this.#handlePingAck(bytes, from);
+    if (!this.#rateLimits.pings.tryTake()) return this.fail(ErrorCode.EnhanceYourCalm, 'too many PINGs');
     if (this.#limits.pingIntervalMsMin > 0) {
       const nowMs = this.#options.clock();
       const { dataFrames, headerBlocks } = this.#send;
@@ -508,44 +502,44 @@ export class Connection {
     frames.sendPing(this.#output, true, bytes, from);
   }
 
-  #pong(bytes: Uint8Array, from: number) {
+  #handlePingAck(bytes: Uint8Array, from: number) {
     const isAckOf = (ping: Uint8Array): boolean => ping.every((byte, index) => byte === bytes[from + index]);
     const acknowledged = isAckOf(ROUND_TRIP_PING) ? this.#pingCallbacks.shift() : undefined;
     if (acknowledged !== undefined) return acknowledged();
-    const ofShutdown = this.#phase === Phase.Draining && isAckOf(shutdownPing);
-    if (ofShutdown && this.#streams.lastAcceptedId === frames.streamIdLargest) return this.#announceLastStream();
-    this.#idleFrame();
+    const isShutdownAck = this.#phase === Phase.Draining && isAckOf(SHUTDOWN_PING);
+    if (isShutdownAck && this.#streams.lastAcceptedId === frames.STREAM_ID_LARGEST) return this.#announceLastStream();
+    this.#countNoopFrame();
   }
 
   /**
-   * Sends the second GOAWAY of a shutdown. The peer has seen the first one, so all streams that it began before are
-   * known.
+   * Sends the second GOAWAY of a shutdown. The peer has seen the first, so every stream it opened before that is known.
    */
   #announceLastStream(): void {
     this.#streams.lastAcceptedId = this.#streams.lastStreamId;
     frames.sendGoaway(this.#output, this.#streams.lastStreamId, ErrorCode.NoError, '');
   }
 
-  #goaway(streamId: number, length: number) {
+  #handleGoaway(streamId: number, length: number) {
     if (streamId !== 0) return this.fail(ErrorCode.ProtocolError, 'GOAWAY on a stream');
-    if (length < 8) return this.fail(ErrorCode.FrameSizeError, 'GOAWAY of a wrong size');
-    this.#peerLeft = true;
+    if (length < 8) return this.fail(ErrorCode.FrameSizeError, 'invalid GOAWAY length');
+    this.#goawayReceived = true;
   }
 
-  #windowUpdate(streamId: number, bytes: Uint8Array, from: number, length: number) {
-    if (length !== 4) return this.fail(ErrorCode.FrameSizeError, 'WINDOW_UPDATE of a wrong size');
+  #handleWindowUpdate(streamId: number, bytes: Uint8Array, from: number, length: number) {
+    if (length !== 4) return this.fail(ErrorCode.FrameSizeError, 'invalid WINDOW_UPDATE length');
     if (this.#send.dataFrames !== this.#dataFramesCredited) {
-      this.#budgets.dataSent(this.#send.dataFrames - this.#dataFramesCredited);
+      this.#rateLimits.dataSent(this.#send.dataFrames - this.#dataFramesCredited);
       this.#dataFramesCredited = this.#send.dataFrames;
     }
-    if (!this.#budgets.windowUpdates.spend()) return this.fail(ErrorCode.EnhanceYourCalm, 'too many WINDOW_UPDATEs');
+    if (!this.#rateLimits.windowUpdates.tryTake())
+      return this.fail(ErrorCode.EnhanceYourCalm, 'too many WINDOW_UPDATEs');
     const increment = readUint31(bytes, from);
     if (streamId !== 0) return this.#streams.windowUpdate(streamId, increment);
-    if (increment === 0) return this.fail(ErrorCode.ProtocolError, 'WINDOW_UPDATE of nothing');
+    if (increment === 0) return this.fail(ErrorCode.ProtocolError, 'WINDOW_UPDATE with a zero increment');
     if (!this.#send.widenConnection(increment)) this.fail(ErrorCode.FlowControlError, 'connection window overflow');
   }
 
-  #idleFrame(): void {
-    if (!this.#budgets.idleFrames.spend()) this.fail(ErrorCode.EnhanceYourCalm, 'too many frames without effect');
+  #countNoopFrame(): void {
+    if (!this.#rateLimits.noopFrames.tryTake()) this.fail(ErrorCode.EnhanceYourCalm, 'too many frames without effect');
   }
 }

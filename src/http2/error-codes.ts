@@ -1,5 +1,5 @@
 /**
- * HTTP/2 error codes (RFC 9113 §7). A code that nobody defined is treated as InternalError would be.
+ * HTTP/2 error codes (RFC 9113 §7). Unknown codes are treated like InternalError.
  */
 export const ErrorCode = {
   NoError: 0x0,

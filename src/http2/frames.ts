@@ -3,21 +3,21 @@
  *
  *     | length u24 | type u8 | flags u8 | R(1) stream u31 | payload: length octets |
  *
- * Everything is big-endian. Readers take the place of the payload and have been promised enough bytes by the caller.
+ * All fields are big-endian. Readers take an offset; the caller guarantees that enough bytes follow it.
  */
 import { copyBytes } from '../base/bytes.js';
 import type { OutputBuffer } from './output.js';
 
-export const frameHeaderBytes = 9;
+export const FRAME_HEADER_BYTES = 9;
 /** Smallest value of SETTINGS_MAX_FRAME_SIZE, its default, and the largest frame that we ever send. */
-export const frameBytesDefault = 16_384;
-export const frameBytesLargest = 16_777_215;
+export const FRAME_BYTES_DEFAULT = 16_384;
+export const FRAME_BYTES_LARGEST = 16_777_215;
 /** Largest flow-control window (RFC 9113 §6.9.1). */
-export const windowBytesLargest = 2 ** 31 - 1;
-/** A window that nobody has changed (RFC 9113 §6.9.2). */
-export const windowBytesDefault = 65_535;
-/** The largest stream id: also the one in a GOAWAY that only announces another. */
-export const streamIdLargest = 2 ** 31 - 1;
+export const WINDOW_BYTES_LARGEST = 2 ** 31 - 1;
+/** Initial flow-control window (RFC 9113 §6.9.2). */
+export const WINDOW_BYTES_DEFAULT = 65_535;
+/** Largest stream id. Also sent in the first GOAWAY of a graceful shutdown. */
+export const STREAM_ID_LARGEST = 2 ** 31 - 1;
 
 export const FrameType = {
   Data: 0x0,
@@ -50,7 +50,7 @@ export const Setting = {
 } as const;
 
 /** What a client sends before its first frame (RFC 9113 §3.4), as octets. */
-export const clientPreface: Uint8Array = Uint8Array.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', c => c.charCodeAt(0));
+export const CLIENT_PREFACE: Uint8Array = Uint8Array.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', c => c.charCodeAt(0));
 
 export function readUint16(bytes: Uint8Array, at: number): number {
   return (bytes[at]! << 8) | bytes[at + 1]!;
@@ -80,7 +80,7 @@ export function writeUint32(bytes: Uint8Array, at: number, value: number): void 
   bytes[at + 3] = value;
 }
 
-/** Writes a frame header at `bytes[at]`; returns the place of the payload. */
+/** Writes a frame header at `bytes[at]`. Returns the offset of the payload. */
 export function writeFrameHeader(
   bytes: Uint8Array,
   at: number,
@@ -95,20 +95,20 @@ export function writeFrameHeader(
   bytes[at + 3] = type;
   bytes[at + 4] = flags;
   writeUint32(bytes, at + 5, streamId);
-  return at + frameHeaderBytes;
+  return at + FRAME_HEADER_BYTES;
 }
 
-/** RST_STREAM (§6.4). */
+/** Writes RST_STREAM (§6.4). */
 export function sendRstStream(output: OutputBuffer, streamId: number, code: number): void {
-  const at = output.reserve(frameHeaderBytes + 4);
+  const at = output.reserve(FRAME_HEADER_BYTES + 4);
   const payload = writeFrameHeader(output.bytes, at, 4, FrameType.RstStream, 0, streamId);
   writeUint32(output.bytes, payload, code);
 }
 
-/** SETTINGS (§6.5) with pairs of identifier and value. */
+/** Writes SETTINGS (§6.5) from pairs of identifier and value. */
 export function sendSettings(output: OutputBuffer, settings: readonly (readonly [id: number, value: number])[]): void {
   const length = settings.length * 6;
-  const at = output.reserve(frameHeaderBytes + length);
+  const at = output.reserve(FRAME_HEADER_BYTES + length);
   let to = writeFrameHeader(output.bytes, at, length, FrameType.Settings, 0, 0);
   for (const [id, value] of settings) {
     writeUint16(output.bytes, to, id);
@@ -117,37 +117,37 @@ export function sendSettings(output: OutputBuffer, settings: readonly (readonly 
   }
 }
 
-/** The acknowledgement of a SETTINGS frame. */
+/** Writes a SETTINGS ack. */
 export function sendSettingsAck(output: OutputBuffer): void {
-  const at = output.reserve(frameHeaderBytes);
+  const at = output.reserve(FRAME_HEADER_BYTES);
   writeFrameHeader(output.bytes, at, 0, FrameType.Settings, Flag.Ack, 0);
 }
 
-/** PING (§6.7) with the eight octets at `data[from]`. */
+/** Writes PING (§6.7) with the eight octets at `data[from]`. */
 export function sendPing(output: OutputBuffer, ack: boolean, data: Uint8Array, from: number): void {
-  const at = output.reserve(frameHeaderBytes + 8);
+  const at = output.reserve(FRAME_HEADER_BYTES + 8);
   const to = writeFrameHeader(output.bytes, at, 8, FrameType.Ping, ack ? Flag.Ack : 0, 0);
   for (let index = 0; index < 8; index += 1) output.bytes[to + index] = data[from + index]!;
 }
 
-/** GOAWAY (§6.8) with a text for whoever debugs the peer (ASCII). */
+/** Writes GOAWAY (§6.8) with `text` (ASCII) as debug data. */
 export function sendGoaway(output: OutputBuffer, lastStreamId: number, code: number, text: string): void {
   const length = 8 + text.length;
-  const at = output.reserve(frameHeaderBytes + length);
+  const at = output.reserve(FRAME_HEADER_BYTES + length);
   const to = writeFrameHeader(output.bytes, at, length, FrameType.Goaway, 0, 0);
   writeUint32(output.bytes, to, lastStreamId);
   writeUint32(output.bytes, to + 4, code);
   for (let index = 0; index < text.length; index += 1) output.bytes[to + 8 + index] = text.charCodeAt(index);
 }
 
-/** WINDOW_UPDATE (§6.9); stream 0 is the connection. */
+/** Writes WINDOW_UPDATE (§6.9). Stream 0 is the connection. */
 export function sendWindowUpdate(output: OutputBuffer, streamId: number, bytes: number): void {
-  const at = output.reserve(frameHeaderBytes + 4);
+  const at = output.reserve(FRAME_HEADER_BYTES + 4);
   const to = writeFrameHeader(output.bytes, at, 4, FrameType.WindowUpdate, 0, streamId);
   writeUint32(output.bytes, to, bytes);
 }
 
-/** A header block as HEADERS and as many CONTINUATION frames as the peer's frame size asks for (§6.2, §6.10). */
+/** Writes a header block as HEADERS plus as many CONTINUATION frames as `frameBytesMax` requires (§6.2, §6.10). */
 export function sendHeaders(
   output: OutputBuffer,
   streamId: number,
@@ -161,7 +161,7 @@ export function sendHeaders(
   do {
     const length = Math.min(block.length - from, frameBytesMax);
     if (from + length === block.length) flags |= Flag.EndHeaders;
-    const at = output.reserve(frameHeaderBytes + length);
+    const at = output.reserve(FRAME_HEADER_BYTES + length);
     const to = writeFrameHeader(output.bytes, at, length, type, flags, streamId);
     copyInto(output.bytes, to, block, from, from + length);
     from += length;
@@ -170,7 +170,7 @@ export function sendHeaders(
   } while (from < block.length);
 }
 
-/** Copies `source[from, to)` to `target[at]`: a loop for the few bytes of most messages, else one native copy. */
+/** Copies `source[from, to)` to `target[at]`: with a loop for short ranges (most messages), otherwise natively. */
 export function copyInto(target: Uint8Array, at: number, source: Uint8Array, from: number, to: number): void {
   const length = to - from;
   if (length <= 48) {

@@ -1,5 +1,5 @@
 /**
- * Caches the heads of requests by the exact bytes of their header blocks.
+ * Caches parsed request heads, keyed by the exact bytes of their header blocks.
  *
  * A client that repeats a request sends the same few bytes each time: indices into the HPACK tables. They mean the same
  * as long as the decoder's table does not change. An entry is therefore only valid for one version of the table, and
@@ -7,8 +7,8 @@
  */
 import type { RequestHead } from './request-head.js';
 
-const entriesMax = 8;
-const blockBytesMax = 256;
+const ENTRIES_MAX = 8;
+const BLOCK_BYTES_MAX = 256;
 
 interface Entry {
   bytes: Uint8Array;
@@ -21,7 +21,7 @@ export class HeadCache {
   readonly #entries: Entry[] = [];
   #next = 0;
 
-  /** The head for `bytes[from, to)` under this version of the table; undefined if it is not cached. */
+  /** Returns the cached head for `bytes[from, to)` at this table version, or undefined. */
   find(bytes: Uint8Array, from: number, to: number, version: number): RequestHead | undefined {
     const length = to - from;
     for (let index = 0; index < this.#entries.length; index += 1) {
@@ -33,17 +33,17 @@ export class HeadCache {
     return undefined;
   }
 
-  /** Caches a head and drops the oldest one. */
+  /** Caches a head, evicting the oldest entry if the cache is full. */
   add(bytes: Uint8Array, from: number, to: number, version: number, head: RequestHead): void {
-    if (to - from > blockBytesMax) return;
+    if (to - from > BLOCK_BYTES_MAX) return;
     this.#entries[this.#next] = { bytes: bytes.slice(from, to), length: to - from, version, head };
-    this.#next = (this.#next + 1) % entriesMax;
+    this.#next = (this.#next + 1) % ENTRIES_MAX;
   }
 }
 
-function equals(held: Uint8Array, bytes: Uint8Array, from: number, length: number): boolean {
+function equals(cached: Uint8Array, bytes: Uint8Array, from: number, length: number): boolean {
   for (let index = 0; index < length; index += 1) {
-    if (held[index] !== bytes[from + index]) return false;
+    if (cached[index] !== bytes[from + index]) return false;
   }
   return true;
 }

@@ -1,34 +1,34 @@
 /**
- * The header blocks of one connection. They are collected from HEADERS and CONTINUATION, decoded in order, and turned
+ * Assembles a connection's header blocks from HEADERS and CONTINUATION frames, decodes them in order, and turns them
  * into requests.
  *
- *     HEADERS -END_HEADERS------------------------------------> decode where it lies
+ *     HEADERS -END_HEADERS------------------------------------> decode in place
  *     HEADERS -no END_HEADERS-> collecting -CONTINUATION ... END_HEADERS-> decode the collected bytes
  *
- * While a block is being collected, no other frame may arrive on the connection (RFC 9113 §6.10). Its bytes and frames
- * are limited, and large blocks need room (head-room.ts). A block that exceeds the limits cannot be skipped, because
- * the decoder's table would become wrong, so it ends the connection.
+ * While a block is being collected, no other frame may arrive on the connection (RFC 9113 §6.10). Its size and frame
+ * count are limited, and large blocks count against a quota (head-quota.ts). A block over the limits is a connection
+ * error: skipping it would leave the decoder's table out of sync.
  */
 import { HeadCache } from './head-cache.js';
-import { HeadRoom } from './head-room.js';
+import { HeadQuota } from './head-quota.js';
 import { Decoder } from './hpack/decoder.js';
 import type { HeaderField } from './hpack/field.js';
 import type { Http2Limits } from './limits.js';
 import { HeadBuilder, type RequestHead } from './request-head.js';
 
-/** The reason why a block is invalid. `compression` ends the connection, the others only affect one stream. */
+/** Why a block is invalid. `compression` is a connection error; the others are stream errors. */
 export type BlockProblem = 'compression' | 'too-large' | 'malformed';
 
-const nothing = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
 export class HeaderBlocks {
   readonly #limits: Http2Limits;
   readonly #decoder: Decoder;
   readonly #builder: HeadBuilder;
   readonly #cache = new HeadCache();
-  /** The room for the block that is being collected. Requests have another one. */
-  readonly #room = new HeadRoom();
-  #collected: Uint8Array = nothing;
+  /** Quota for the block being collected. Accepted requests use a separate one. */
+  readonly #quota = new HeadQuota();
+  #collected: Uint8Array = EMPTY;
   #collectedBytes = 0;
   #frames = 0;
 
@@ -54,12 +54,12 @@ export class HeaderBlocks {
     return this.add(bytes, from, to);
   }
 
-  /** Adds a fragment. Returns false if the block now has too many bytes or frames, or if there is no room for it. */
+  /** Adds a fragment. Returns false if the block exceeds the size limit, the frame limit or the memory quota. */
   add(bytes: Uint8Array, from: number, to: number): boolean {
     const length = this.#collectedBytes + to - from;
     this.#frames += 1;
     if (length > this.#limits.headerBlockBytesMax || this.#frames > this.#limits.headerBlockFramesMax) return false;
-    if (!this.#room.grow(this.#collectedBytes, length)) return false;
+    if (!this.#quota.grow(this.#collectedBytes, length)) return false;
     if (length > this.#collected.length) {
       const grown = new Uint8Array(Math.min(length * 2, this.#limits.headerBlockBytesMax));
       grown.set(this.#collected.subarray(0, this.#collectedBytes));
@@ -78,10 +78,10 @@ export class HeaderBlocks {
     return block;
   }
 
-  /** Drops what was collected. */
+  /** Discards the collected bytes. */
   drop(): void {
-    this.#room.give(this.#collectedBytes);
-    this.#collected = nothing;
+    this.#quota.release(this.#collectedBytes);
+    this.#collected = EMPTY;
     this.#collectedBytes = 0;
     this.collectingStreamId = 0;
   }
@@ -89,8 +89,8 @@ export class HeaderBlocks {
   /** Decodes a block that starts a request. */
   request(bytes: Uint8Array, from: number, to: number): RequestHead | BlockProblem {
     const version = this.#decoder.tableVersion;
-    const known = this.#cache.find(bytes, from, to, version);
-    if (known !== undefined) return known;
+    const cached = this.#cache.find(bytes, from, to, version);
+    if (cached !== undefined) return cached;
     const problem = this.#decode(bytes, from, to);
     if (problem !== undefined) return problem;
     const head = this.#builder.request();
@@ -104,7 +104,7 @@ export class HeaderBlocks {
     return this.#decode(bytes, from, to) ?? this.#builder.trailers() ?? 'malformed';
   }
 
-  /** Decodes a block that is not needed, to keep the table right. Returns false if it cannot be decoded. */
+  /** Decodes an unwanted block only to keep the table in sync. Returns false if it cannot be decoded. */
   skip(bytes: Uint8Array, from: number, to: number): boolean {
     return this.#decode(bytes, from, to) !== 'compression';
   }

@@ -2,8 +2,9 @@
  * The limits of the HTTP/2 layer with their defaults.
  *
  * A peer within the limits is always served. A peer that exceeds one loses a stream or its connection, without
- * affecting others. The defaults leave room for all that real clients do (thousands of deadlines that pass at once, a
- * window update per frame, a bandwidth probe per answer), because every watch and lease on a connection ends with it.
+ * affecting others. The defaults allow everything that real clients do (thousands of deadlines expiring at once, a
+ * window update per frame, a bandwidth probe per response), because closing a connection drops all its watches and
+ * lease keep-alives.
  * They stop the known attacks: rapid reset (CVE-2023-44487), its variant with resets by the server (CVE-2025-8671),
  * CONTINUATION floods (CVE-2024-27316), the floods of CVE-2019-9511 to -9518, and SETTINGS with thousands of entries
  * (CVE-2020-11080).
@@ -14,132 +15,137 @@ export interface Http2Limits {
   readonly frameBytesMax: number;
   /** Bytes a peer may send ahead on one stream: our SETTINGS_INITIAL_WINDOW_SIZE. See receive-windows.ts. */
   readonly streamWindowBytes: number;
-  /** Streams of a connection that may go beyond it at a time, and what they may hold together unless it is only one. */
+  /**
+   * Maximum number of streams per connection with a larger window, and their total bytes (one stream may exceed it).
+   */
   readonly wideStreamsMax: number;
   readonly wideBytesMax: number;
   /** Bytes a peer may send ahead on a connection (at least 65,535, RFC 9113 §6.9.2). */
   readonly connectionWindowBytes: number;
   /** Size of the table that the peer's header encoder may use: our SETTINGS_HEADER_TABLE_SIZE. */
   readonly headerTableBytes: number;
-  /** Sum of the fields of one request, as SETTINGS_MAX_HEADER_LIST_SIZE counts them. */
+  /** Maximum total size of a request's fields, counted as for SETTINGS_MAX_HEADER_LIST_SIZE. */
   readonly headerListBytesMax: number;
-  /** The most fields of a header block. One with more may be an attack, and ends the connection. */
+  /** Maximum number of fields in a header block. More may be an attack and is a connection error. */
   readonly headerFieldsMax: number;
-  /** Encoded bytes of one header block, and frames it may be spread over: a block above them ends the connection. */
+  /** Maximum encoded size and frame count of one header block. Exceeding either is a connection error. */
   readonly headerBlockBytesMax: number;
   readonly headerBlockFramesMax: number;
-  /** Calls one connection may have at a time; a call counts until its handler ended, also when its stream was reset. */
+  /**
+   * Maximum concurrent calls per connection. A call counts until its handler finishes, even if its stream was reset.
+   */
   readonly concurrentStreamsMax: number;
-  /** Unsent bytes of one stream above which the sender of a message is told to wait for the drain. */
+  /** High-water mark for a stream's unsent bytes. Above it, the sender is asked to wait for `onWritable`. */
   readonly streamDrainBytes: number;
-  /** Unsent bytes of one stream above which a further message ends the stream: its reader is too slow. */
+  /** Maximum unsent bytes per stream. Sending another message above it resets the stream as a slow reader. */
   readonly streamUnsentBytesMax: number;
-  /** The same for all streams of a connection together. */
+  /** Like `streamUnsentBytesMax`, for all streams of a connection. */
   readonly connectionUnsentBytesMax: number;
-  /** The same for all connections together; one that has no more than its share unsent is left alone. */
+  /** Like `streamUnsentBytesMax`, for all connections. A connection within `unsentShareBytes` is exempt. */
   readonly sharedUnsentBytesMax: number;
   readonly unsentShareBytes: number;
   /**
-   * Unsent bytes of whole answers on one connection above which it says that it is crowded, and below which it says
-   * that it no longer is: who answers may wait meanwhile. Streams that go on do not count: they have waits of their own.
+   * High- and low-water marks for the unsent bytes of complete responses on one connection. The connection reports
+   * backpressure above the first and clears it at the second, so that producers can pause. Streaming responses do not
+   * count: they have per-stream backpressure.
    */
-  readonly crowdedFromBytes: number;
-  readonly crowdedUntilBytes: number;
-  /** A connection with more than this unsent ends when none of it could be sent for so long. */
+  readonly highWaterMarkBytes: number;
+  readonly lowWaterMarkBytes: number;
+  /** A connection with more unsent bytes than this is closed if it makes no progress for `stalledTimeoutMs`. */
   readonly stalledBytesMax: number;
   readonly stalledTimeoutMs: number;
-  /** Bytes handed to a socket that did not take them yet, above which no more DATA is made and nothing is read. */
+  /** Maximum bytes buffered for the socket. Above it, no DATA frames are produced and reading pauses. */
   readonly outputBytesMax: number;
   /**
-   * Requests that the peer resets in the same read that brings them: how many at once, and how many a second after that.
-   * One costs a third of a request that is answered, and a client with short deadlines on a busy machine makes thousands.
-   * Streams that are reset later do not count: they cost no more than others.
+   * Burst and rate limit for requests that the peer resets in the same read that opened them. Each costs a third of a
+   * completed request, and a client with short deadlines on a busy machine produces thousands. Later resets are not
+   * counted, because those streams cost no more than others.
    */
   readonly resetsBurst: number;
   readonly resetsPerSecond: number;
-  /** Streams that we reset for what is wrong with them. */
-  readonly refusalsBurst: number;
-  readonly refusalsPerSecond: number;
-  /** SETTINGS frames. */
+  /** Burst and rate limit for streams that we reset because of a stream error. */
+  readonly streamErrorsBurst: number;
+  readonly streamErrorsPerSecond: number;
+  /** Burst and rate limit for SETTINGS frames. */
   readonly settingsBurst: number;
   readonly settingsPerSecond: number;
-  /** Settings that one SETTINGS frame may hold: each may concern every stream. */
+  /** Maximum entries in one SETTINGS frame. Each entry may affect every stream. */
   readonly settingsPerFrameMax: number;
-  /** PING frames. A client that measures its bandwidth sends one per batch of replies. */
+  /** Burst and rate limit for PING frames. A client that estimates bandwidth sends one per batch of responses. */
   readonly pingsBurst: number;
   readonly pingsPerSecond: number;
-  /** WINDOW_UPDATE frames beyond those that requests and our DATA frames explain (connection-budgets.ts). */
+  /** Burst and rate limit for WINDOW_UPDATE frames beyond the earned allowance (rate-limits.ts). */
   readonly windowUpdatesBurst: number;
   readonly windowUpdatesPerSecond: number;
   /**
-   * Frames that change nothing, beyond a few for each request: empty DATA without an end, PRIORITY, frames of unknown
-   * types or on finished streams.
+   * Burst and rate limit for frames without effect, beyond a few per request: empty DATA without END_STREAM, PRIORITY,
+   * unknown frame types, and frames on closed streams.
    */
-  readonly idleFramesBurst: number;
-  readonly idleFramesPerSecond: number;
-  /** Reset streams whose late frames are recognised. */
+  readonly noopFramesBurst: number;
+  readonly noopFramesPerSecond: number;
+  /** Number of reset streams to remember, so that their delayed frames are recognized. */
   readonly resetStreamsRemembered: number;
-  /** From the connection's first byte (or from accepting it) to the peer's SETTINGS. */
+  /** Timeout from the connection's first byte (or from accepting it) to the peer's SETTINGS. */
   readonly prefaceTimeoutMs: number;
-  /** From the first frame of a header block to its last. */
+  /** Timeout from the first frame of a header block to its last. */
   readonly headerBlockTimeoutMs: number;
-  /** How long the rest of a request may take that has its answer already. */
+  /** Grace period for the rest of a request whose response is already complete. */
   readonly earlyEndTimeoutMs: number;
-  /** How long a connection that failed may linger until the peer has read why. */
+  /** How long a failed connection stays open so that the peer can read the GOAWAY. */
   readonly lingerTimeoutMs: number;
-  /** Pings of ours on a silent connection: interval and the wait for the answer. 0 = never. */
+  /** Interval of our pings on an idle connection (0 disables them), and the timeout for the ack. */
   readonly keepaliveIntervalMs: number;
   readonly keepaliveTimeoutMs: number;
-  /** Shortest interval between a client's pings; faster ones are strikes, the third ends the connection. 0 = any. */
+  /** Minimum interval between client pings (0 for none). Faster pings are strikes; the third closes the connection. */
   readonly pingIntervalMsMin: number;
-  /** Connections of one listener. */
+  /** Maximum connections per listener. */
   readonly connectionsMax: number;
 }
 
-const kib = 1024;
-const mib = 1024 * kib;
+const KIB = 1024;
+const MIB = 1024 * KIB;
 
 /**
- * For every listener of clients: a silent connection is asked by TCP whether the other end is still there, as often as by
- * etcd, so that gateways on the way do not forget it. Node asks ten times in as many seconds before it gives up.
+ * TCP keepalive for all client listeners. Idle connections are probed as often as in etcd, so that middleboxes do not
+ * drop them. Node sends ten probes, one per second, before it gives up.
  */
-export const tcpKeepAlive = { keepAlive: true, keepAliveInitialDelay: 30_000 } as const;
+export const TCP_KEEP_ALIVE = { keepAlive: true, keepAliveInitialDelay: 30_000 } as const;
 
-/** What is read, of HTTP/1 too, when nobody wants it any more: who sends more is hung up on, as by Go's server. */
-export const unwantedBytesMax = 256 * kib;
+/** Maximum bytes to read and discard (also for HTTP/1). As in Go's server, a peer that sends more is disconnected. */
+export const DISCARD_BYTES_MAX = 256 * KIB;
 
 /**
- * The head of a request, of HTTP/1 too: as much as Go's servers take. Browsers send the cookies of every port of
- * localhost. What large heads may hold together: head-room.ts.
+ * Maximum size of a request head (also for HTTP/1), the same as in Go's servers. Browsers send the cookies of every
+ * port on localhost. head-quota.ts limits the total.
  */
-export const requestHeadBytesMax = 1 * mib;
+export const REQUEST_HEAD_BYTES_MAX = 1 * MIB;
 
-export const http2LimitsDefault: Http2Limits = {
-  frameBytesMax: 16 * kib,
+export const HTTP2_LIMITS_DEFAULT: Http2Limits = {
+  frameBytesMax: 16 * KIB,
   streamWindowBytes: 65_535,
   wideStreamsMax: 32,
-  wideBytesMax: 32 * mib,
-  connectionWindowBytes: 16 * mib,
-  headerTableBytes: 4 * kib,
-  headerListBytesMax: requestHeadBytesMax,
+  wideBytesMax: 32 * MIB,
+  connectionWindowBytes: 16 * MIB,
+  headerTableBytes: 4 * KIB,
+  headerListBytesMax: REQUEST_HEAD_BYTES_MAX,
   headerFieldsMax: 4_000,
-  headerBlockBytesMax: 1.25 * mib,
+  headerBlockBytesMax: 1.25 * MIB,
   headerBlockFramesMax: 128,
   concurrentStreamsMax: 4_294_967_295,
-  streamDrainBytes: 64 * kib,
-  streamUnsentBytesMax: 16 * mib,
-  connectionUnsentBytesMax: 256 * mib,
-  sharedUnsentBytesMax: 1024 * mib,
-  unsentShareBytes: 16 * mib,
-  crowdedFromBytes: 1 * mib,
-  crowdedUntilBytes: 512 * kib,
-  stalledBytesMax: 64 * mib,
+  streamDrainBytes: 64 * KIB,
+  streamUnsentBytesMax: 16 * MIB,
+  connectionUnsentBytesMax: 256 * MIB,
+  sharedUnsentBytesMax: 1024 * MIB,
+  unsentShareBytes: 16 * MIB,
+  highWaterMarkBytes: 1 * MIB,
+  lowWaterMarkBytes: 512 * KIB,
+  stalledBytesMax: 64 * MIB,
   stalledTimeoutMs: 30_000,
-  outputBytesMax: 1 * mib,
+  outputBytesMax: 1 * MIB,
   resetsBurst: 10_000,
   resetsPerSecond: 1_000,
-  refusalsBurst: 1_000,
-  refusalsPerSecond: 100,
+  streamErrorsBurst: 1_000,
+  streamErrorsPerSecond: 100,
   settingsBurst: 100,
   settingsPerSecond: 10,
   settingsPerFrameMax: 32,
@@ -147,8 +153,8 @@ export const http2LimitsDefault: Http2Limits = {
   pingsPerSecond: 10_000,
   windowUpdatesBurst: 10_000,
   windowUpdatesPerSecond: 10_000,
-  idleFramesBurst: 10_000,
-  idleFramesPerSecond: 10_000,
+  noopFramesBurst: 10_000,
+  noopFramesPerSecond: 10_000,
   resetStreamsRemembered: 1_024,
   prefaceTimeoutMs: 10_000,
   headerBlockTimeoutMs: 10_000,

@@ -1,34 +1,37 @@
 /**
- * Limits one connection's share of the event loop for data that it sends in bulk.
+ * Limits the share of the event loop that one connection's bulk uploads can use.
  *
- *     work 0.2 ms | rest 0.6 ms | work 0.2 ms | rest 0.6 ms | …       restRatio 3
+ *     work 0.2 ms | sleep 0.6 ms | work 0.2 ms | sleep 0.6 ms | …       sleepRatio 3
  *
- * A client may upload at full speed although its data are useless, for example a refused body or messages that never
- * become complete. Without a limit it would keep the event loop, the garbage collector and half of a small machine
- * busy. Useful data are slowed down by the log long before: a quarter of the loop handles 200 megabytes a second.
+ * A client can upload useless data at full speed, for example a rejected body or messages that never complete. Without
+ * a limit it would keep the event loop, the garbage collector and half of a small machine busy. Useful data is limited
+ * by the log much earlier: a quarter of the loop handles 200 megabytes per second.
  *
- * Time in which the connection sends nothing counts as rest.
+ * Idle time counts as sleep.
  */
 import { assert } from '../base/assert.js';
 
-/** Timers have this resolution. Shorter rests are added up. */
-const restMsMin = 1;
+/** Timer resolution. Shorter sleeps are accumulated. */
+const SLEEP_MS_MIN = 1;
 
 export class LoopShare {
-  readonly #restRatio: number;
+  readonly #sleepRatio: number;
   #owedMs = 0;
   #endedMs = 0;
 
-  /** The connection rests `restRatio` times as long as it works. */
-  constructor(restRatio: number) {
-    this.#restRatio = restRatio;
+  /** The connection sleeps `sleepRatio` times as long as it works. */
+  constructor(sleepRatio: number) {
+    this.#sleepRatio = sleepRatio;
   }
 
-  /** Work was done between the two times, in monotonic milliseconds. Returns how long to rest; 0 for not yet. */
-  rest(beganMs: number, endedMs: number): number {
-    assert(beganMs >= this.#endedMs && endedMs >= beganMs, 'loop share: time goes on', { beganMs, endedMs });
-    this.#owedMs = Math.max(0, this.#owedMs - (beganMs - this.#endedMs)) + this.#restRatio * (endedMs - beganMs);
+  /** Records work between two monotonic timestamps. Returns the milliseconds to sleep, or 0 to continue. */
+  recordWork(startedMs: number, endedMs: number): number {
+    assert(startedMs >= this.#endedMs && endedMs >= startedMs, 'loop share: time must not go backward', {
+      startedMs,
+      endedMs,
+    });
+    this.#owedMs = Math.max(0, this.#owedMs - (startedMs - this.#endedMs)) + this.#sleepRatio * (endedMs - startedMs);
     this.#endedMs = endedMs;
-    return this.#owedMs < restMsMin ? 0 : this.#owedMs;
+    return this.#owedMs < SLEEP_MS_MIN ? 0 : this.#owedMs;
   }
 }

@@ -3,16 +3,16 @@
  *
  *     full segments, in order | current segment [ written ... at | free ... ]
  *
- * A segment belongs to the buffer until `take`. After that it belongs to the code that writes it to the socket, which
- * returns it to the pool. A frame never spans two segments: `reserve` starts a new one instead.
+ * The buffer owns a segment until `take`. The caller then writes it to the socket and returns it to the pool. A frame
+ * never spans two segments: `reserve` starts a new one instead.
  *
- * The first segment of a batch is small if the previous batch was. Otherwise, one event for each of a thousand
- * connections would need a thousand large segments at once, which took a quarter of the main thread's time.
+ * The first segment of a batch is small if the previous batch was small. Otherwise, sending one event to each of a
+ * thousand connections needs a thousand large segments at once, which costs a quarter of the main thread's time.
  */
 import { assert } from '../base/assert.js';
 
-export const segmentBytes = 64 * 1024;
-const smallSegmentBytes = 2 * 1024;
+export const SEGMENT_BYTES = 64 * 1024;
+const SMALL_SEGMENT_BYTES = 2 * 1024;
 
 /** A filled segment: `bytes[0, length)`. */
 export interface Segment {
@@ -24,52 +24,52 @@ export interface Segment {
 export class SegmentPool {
   readonly #large: Uint8Array[] = [];
   readonly #small: Uint8Array[] = [];
-  readonly #keptBytes: number;
+  readonly #maxPooledBytes: number;
 
-  /** Keeps up to `keptBytes` of segments of each size. */
-  constructor(keptBytes: number) {
-    this.#keptBytes = keptBytes;
+  /** Keeps up to `maxPooledBytes` of segments of each size. */
+  constructor(maxPooledBytes: number) {
+    this.#maxPooledBytes = maxPooledBytes;
   }
 
   take(large: boolean): Uint8Array {
     return large
-      ? (this.#large.pop() ?? new Uint8Array(segmentBytes))
-      : (this.#small.pop() ?? new Uint8Array(smallSegmentBytes));
+      ? (this.#large.pop() ?? new Uint8Array(SEGMENT_BYTES))
+      : (this.#small.pop() ?? new Uint8Array(SMALL_SEGMENT_BYTES));
   }
 
   give(bytes: Uint8Array): void {
-    const isLarge = bytes.length === segmentBytes;
-    assert(isLarge || bytes.length === smallSegmentBytes, 'segment of a foreign size', { bytes: bytes.length });
+    const isLarge = bytes.length === SEGMENT_BYTES;
+    assert(isLarge || bytes.length === SMALL_SEGMENT_BYTES, 'segment has an unexpected size', { bytes: bytes.length });
     const free = isLarge ? this.#large : this.#small;
-    if (free.length * bytes.length < this.#keptBytes) free.push(bytes);
+    if (free.length * bytes.length < this.#maxPooledBytes) free.push(bytes);
   }
 }
 
-const none = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
 export class OutputBuffer {
   readonly #pool: SegmentPool;
   #full: Segment[] = [];
   #fullBytes = 0;
   #at = 0;
-  /** Of the batch before. */
+  /** Size of the previous batch. */
   #batchBytes = 0;
 
-  /** The segment that `reserve` hands out places in. */
-  bytes: Uint8Array = none;
+  /** The current segment. Offsets returned by `reserve` refer to it. */
+  bytes: Uint8Array = EMPTY;
 
   constructor(pool: SegmentPool) {
     this.#pool = pool;
   }
 
-  /** Bytes written and not taken. */
+  /** Number of bytes written but not yet taken. */
   get length(): number {
     return this.#fullBytes + this.#at;
   }
 
   /**
-   * Makes room for `length` bytes in one piece and returns their place in `bytes`, which the caller must fill.
-   * `bytes` may be another array afterwards: read it behind the call.
+   * Reserves `length` contiguous bytes, which the caller must fill, and returns their offset in `bytes`. The call may
+   * replace `bytes`, so read that field afterward.
    */
   reserve(length: number): number {
     const at = this.#at;
@@ -77,30 +77,30 @@ export class OutputBuffer {
       this.#at = at + length;
       return at;
     }
-    assert(length <= segmentBytes, 'reservation larger than a segment', { length });
+    assert(length <= SEGMENT_BYTES, 'reservation larger than a segment', { length });
     if (at > 0) {
       this.#full.push({ bytes: this.bytes, length: at });
       this.#fullBytes += at;
     }
     const isFirst = at === 0;
-    this.bytes = this.#pool.take(!isFirst || Math.max(this.#batchBytes, length) > smallSegmentBytes);
+    this.bytes = this.#pool.take(!isFirst || Math.max(this.#batchBytes, length) > SMALL_SEGMENT_BYTES);
     this.#at = length;
     return 0;
   }
 
-  /** Hands all written segments over, in order. */
+  /** Removes and returns all written segments, in order. */
   take(): Segment[] {
     const segments = this.#full;
     this.#batchBytes = this.length;
     if (this.#at > 0) segments.push({ bytes: this.bytes, length: this.#at });
     this.#full = [];
     this.#fullBytes = 0;
-    this.bytes = none;
+    this.bytes = EMPTY;
     this.#at = 0;
     return segments;
   }
 
-  /** Gives everything back unsent. */
+  /** Returns all segments to the pool without sending them. */
   discard(): void {
     for (const segment of this.take()) this.#pool.give(segment.bytes);
   }

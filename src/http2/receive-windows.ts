@@ -1,27 +1,24 @@
 /**
- * How much the peer may send on each stream of a connection. This is the back-pressure for messages that are not
- * complete.
+ * Manages the receive windows of a connection's streams. This provides backpressure for incomplete messages.
  *
- *     narrow    Bytes that the receiver holds of an incomplete message are not given back, so it gets at most
- *       |  ^    `streamWindowBytes`.
+ *     narrow    The window is not replenished for buffered bytes of an incomplete message, so the receiver buffers
+ *       |  ^    at most `streamWindowBytes`.
  *       v  |
- *     waiting   The message needs more and waits for the other streams of the connection.
+ *     waiting   The message needs a larger window and is queued until other streams release capacity.
  *       |  ^
- *       v  |    There is room: fewer than `wideStreamsMax` are wide, and together they will hold at most `wideBytesMax`,
- *     wide      or the stream is alone.
+ *       v  |    There is capacity: fewer than `wideStreamsMax` streams are wide and together they will buffer at
+ *     wide      most `wideBytesMax`, or no other stream is wide.
  *
- * The window of a wide stream is opened at once for everything that its message lacks. When its receiver no longer
- * holds the message, or when the handler or the stream has ended, the next stream in line gets the room. A large
- * request beside hundreds of others thus only waits for its turn. A connection holds at most `wideBytesMax` (or one
- * larger request) plus a narrow window for each stream. If a receiver does not know how much is missing, it gets one
- * narrow window after the other.
+ * A wide stream's window is opened for the entire rest of its message. When the receiver releases the message, or the
+ * handler or the stream finishes, the capacity goes to the next queued stream. A large request among hundreds of others
+ * is therefore delayed, not rejected. A connection buffers at most `wideBytesMax` (or one larger request) plus a narrow
+ * window per stream. A receiver that does not know the remaining size gets one narrow window at a time.
  *
- * Invariants: a stream that is not wide holds at most `streamWindowBytes`. If no stream is wide, none waits. Streams
- * become wide in the order in which they came, so that a message that needs the room of many is not passed over
- * forever. All steps are O(1).
+ * Invariants: a stream that is not wide buffers at most `streamWindowBytes`. If no stream is wide, none is waiting.
+ * Streams become wide in FIFO order, so a very large message cannot starve. All operations are O(1).
  */
 import { assert } from '../base/assert.js';
-import { sendWindowUpdate, windowBytesLargest } from './frames.js';
+import { sendWindowUpdate, WINDOW_BYTES_LARGEST } from './frames.js';
 import type { Http2Limits } from './limits.js';
 import type { OutputBuffer } from './output.js';
 import { type Stream, StreamState, Width } from './stream.js';
@@ -32,7 +29,7 @@ export class ReceiveWindows {
   #firstWaiting: Stream | undefined = undefined;
   #lastWaiting: Stream | undefined = undefined;
   #wideStreams = 0;
-  /** The sum of the `wholeBytes` of all wide streams. */
+  /** The sum of the `messageBytes` of all wide streams. */
   #wideBytes = 0;
 
   constructor(limits: Http2Limits, output: OutputBuffer) {
@@ -40,41 +37,41 @@ export class ReceiveWindows {
     this.#output = output;
   }
 
-  /** The receiver of an open stream has got `bytes` of data. */
+  /** Updates the window after the receiver of an open stream was given `bytes` of data. */
   received(stream: Stream, bytes: number) {
     const { heldBytes, missingBytes } = stream.receiver!;
-    // Otherwise it has released something, even if the next message has begun.
-    const goesOn = heldBytes === stream.heldBytes + bytes;
+    // If not, the receiver has released a message, even if the next one has already started.
+    const isSameMessage = heldBytes === stream.heldBytes + bytes;
     stream.heldBytes = heldBytes;
-    if (!goesOn) this.leave(stream);
-    const wholeBytes = heldBytes + missingBytes;
+    if (!isSameMessage) this.leave(stream);
+    const messageBytes = heldBytes + missingBytes;
     const narrowBytes = this.#limits.streamWindowBytes;
     if (stream.width === Width.Wide) {
-      this.#wideBytes += wholeBytes - stream.wholeBytes;
-      stream.wholeBytes = wholeBytes;
+      this.#wideBytes += messageBytes - stream.messageBytes;
+      stream.messageBytes = messageBytes;
       if (stream.receiveWindow < Math.min(missingBytes, narrowBytes / 2)) this.#openWide(stream);
       return;
     }
     assert(heldBytes <= narrowBytes, 'a narrow stream holds more than its window', { stream: stream.id, heldBytes });
-    if (wholeBytes > narrowBytes) return this.#wait(stream, wholeBytes);
+    if (messageBytes > narrowBytes) return this.#wait(stream, messageBytes);
     const moreBytes = narrowBytes - heldBytes - stream.receiveWindow;
     if (moreBytes * 2 >= narrowBytes || stream.receiveWindow < missingBytes) this.#open(stream, moreBytes);
   }
 
-  /** What the stream's receiver holds no longer matters. The next stream in line may become wide. */
+  /** Releases the stream's capacity or queue entry, so that the next queued stream may become wide. */
   leave(stream: Stream): void {
     if (stream.width === Width.Narrow) return;
     if (stream.width === Width.Waiting) {
       this.#unlink(stream);
     } else {
       this.#wideStreams -= 1;
-      this.#wideBytes -= stream.wholeBytes;
+      this.#wideBytes -= stream.messageBytes;
     }
     stream.width = Width.Narrow;
     this.#widenNext();
   }
 
-  /** The connection was closed. No stream becomes wide any more. */
+  /** Empties the queue. Call when the connection has closed. */
   close(): void {
     let waiting = this.#firstWaiting;
     for (; waiting !== undefined; waiting = this.#firstWaiting) {
@@ -83,8 +80,8 @@ export class ReceiveWindows {
     }
   }
 
-  #wait(stream: Stream, wholeBytes: number): void {
-    stream.wholeBytes = wholeBytes;
+  #wait(stream: Stream, messageBytes: number): void {
+    stream.messageBytes = messageBytes;
     if (stream.width === Width.Waiting) return;
     stream.width = Width.Waiting;
     stream.previousWaiting = this.#lastWaiting;
@@ -104,27 +101,29 @@ export class ReceiveWindows {
     stream.nextWaiting = undefined;
   }
 
-  /** Makes waiting streams wide while there is room for the first of them. */
+  /** Makes queued streams wide, in order, while there is capacity. */
   #widenNext(): void {
     let next = this.#firstWaiting;
-    for (; next !== undefined && this.#hasRoom(next.wholeBytes); next = this.#firstWaiting) {
+    for (; next !== undefined && this.#hasCapacity(next.messageBytes); next = this.#firstWaiting) {
       this.#unlink(next);
       next.width = Width.Wide;
       this.#wideStreams += 1;
-      this.#wideBytes += next.wholeBytes;
+      this.#wideBytes += next.messageBytes;
       this.#openWide(next);
     }
-    assert(next === undefined || this.#wideStreams > 0, 'streams wait for nobody', { wideBytes: this.#wideBytes });
+    assert(next === undefined || this.#wideStreams > 0, 'streams are waiting although none is wide', {
+      wideBytes: this.#wideBytes,
+    });
   }
 
-  #hasRoom(bytes: number): boolean {
+  #hasCapacity(bytes: number): boolean {
     if (this.#wideStreams === 0) return true;
     const { wideStreamsMax, wideBytesMax } = this.#limits;
     return this.#wideStreams < wideStreamsMax && this.#wideBytes + bytes <= wideBytesMax;
   }
 
   #openWide(stream: Stream): void {
-    const missingBytes = Math.min(stream.receiver!.missingBytes, windowBytesLargest);
+    const missingBytes = Math.min(stream.receiver!.missingBytes, WINDOW_BYTES_LARGEST);
     const windowBytes = Math.max(missingBytes, this.#limits.streamWindowBytes);
     if (stream.state === StreamState.Open) this.#open(stream, windowBytes - stream.receiveWindow);
   }

@@ -1,10 +1,10 @@
 /**
- * The head of a request: its fields, and the checks that make it one (RFC 9113 §8.1.1, §8.2, §8.3).
+ * A request's header section and its validation (RFC 9113 §8.1.1, §8.2, §8.3).
  *
- * `HeadBuilder` takes the fields of one block from the HPACK decoder. It goes on counting when a block is too large, so
- * that the decoder sees the whole of it, but keeps nothing beyond the limit.
+ * `HeadBuilder` receives the fields of one block from the HPACK decoder. If the block is too large it keeps counting,
+ * so that the decoder processes all of it, but stores nothing beyond the limit.
  *
- * A finished head is immutable and may be shared by all requests that came with the same bytes.
+ * A finished head is immutable and may be shared by all requests with the same header bytes.
  */
 import type { FieldSink } from './hpack/decoder.js';
 import { FieldKind, type HeaderField } from './hpack/field.js';
@@ -15,18 +15,18 @@ export interface RequestHead {
   readonly path: string;
   /** `:authority`, or an empty string. */
   readonly authority: string;
-  /** The regular fields in the order of the wire. */
+  /** The regular fields in wire order. */
   readonly fields: readonly HeaderField[];
   /** `content-length`, or -1. */
   readonly contentLength: number;
   /** Sum of the fields' sizes, as SETTINGS_MAX_HEADER_LIST_SIZE counts them. */
   readonly listBytes: number;
-  /** Whatever the layer above found out about this head: it is asked once for a head that many requests share. */
+  /** Cache slot for the layer above, so that it analyzes a head shared by many requests only once. */
   memo: unknown;
 }
 
-/** Bits of the pseudo fields seen so far, by kind. */
-const requiredPseudo = (1 << FieldKind.Method) | (1 << FieldKind.Scheme) | (1 << FieldKind.Path);
+/** Bit mask of the required pseudo-headers, by kind. */
+const REQUIRED_PSEUDO = (1 << FieldKind.Method) | (1 << FieldKind.Scheme) | (1 << FieldKind.Path);
 
 export class HeadBuilder implements FieldSink {
   readonly #listBytesMax: number;
@@ -34,8 +34,8 @@ export class HeadBuilder implements FieldSink {
   #fields: HeaderField[] = [];
   #listBytes = 0;
   #fieldsSeen = 0;
-  #seen = 0;
-  #flawed = false;
+  #pseudoSeen = 0;
+  #malformed = false;
   #method = '';
   #scheme = '';
   #path = '';
@@ -43,21 +43,21 @@ export class HeadBuilder implements FieldSink {
   #contentLength = -1;
 
   /**
-   * `listBytesMax` bounds the sum of the fields' sizes as SETTINGS_MAX_HEADER_LIST_SIZE counts them. What is twice as
-   * large, or has more than `fieldsMax` fields, is not even worth decoding.
+   * `listBytesMax` limits the total field size, counted as for SETTINGS_MAX_HEADER_LIST_SIZE. Decoding is aborted above
+   * twice that size or above `fieldsMax` fields.
    */
   constructor(listBytesMax: number, fieldsMax: number) {
     this.#listBytesMax = listBytesMax;
     this.#fieldsMax = fieldsMax;
   }
 
-  /** Forgets everything: the next field is the first of a block. */
+  /** Resets the builder for a new block. */
   start(): void {
     this.#fields = [];
     this.#listBytes = 0;
     this.#fieldsSeen = 0;
-    this.#seen = 0;
-    this.#flawed = false;
+    this.#pseudoSeen = 0;
+    this.#malformed = false;
     this.#method = '';
     this.#scheme = '';
     this.#path = '';
@@ -68,19 +68,19 @@ export class HeadBuilder implements FieldSink {
   field(field: HeaderField): boolean {
     this.#listBytes += field.sizeBytes;
     this.#fieldsSeen += 1;
-    if (this.#listBytes <= this.#listBytesMax) this.#take(field);
+    if (this.#listBytes <= this.#listBytesMax) this.#add(field);
     return this.#listBytes <= 2 * this.#listBytesMax && this.#fieldsSeen <= this.#fieldsMax;
   }
 
-  #take(field: HeaderField): void {
-    if (field.flawed) this.#flawed = true;
+  #add(field: HeaderField): void {
+    if (field.malformed) this.#malformed = true;
     const kind = field.kind;
     if (kind === FieldKind.Regular) {
       this.#fields.push(field);
     } else if (kind >= FieldKind.ContentLength) {
-      this.#regular(field);
+      this.#addRegular(field);
     } else {
-      this.#pseudo(field);
+      this.#addPseudo(field);
     }
   }
 
@@ -88,9 +88,10 @@ export class HeadBuilder implements FieldSink {
     return this.#listBytes > this.#listBytesMax;
   }
 
-  /** The request, or undefined when the block is none: malformed. */
+  /** Returns the request head, or undefined if the block is malformed. */
   request(): RequestHead | undefined {
-    if (this.#flawed || (this.#seen & requiredPseudo) !== requiredPseudo || this.#path === '') return undefined;
+    if (this.#malformed || (this.#pseudoSeen & REQUIRED_PSEUDO) !== REQUIRED_PSEUDO || this.#path === '')
+      return undefined;
     return {
       method: this.#method,
       scheme: this.#scheme,
@@ -103,29 +104,29 @@ export class HeadBuilder implements FieldSink {
     };
   }
 
-  /** The fields of a trailer section, or undefined when it is malformed: pseudo fields may not stand there. */
+  /** Returns the trailer fields, or undefined if they are malformed. Trailers must not contain pseudo-headers. */
   trailers(): readonly HeaderField[] | undefined {
-    return this.#flawed || this.#seen !== 0 ? undefined : this.#fields;
+    return this.#malformed || this.#pseudoSeen !== 0 ? undefined : this.#fields;
   }
 
-  #regular(field: HeaderField): void {
+  #addRegular(field: HeaderField): void {
     this.#fields.push(field);
-    if (field.kind === FieldKind.ConnectionSpecific) this.#flawed = true;
-    else if (field.kind === FieldKind.Te) this.#flawed ||= field.value !== 'trailers';
+    if (field.kind === FieldKind.ConnectionSpecific) this.#malformed = true;
+    else if (field.kind === FieldKind.Te) this.#malformed ||= field.value !== 'trailers';
     else this.#setContentLength(field.value);
   }
 
   #setContentLength(value: string): void {
     const length = /^\d{1,15}$/.test(value) ? Number(value) : -1;
-    if (length === -1 || (this.#contentLength !== -1 && this.#contentLength !== length)) this.#flawed = true;
+    if (length === -1 || (this.#contentLength !== -1 && this.#contentLength !== length)) this.#malformed = true;
     this.#contentLength = length;
   }
 
-  #pseudo(field: HeaderField): void {
+  #addPseudo(field: HeaderField): void {
     const bit = 1 << field.kind;
-    if (this.#fields.length > 0 || (this.#seen & bit) !== 0 || field.kind === FieldKind.PseudoOther)
-      this.#flawed = true;
-    this.#seen |= bit;
+    if (this.#fields.length > 0 || (this.#pseudoSeen & bit) !== 0 || field.kind === FieldKind.PseudoOther)
+      this.#malformed = true;
+    this.#pseudoSeen |= bit;
     if (field.kind === FieldKind.Path) this.#path = field.value;
     else if (field.kind === FieldKind.Method) this.#method = field.value;
     else if (field.kind === FieldKind.Scheme) this.#scheme = field.value;

@@ -1,33 +1,32 @@
 /**
  * The sending half of a connection: response frames, flow control, and fairness between streams.
  *
- *     respond/sendData --+-- windows open, nothing waits --> frames into the output at once
- *                        `-- otherwise --> the stream's queue --> round of ready streams --> one frame a turn
+ *     respond/sendData --+-- windows open, queue empty --> frames written to the output immediately
+ *                        `-- otherwise --> the stream's queue --> round-robin list --> one frame per round
  *
- * A stream is in the round while it has data queued and its own window is open. The round continues while the
- * connection's window is open and the output has room. A large response thus never has more than `outputBytesMax` in
- * frames, and a small one beside it waits for one frame instead of megabytes.
+ * A stream is in the round-robin list while it has queued data and its own window is open. Sending continues while the
+ * connection's window is open and the output has capacity. A large response therefore never has more than
+ * `outputBytesMax` in frames, and a concurrent small one waits for one frame instead of megabytes.
  *
  * Invariants: the bytes sent on a stream never exceed its window or the connection's (RFC 9113 §6.9.1). Header blocks
- * are encoded in the order in which they are written. A part that waits was given to the stream, or is a copy whose
- * segments return to the pool when they are written or their stream is closed. `unsentBytes` is the sum of the streams'
- * `queuedBytes`. A connection counts as crowded by the bytes of streams that only wait for their end, so one without
- * streams is not crowded.
+ * are encoded in the order in which they are written. A queued part is either owned by the stream or a copy whose
+ * segments return to the pool when they are written or the stream closes. `unsentBytes` is the sum of the streams'
+ * `queuedBytes`. Backpressure counts only complete responses, so a connection without streams has none.
  */
 import { assert } from '../base/assert.js';
 import {
   copyInto,
+  FRAME_BYTES_DEFAULT,
+  FRAME_HEADER_BYTES,
   FrameType,
-  frameBytesDefault,
-  frameHeaderBytes,
   sendHeaders,
-  windowBytesDefault,
-  windowBytesLargest,
+  WINDOW_BYTES_DEFAULT,
+  WINDOW_BYTES_LARGEST,
   writeFrameHeader,
 } from './frames.js';
 import { Encoder, type HeaderSet } from './hpack/encoder.js';
 import type { Http2Limits } from './limits.js';
-import { type OutputBuffer, type SegmentPool, segmentBytes } from './output.js';
+import { type OutputBuffer, SEGMENT_BYTES, type SegmentPool } from './output.js';
 import type { Stream } from './stream.js';
 
 /** The bytes queued on all connections of a process, which share this object. */
@@ -38,18 +37,18 @@ export interface SharedUnsent {
 /** The options of a connection's sending half. */
 export interface SendOptions {
   readonly limits: Http2Limits;
-  /** The pool for copies of data that waits. */
+  /** The pool for copies of queued data. */
   readonly pool: SegmentPool;
-  /** The response bytes that wait on all connections. */
+  /** The response bytes queued on all connections. */
   readonly shared: SharedUnsent;
-  /** Called when many bytes of answers wait for the peer, and again when they no longer do. */
-  readonly crowded: (isCrowded: boolean) => void;
+  /** Called when the queued complete responses cross the high-water mark (true) or the low-water mark (false). */
+  readonly onBackpressure: (isBackpressured: boolean) => void;
 }
 
 /** Called when the last frame of a stream has been written. */
 export type LocalEndListener = (stream: Stream) => void;
 
-const nothing = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
 export class SendSide {
   readonly encoder = new Encoder();
@@ -57,31 +56,31 @@ export class SendSide {
   readonly #limits: Http2Limits;
   readonly #pool: SegmentPool;
   /** Queued parts that return to the pool. */
-  readonly #kept = new Set<Uint8Array>();
+  readonly #pooledParts = new Set<Uint8Array>();
   readonly #shared: SharedUnsent;
-  readonly #crowded: (isCrowded: boolean) => void;
+  readonly #onBackpressure: (isBackpressured: boolean) => void;
   readonly #localEnd: LocalEndListener;
   #roundFirst: Stream | undefined = undefined;
   #roundLast: Stream | undefined = undefined;
   #pumping = false;
-  /** Bytes queued on streams whose trailers are already queued behind them. */
-  #answerBytes = 0;
-  #isCrowded = false;
-  /** Since when nothing could be sent, and how much had been sent by then; -1 if data moves. */
+  /** Bytes queued on streams whose trailers are also queued. */
+  #responseBytes = 0;
+  #isBackpressured = false;
+  /** When the stall began (-1 if not stalled), and the number of DATA frames sent by then. */
   #stalledSinceMs = -1;
-  #dataFramesThen = 0;
+  #dataFramesAtStall = 0;
 
   /** The connection's window: bytes of DATA that may still be sent. */
-  windowBytes = windowBytesDefault;
+  windowBytes = WINDOW_BYTES_DEFAULT;
   /** The peer's SETTINGS_INITIAL_WINDOW_SIZE. */
-  initialWindowBytes = windowBytesDefault;
-  /** Largest frame payload that we send: what the peer takes, but never more than everyone takes. */
-  frameBytesMax = frameBytesDefault;
+  initialWindowBytes = WINDOW_BYTES_DEFAULT;
+  /** Largest frame payload that we send: the peer's limit, capped at the protocol default. */
+  frameBytesMax = FRAME_BYTES_DEFAULT;
   /** The bytes that the socket has not sent yet. Set by the code that writes to it. */
   backlogBytes = 0;
   /** Bytes queued on all streams. */
   unsentBytes = 0;
-  /** DATA frames sent so far, and header blocks. */
+  /** Number of DATA frames and header blocks sent so far. */
   dataFrames = 0;
   headerBlocks = 0;
 
@@ -90,28 +89,28 @@ export class SendSide {
     this.#limits = options.limits;
     this.#pool = options.pool;
     this.#shared = options.shared;
-    this.#crowded = options.crowded;
+    this.#onBackpressure = options.onBackpressure;
     this.#localEnd = localEnd;
   }
 
   /** False if the socket does not keep up. No DATA frames are created until it does. */
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.#output.length + this.backlogBytes < this.#limits.outputBytesMax;
   }
 
-  /** Whether too much is queued: on this connection, or on all of them while this one exceeds its share. */
+  /** Whether too much is queued: on this connection, or process-wide while this connection exceeds its share. */
   get isFull(): boolean {
     const { connectionUnsentBytesMax, sharedUnsentBytesMax, unsentShareBytes } = this.#limits;
     if (this.unsentBytes > connectionUnsentBytesMax) return true;
     return this.#shared.bytes > sharedUnsentBytesMax && this.unsentBytes > unsentShareBytes;
   }
 
-  /** Whether much is queued and nothing could be sent for long. To be called about once a second. */
+  /** Returns whether a large backlog has made no progress for `stalledTimeoutMs`. Call about once a second. */
   isStalled(nowMs: number): boolean {
-    const isMoving = this.unsentBytes <= this.#limits.stalledBytesMax || this.dataFrames !== this.#dataFramesThen;
+    const isMoving = this.unsentBytes <= this.#limits.stalledBytesMax || this.dataFrames !== this.#dataFramesAtStall;
     if (isMoving || this.#stalledSinceMs === -1) {
       this.#stalledSinceMs = isMoving ? -1 : nowMs;
-      this.#dataFramesThen = this.dataFrames;
+      this.#dataFramesAtStall = this.dataFrames;
       return false;
     }
     return nowMs - this.#stalledSinceMs >= this.#limits.stalledTimeoutMs;
@@ -124,24 +123,24 @@ export class SendSide {
   }
 
   /** See Stream.sendData. */
-  data(stream: Stream, head: Uint8Array, body: Uint8Array, given: boolean): boolean {
+  data(stream: Stream, head: Uint8Array, body: Uint8Array, owned: boolean): boolean {
     const length = head.length + body.length;
     if (stream.queuedBytes === 0 && this.#fits(stream, length)) {
-      const at = this.#output.reserve(frameHeaderBytes + length);
+      const at = this.#output.reserve(FRAME_HEADER_BYTES + length);
       const bytes = this.#output.bytes;
       const to = writeFrameHeader(bytes, at, length, FrameType.Data, 0, stream.id);
       copyInto(bytes, to, head, 0, head.length);
       copyInto(bytes, to + head.length, body, 0, body.length);
-      this.#spent(stream, length);
+      this.#consumeWindows(stream, length);
       return true;
     }
     this.#enqueue(stream, head.slice());
     this.#enqueue(stream, body);
-    this.#join(stream);
+    this.#schedule(stream);
     this.pump();
-    if (!given && stream.queuedBytes > 0) this.#keepLastPart(stream, body);
-    stream.owesWritable ||= stream.queuedBytes > this.#limits.streamDrainBytes;
-    return !stream.owesWritable;
+    if (!owned && stream.queuedBytes > 0) this.#copyLastPart(stream, body);
+    stream.needsDrain ||= stream.queuedBytes > this.#limits.streamDrainBytes;
+    return !stream.needsDrain;
   }
 
   /** Queues the trailers of a stream. */
@@ -152,45 +151,42 @@ export class SendSide {
       return;
     }
     stream.trailers = trailers;
-    this.#countAnswer(stream.queuedBytes);
+    this.#countResponseBytes(stream.queuedBytes);
   }
 
-  /** Drops what a closed stream still had to send. */
+  /** Discards the queued data of a closed stream. */
   drop(stream: Stream): void {
     this.#count(-stream.queuedBytes);
-    if (stream.trailers !== undefined) this.#countAnswer(-stream.queuedBytes);
+    if (stream.trailers !== undefined) this.#countResponseBytes(-stream.queuedBytes);
     for (let at = stream.queueFirst; at < stream.queue.length; at += 1) this.#release(stream.queue[at]!);
     stream.queuedBytes = 0;
     stream.queue = [];
     stream.queueFirst = 0;
     stream.queueOffset = 0;
     stream.trailers = undefined;
-    stream.owesWritable = false;
+    stream.needsDrain = false;
   }
 
-  /** The peer has opened the connection's window. Returns false if it exceeds the maximum (§6.9.1). */
+  /** Applies a WINDOW_UPDATE to the connection. Returns false if the window would overflow (§6.9.1). */
   widenConnection(bytes: number): boolean {
-    if (this.windowBytes + bytes > windowBytesLargest) return false;
+    if (this.windowBytes + bytes > WINDOW_BYTES_LARGEST) return false;
     this.windowBytes += bytes;
     return true;
   }
 
-  /**
-   * The peer has opened a stream's window, or reduced it with a negative number. Returns false if it exceeds the
-   * maximum.
-   */
+  /** Adjusts a stream's window by `bytes`, which may be negative. Returns false if the window would overflow. */
   widenStream(stream: Stream, bytes: number): boolean {
-    if (stream.sendWindow + bytes > windowBytesLargest) return false;
+    if (stream.sendWindow + bytes > WINDOW_BYTES_LARGEST) return false;
     stream.sendWindow += bytes;
-    this.#join(stream);
+    this.#schedule(stream);
     return true;
   }
 
-  /** Sends what windows and output allow. To be called whenever one of them has opened. */
+  /** Sends as much as the windows and the output allow. Call whenever one of them opens. */
   pump(): void {
     if (this.#pumping) return; // called by a receiver within `onWritable`; the loop below continues
     this.#pumping = true;
-    while (this.windowBytes > 0 && this.hasRoom) {
+    while (this.windowBytes > 0 && this.hasCapacity) {
       const stream = this.#roundFirst;
       if (stream === undefined) break;
       this.#roundFirst = stream.nextInRound;
@@ -203,26 +199,26 @@ export class SendSide {
   }
 
   /**
-   * Sends one DATA frame from a stream's queue. Then the stream returns to the round, gets its trailers, or its owner
-   * is told that it can send more.
+   * Sends one DATA frame from a stream's queue. Then reschedules the stream or sends its trailers, and calls
+   * `onWritable` if the queue has drained enough.
    */
   #sendFrame(stream: Stream): void {
     const length = Math.min(stream.queuedBytes, stream.sendWindow, this.windowBytes, this.frameBytesMax);
-    const at = this.#output.reserve(frameHeaderBytes + length);
+    const at = this.#output.reserve(FRAME_HEADER_BYTES + length);
     const to = writeFrameHeader(this.#output.bytes, at, length, FrameType.Data, 0, stream.id);
     this.#copyQueued(stream, this.#output.bytes, to, length);
     stream.queuedBytes -= length;
     this.#count(-length);
-    if (stream.trailers !== undefined) this.#countAnswer(-length);
-    this.#spent(stream, length);
+    if (stream.trailers !== undefined) this.#countResponseBytes(-length);
+    this.#consumeWindows(stream, length);
     if (stream.queuedBytes > 0) {
-      this.#join(stream);
+      this.#schedule(stream);
     } else if (stream.trailers !== undefined) {
       this.headers(stream, stream.trailers, true);
       return;
     }
-    if (stream.owesWritable && stream.queuedBytes <= this.#limits.streamDrainBytes / 2) {
-      stream.owesWritable = false;
+    if (stream.needsDrain && stream.queuedBytes <= this.#limits.streamDrainBytes / 2) {
+      stream.needsDrain = false;
       stream.receiver?.onWritable();
     }
   }
@@ -239,7 +235,7 @@ export class SendSide {
       stream.queueOffset += taken;
       if (stream.queueOffset === part.length) {
         this.#release(part);
-        stream.queue[stream.queueFirst] = nothing;
+        stream.queue[stream.queueFirst] = EMPTY;
         stream.queueFirst += 1;
         stream.queueOffset = 0;
       }
@@ -254,10 +250,12 @@ export class SendSide {
   }
 
   #fits(stream: Stream, length: number): boolean {
-    return length <= this.windowBytes && length <= stream.sendWindow && length <= this.frameBytesMax && this.hasRoom;
+    return (
+      length <= this.windowBytes && length <= stream.sendWindow && length <= this.frameBytesMax && this.hasCapacity
+    );
   }
 
-  #spent(stream: Stream, length: number): void {
+  #consumeWindows(stream: Stream, length: number): void {
     stream.sendWindow -= length;
     this.windowBytes -= length;
     this.dataFrames += 1;
@@ -276,18 +274,18 @@ export class SendSide {
     this.#shared.bytes += bytes;
   }
 
-  /** Reports once when one of the two limits is crossed. */
-  #countAnswer(bytes: number): void {
-    this.#answerBytes += bytes;
-    const { crowdedFromBytes, crowdedUntilBytes } = this.#limits;
-    const isCrowded =
-      this.#answerBytes > crowdedFromBytes || (this.#isCrowded && this.#answerBytes > crowdedUntilBytes);
-    if (isCrowded === this.#isCrowded) return;
-    this.#isCrowded = isCrowded;
-    this.#crowded(isCrowded);
+  /** Updates the queued response bytes and reports a change of backpressure. */
+  #countResponseBytes(bytes: number): void {
+    this.#responseBytes += bytes;
+    const { highWaterMarkBytes, lowWaterMarkBytes } = this.#limits;
+    const isBackpressured =
+      this.#responseBytes > highWaterMarkBytes || (this.#isBackpressured && this.#responseBytes > lowWaterMarkBytes);
+    if (isBackpressured === this.#isBackpressured) return;
+    this.#isBackpressured = isBackpressured;
+    this.#onBackpressure(isBackpressured);
   }
 
-  #join(stream: Stream): void {
+  #schedule(stream: Stream): void {
     if (stream.inRound || stream.queuedBytes === 0 || stream.sendWindow <= 0) return;
     stream.inRound = true;
     if (this.#roundLast === undefined) this.#roundFirst = stream;
@@ -296,22 +294,22 @@ export class SendSide {
   }
 
   /** Copies what is still queued of the borrowed `body`, which is the last part of the stream's queue. */
-  #keepLastPart(stream: Stream, body: Uint8Array): void {
+  #copyLastPart(stream: Stream, body: Uint8Array): void {
     const last = stream.queue.length - 1;
     if (stream.queue[last] !== body) return;
     stream.queue.pop();
     let at = stream.queueFirst === last ? stream.queueOffset : 0;
     if (at > 0) stream.queueOffset = 0;
-    for (; body.length - at >= segmentBytes; at += segmentBytes) {
+    for (; body.length - at >= SEGMENT_BYTES; at += SEGMENT_BYTES) {
       const segment = this.#pool.take(true);
-      copyInto(segment, 0, body, at, at + segmentBytes);
-      this.#kept.add(segment);
+      copyInto(segment, 0, body, at, at + SEGMENT_BYTES);
+      this.#pooledParts.add(segment);
       stream.queue.push(segment);
     }
     if (at < body.length) stream.queue.push(body.slice(at));
   }
 
   #release(part: Uint8Array): void {
-    if (part.length === segmentBytes && this.#kept.delete(part)) this.#pool.give(part);
+    if (part.length === SEGMENT_BYTES && this.#pooledParts.delete(part)) this.#pool.give(part);
   }
 }

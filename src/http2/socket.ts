@@ -1,16 +1,15 @@
 /**
- * The only file of the HTTP/2 layer with sockets and timers, besides paced-socket.ts.
+ * The only file of the HTTP/2 layer with sockets and timers, besides throttled-socket.ts.
  *
  *     net.Server -> first bytes --- HTTP/2 --> SocketPump: socket <-> Connection
  *                              |--- HTTP/1 --> the given node:http server, first bytes included
  *                              `--- neither -> closed
  *
- * A pump reads in the 'data' callback and writes once per tick, so all output of a tick leaves in one write. While the
- * socket does not take what was written, nothing is read from it; a peer that does not read its answers thus cannot
- * cause more of them. After a full chunk the pump lets other connections read first, because the event loop would
- * otherwise read up to 32 chunks, two megabytes, from one connection. After chunks of an upload, and after expensive
- * requests (given up as they arrive, or with large heads), it rests (loop-share.ts). Ordinary calls, even thousands or
- * large ones, never rest.
+ * A pump reads in the 'data' callback and writes once per tick, so all output of a tick goes out in one write. Reading
+ * pauses while the socket is backed up, so a peer that does not read its responses cannot cause more of them. After a
+ * full chunk the pump yields to other connections, because the event loop would otherwise read up to 32 chunks (two
+ * megabytes) from one connection. It sleeps (loop-share.ts) after upload chunks and after expensive requests (reset on
+ * arrival, or with large heads). Ordinary calls are never throttled, however many or large they are.
  *
  * Invariants: a pump is in `#pumps` from its preface until its socket's 'close'. Every accepted socket is in `#sockets`
  * until its 'close'.
@@ -21,47 +20,47 @@ import { defer, type Timer } from '../runtime/clock.js';
 import { keepNodeTicksRunning } from '../runtime/next-tick.js';
 import { realClock } from '../runtime/real-clock.js';
 import { Connection, Phase } from './connection.js';
-import { type Http2Limits, tcpKeepAlive, unwantedBytesMax } from './limits.js';
+import { DISCARD_BYTES_MAX, type Http2Limits, TCP_KEEP_ALIVE } from './limits.js';
 import { LoopShare } from './loop-share.js';
 import { SegmentPool } from './output.js';
-import { PacedSocket } from './paced-socket.js';
-import { spokenProtocol } from './protocol.js';
+import { detectProtocol } from './protocol.js';
 import type { RequestHead } from './request-head.js';
 import type { SharedUnsent } from './send-side.js';
 import type { Stream, StreamReceiver } from './stream.js';
+import { ThrottledSocket } from './throttled-socket.js';
 
 export interface Http2ListenerOptions {
   readonly limits: Http2Limits;
   /** Called for every request, with its socket. */
   readonly accept: (stream: Stream, head: RequestHead, socket: Socket) => StreamReceiver;
-  /** See SendOptions. After a connection has ended, the last value reported for it is false. */
-  readonly crowded?: ((socket: Socket, isCrowded: boolean) => void) | undefined;
-  /** Serves connections with HTTP/1; undefined if they are closed. */
+  /** See SendOptions. The last value reported for a closed connection is always false. */
+  readonly onBackpressure?: ((socket: Socket, isBackpressured: boolean) => void) | undefined;
+  /** Serves HTTP/1 connections. Without it they are closed. */
   readonly httpServer?: HttpServer | undefined;
-  /** Gets accepted connections first, encrypts them, and passes them on with `attach`. */
+  /** Receives accepted connections first, performs the TLS handshake, and passes them to `attach`. */
   readonly encrypt?: ((socket: Socket) => void) | undefined;
 }
 
 /** For a unix socket, which has no address. */
-const noAddress: AddressInfo = { address: '', family: '', port: 0 };
+const NO_ADDRESS: AddressInfo = { address: '', family: '', port: 0 };
 
-const tickMs = 1_000;
+const TICK_MS = 1_000;
 /** The size of the event loop's reads. After a chunk of this size there is probably more. */
-const chunkBytes = 64 * 1024;
+const CHUNK_BYTES = 64 * 1024;
 /**
- * Chunks from this size on (that of a TLS record) count as an upload if they consist of frames of this size and end no
- * request.
+ * A chunk of at least this size (one TLS record) counts as an upload if it completes no request and its frames average
+ * at least `BULK_FRAME_BYTES`.
  */
-const bulkChunkBytes = 16 * 1024;
-const bulkFrameBytes = 4 * 1024;
+const BULK_CHUNK_BYTES = 16 * 1024;
+const BULK_FRAME_BYTES = 4 * 1024;
 /** An upload gets a quarter of the loop. */
-const restRatio = 3;
-/** The most that a chunk of an upload costs. If it took longer, another thread had the processor. */
-const bulkWorkMsMax = 0.25;
-/** How many bytes of segments of each size are kept for reuse by all connections of the process. */
-const keptSegmentBytes = 4 * 1024 * 1024;
-const pool = new SegmentPool(keptSegmentBytes);
-/** The bytes that wait on all connections of the process. */
+const SLEEP_RATIO = 3;
+/** Maximum cost of an upload chunk. Anything above it means that the thread was preempted. */
+const BULK_WORK_MS_MAX = 0.25;
+/** Bytes pooled per segment size, shared by all connections of the process. */
+const POOLED_SEGMENT_BYTES = 4 * 1024 * 1024;
+const pool = new SegmentPool(POOLED_SEGMENT_BYTES);
+/** The bytes queued on all connections of the process. */
 const shared: SharedUnsent = { bytes: 0 };
 
 /** Accepts connections and distinguishes HTTP/2 from HTTP/1. */
@@ -71,7 +70,7 @@ export class Http2Listener {
   readonly #sockets = new Set<Socket>();
   readonly #pumps = new Set<SocketPump>();
   #dirty: SocketPump[] = [];
-  #ticking: Timer | undefined = undefined;
+  #tickTimer: Timer | undefined = undefined;
   #closing = false;
   #isFrozen = false;
   /** Resolves the promise of `close` when its last socket is closed. */
@@ -79,7 +78,7 @@ export class Http2Listener {
 
   constructor(options: Http2ListenerOptions) {
     this.#options = options;
-    this.#server = createServer(tcpKeepAlive, options.encrypt ?? (socket => this.attach(socket, undefined)));
+    this.#server = createServer(TCP_KEEP_ALIVE, options.encrypt ?? (socket => this.attach(socket, undefined)));
     this.#server.maxConnections = options.limits.connectionsMax;
     // Neither the server nor connections from other processes keep this process alive.
     this.#server.unref().prependListener('connection', socket => {
@@ -107,22 +106,22 @@ export class Http2Listener {
   listen(host: string, port?: number): Promise<AddressInfo> {
     return new Promise((resolve, reject) => {
       this.#server.once('error', reject);
-      const place = port === undefined ? { path: host } : { host, port };
-      this.#server.listen({ ...place, backlog: 4_096 }, () => {
+      const address = port === undefined ? { path: host } : { host, port };
+      this.#server.listen({ ...address, backlog: 4_096 }, () => {
         this.#server.off('error', reject);
-        this.#ticking = realClock.setInterval(() => this.#tick(), tickMs);
-        this.#ticking.unref();
+        this.#tickTimer = realClock.setInterval(() => this.#tick(), TICK_MS);
+        this.#tickTimer.unref();
         // node:http's server never listens itself, but only this event starts its timeouts and its list of connections.
         this.#options.httpServer?.emit('listening');
         const bound = this.#server.address();
-        resolve(typeof bound === 'object' && bound !== null ? bound : noAddress);
+        resolve(typeof bound === 'object' && bound !== null ? bound : NO_ADDRESS);
       });
     });
   }
 
   /**
-   * Serves a connected socket, which belongs to the listener from now on. `protocol` was agreed by ALPN; if undefined,
-   * the first bytes tell.
+   * Takes ownership of a connected socket and serves it. `protocol` is the ALPN result; if undefined, it is detected
+   * from the first bytes.
    */
   attach(socket: Socket, protocol: 'h2' | 'http/1.1' | undefined): void {
     if (this.#closing) {
@@ -137,13 +136,13 @@ export class Http2Listener {
     });
     socket.on('error', ignore); // 'close' follows, which cleans up
     if (protocol === 'h2') this.#open(socket, undefined);
-    else if (protocol === 'http/1.1') this.#handOver(socket, undefined);
+    else if (protocol === 'http/1.1') this.#serveHttp1(socket, undefined);
     else this.#sniff(socket);
   }
 
   /**
-   * Stops accepting. Calls may continue for `graceMs`, then their connections are cut. Resolves when every socket is
-   * closed.
+   * Stops accepting connections. Calls may continue for `graceMs`, then their sockets are destroyed. Resolves when
+   * every socket is closed.
    */
   async close(graceMs: number): Promise<void> {
     this.#closing = true;
@@ -157,21 +156,21 @@ export class Http2Listener {
     });
     // Ends the server's idle connections and its timer, which would keep everything that it serves in memory.
     this.#options.httpServer?.close();
-    // Without a grace period the connections break as when a process is killed, which clients distinguish from a normal
-    // end.
+    // Without a grace period, break the connections as a killed process would. Clients distinguish that from a graceful
+    // close.
     if (graceMs === 0) for (const socket of this.#sockets) socket.destroy();
     for (const pump of this.#pumps) pump.connection.shutdown();
-    const cut = realClock.setTimeout(() => {
+    const graceTimer = realClock.setTimeout(() => {
       for (const socket of this.#sockets) socket.destroy();
     }, graceMs);
     await Promise.all([stopped, closed]);
-    cut.close();
-    this.#ticking?.close();
+    graceTimer.close();
+    this.#tickTimer?.close();
   }
 
   /**
-   * Stops reading and writing on the HTTP/2 connections, present and future, as a stopped process would. Connections
-   * for which `isExempt` returns true go on, and so does HTTP/1.
+   * Stops reading and writing on all current and future HTTP/2 connections, as a stopped process would. HTTP/1 and the
+   * connections for which `isExempt` returns true are not affected.
    */
   freeze(isExempt: (socket: Socket) => boolean): void {
     this.#isFrozen = true;
@@ -188,7 +187,7 @@ export class Http2Listener {
     await Promise.all([...this.#pumps].map(pump => pump.roundTrip()));
   }
 
-  /** A pump has something to write. All pumps are served after the current callback. */
+  /** Schedules a flush of `pump`. All scheduled pumps are flushed after the current callback. */
   wake(pump: SocketPump): void {
     this.#dirty.push(pump);
     if (this.#dirty.length === 1) defer(() => this.#flush());
@@ -213,13 +212,13 @@ export class Http2Listener {
     const onClose = () => timeout.close();
     const onData = (chunk: Buffer) => {
       seen = seen.length === 0 ? chunk : Buffer.concat([seen, chunk]);
-      const protocol = spokenProtocol(seen);
+      const protocol = detectProtocol(seen);
       if (protocol === undefined) return;
       timeout.close();
       socket.off('data', onData);
       socket.off('close', onClose);
       if (protocol === 'http/2') this.#open(socket, seen);
-      else if (protocol === 'http/1') this.#handOver(socket, seen);
+      else if (protocol === 'http/1') this.#serveHttp1(socket, seen);
       else socket.destroy();
     };
     socket.on('data', onData);
@@ -237,7 +236,7 @@ export class Http2Listener {
     pump.start(first);
   }
 
-  #handOver(socket: Socket, first: Buffer | undefined): void {
+  #serveHttp1(socket: Socket, first: Buffer | undefined): void {
     const { httpServer } = this.#options;
     if (httpServer === undefined) {
       socket.destroy();
@@ -246,7 +245,7 @@ export class Http2Listener {
     socket.off('error', ignore);
     socket.pause();
     if (first !== undefined) socket.unshift(first);
-    httpServer.emit('connection', new PacedSocket(socket));
+    httpServer.emit('connection', new ThrottledSocket(socket));
   }
 }
 
@@ -256,29 +255,29 @@ function ignore(): void {}
 class SocketPump {
   readonly socket: Socket;
   readonly #limits: Http2Limits;
-  /** The segments that the socket holds, in the order in which it releases them. */
+  /** The segments passed to the socket, in the order in which their writes complete. */
   readonly #writing: Uint8Array[] = [];
   readonly #written = () => {
     pool.give(this.#writing.shift()!);
   };
-  readonly #share = new LoopShare(restRatio);
+  readonly #share = new LoopShare(SLEEP_RATIO);
   #ended = false;
   #isFrozen = false;
-  /** Resolve the promises of `roundTrip`. */
+  /** Resolvers of pending `roundTrip` promises. */
   readonly #roundTrips = new Set<() => void>();
-  /** How many bytes came after the end. */
-  #unwantedBytes = 0;
-  /** Whether other connections read first. */
-  #yields = false;
-  readonly #yielded = () => {
-    this.#yields = false;
+  /** Bytes received after the connection finished. */
+  #discardedBytes = 0;
+  /** Whether reading is paused to let other connections go first. */
+  #yielding = false;
+  readonly #onYieldEnd = () => {
+    this.#yielding = false;
     // If too much is unsent, 'drain' follows.
     if (this.connection.wantsInput || this.connection.phase === Phase.Finished) this.#resume();
   };
-  #settling: Timer | undefined = undefined;
-  readonly #settle = () => {
-    this.#settling = undefined;
-    this.connection.settleEarly();
+  #earlyEndTimer: Timer | undefined = undefined;
+  readonly #onEarlyEndTimeout = () => {
+    this.#earlyEndTimer = undefined;
+    this.connection.resetEarlyEnded();
   };
   readonly connection: Connection;
 
@@ -290,13 +289,13 @@ class SocketPump {
       clock: () => realClock.nowMs(),
       pool,
       shared,
-      crowded: isCrowded => options.crowded?.(socket, isCrowded),
+      onBackpressure: isBackpressured => options.onBackpressure?.(socket, isBackpressured),
       accept: (stream, head) => options.accept(stream, head, socket),
       wake,
     });
   }
 
-  /** Starts with the bytes that were read to recognise the protocol. */
+  /** Starts reading. `first` holds the bytes that were read to detect the protocol. */
   start(first: Buffer | undefined): void {
     this.socket.on('data', chunk => this.#read(chunk));
     this.socket.on('drain', () => this.#drained());
@@ -334,9 +333,9 @@ class SocketPump {
     });
   }
 
-  /** The socket was closed. */
+  /** Cleans up after the socket has closed. */
   close(): void {
-    this.#settling?.close();
+    this.#earlyEndTimer?.close();
     this.connection.abort();
     for (const done of this.#roundTrips) done();
   }
@@ -354,7 +353,7 @@ class SocketPump {
     if (several) this.socket.uncork();
     if (this.connection.phase === Phase.Finished) return this.#end();
     if (this.connection.hasEndedEarly())
-      this.#settling ??= realClock.setTimeout(this.#settle, this.#limits.earlyEndTimeoutMs);
+      this.#earlyEndTimer ??= realClock.setTimeout(this.#onEarlyEndTimeout, this.#limits.earlyEndTimeoutMs);
     const backlogBytes = this.socket.writableLength;
     if (backlogBytes > 0) {
       this.connection.setBacklog(backlogBytes);
@@ -366,21 +365,22 @@ class SocketPump {
     keepNodeTicksRunning();
     const { connection } = this;
     if (connection.phase === Phase.Finished) return this.#drop(chunk.length);
-    if (chunk.length < bulkChunkBytes || this.#yields) return connection.receive(chunk);
-    const beganMs = realClock.nowMs();
-    const { frames, requests, dearWorkMs } = connection;
+    if (chunk.length < BULK_CHUNK_BYTES || this.#yielding) return connection.receive(chunk);
+    const startedMs = realClock.nowMs();
+    const { frames, requests, overheadWorkMs } = connection;
     connection.receive(chunk);
-    const dearMs = connection.dearWorkMs - dearWorkMs;
-    const isUpload = connection.requests === requests && (connection.frames - frames) * bulkFrameBytes <= chunk.length;
-    const isBulk = isUpload || dearMs > bulkWorkMsMax;
-    if (!isBulk && chunk.length < chunkBytes) return;
-    this.#yields = true;
+    const overheadMs = connection.overheadWorkMs - overheadWorkMs;
+    const isUpload =
+      connection.requests === requests && (connection.frames - frames) * BULK_FRAME_BYTES <= chunk.length;
+    const isBulk = isUpload || overheadMs > BULK_WORK_MS_MAX;
+    if (!isBulk && chunk.length < CHUNK_BYTES) return;
+    this.#yielding = true;
     this.socket.pause();
     const endedMs = realClock.nowMs();
-    const workMsMax = Math.max(bulkWorkMsMax, dearMs);
-    const restMs = isBulk ? this.#share.rest(Math.max(beganMs, endedMs - workMsMax), endedMs) : 0;
-    if (restMs > 0) realClock.setTimeout(this.#yielded, restMs);
-    else realClock.setImmediate(this.#yielded);
+    const workMsMax = Math.max(BULK_WORK_MS_MAX, overheadMs);
+    const sleepMs = isBulk ? this.#share.recordWork(Math.max(startedMs, endedMs - workMsMax), endedMs) : 0;
+    if (sleepMs > 0) realClock.setTimeout(this.#onYieldEnd, sleepMs);
+    else realClock.setImmediate(this.#onYieldEnd);
   }
 
   #drained(): void {
@@ -389,17 +389,17 @@ class SocketPump {
   }
 
   #resume(): void {
-    if (this.#isFrozen || this.#yields || this.#unwantedBytes > unwantedBytesMax) return;
+    if (this.#isFrozen || this.#yielding || this.#discardedBytes > DISCARD_BYTES_MAX) return;
     if (this.socket.isPaused()) this.socket.resume();
   }
 
   /**
-   * After the end, some more bytes are read, so that a peer that is busy sending can read the reason. Then reading
-   * stops.
+   * Discards input after the connection has finished, so that a peer that is still sending can read the GOAWAY. Stops
+   * reading at `DISCARD_BYTES_MAX`.
    */
   #drop(bytes: number): void {
-    this.#unwantedBytes += bytes;
-    if (this.#unwantedBytes > unwantedBytesMax) this.socket.pause();
+    this.#discardedBytes += bytes;
+    if (this.#discardedBytes > DISCARD_BYTES_MAX) this.socket.pause();
   }
 
   /** Ends the connection after the last write. */

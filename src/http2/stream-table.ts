@@ -1,45 +1,45 @@
 /**
- * The streams of a server connection: creates them, passes on what arrives for them, and ends them.
+ * The streams of a server connection: opens them, dispatches their frames, and closes them.
  *
- * If a frame's stream is not in the table, its id tells what to do (RFC 9113 §5.1). Above the last id the stream is
- * idle, and only HEADERS may come. Below, the stream is closed. The frame is then ignored after a reset of ours, a
- * stream error after one of the peer's, and a connection error after a normal end.
+ * If a frame's stream is not in the table, its id determines the outcome (RFC 9113 §5.1). Above the last id the stream
+ * is idle, and only HEADERS is allowed. Otherwise it is closed: the frame is ignored if we reset the stream, a stream
+ * error if the peer reset it, and a connection error if it closed normally.
  *
- * If a response is complete before its request, the stream gets an RST_STREAM(NO_ERROR) (§8.1) some time later. A
- * request whose end is already on its way can thus end normally, and errors in it are still reported. (Over TLS each
- * record arrives separately, however fast they follow one another.)
+ * If a response completes before its request, RST_STREAM(NO_ERROR) (§8.1) is sent after a grace period. A request whose
+ * END_STREAM is already in flight can then finish normally, and errors in it are still reported. (Over TLS each record
+ * arrives separately, however close together they were sent.)
  *
- * Invariants: `held` counts the streams that are open or whose handler is still running. A receiver is told of the end
- * of its stream exactly once: when both sides have ended, or by `onReset`.
+ * Invariants: `activeCount` counts the streams that are open or whose handler is still running. A receiver learns of
+ * the end of its stream exactly once: when both sides have ended, or through `onReset`.
  */
 import { assert } from '../base/assert.js';
-import type { Budget } from './budget.js';
-import type { ConnectionBudgets } from './connection-budgets.js';
 import { ErrorCode } from './error-codes.js';
-import { sendRstStream, streamIdLargest } from './frames.js';
-import { HeadRoom } from './head-room.js';
+import { STREAM_ID_LARGEST, sendRstStream } from './frames.js';
+import { HeadQuota } from './head-quota.js';
 import type { BlockProblem, HeaderBlocks } from './header-blocks.js';
 import type { HeaderSet } from './hpack/encoder.js';
 import type { HeaderField } from './hpack/field.js';
 import type { Http2Limits } from './limits.js';
 import type { OutputBuffer } from './output.js';
+import type { ConnectionRateLimits } from './rate-limits.js';
 import { ReceiveWindows } from './receive-windows.js';
 import type { RequestHead } from './request-head.js';
 import { ResetStreams } from './reset-streams.js';
 import type { SendSide } from './send-side.js';
 import { type ResetCause, Stream, type StreamOwner, type StreamReceiver, StreamState } from './stream.js';
+import type { TokenBucket } from './token-bucket.js';
 
-/** What the table needs of its connection. */
+/** The table's dependencies on its connection. */
 export interface StreamTableOptions {
   readonly limits: Http2Limits;
-  readonly budgets: ConnectionBudgets;
+  readonly rateLimits: ConnectionRateLimits;
   readonly blocks: HeaderBlocks;
   readonly output: OutputBuffer;
   readonly accept: (stream: Stream, head: RequestHead) => StreamReceiver;
   /** Reports a connection error. */
   readonly fail: (code: ErrorCode, text: string) => void;
   /** Called when something may have been written. */
-  readonly touch: () => void;
+  readonly notifyOutput: () => void;
 }
 
 const noTrailers: readonly HeaderField[] = [];
@@ -51,29 +51,29 @@ export class StreamTable implements StreamOwner {
   readonly #streams = new Map<number, Stream>();
   readonly #resets: ResetStreams;
   readonly #receiveWindows: ReceiveWindows;
-  readonly #headRoom = new HeadRoom();
+  readonly #headQuota = new HeadQuota();
   /** Streams whose response was complete before their request: in this tick, and in earlier ones. */
   #endedNow: Stream[] = [];
   #endedEarly: Stream[] = [];
   /** The last range of ids that the peer has skipped. These streams were never used. */
   #gapFrom = 0;
   #gapTo = 0;
-  /** Streams with higher ids began in the current read. */
+  /** Streams with higher ids were opened in the current read. */
   #lastIdBefore = 0;
-  /** The last stream that was reset before it began. */
-  #lastUnbegunId = 0;
+  /** The highest id that the peer reset while the stream was still idle. */
+  #lastIdleResetId = 0;
   readonly #windows: { receive: number; send: number };
 
   /** Set right after the constructor, because each needs the other. */
   send!: SendSide;
-  /** The last stream that was begun. */
+  /** The id of the most recently opened stream. */
   lastStreamId = 0;
-  /** A GOAWAY has told the peer that later streams are not accepted. */
-  lastAcceptedId = streamIdLargest;
+  /** The last stream id announced in a GOAWAY. Later streams are not accepted. */
+  lastAcceptedId = STREAM_ID_LARGEST;
   /** The number of streams that are open or whose handler is running. */
-  held = 0;
-  /** The number of requests that were refused, or reset in the read that brought them. */
-  fruitless = 0;
+  activeCount = 0;
+  /** The number of requests that were rejected, or reset in the read that opened them. */
+  wastedRequests = 0;
 
   constructor(options: StreamTableOptions) {
     this.#options = options;
@@ -90,15 +90,15 @@ export class StreamTable implements StreamOwner {
   }
 
   /**
-   * Whether the peer has reset a stream that it never began and has no other stream here, which §5.1 makes a connection
-   * error. It must not be one at once: gRPC's C core resets a call that is cancelled before its HEADERS are sent, and
-   * all other calls of the connection would fail.
+   * Whether the peer reset an idle stream and has no other streams, which §5.1 makes a connection error. The error is
+   * deferred because gRPC's C core resets calls that are canceled before their HEADERS are sent, and closing the
+   * connection would fail all its other calls.
    */
-  get isMistaken(): boolean {
-    return this.#lastUnbegunId > this.lastStreamId && this.#streams.size === 0;
+  get hasResetIdleStream(): boolean {
+    return this.#lastIdleResetId > this.lastStreamId && this.#streams.size === 0;
   }
 
-  // What the peer sends. ----------------------------------------------------------------------------------------------
+  // Frames from the peer. ---------------------------------------------------------------------------------------------
 
   /** Starts a read: the frames that follow arrived together. */
   beginRead(): void {
@@ -108,11 +108,11 @@ export class StreamTable implements StreamOwner {
   /** Handles a complete header block. */
   headers(streamId: number, endStream: boolean, bytes: Uint8Array, from: number, to: number) {
     const stream = this.#streams.get(streamId);
-    if (stream !== undefined) return this.#trailers(stream, endStream, bytes, from, to);
-    if (streamId % 2 === 0) return this.#fail(ErrorCode.ProtocolError, "HEADERS on a stream that is not the client's");
+    if (stream !== undefined) return this.#handleTrailers(stream, endStream, bytes, from, to);
+    if (streamId % 2 === 0) return this.#fail(ErrorCode.ProtocolError, 'HEADERS on an even stream id');
     if (streamId <= this.lastStreamId || streamId > this.lastAcceptedId) {
       if (!this.#options.blocks.skip(bytes, from, to)) return this.#fail(ErrorCode.CompressionError, 'header block');
-      if (streamId <= this.lastStreamId) this.#late(streamId, true, false);
+      if (streamId <= this.lastStreamId) this.#handleUnknownStream(streamId, true, false);
       return;
     }
     if (streamId > this.lastStreamId + 2) {
@@ -120,78 +120,77 @@ export class StreamTable implements StreamOwner {
       this.#gapTo = streamId - 1;
     }
     this.lastStreamId = streamId;
-    this.#options.budgets.requestBegun();
+    this.#options.rateLimits.requestStarted();
     const head = this.#options.blocks.request(bytes, from, to);
-    if (typeof head === 'string') return this.#refuseBlock(streamId, head);
-    if (endStream && head.contentLength > 0) return this.#refuseNew(streamId, ErrorCode.ProtocolError);
-    if (this.held >= this.#limits.concurrentStreamsMax || !this.#headRoom.grow(0, head.listBytes)) {
-      return this.#refuseNew(streamId, ErrorCode.RefusedStream, false);
+    if (typeof head === 'string') return this.#rejectBlock(streamId, head);
+    if (endStream && head.contentLength > 0) return this.#rejectById(streamId, ErrorCode.ProtocolError);
+    if (this.activeCount >= this.#limits.concurrentStreamsMax || !this.#headQuota.grow(0, head.listBytes)) {
+      return this.#rejectById(streamId, ErrorCode.RefusedStream, false);
     }
     this.#windows.send = this.send.initialWindowBytes;
     const opened = new Stream(streamId, this, endStream, head, this.#windows);
     this.#streams.set(streamId, opened);
-    this.held += 1;
+    this.activeCount += 1;
     const receiver = this.#options.accept(opened, head);
     opened.receiver = receiver;
-    if (opened.resetUntold !== undefined) receiver.onReset(opened.resetUntold.cause, opened.resetUntold.code);
+    if (opened.pendingReset !== undefined) receiver.onReset(opened.pendingReset.cause, opened.pendingReset.code);
     else if (endStream) receiver.onEnd(noTrailers);
   }
 
-  /** Handles DATA without its padding. `frameBytes` is what it takes from the windows. */
+  /** Handles DATA without its padding. `frameBytes` is the size that counts for flow control. */
   data(streamId: number, endStream: boolean, bytes: Uint8Array, from: number, to: number, frameBytes: number) {
     const stream = this.#streams.get(streamId);
-    if (stream === undefined) return this.#late(streamId, false, frameBytes > 0);
-    if (stream.state === StreamState.HalfClosedRemote) return this.#refuse(stream, ErrorCode.StreamClosed);
-    if (frameBytes > stream.receiveWindow) return this.#refuse(stream, ErrorCode.FlowControlError);
+    if (stream === undefined) return this.#handleUnknownStream(streamId, false, frameBytes > 0);
+    if (stream.state === StreamState.HalfClosedRemote) return this.#reject(stream, ErrorCode.StreamClosed);
+    if (frameBytes > stream.receiveWindow) return this.#reject(stream, ErrorCode.FlowControlError);
     stream.receiveWindow -= frameBytes;
     const length = to - from;
     if (stream.contentLeft !== -1) {
       stream.contentLeft -= length;
       if (stream.contentLeft < 0 || (endStream && stream.contentLeft > 0)) {
-        return this.#refuse(stream, ErrorCode.ProtocolError);
+        return this.#reject(stream, ErrorCode.ProtocolError);
       }
     }
     if (length > 0) stream.receiver!.onData(bytes, from, to);
-    else if (!endStream && !this.#idle()) return;
+    else if (!endStream && !this.#countNoopFrame()) return;
     if (endStream) this.#remoteEnd(stream, noTrailers);
     else if (stream.state === StreamState.Open) this.#receiveWindows.received(stream, length);
   }
 
-  /** RST_STREAM. */
+  /** Handles RST_STREAM. */
   rstStream(streamId: number, code: ErrorCode) {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
-      if (streamId % 2 === 0)
-        return this.#fail(ErrorCode.ProtocolError, "RST_STREAM on a stream that is not the client's");
-      if (this.#isIdle(streamId)) this.#lastUnbegunId = Math.max(this.#lastUnbegunId, streamId);
-      this.#idle();
+      if (streamId % 2 === 0) return this.#fail(ErrorCode.ProtocolError, 'RST_STREAM on an even stream id');
+      if (this.#isIdle(streamId)) this.#lastIdleResetId = Math.max(this.#lastIdleResetId, streamId);
+      this.#countNoopFrame();
       return;
     }
     this.#resets.add(streamId, true);
     this.#close(stream);
-    tellReset(stream, 'peer', code);
-    // Only resets in the same read count. A client that lets its calls run may cancel all of them at once, because
-    // deadlines pass together.
-    if (streamId > this.#lastIdBefore) this.#countFruitless(this.#options.budgets.resets);
+    notifyReset(stream, 'peer', code);
+    // Only resets in the same read count. A well-behaved client may cancel all its running calls at once when their
+    // deadlines expire together.
+    if (streamId > this.#lastIdBefore) this.#countWasted(this.#options.rateLimits.resets);
   }
 
-  /** WINDOW_UPDATE of a stream. */
+  /** Handles a stream-level WINDOW_UPDATE. */
   windowUpdate(streamId: number, bytes: number) {
     if (this.#isIdle(streamId)) return this.#fail(ErrorCode.ProtocolError, 'WINDOW_UPDATE on an idle stream');
     const stream = this.#streams.get(streamId);
-    if (stream === undefined) return; // this may cross with the end of its stream (§5.1)
-    if (bytes === 0) return this.#refuse(stream, ErrorCode.ProtocolError);
-    if (!this.send.widenStream(stream, bytes)) this.#refuse(stream, ErrorCode.FlowControlError);
+    if (stream === undefined) return; // it may race with the end of its stream (§5.1)
+    if (bytes === 0) return this.#reject(stream, ErrorCode.ProtocolError);
+    if (!this.send.widenStream(stream, bytes)) this.#reject(stream, ErrorCode.FlowControlError);
   }
 
-  /** PRIORITY of a stream that depends on itself: an error of RFC 7540 for which peers may still check (§5.3.1). */
+  /** Handles PRIORITY for a stream that depends on itself: an RFC 7540 error that peers may still test for (§5.3.1). */
   selfDependency(streamId: number): void {
     const stream = this.#streams.get(streamId);
-    if (stream !== undefined) this.#refuse(stream, ErrorCode.ProtocolError);
+    if (stream !== undefined) this.#reject(stream, ErrorCode.ProtocolError);
     else this.#fail(ErrorCode.ProtocolError, 'a stream depends on itself');
   }
 
-  /** The peer's SETTINGS_INITIAL_WINDOW_SIZE changed (§6.9.2). */
+  /** Applies a change of the peer's SETTINGS_INITIAL_WINDOW_SIZE (§6.9.2). */
   initialWindowChanged(deltaBytes: number) {
     for (const stream of this.#streams.values()) {
       if (!this.send.widenStream(stream, deltaBytes)) {
@@ -200,18 +199,18 @@ export class StreamTable implements StreamOwner {
     }
   }
 
-  /** The connection was closed. Ends every stream and tells its receiver. */
+  /** Closes every stream and notifies its receiver. Call when the connection has closed. */
   abort(code: ErrorCode): void {
     this.#receiveWindows.close();
     for (const stream of [...this.#streams.values()]) {
       this.#close(stream);
-      tellReset(stream, 'connection', code);
+      notifyReset(stream, 'connection', code);
     }
   }
 
   /**
-   * Whether streams wait for `settleEarly`. To be called once in a tick, because the end of the request usually
-   * follows.
+   * Returns whether any stream awaits `resetEarlyEnded`. Call once per tick: the end of the request usually follows
+   * within the tick.
    */
   hasEndedEarly(): boolean {
     if (this.#endedNow.length > 0) {
@@ -222,8 +221,8 @@ export class StreamTable implements StreamOwner {
     return this.#endedEarly.length > 0;
   }
 
-  /** Resets streams that were answered before their request was complete. */
-  settleEarly(): void {
+  /** Resets streams whose response completed before their request. */
+  resetEarlyEnded(): void {
     if (!this.hasEndedEarly()) return;
     const ended = this.#endedEarly;
     this.#endedEarly = [];
@@ -235,7 +234,7 @@ export class StreamTable implements StreamOwner {
     }
   }
 
-  /** The last frame of a response is in the output. */
+  /** Ends our side of a stream after the last frame of its response has been written. */
   localEnd(stream: Stream): void {
     if (stream.state === StreamState.HalfClosedRemote) {
       this.#close(stream);
@@ -246,7 +245,7 @@ export class StreamTable implements StreamOwner {
     this.#endedNow.push(stream);
   }
 
-  // What the handlers send (StreamOwner). -----------------------------------------------------------------------------
+  // Responses from the handlers (StreamOwner). ------------------------------------------------------------------------
 
   respond(
     stream: Stream,
@@ -254,44 +253,44 @@ export class StreamTable implements StreamOwner {
     head: Uint8Array,
     body: Uint8Array,
     trailers: HeaderSet,
-    given: boolean,
+    owned: boolean,
   ): void {
     if (!this.#maySend(stream, Number.MAX_SAFE_INTEGER)) return;
     this.send.headers(stream, headers, false);
-    this.send.data(stream, head, body, given);
+    this.send.data(stream, head, body, owned);
     this.send.end(stream, trailers);
-    this.#options.touch();
+    this.#options.notifyOutput();
   }
 
   sendHeaders(stream: Stream, headers: HeaderSet, endStream: boolean): void {
     if (stream.localEnded) return;
     this.send.headers(stream, headers, endStream);
-    this.#options.touch();
+    this.#options.notifyOutput();
   }
 
-  sendData(stream: Stream, head: Uint8Array, body: Uint8Array, given: boolean): boolean {
+  sendData(stream: Stream, head: Uint8Array, body: Uint8Array, owned: boolean): boolean {
     if (!this.#maySend(stream, this.#limits.streamUnsentBytesMax)) return false;
-    const more = this.send.data(stream, head, body, given);
-    this.#options.touch();
+    const more = this.send.data(stream, head, body, owned);
+    this.#options.notifyOutput();
     return more;
   }
 
   end(stream: Stream, trailers: HeaderSet): void {
     if (stream.localEnded) return;
     this.send.end(stream, trailers);
-    this.#options.touch();
+    this.#options.notifyOutput();
   }
 
   reset(stream: Stream, code: number): void {
     if (stream.state === StreamState.Closed) return;
-    this.#resetByUs(stream, code);
-    this.#options.touch();
+    this.#resetLocally(stream, code);
+    this.#options.notifyOutput();
   }
 
   released(stream: Stream): void {
     if (stream.state === StreamState.Closed) this.#forget(stream);
     this.#receiveWindows.leave(stream);
-    this.#options.touch();
+    this.#options.notifyOutput();
   }
 
   // -------------------------------------------------------------------------------------------------------------------
@@ -300,19 +299,19 @@ export class StreamTable implements StreamOwner {
   #maySend(stream: Stream, unsentBytesMax: number): boolean {
     if (stream.localEnded) return false;
     if (stream.queuedBytes <= unsentBytesMax && !this.send.isFull) return true;
-    this.#resetByUs(stream, ErrorCode.EnhanceYourCalm);
-    tellReset(stream, 'slow-reader', ErrorCode.EnhanceYourCalm);
-    this.#options.touch();
+    this.#resetLocally(stream, ErrorCode.EnhanceYourCalm);
+    notifyReset(stream, 'slow-reader', ErrorCode.EnhanceYourCalm);
+    this.#options.notifyOutput();
     return false;
   }
 
-  #trailers(stream: Stream, endStream: boolean, bytes: Uint8Array, from: number, to: number) {
+  #handleTrailers(stream: Stream, endStream: boolean, bytes: Uint8Array, from: number, to: number) {
     const trailers = this.#options.blocks.trailers(bytes, from, to);
     if (trailers === 'compression') return this.#fail(ErrorCode.CompressionError, 'header block');
-    if (stream.state === StreamState.HalfClosedRemote) return this.#refuse(stream, ErrorCode.StreamClosed);
-    if (trailers === 'too-large') return this.#refuse(stream, ErrorCode.EnhanceYourCalm);
+    if (stream.state === StreamState.HalfClosedRemote) return this.#reject(stream, ErrorCode.StreamClosed);
+    if (trailers === 'too-large') return this.#reject(stream, ErrorCode.EnhanceYourCalm);
     if (trailers === 'malformed' || !endStream || stream.contentLeft > 0) {
-      return this.#refuse(stream, ErrorCode.ProtocolError);
+      return this.#reject(stream, ErrorCode.ProtocolError);
     }
     this.#remoteEnd(stream, trailers);
   }
@@ -324,20 +323,20 @@ export class StreamTable implements StreamOwner {
     stream.receiver!.onEnd(trailers);
   }
 
-  /** Handles HEADERS or DATA for a stream that is not in the table. `paid`: flow control limits the frame. */
-  #late(streamId: number, headers: boolean, paid: boolean) {
+  /** Handles HEADERS or DATA for a stream that is not in the table. `flowControlled` frames need no rate limit. */
+  #handleUnknownStream(streamId: number, headers: boolean, flowControlled: boolean) {
     if (this.#isIdle(streamId)) return this.#fail(ErrorCode.ProtocolError, 'DATA on an idle stream');
     if (streamId > this.lastAcceptedId) return;
     if (streamId >= this.#gapFrom && streamId <= this.#gapTo) {
-      return this.#fail(ErrorCode.ProtocolError, 'a stream that was passed over');
+      return this.#fail(ErrorCode.ProtocolError, 'frame on a skipped stream id');
     }
     const resetBy = this.#resets.find(streamId);
     if (resetBy === undefined) {
       return this.#fail(ErrorCode.StreamClosed, headers ? 'HEADERS on a closed stream' : 'DATA on a closed stream');
     }
-    if (resetBy === 'us' && paid) return;
-    if (!this.#idle() || resetBy === 'us') return;
-    this.#refuseNew(streamId, ErrorCode.StreamClosed);
+    if (resetBy === 'us' && flowControlled) return;
+    if (!this.#countNoopFrame() || resetBy === 'us') return;
+    this.#rejectById(streamId, ErrorCode.StreamClosed);
   }
 
   #isIdle(streamId: number): boolean {
@@ -345,40 +344,40 @@ export class StreamTable implements StreamOwner {
   }
 
   /** Counts a frame without an effect. Returns false if there were too many. */
-  #idle(): boolean {
-    if (this.#options.budgets.idleFrames.spend()) return true;
+  #countNoopFrame(): boolean {
+    if (this.#options.rateLimits.noopFrames.tryTake()) return true;
     this.#fail(ErrorCode.EnhanceYourCalm, 'too many frames without effect');
     return false;
   }
 
-  #refuseBlock(streamId: number, problem: BlockProblem) {
+  #rejectBlock(streamId: number, problem: BlockProblem) {
     if (problem === 'compression') return this.#fail(ErrorCode.CompressionError, 'header block');
-    this.#refuseNew(streamId, problem === 'too-large' ? ErrorCode.EnhanceYourCalm : ErrorCode.ProtocolError);
+    this.#rejectById(streamId, problem === 'too-large' ? ErrorCode.EnhanceYourCalm : ErrorCode.ProtocolError);
   }
 
-  /** A stream error for a stream that was refused or is closed. */
-  #refuseNew(streamId: number, code: ErrorCode, counts = true): void {
+  /** Raises a stream error for a stream that is not in the table. */
+  #rejectById(streamId: number, code: ErrorCode, counts = true): void {
     sendRstStream(this.#output, streamId, code);
     this.#resets.add(streamId, false);
-    if (counts) this.#countFruitless(this.#options.budgets.refusals);
+    if (counts) this.#countWasted(this.#options.rateLimits.streamErrors);
   }
 
-  /** A stream error: sends RST_STREAM and tells the receiver. */
-  #refuse(stream: Stream, code: ErrorCode): void {
-    this.#resetByUs(stream, code);
-    tellReset(stream, 'protocol', code);
-    this.#countFruitless(this.#options.budgets.refusals);
+  /** Raises a stream error: sends RST_STREAM and notifies the receiver. */
+  #reject(stream: Stream, code: ErrorCode): void {
+    this.#resetLocally(stream, code);
+    notifyReset(stream, 'protocol', code);
+    this.#countWasted(this.#options.rateLimits.streamErrors);
   }
 
-  #resetByUs(stream: Stream, code: ErrorCode): void {
+  #resetLocally(stream: Stream, code: ErrorCode): void {
     sendRstStream(this.#output, stream.id, code);
     this.#resets.add(stream.id, false);
     this.#close(stream);
   }
 
-  #countFruitless(budget: Budget): void {
-    this.fruitless += 1;
-    if (!budget.spend()) this.#fail(ErrorCode.EnhanceYourCalm, 'too many resets');
+  #countWasted(bucket: TokenBucket): void {
+    this.wastedRequests += 1;
+    if (!bucket.tryTake()) this.#fail(ErrorCode.EnhanceYourCalm, 'too many resets');
   }
 
   #close(stream: Stream): void {
@@ -391,8 +390,8 @@ export class StreamTable implements StreamOwner {
 
   /** Removes a stream that is no longer needed. */
   #forget(stream: Stream): void {
-    this.held -= 1;
-    this.#headRoom.give(stream.headBytes);
+    this.activeCount -= 1;
+    this.#headQuota.release(stream.headBytes);
   }
 
   #fail(code: ErrorCode, text: string): void {
@@ -400,8 +399,8 @@ export class StreamTable implements StreamOwner {
   }
 }
 
-/** Tells the receiver that its stream was reset; if the stream is still being accepted, afterwards. */
-function tellReset(stream: Stream, cause: ResetCause, code: ErrorCode): void {
-  if (stream.receiver === undefined) stream.resetUntold = { cause, code };
+/** Notifies the receiver of a reset. If the stream is still being accepted, the notification is deferred. */
+function notifyReset(stream: Stream, cause: ResetCause, code: ErrorCode): void {
+  if (stream.receiver === undefined) stream.pendingReset = { cause, code };
   else stream.receiver.onReset(cause, code);
 }

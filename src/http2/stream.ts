@@ -26,10 +26,10 @@ export type StreamState = (typeof StreamState)[keyof typeof StreamState];
 export const Width = { Narrow: 0, Waiting: 1, Wide: 2 } as const;
 export type Width = (typeof Width)[keyof typeof Width];
 
-/** What has reset a stream: the peer, an error in the peer's frames, a slow reader, or the end of the connection. */
+/** Why a stream was reset: by the peer, for a protocol error, for a slow reader, or because the connection closed. */
 export type ResetCause = 'peer' | 'protocol' | 'slow-reader' | 'connection';
 
-/** The layer above, which handles what arrives on a stream. */
+/** Implemented by the layer above to handle the events of a stream. */
 export interface StreamReceiver {
   /** The payload `bytes[from, to)`, which is not empty. It is a view and only valid during the call. */
   onData(bytes: Uint8Array, from: number, to: number): void;
@@ -39,18 +39,16 @@ export interface StreamReceiver {
   onReset(cause: ResetCause, code: number): void;
   /** Called after a `sendData` that returned false, when most of the queued data has been sent. */
   onWritable(): void;
-  /**
-   * The bytes that the receiver holds because a message is incomplete or unanswered. They only decrease while it gets data.
-   */
+  /** Bytes buffered for a message that is incomplete or has no response yet. Decreases only during `onData`. */
   readonly heldBytes: number;
   /**
-   * How many bytes the incomplete message lacks; 0 if none. A receiver that does not know may return less: at least
-   * half of a stream's window and at most all of it.
+   * Bytes missing from the incomplete message, or 0. A receiver that does not know may report an estimate between half
+   * a stream window and a full one.
    */
   readonly missingBytes: number;
 }
 
-/** What a stream needs of its connection. */
+/** The connection operations that a stream delegates to. */
 export interface StreamOwner {
   respond(
     stream: Stream,
@@ -58,10 +56,10 @@ export interface StreamOwner {
     head: Uint8Array,
     body: Uint8Array,
     trailers: HeaderSet,
-    given: boolean,
+    owned: boolean,
   ): void;
   sendHeaders(stream: Stream, headers: HeaderSet, endStream: boolean): void;
-  sendData(stream: Stream, head: Uint8Array, body: Uint8Array, given: boolean): boolean;
+  sendData(stream: Stream, head: Uint8Array, body: Uint8Array, owned: boolean): boolean;
   end(stream: Stream, trailers: HeaderSet): void;
   reset(stream: Stream, code: number): void;
   released(stream: Stream): void;
@@ -73,15 +71,15 @@ export class Stream {
   state: StreamState;
   /** Undefined while the request is being accepted. A reset during that time is reported afterwards. */
   receiver: StreamReceiver | undefined = undefined;
-  resetUntold: { readonly cause: ResetCause; readonly code: number } | undefined = undefined;
+  pendingReset: { readonly cause: ResetCause; readonly code: number } | undefined = undefined;
 
   /** The bytes that the peer may still send. */
   receiveWindow: number;
-  /** The width of the receive window, what the receiver held at the last check, and what it will hold. */
+  /** The window state, the receiver's buffered bytes at the last check, and the full size of its current message. */
   width: Width = Width.Narrow;
   heldBytes = 0;
-  wholeBytes = 0;
-  /** The memory for the request's head. */
+  messageBytes = 0;
+  /** Size of the request head, as counted against the quota. */
   readonly headBytes: number;
   nextWaiting: Stream | undefined = undefined;
   previousWaiting: Stream | undefined = undefined;
@@ -97,11 +95,11 @@ export class Stream {
   queuedBytes = 0;
   /** The trailers that follow the queue and end our side. */
   trailers: HeaderSet | undefined = undefined;
-  /** Whether the stream is in the connection's round of streams that may send. */
+  /** Whether the stream is in the connection's round-robin list. */
   inRound = false;
   nextInRound: Stream | undefined = undefined;
   /** `sendData` has returned false, so `onWritable` has to be called. */
-  owesWritable = false;
+  needsDrain = false;
   /** The handler has ended. Once the stream is closed, it no longer counts as concurrent. */
   handlerEnded = false;
 
@@ -123,9 +121,9 @@ export class Stream {
     return this.state === StreamState.HalfClosedLocal || this.state === StreamState.Closed;
   }
 
-  /** Sends a whole response. `given` as for `sendData`. Has no effect on a closed stream. */
-  respond(headers: HeaderSet, head: Uint8Array, body: Uint8Array, trailers: HeaderSet, given: boolean): void {
-    this.owner.respond(this, headers, head, body, trailers, given);
+  /** Sends a complete response. See `sendData` for `owned`. Has no effect on a closed stream. */
+  respond(headers: HeaderSet, head: Uint8Array, body: Uint8Array, trailers: HeaderSet, owned: boolean): void {
+    this.owner.respond(this, headers, head, body, trailers, owned);
   }
 
   /** Sends response headers. With `endStream` they are the whole response. */
@@ -134,11 +132,11 @@ export class Stream {
   }
 
   /**
-   * Sends data in two parts. If `given`, the second part belongs to the stream and is not copied; otherwise both are
-   * copied if they have to wait. Returns false if much is queued; the caller then waits for `onWritable`.
+   * Sends data in two parts. If `owned` is true, the stream takes ownership of `body`; otherwise `body` is copied if it
+   * has to be queued. Returns false above the high-water mark; the caller should then wait for `onWritable`.
    */
-  sendData(head: Uint8Array, body: Uint8Array, given: boolean): boolean {
-    return this.owner.sendData(this, head, body, given);
+  sendData(head: Uint8Array, body: Uint8Array, owned: boolean): boolean {
+    return this.owner.sendData(this, head, body, owned);
   }
 
   /** Sends the trailers after everything queued, and ends our side. */
@@ -146,12 +144,12 @@ export class Stream {
     this.owner.end(this, trailers);
   }
 
-  /** Sends RST_STREAM. The receiver is not told, because its owner calls this. */
+  /** Sends RST_STREAM. The receiver is not notified, because it is the caller. */
   reset(code: number): void {
     this.owner.reset(this, code);
   }
 
-  /** The handler no longer works for this stream. */
+  /** Signals that the handler has finished with this stream. */
   release(): void {
     if (this.handlerEnded) return;
     this.handlerEnded = true;

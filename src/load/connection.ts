@@ -10,7 +10,7 @@
  * The calls' start times sit in a ring by stream number. Two calls would share a place if one waited while `ringSize`
  * later ones passed it; the place is cleared when its call ends, so that would be seen and ends the run.
  */
-import { frameBytesDefault, windowBytesDefault, writeUint32 } from '../http2/frames.js';
+import { FRAME_BYTES_DEFAULT, WINDOW_BYTES_DEFAULT, writeUint32 } from '../http2/frames.js';
 import { authorityOf, type FrameHandler, FrameSocket, readBufferBytes } from './frame-socket.js';
 import { firstRequest, laterRequest, type PreparedRequest, type RequestHead } from './frames.js';
 import type { RequestTemplate } from './request-templates.js';
@@ -51,7 +51,7 @@ export class LoadConnection implements FrameHandler {
   #outstanding = 0;
   #target = 0;
   #callsLeft: number;
-  #sendWindow = windowBytesDefault;
+  #sendWindow = WINDOW_BYTES_DEFAULT;
   #onIdle: (() => void) | undefined;
 
   private constructor(options: LoadConnectionOptions) {
@@ -60,7 +60,7 @@ export class LoadConnection implements FrameHandler {
     this.#longestBytes = Math.max(...this.#requests.map(({ bytes }) => bytes.length));
     this.#callsLeft = (options.calls ?? Number.POSITIVE_INFINITY) - 1;
     this.#socket = new FrameSocket(options.endpoint, streamWindowBytes, this);
-    if (options.templates.some(({ body }) => body.length > frameBytesDefault)) {
+    if (options.templates.some(({ body }) => body.length > FRAME_BYTES_DEFAULT)) {
       this.#uploads = new Uploads(this.#socket, headOf(options));
     }
   }

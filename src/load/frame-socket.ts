@@ -9,7 +9,7 @@
  */
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { Flag, FrameType, frameHeaderBytes, readUint24, Setting, windowBytesDefault } from '../http2/frames.js';
+import { Flag, FRAME_HEADER_BYTES, FrameType, readUint24, Setting, WINDOW_BYTES_DEFAULT } from '../http2/frames.js';
 import { frame, preface } from './frames.js';
 import { GrpcStatusReader } from './grpc-status.js';
 import { openPromise } from './waiting.js';
@@ -47,7 +47,7 @@ export class FrameSocket {
   readonly #settled = openPromise();
   #closed = false;
   #nowMs = 0;
-  #streamSendWindow = windowBytesDefault;
+  #streamSendWindow = WINDOW_BYTES_DEFAULT;
   #streamsMax = Number.POSITIVE_INFINITY;
 
   /** Connects to `host:port`, or with TLS to `https://host:port`; a server may send `streamWindowBytes` ahead on a stream. */
@@ -136,9 +136,9 @@ export class FrameSocket {
       end = this.#carried + count;
     }
     let position = 0;
-    while (end - position >= frameHeaderBytes) {
+    while (end - position >= FRAME_HEADER_BYTES) {
       const length = readUint24(bytes, position);
-      const next = position + frameHeaderBytes + length;
+      const next = position + FRAME_HEADER_BYTES + length;
       if (next > end) break;
       this.#onFrame(bytes, position, next);
       position = next;
@@ -153,7 +153,7 @@ export class FrameSocket {
     const type = bytes[start + 3]!;
     const flags = bytes[start + 4]!;
     const stream = bytes.readUInt32BE(start + 5);
-    const payload = start + frameHeaderBytes;
+    const payload = start + FRAME_HEADER_BYTES;
     if (type === FrameType.Data) {
       this.#received += end - payload;
       if ((flags & Flag.Padded) === 0) this.#handler.onData(stream, bytes, payload, end);
@@ -189,7 +189,7 @@ export class FrameSocket {
         this.#streamSendWindow = value;
       }
     }
-    if (this.#streamSendWindow < windowBytesDefault) this.fail('the server has a small stream window');
+    if (this.#streamSendWindow < WINDOW_BYTES_DEFAULT) this.fail('the server has a small stream window');
     this.write(frame(FrameType.Settings, Flag.Ack, 0, Buffer.alloc(0)));
     this.#settled.resolve();
   }

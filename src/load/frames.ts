@@ -5,13 +5,13 @@
  * HPACK table; in all later ones each field is one byte that refers to the table (RFC 7541 §6.1).
  */
 import {
-  clientPreface,
+  CLIENT_PREFACE,
   Flag,
+  FRAME_HEADER_BYTES,
   FrameType,
-  frameHeaderBytes,
   Setting,
-  windowBytesDefault,
-  windowBytesLargest,
+  WINDOW_BYTES_DEFAULT,
+  WINDOW_BYTES_LARGEST,
   writeFrameHeader,
   writeUint16,
   writeUint32,
@@ -41,9 +41,9 @@ export function preface(streamWindowBytes: number): Buffer {
   writeUint16(settings, 0, Setting.InitialWindowSize);
   writeUint32(settings, 2, streamWindowBytes);
   const window = Buffer.alloc(4);
-  writeUint32(window, 0, windowBytesLargest - windowBytesDefault);
+  writeUint32(window, 0, WINDOW_BYTES_LARGEST - WINDOW_BYTES_DEFAULT);
   return Buffer.concat([
-    clientPreface,
+    CLIENT_PREFACE,
     frame(FrameType.Settings, 0, 0, settings),
     frame(FrameType.WindowUpdate, 0, 0, window),
   ]);
@@ -97,7 +97,7 @@ function prepare(stream: number, block: Uint8Array, template: RequestTemplate): 
 
 /** One frame. */
 export function frame(type: number, flags: number, stream: number, payload: Uint8Array): Buffer {
-  const bytes = Buffer.alloc(frameHeaderBytes + payload.length);
+  const bytes = Buffer.alloc(FRAME_HEADER_BYTES + payload.length);
   bytes.set(payload, writeFrameHeader(bytes, 0, payload.length, type, flags, stream));
   return bytes;
 }

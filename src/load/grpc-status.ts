@@ -2,11 +2,11 @@
  * grpc-status of header blocks: the load generator has to notice every call that failed, and needs no other header.
  */
 import { Decoder, type FieldSink } from '../http2/hpack/decoder.js';
-import { headerTableBytesDefault } from '../http2/hpack/encoder.js';
+import { HEADER_TABLE_BYTES_DEFAULT } from '../http2/hpack/encoder.js';
 import type { HeaderField } from '../http2/hpack/field.js';
 
 export class GrpcStatusReader implements FieldSink {
-  readonly #decoder = new Decoder(headerTableBytesDefault);
+  readonly #decoder = new Decoder(HEADER_TABLE_BYTES_DEFAULT);
   #status: number | undefined;
 
   /**

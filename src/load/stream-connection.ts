@@ -9,7 +9,7 @@
  * do that are quick to read, and what may not be sent yet waits in order. A stream that ends is a failure.
  */
 
-import { FrameType, frameHeaderBytes, windowBytesDefault, writeFrameHeader, writeUint32 } from '../http2/frames.js';
+import { FRAME_HEADER_BYTES, FrameType, WINDOW_BYTES_DEFAULT, writeFrameHeader, writeUint32 } from '../http2/frames.js';
 import { type FrameHandler, FrameSocket, readBufferBytes, windowUpdate } from './frame-socket.js';
 import { type RequestHead, streamHeaders } from './frames.js';
 
@@ -41,7 +41,7 @@ export class StreamConnection implements FrameHandler {
   /** Bytes that may be sent, by stream. */
   readonly #sendWindows: number[] = [];
   readonly #waiting: { stream: number; message: Uint8Array }[] = [];
-  #sendWindow = windowBytesDefault;
+  #sendWindow = WINDOW_BYTES_DEFAULT;
   #output: Buffer = Buffer.allocUnsafeSlow(readBufferBytes);
   #outputBytes = 0;
 
@@ -96,13 +96,13 @@ export class StreamConnection implements FrameHandler {
     if (payload > this.#sendWindow || payload > this.#sendWindows[stream]!) return false;
     this.#sendWindow -= payload;
     this.#sendWindows[stream]! -= payload;
-    this.#room(frameHeaderBytes + payload);
+    this.#room(FRAME_HEADER_BYTES + payload);
     const at = this.#outputBytes;
     writeFrameHeader(this.#output, at, payload, FrameType.Data, 0, numberOf(stream));
-    this.#output[at + frameHeaderBytes] = 0;
-    writeUint32(this.#output, at + frameHeaderBytes + 1, message.length);
-    this.#output.set(message, at + frameHeaderBytes + grpcPrefixBytes);
-    this.#outputBytes = at + frameHeaderBytes + payload;
+    this.#output[at + FRAME_HEADER_BYTES] = 0;
+    writeUint32(this.#output, at + FRAME_HEADER_BYTES + 1, message.length);
+    this.#output.set(message, at + FRAME_HEADER_BYTES + grpcPrefixBytes);
+    this.#outputBytes = at + FRAME_HEADER_BYTES + payload;
     return true;
   }
 

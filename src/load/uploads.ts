@@ -8,10 +8,10 @@
 
 import {
   Flag,
+  FRAME_BYTES_DEFAULT,
+  FRAME_HEADER_BYTES,
   FrameType,
-  frameBytesDefault,
-  frameHeaderBytes,
-  windowBytesDefault,
+  WINDOW_BYTES_DEFAULT,
   writeFrameHeader,
 } from '../http2/frames.js';
 import type { FrameSocket } from './frame-socket.js';
@@ -35,7 +35,7 @@ export class Uploads {
   readonly #head: RequestHead;
   readonly #open = new Map<number, Upload>();
   readonly #freeBodies = new Map<RequestTemplate, Buffer[]>();
-  #windowBytes = windowBytesDefault;
+  #windowBytes = WINDOW_BYTES_DEFAULT;
 
   constructor(socket: FrameSocket, head: RequestHead) {
     this.#socket = socket;
@@ -81,11 +81,11 @@ export class Uploads {
     const { stream, body, free } = upload;
     for (;;) {
       const from = upload.sentBytes;
-      const length = Math.min(frameBytesDefault, body.length - from, upload.windowBytes, this.#windowBytes);
+      const length = Math.min(FRAME_BYTES_DEFAULT, body.length - from, upload.windowBytes, this.#windowBytes);
       if (length <= 0) return;
       const end = from + length;
       const isLast = end === body.length;
-      const header = Buffer.allocUnsafe(frameHeaderBytes);
+      const header = Buffer.allocUnsafe(FRAME_HEADER_BYTES);
       writeFrameHeader(header, 0, length, FrameType.Data, isLast ? Flag.EndStream : 0, stream);
       this.#socket.write(header);
       this.#socket.write(body.subarray(from, end), isLast ? () => free.push(body) : undefined);

@@ -1,6 +1,6 @@
 /**
- * What a peer may not do to us: each attack meets its bound (limits.ts), and the clients beside it are not hurt because
- * nothing is shared but the thread.
+ * Abusive peers: each attack runs into its limit (limits.ts). Other clients are unaffected, because connections share
+ * only the thread.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
@@ -16,7 +16,7 @@ import {
   literal,
   Peer,
   Phase,
-  post,
+  POST,
   rstStreamFrame,
   Setting,
   settingsFrame,
@@ -24,10 +24,10 @@ import {
   windowUpdateFrame,
 } from './peer.js';
 
-/** Repeats until the connection is finished; returns how often. */
-function repeat(peer: Peer, timesMax: number, act: (turn: number) => void): number {
+/** Runs `action` until the connection finishes. Returns the number of iterations. */
+function repeat(peer: Peer, timesMax: number, action: (turn: number) => void): number {
   for (let turn = 0; turn < timesMax; turn += 1) {
-    act(turn);
+    action(turn);
     if (peer.connection.phase === Phase.Finished) return turn + 1;
     if (turn % 100 === 99) peer.frames();
   }
@@ -35,7 +35,7 @@ function repeat(peer: Peer, timesMax: number, act: (turn: number) => void): numb
 }
 
 describe('rapid reset', () => {
-  it('of streams by the client (CVE-2023-44487): burst, then calm', () => {
+  it('closes the connection when client resets exceed the burst limit (CVE-2023-44487)', () => {
     const peer = Peer.open({ resetsBurst: 50, resetsPerSecond: 10 });
     const turns = repeat(peer, 200, turn =>
       peer.send(headersFrame(turn * 2 + 1, false), rstStreamFrame(turn * 2 + 1, 8)),
@@ -45,8 +45,8 @@ describe('rapid reset', () => {
     assert.ok(peer.requests.every(({ resets }) => resets.length === 1));
   });
 
-  it('of streams by us, provoked by the client (CVE-2025-8671)', () => {
-    const peer = Peer.open({ refusalsBurst: 50, refusalsPerSecond: 10 });
+  it('closes the connection when the client provokes too many server resets (CVE-2025-8671)', () => {
+    const peer = Peer.open({ streamErrorsBurst: 50, streamErrorsPerSecond: 10 });
     const turns = repeat(peer, 200, turn =>
       peer.send(headersFrame(turn * 2 + 1, false), windowUpdateFrame(turn * 2 + 1, 0)),
     );
@@ -54,7 +54,7 @@ describe('rapid reset', () => {
     peer.expectGoaway(ErrorCode.EnhanceYourCalm);
   });
 
-  it('at a pace that a busy client may keep is served for ever', () => {
+  it('allows resets within the rate limit indefinitely', () => {
     const peer = Peer.open({ resetsBurst: 50, resetsPerSecond: 100 });
     const turns = repeat(peer, 1_000, turn => {
       peer.nowMs += 10;
@@ -65,7 +65,7 @@ describe('rapid reset', () => {
     peer.expectAlive();
   });
 
-  it('does not free the place of a handler that still works', () => {
+  it('counts a reset stream as concurrent until its handler finishes', () => {
     const peer = Peer.open({ concurrentStreamsMax: 2 });
     peer.send(headersFrame(1, false), rstStreamFrame(1, 8), headersFrame(3, false), rstStreamFrame(3, 8));
     assert.equal(peer.connection.streams, 0);
@@ -81,9 +81,9 @@ describe('rapid reset', () => {
 });
 
 describe('header blocks', () => {
-  const begin = frame(FrameType.Headers, 0, 1, block(post));
+  const begin = frame(FrameType.Headers, 0, 1, block(POST));
 
-  it('spread over too many frames (CVE-2024-27316)', () => {
+  it('close the connection when split into too many frames (CVE-2024-27316)', () => {
     const peer = Peer.open({ headerBlockFramesMax: 8 });
     peer.send(begin);
     assert.equal(
@@ -94,7 +94,7 @@ describe('header blocks', () => {
     assert.equal(peer.requests.length, 0);
   });
 
-  it('of too many bytes', () => {
+  it('close the connection when they exceed the size limit', () => {
     const peer = Peer.open({ headerBlockBytesMax: 20_000 });
     peer.send(begin, frame(FrameType.Continuation, 0, 1, new Uint8Array(16_384)));
     assert.equal(peer.connection.phase, Phase.Open);
@@ -102,7 +102,7 @@ describe('header blocks', () => {
     peer.expectGoaway(ErrorCode.EnhanceYourCalm);
   });
 
-  it('never finished', () => {
+  it('close the connection when they are not finished in time', () => {
     const peer = Peer.open({ headerBlockTimeoutMs: 5_000 });
     peer.send(begin);
     peer.nowMs += 5_000;
@@ -113,18 +113,18 @@ describe('header blocks', () => {
     peer.expectGoaway(ErrorCode.EnhanceYourCalm);
   });
 
-  it('that unpack to more than the list may hold: refused, and the table kept straight', () => {
+  it('are rejected above the header list limit, and the HPACK table stays in sync', () => {
     const peer = Peer.open({ headerListBytesMax: 16_384 });
     const large = 'x'.repeat(3_900);
     const insert = [0x40, ...literal('bomb'), ...literal(large)];
     const references = new Array<number>(4).fill(0xbe);
-    peer.send(frame(FrameType.Headers, Flag.EndHeaders, 1, [...block(post), ...insert, ...references]));
+    peer.send(frame(FrameType.Headers, Flag.EndHeaders, 1, [...block(POST), ...insert, ...references]));
     peer.expectReset(1, ErrorCode.EnhanceYourCalm);
-    peer.send(frame(FrameType.Headers, Flag.EndHeaders, 3, [...block(post), 0xbe]));
-    assert.equal(peer.request.head.fields.at(-1)!.value, large, 'the entry is there for the next request');
+    peer.send(frame(FrameType.Headers, Flag.EndHeaders, 3, [...block(POST), 0xbe]));
+    assert.equal(peer.request.head.fields.at(-1)!.value, large, 'the next request can use the entry');
   });
 
-  it('that unpack to far more, in bytes or in fields, are not decoded to their end', () => {
+  it('abort decoding when they far exceed the size or field limit', () => {
     const limits = { headerListBytesMax: 16_384, headerFieldsMax: 100 };
     for (const [value, times] of [
       ['x'.repeat(3_900), 9],
@@ -133,14 +133,14 @@ describe('header blocks', () => {
       const peer = Peer.open(limits);
       const insert = [0x40, ...literal('bomb'), ...literal(value)];
       const references = new Array<number>(times).fill(0xbe);
-      peer.send(frame(FrameType.Headers, Flag.EndHeaders, 1, [...block(post), ...insert, ...references]));
+      peer.send(frame(FrameType.Headers, Flag.EndHeaders, 1, [...block(POST), ...insert, ...references]));
       peer.expectGoaway(ErrorCode.CompressionError);
     }
   });
 
-  it('of cookies for a whole megabyte are taken, and so many at a time as there is room for', () => {
+  it('accept 1 MB of cookies until the memory quota is used up', () => {
     const peer = Peer.open();
-    const begin = [...block(post), 0, ...literal('cookie'), 127, ...varint(1_000_000 - 127)];
+    const begin = [...block(POST), 0, ...literal('cookie'), 127, ...varint(1_000_000 - 127)];
     const bytes = Buffer.concat([Buffer.from(begin), Buffer.alloc(1_000_000, 'x')]);
     const send = (id: number): void => {
       for (let at = 0; at < bytes.length; at += 16_384) {
@@ -159,14 +159,14 @@ describe('header blocks', () => {
     assert.equal(peer.requests[0]!.head.fields.at(-1)!.value.length, 1_000_000);
     for (const request of peer.requests) request.respond();
     peer.frames();
-    peer.connection.settleEarly();
+    peer.connection.resetEarlyEnded();
     peer.frames();
     send(101);
-    assert.equal(peer.requests.length, 17, 'there is room again');
+    assert.equal(peer.requests.length, 17, 'the quota was released');
     peer.connection.abort();
   });
 
-  it('of trailers that are too large end only their stream', () => {
+  it('reset only the stream when trailers are too large', () => {
     const peer = Peer.open({ headerListBytesMax: 16_384 });
     const fields: Fields = Array.from({ length: 30 }, (_, index) => [`x-${index}`, 'y'.repeat(600)] as const);
     peer.send(headersFrame(1, false));
@@ -180,51 +180,55 @@ describe('header blocks', () => {
   });
 });
 
-/** Frames that one request may explain. */
-const earnedMax = 8;
+/** Maximum number of extra frames that one request earns. */
+const EARNED_MAX = 8;
 
 describe('floods', () => {
   const floods: [name: string, limits: Record<string, number>, bytes: Uint8Array][] = [
     ['SETTINGS', { settingsBurst: 20, settingsPerSecond: 1 }, settingsFrame([])],
     ['PING', { pingsBurst: 20, pingsPerSecond: 1 }, frame(FrameType.Ping, 0, 0, new Uint8Array(8))],
     ['WINDOW_UPDATE', { windowUpdatesBurst: 20, windowUpdatesPerSecond: 1 }, windowUpdateFrame(0, 1)],
-    ['empty DATA', { idleFramesBurst: 20, idleFramesPerSecond: 1 }, dataFrame(1, false, [])],
-    ['PRIORITY', { idleFramesBurst: 20, idleFramesPerSecond: 1 }, frame(FrameType.Priority, 0, 1, [0, 0, 0, 0, 9])],
-    ['unknown frames', { idleFramesBurst: 20, idleFramesPerSecond: 1 }, frame(0xee, 0, 0)],
-    ['unasked acks', { idleFramesBurst: 20, idleFramesPerSecond: 1 }, frame(FrameType.Settings, Flag.Ack, 0)],
+    ['empty DATA', { noopFramesBurst: 20, noopFramesPerSecond: 1 }, dataFrame(1, false, [])],
+    ['PRIORITY', { noopFramesBurst: 20, noopFramesPerSecond: 1 }, frame(FrameType.Priority, 0, 1, [0, 0, 0, 0, 9])],
+    ['unknown frames', { noopFramesBurst: 20, noopFramesPerSecond: 1 }, frame(0xee, 0, 0)],
     [
-      'unasked pongs',
-      { idleFramesBurst: 20, idleFramesPerSecond: 1 },
+      'unsolicited SETTINGS acks',
+      { noopFramesBurst: 20, noopFramesPerSecond: 1 },
+      frame(FrameType.Settings, Flag.Ack, 0),
+    ],
+    [
+      'unsolicited PING acks',
+      { noopFramesBurst: 20, noopFramesPerSecond: 1 },
       frame(FrameType.Ping, Flag.Ack, 0, new Uint8Array(8)),
     ],
   ];
   for (const [name, limits, bytes] of floods) {
-    it(`of ${name} end the connection, and a pace below them does not`, () => {
+    it(`of ${name} close the connection only above the rate limit`, () => {
       const flooded = Peer.open(limits);
       flooded.send(headersFrame(1, false));
       const turns = repeat(flooded, 100, () => flooded.send(bytes));
-      assert.ok(turns >= 20 && turns <= 21 + earnedMax, `${turns} frames`);
+      assert.ok(turns >= 20 && turns <= 21 + EARNED_MAX, `${turns} frames`);
       flooded.expectGoaway(ErrorCode.EnhanceYourCalm);
-      const paced = Peer.open(limits);
-      paced.send(headersFrame(1, false));
-      repeat(paced, 100, () => {
-        paced.nowMs += 1_000;
-        paced.send(bytes);
+      const throttled = Peer.open(limits);
+      throttled.send(headersFrame(1, false));
+      repeat(throttled, 100, () => {
+        throttled.nowMs += 1_000;
+        throttled.send(bytes);
       });
-      paced.frames();
-      paced.expectAlive();
+      throttled.frames();
+      throttled.expectAlive();
     });
   }
 
-  it('of RST_STREAM on streams that are gone', () => {
-    const peer = Peer.open({ idleFramesBurst: 20 });
+  it('of RST_STREAM on closed streams close the connection', () => {
+    const peer = Peer.open({ noopFramesBurst: 20 });
     peer.send(headersFrame(1, false));
     const turns = repeat(peer, 100, () => peer.send(rstStreamFrame(1, 8)));
-    assert.ok(turns <= 22 + earnedMax, `${turns} frames`);
+    assert.ok(turns <= 22 + EARNED_MAX, `${turns} frames`);
     peer.expectGoaway(ErrorCode.EnhanceYourCalm);
   });
 
-  it('let window updates through that our own data caused', () => {
+  it('do not include window updates earned by our DATA frames', () => {
     const peer = Peer.open({ windowUpdatesBurst: 20, windowUpdatesPerSecond: 0.001 });
     peer.onRequest = request => request.respond();
     for (let id = 1; id < 400; id += 2) {
@@ -234,18 +238,18 @@ describe('floods', () => {
     peer.expectAlive();
   });
 
-  it('that nobody reads the answers of stop the reading', () => {
+  it('pause reading when the peer does not read the acks', () => {
     const peer = Peer.open({ outputBytesMax: 10_000 });
     let pings = 0;
     while (peer.connection.wantsInput) {
       peer.send(frame(FrameType.Ping, 0, 0, new Uint8Array(8)));
       pings += 1;
     }
-    assert.ok(pings <= 10_000 / 17 + 1, `${pings} answers wait`);
+    assert.ok(pings <= 10_000 / 17 + 1, `${pings} acks are queued`);
   });
 });
 
-it('SETTINGS of more entries than there are settings end the connection at once', () => {
+it('SETTINGS with too many entries closes the connection', () => {
   const peer = Peer.open({ settingsPerFrameMax: 2 });
   peer.send(
     settingsFrame([
@@ -257,29 +261,29 @@ it('SETTINGS of more entries than there are settings end the connection at once'
   peer.expectGoaway(ErrorCode.EnhanceYourCalm);
 });
 
-describe('responses that nobody reads', () => {
-  it('end the connection when much waits and none of it moves', () => {
+describe('unread responses', () => {
+  it('close the connection when a large backlog makes no progress', () => {
     const peer = Peer.open({ stalledBytesMax: 1_000, stalledTimeoutMs: 5_000 }, [[Setting.InitialWindowSize, 10]]);
     peer.onRequest = request => request.respond('x'.repeat(2_000));
     peer.send(headersFrame(1, true));
-    const pass = (ms: number): void => {
+    const advance = (ms: number): void => {
       peer.nowMs += ms;
       peer.connection.tick(peer.nowMs);
       peer.frames();
     };
-    pass(1_000);
-    pass(4_000);
-    peer.send(windowUpdateFrame(1, 1)); // it moves
-    pass(4_000);
-    pass(1_000);
-    pass(4_999);
+    advance(1_000);
+    advance(4_000);
+    peer.send(windowUpdateFrame(1, 1)); // progress resets the timeout
+    advance(4_000);
+    advance(1_000);
+    advance(4_999);
     assert.equal(peer.connection.phase, Phase.Open);
     peer.nowMs += 1;
     peer.connection.tick(peer.nowMs);
     peer.expectGoaway(ErrorCode.EnhanceYourCalm);
   });
 
-  it('may stay when it is little', () => {
+  it('do not close the connection while the backlog is small', () => {
     const peer = Peer.open({ stalledBytesMax: 3_000, stalledTimeoutMs: 5_000 }, [[Setting.InitialWindowSize, 10]]);
     peer.onRequest = request => request.respond('x'.repeat(2_000));
     peer.send(headersFrame(1, true));
@@ -291,7 +295,7 @@ describe('responses that nobody reads', () => {
     assert.equal(peer.connection.phase, Phase.Open);
   });
 
-  it('are refused to a connection that has its share, once all together have too much', () => {
+  it('reset streams of a connection above its share once the process-wide limit is reached', () => {
     const limits = { sharedUnsentBytesMax: 3_000, unsentShareBytes: 1_000 };
     const shared = { bytes: 0 };
     const [greedy, modest] = [limits, limits].map(each => Peer.open(each, [[Setting.InitialWindowSize, 0]], shared));
@@ -312,8 +316,8 @@ describe('responses that nobody reads', () => {
   });
 });
 
-describe('late frames', () => {
-  it('on a stream that we reset are ignored while it is remembered, and given the benefit of the doubt later', () => {
+describe('delayed frames', () => {
+  it('are ignored on streams that we reset, even after the id is evicted', () => {
     const peer = Peer.open({ resetStreamsRemembered: 4 });
     for (let id = 1; id < 21; id += 2) {
       peer.send(headersFrame(id, false));
@@ -325,14 +329,14 @@ describe('late frames', () => {
     peer.expectAlive();
   });
 
-  it('on a stream that was answered before its request was complete are ignored', () => {
+  it('are ignored on a stream whose response completed before its request', () => {
     const peer = Peer.open();
     peer.onRequest = request => request.respond();
     peer.send(headersFrame(1, false));
     const types = peer.frames().map(({ type }) => type);
     assert.deepEqual(types, [FrameType.Headers, FrameType.Data, FrameType.Headers]);
     assert.equal(peer.connection.hasEndedEarly(), true);
-    peer.connection.settleEarly();
+    peer.connection.resetEarlyEnded();
     peer.expectReset(1, ErrorCode.NoError);
     peer.send(dataFrame(1, false, [1]), windowUpdateFrame(1, 5), rstStreamFrame(1, 8), dataFrame(1, true, [1]));
     assert.deepEqual(peer.frames(), []);
@@ -340,7 +344,7 @@ describe('late frames', () => {
     peer.expectAlive();
   });
 
-  it('that end the request soon spare the stream its RST_STREAM', () => {
+  it('avoid the RST_STREAM if they end the request within the grace period', () => {
     const peer = Peer.open();
     peer.onRequest = request => request.respond();
     peer.send(headersFrame(1, false));
@@ -349,7 +353,7 @@ describe('late frames', () => {
       [FrameType.Headers, FrameType.Data, FrameType.Headers],
     );
     peer.send(dataFrame(1, true, [1]));
-    peer.connection.settleEarly();
+    peer.connection.resetEarlyEnded();
     assert.deepEqual(peer.frames(), []);
     assert.equal(peer.request.ended, true);
     assert.equal(peer.connection.streams, 0);

@@ -1,14 +1,14 @@
 /**
- * Cases of one shape: frames that a client sends, and what the server owes for them. Every accepted request is answered
- * with `ok` as soon as it has ended.
+ * Table-driven conformance cases: the frames that a client sends and the required server behavior. Every accepted
+ * request gets the response `ok` as soon as it has ended.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ErrorCode } from '../../src/http2/error-codes.js';
 import type { Http2Limits } from '../../src/http2/limits.js';
-import { block, type Fields, Flag, FrameType, frame, headersFrame, Peer, Phase, post, text, uint32 } from './peer.js';
+import { block, type Fields, Flag, FrameType, frame, headersFrame, Peer, Phase, POST, text, uint32 } from './peer.js';
 
-/** What must happen: a connection error, an error of stream 1, a response on stream 1, or a connection that goes on. */
+/** The expected outcome: a connection error, an error or a response on stream 1, or a connection that stays open. */
 export type Expected =
   | { readonly goaway: number }
   | { readonly reset: number }
@@ -21,10 +21,10 @@ export interface Case {
   readonly name: string;
   readonly send: readonly Uint8Array[];
   readonly expect: Expected;
-  /** Sent first, with its answers ignored. */
+  /** Frames sent first. Their responses are ignored. */
   readonly before?: readonly Uint8Array[];
   readonly limits?: Partial<Http2Limits>;
-  /** Judged when the connection looks at its clock, not before. */
+  /** The outcome is expected at the next tick, not immediately. */
   readonly later?: boolean;
 }
 
@@ -35,13 +35,13 @@ export const priority = (streamId: number, dependsOn: number, weight = 15): Uint
   frame(FrameType.Priority, 0, streamId, [...uint32(dependsOn), weight]);
 export const ping = (data: number[] = [0, 0, 0, 0, 0, 0, 0, 0]): Uint8Array => frame(FrameType.Ping, 0, 0, data);
 export const goawayFrame = (code: number): Uint8Array => frame(FrameType.Goaway, 0, 0, [...uint32(0), ...uint32(code)]);
-export const get: Fields = post.map(([name, value]) => [name, name === ':method' ? 'GET' : value] as const);
-export const whole = headersFrame(1, true);
-export const open = headersFrame(1, false);
-export const postBlock = block(post);
-export const half = postBlock.length >> 1;
-export const headersBegun = frame(FrameType.Headers, Flag.EndStream, 1, postBlock.slice(0, half));
-export const continuation = (flags: number, streamId = 1, payload: number[] = postBlock.slice(half)): Uint8Array =>
+export const GET_FIELDS: Fields = POST.map(([name, value]) => [name, name === ':method' ? 'GET' : value] as const);
+export const COMPLETE_REQUEST = headersFrame(1, true);
+export const OPEN_REQUEST = headersFrame(1, false);
+export const POST_BLOCK = block(POST);
+export const HALF = POST_BLOCK.length >> 1;
+export const PARTIAL_HEADERS = frame(FrameType.Headers, Flag.EndStream, 1, POST_BLOCK.slice(0, HALF));
+export const continuation = (flags: number, streamId = 1, payload: number[] = POST_BLOCK.slice(HALF)): Uint8Array =>
   frame(FrameType.Continuation, flags, streamId, payload);
 export const padded = (fragment: number[], padding: number): number[] => [
   padding,
@@ -51,15 +51,15 @@ export const padded = (fragment: number[], padding: number): number[] => [
 export const withBlock = (...octets: number[]): Uint8Array =>
   frame(FrameType.Headers, Flag.EndHeaders | Flag.EndStream, 1, octets);
 export const withFields = (fields: Fields): Uint8Array => headersFrame(1, true, fields);
-export const without = (name: string): Fields => post.filter(field => field[0] !== name);
+export const without = (name: string): Fields => POST.filter(field => field[0] !== name);
 export const replaced = (name: string, value: string): Fields =>
-  post.map(field => (field[0] === name ? ([name, value] as const) : field));
+  POST.map(field => (field[0] === name ? ([name, value] as const) : field));
 
 export function run({ name, send, expect, before, limits, later }: Case): void {
   it(name, () => {
     const peer = Peer.open(limits);
     peer.onRequest = request => {
-      request.onEndDo = () => request.respond();
+      request.endHook = () => request.respond();
     };
     for (const bytes of before ?? []) {
       peer.send(bytes);

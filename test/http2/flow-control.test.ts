@@ -5,17 +5,17 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { ErrorCode } from '../../src/http2/error-codes.js';
 import { readUint31 } from '../../src/http2/frames.js';
-import { segmentBytes } from '../../src/http2/output.js';
+import { SEGMENT_BYTES } from '../../src/http2/output.js';
 import type { Stream } from '../../src/http2/stream.js';
 import {
   dataFrame,
-  endTrailers,
+  END_TRAILERS,
   Flag,
   type Frame,
   FrameType,
   frame,
   headersFrame,
-  okHeaders,
+  OK_HEADERS,
   Peer,
   rstStreamFrame,
   Setting,
@@ -24,13 +24,13 @@ import {
   windowUpdateFrame,
 } from './peer.js';
 
-const kib = 1_024;
-const nothing = new Uint8Array(0);
+const KIB = 1_024;
+const EMPTY = new Uint8Array(0);
 const data = (frames: readonly Frame[]): Frame[] => frames.filter(({ type }) => type === FrameType.Data);
 const bytesOf = (frames: readonly Frame[]): number =>
   data(frames).reduce((sum, { payload }) => sum + payload.length, 0);
 
-it('announces its windows with the first frames', () => {
+it('a connection announces its windows in its first frames', () => {
   const peer = new Peer({ streamWindowBytes: 300_000, connectionWindowBytes: 500_000, concurrentStreamsMax: 7 });
   const [settings, update] = peer.frames();
   assert.deepEqual([settings!.type, settings!.flags], [FrameType.Settings, 0]);
@@ -41,7 +41,7 @@ it('announces its windows with the first frames', () => {
   assert.equal(readUint31(update!.payload, 0), 500_000 - 65_535);
 });
 
-it('gives back what it received once half of a window is used, padding included', () => {
+it('a connection replenishes a window once half of it is used, including padding', () => {
   const peer = Peer.open({ streamWindowBytes: 1_000, connectionWindowBytes: 65_535 });
   peer.send(headersFrame(1, false), dataFrame(1, false, new Uint8Array(499)));
   assert.deepEqual(peer.frames(), []);
@@ -62,47 +62,47 @@ it('gives back what it received once half of a window is used, padding included'
   );
 });
 
-it('refuses data beyond a window: of a stream, of the connection', () => {
+it('a connection rejects data that exceeds the stream or connection window', () => {
   const stream = Peer.open({ streamWindowBytes: 1_000 });
   stream.send(headersFrame(1, false), dataFrame(1, false, new Uint8Array(1_001)));
   stream.expectReset(1, ErrorCode.FlowControlError);
   const connection = Peer.open({ streamWindowBytes: 100_000, connectionWindowBytes: 65_535 });
   for (const id of [1, 3, 5]) connection.send(headersFrame(id, false));
-  // A window of 65,535 that is opened at half of it: three frames of 16 KiB later it has been opened once.
-  for (let sent = 0; sent < 6; sent += 1) connection.send(dataFrame(1, false, new Uint8Array(16 * kib)));
+  // The 65,535-byte window is replenished when half of it is used: once per two frames of 16 KiB.
+  for (let sent = 0; sent < 6; sent += 1) connection.send(dataFrame(1, false, new Uint8Array(16 * KIB)));
   assert.equal(connection.frames().filter(({ streamId }) => streamId === 0).length, 3);
-  const late = Peer.open({ frameBytesMax: 100_000, streamWindowBytes: 100_000, connectionWindowBytes: 65_535 });
-  late.send(headersFrame(1, false), dataFrame(1, false, new Uint8Array(65_536)));
-  late.expectGoaway(ErrorCode.FlowControlError);
+  const oversized = Peer.open({ frameBytesMax: 100_000, streamWindowBytes: 100_000, connectionWindowBytes: 65_535 });
+  oversized.send(headersFrame(1, false), dataFrame(1, false, new Uint8Array(65_536)));
+  oversized.expectGoaway(ErrorCode.FlowControlError);
 });
 
-it('counts data of streams that are gone against the connection', () => {
+it('data on closed streams counts against the connection window', () => {
   const peer = Peer.open({ connectionWindowBytes: 65_535 });
   peer.send(headersFrame(1, false));
   peer.request.stream.reset(ErrorCode.Cancel);
   peer.frames();
-  for (let sent = 0; sent < 100; sent += 1) peer.send(dataFrame(1, false, new Uint8Array(kib)));
+  for (let sent = 0; sent < 100; sent += 1) peer.send(dataFrame(1, false, new Uint8Array(KIB)));
   assert.deepEqual(
     peer.frames().map(({ type, streamId, payload }) => [type, streamId, readUint31(payload, 0)]),
     [
-      [FrameType.WindowUpdate, 0, 32 * kib],
-      [FrameType.WindowUpdate, 0, 32 * kib],
-      [FrameType.WindowUpdate, 0, 32 * kib],
+      [FrameType.WindowUpdate, 0, 32 * KIB],
+      [FrameType.WindowUpdate, 0, 32 * KIB],
+      [FrameType.WindowUpdate, 0, 32 * KIB],
     ],
   );
 });
 
-it('never sends more than the windows of stream and connection allow', () => {
+it('a connection never sends more than the stream and connection windows allow', () => {
   const peer = Peer.open({}, [[Setting.InitialWindowSize, 50_000]]);
   peer.send(headersFrame(1, true), headersFrame(3, true));
   const body = Uint8Array.from({ length: 60_000 }, (_, index) => index % 251);
-  for (const { stream } of peer.requests) stream.respond(okHeaders, Uint8Array.of(9), body, endTrailers, false);
+  for (const { stream } of peer.requests) stream.respond(OK_HEADERS, Uint8Array.of(9), body, END_TRAILERS, false);
   let frames = peer.frames();
-  assert.equal(bytesOf(frames), 65_535, 'the connection has one window');
-  assert.equal(bytesOf(frames.filter(({ streamId }) => streamId === 1)), 50_000, 'and the first stream its own');
+  assert.equal(bytesOf(frames), 65_535, 'limited by the connection window');
+  assert.equal(bytesOf(frames.filter(({ streamId }) => streamId === 1)), 50_000, 'limited by the stream window');
   assert.equal(peer.connection.unsentBytes, 2 * 60_001 - 65_535);
   peer.send(windowUpdateFrame(1, 100_000));
-  assert.equal(bytesOf(peer.frames()), 0, 'a stream cannot pass the connection');
+  assert.equal(bytesOf(peer.frames()), 0, 'a stream cannot exceed the connection window');
   peer.send(windowUpdateFrame(0, 100_000));
   frames = peer.frames();
   assert.equal(bytesOf(frames.filter(({ streamId }) => streamId === 1)), 10_001);
@@ -115,20 +115,20 @@ it('never sends more than the windows of stream and connection allow', () => {
   assert.equal(peer.connection.unsentBytes, 0);
 });
 
-it('sends what a borrowed body held when it was lent', () => {
+it('a borrowed body is copied when it has to be queued', () => {
   const peer = Peer.open({}, [[Setting.InitialWindowSize, 10]]);
   peer.send(headersFrame(1, true));
   const body = Uint8Array.from({ length: 30 }, (_, index) => index);
-  peer.request.stream.respond(okHeaders, Uint8Array.of(100, 101), body, endTrailers, false);
+  peer.request.stream.respond(OK_HEADERS, Uint8Array.of(100, 101), body, END_TRAILERS, false);
   body.fill(255);
   peer.send(windowUpdateFrame(1, 100));
   const sent = data(peer.frames()).flatMap(({ payload }) => [...payload]);
   assert.deepEqual(sent, [100, 101, ...Array.from({ length: 30 }, (_, index) => index)]);
 });
 
-it('keeps what waits of a large borrowed body in segments, which go back when it has left or is given up', () => {
+it('a large borrowed body is queued in segments that return to the pool when sent or canceled', () => {
   const peer = Peer.open({}, [[Setting.InitialWindowSize, 0]]);
-  const segments: Uint8Array[] = Array.from({ length: 3 }, () => new Uint8Array(segmentBytes));
+  const segments: Uint8Array[] = Array.from({ length: 3 }, () => new Uint8Array(SEGMENT_BYTES));
   const putIntoPool = (): void => {
     for (const segment of segments) peer.pool.give(segment);
   };
@@ -136,11 +136,11 @@ it('keeps what waits of a large borrowed body in segments, which go back when it
     const all = Array.from({ length: 8 }, () => peer.pool.take(true));
     return segments.map(segment => all.includes(segment));
   };
-  const body = Uint8Array.from({ length: 3 * segmentBytes + 100 }, (_, index) => index / 100);
+  const body = Uint8Array.from({ length: 3 * SEGMENT_BYTES + 100 }, (_, index) => index / 100);
   const expected = Buffer.from(body);
   putIntoPool();
   peer.send(headersFrame(1, true), headersFrame(3, true), headersFrame(5, true));
-  peer.requests[0]!.stream.respond(okHeaders, nothing, body, endTrailers, false);
+  peer.requests[0]!.stream.respond(OK_HEADERS, EMPTY, body, END_TRAILERS, false);
   assert.deepEqual(areInPool(), [false, false, false]);
   body.fill(255);
   peer.send(windowUpdateFrame(0, 2 * body.length), windowUpdateFrame(1, body.length));
@@ -148,56 +148,56 @@ it('keeps what waits of a large borrowed body in segments, which go back when it
   assert.deepEqual(areInPool(), [true, true, true], 'all were written into frames');
   peer.frames(); // after an empty batch the next begins with a small segment
   putIntoPool();
-  peer.requests[1]!.stream.respond(okHeaders, nothing, body, endTrailers, false);
+  peer.requests[1]!.stream.respond(OK_HEADERS, EMPTY, body, END_TRAILERS, false);
   assert.deepEqual(areInPool(), [false, false, false]);
   peer.send(rstStreamFrame(3, ErrorCode.Cancel));
   assert.deepEqual(areInPool(), [true, true, true], 'the stream is gone');
-  const given = segments[0]!;
-  peer.requests[2]!.stream.respond(okHeaders, nothing, given, endTrailers, true);
-  peer.send(windowUpdateFrame(5, segmentBytes));
-  assert.equal(bytesOf(peer.frames()), segmentBytes);
-  assert.deepEqual(areInPool(), [false, false, false], 'who gave it may still read it');
+  const owned = segments[0]!;
+  peer.requests[2]!.stream.respond(OK_HEADERS, EMPTY, owned, END_TRAILERS, true);
+  peer.send(windowUpdateFrame(5, SEGMENT_BYTES));
+  assert.equal(bytesOf(peer.frames()), SEGMENT_BYTES);
+  assert.deepEqual(areInPool(), [false, false, false], 'an owned body is never pooled: the caller may still read it');
 });
 
-it('obeys a smaller window for streams that wait already, and the frame size that the peer takes', () => {
+it('queued streams respect a reduced window and the maximum frame size', () => {
   const peer = Peer.open({}, [[Setting.MaxFrameSize, 20_000]]);
   peer.send(headersFrame(1, true));
-  peer.request.stream.sendHeaders(okHeaders, false);
-  peer.request.stream.sendData(nothing, new Uint8Array(65_535), false);
+  peer.request.stream.sendHeaders(OK_HEADERS, false);
+  peer.request.stream.sendData(EMPTY, new Uint8Array(65_535), false);
   const sizes = data(peer.frames()).map(({ payload }) => payload.length);
-  assert.equal(Math.max(...sizes), 16 * kib);
-  peer.request.stream.sendData(nothing, new Uint8Array(100), false);
+  assert.equal(Math.max(...sizes), 16 * KIB);
+  peer.request.stream.sendData(EMPTY, new Uint8Array(100), false);
   peer.send(settingsFrame([[Setting.InitialWindowSize, 0]]), windowUpdateFrame(0, 1_000));
   peer.send(windowUpdateFrame(1, 65_535));
-  assert.equal(bytesOf(peer.frames()), 0, 'the stream stands at zero');
+  assert.equal(bytesOf(peer.frames()), 0, 'the stream window is zero');
   peer.send(windowUpdateFrame(1, 60));
   assert.equal(bytesOf(peer.frames()), 60);
 });
 
-it('turns from stream to stream, a frame each, so that a small reply passes a large one', () => {
+it('streams are scheduled round-robin, so a small response overtakes a large one', () => {
   const peer = Peer.open({}, [[Setting.InitialWindowSize, 10_000_000]]);
   peer.send(headersFrame(1, true), headersFrame(3, true), headersFrame(5, true));
   const [large, other, small] = peer.requests;
-  large!.stream.respond(okHeaders, nothing, new Uint8Array(1_000 * kib), endTrailers, true);
-  other!.stream.respond(okHeaders, nothing, new Uint8Array(1_000 * kib), endTrailers, true);
+  large!.stream.respond(OK_HEADERS, EMPTY, new Uint8Array(1_000 * KIB), END_TRAILERS, true);
+  other!.stream.respond(OK_HEADERS, EMPTY, new Uint8Array(1_000 * KIB), END_TRAILERS, true);
   peer.frames();
   small!.respond();
   assert.equal(bytesOf(peer.frames()), 0, 'the window is used up');
-  peer.send(windowUpdateFrame(0, 10 * 16 * kib));
+  peer.send(windowUpdateFrame(0, 10 * 16 * KIB));
   const order = data(peer.frames()).map(({ streamId }) => streamId);
   assert.ok(order.indexOf(5) <= 2, `stream 5 within the first round of ${order}`);
   assert.ok(Math.abs(order.filter(id => id === 1).length - order.filter(id => id === 3).length) <= 1, `${order}`);
 });
 
-it('makes no more frames than the socket takes, however wide the windows', () => {
+it('a connection produces no more frames than the socket accepts, however large the windows', () => {
   const peer = Peer.open({ outputBytesMax: 100_000 }, [[Setting.InitialWindowSize, 2 ** 31 - 1]]);
   peer.send(windowUpdateFrame(0, 2 ** 31 - 1 - 65_535), headersFrame(1, true));
-  peer.request.stream.respond(okHeaders, nothing, new Uint8Array(1_000_000), endTrailers, true);
+  peer.request.stream.respond(OK_HEADERS, EMPTY, new Uint8Array(1_000_000), END_TRAILERS, true);
   assert.equal(peer.connection.wantsInput, false);
   let sent = 0;
   for (let turn = 0; turn < 20; turn += 1) {
     const bytes = bytesOf(peer.frames());
-    assert.ok(bytes <= 100_000 + 16 * kib, `${bytes} bytes at once`);
+    assert.ok(bytes <= 100_000 + 16 * KIB, `${bytes} bytes at once`);
     sent += bytes;
     peer.connection.setBacklog(100_000);
     assert.equal(bytesOf(peer.frames()), 0, 'nothing while the socket is full');
@@ -208,34 +208,34 @@ it('makes no more frames than the socket takes, however wide the windows', () =>
   assert.equal(peer.connection.streams, 0);
 });
 
-it('tells a sender of messages to wait, and when to go on, once each', () => {
+it('sendData returns false above the high-water mark, and onWritable fires once', () => {
   const peer = Peer.open({ streamDrainBytes: 1_000 }, [[Setting.InitialWindowSize, 0]]);
   peer.send(headersFrame(1, true));
   const { stream } = peer.request;
-  stream.sendHeaders(okHeaders, false);
-  assert.equal(stream.sendData(nothing, new Uint8Array(1_000), false), true);
-  assert.equal(stream.sendData(nothing, new Uint8Array(1), false), false);
-  assert.equal(stream.sendData(nothing, new Uint8Array(1), false), false);
+  stream.sendHeaders(OK_HEADERS, false);
+  assert.equal(stream.sendData(EMPTY, new Uint8Array(1_000), false), true);
+  assert.equal(stream.sendData(EMPTY, new Uint8Array(1), false), false);
+  assert.equal(stream.sendData(EMPTY, new Uint8Array(1), false), false);
   peer.send(windowUpdateFrame(1, 501));
   assert.equal(peer.request.drains, 0);
   peer.send(windowUpdateFrame(1, 1));
   assert.equal(peer.request.drains, 1);
-  assert.equal(stream.sendData(nothing, new Uint8Array(1), false), true);
-  stream.end(endTrailers);
+  assert.equal(stream.sendData(EMPTY, new Uint8Array(1), false), true);
+  stream.end(END_TRAILERS);
   peer.send(windowUpdateFrame(1, 1_000));
   assert.equal(peer.request.drains, 1);
   assert.equal(peer.connection.streams, 0);
 });
 
-it('lets a receiver send more from within its own drain', () => {
+it('a receiver can send more data from within onWritable', () => {
   const peer = Peer.open({ streamDrainBytes: 1_000 }, [[Setting.InitialWindowSize, 0]]);
   peer.send(headersFrame(1, true));
   const { stream } = peer.request;
   let left = 200;
   const fill = () => {
-    while (left > 0 && stream.sendData(nothing, new Uint8Array(700), false)) left -= 1;
+    while (left > 0 && stream.sendData(EMPTY, new Uint8Array(700), false)) left -= 1;
   };
-  peer.request.onWritableDo = fill;
+  peer.request.writableHook = fill;
   fill();
   let sent = bytesOf(peer.frames());
   while (stream.queuedBytes > 0) {
@@ -246,25 +246,25 @@ it('lets a receiver send more from within its own drain', () => {
   assert.ok(sent >= 200 * 700, `${sent} bytes`);
 });
 
-it('resets a stream whose reader lets too much pile up, and tells its receiver', () => {
+it('a stream with a slow reader is reset and its receiver is notified', () => {
   const peer = Peer.open({ streamUnsentBytesMax: 10_000 }, [[Setting.InitialWindowSize, 0]]);
   peer.send(headersFrame(1, true));
   const { stream } = peer.request;
-  stream.sendHeaders(okHeaders, false);
-  stream.sendData(nothing, new Uint8Array(50_000), false); // one message may be as large as it is
+  stream.sendHeaders(OK_HEADERS, false);
+  stream.sendData(EMPTY, new Uint8Array(50_000), false); // a single message may exceed the limit
   peer.frames();
-  assert.equal(stream.sendData(nothing, new Uint8Array(1), false), false);
+  assert.equal(stream.sendData(EMPTY, new Uint8Array(1), false), false);
   assert.deepEqual(peer.request.resets, [{ cause: 'slow-reader', code: ErrorCode.EnhanceYourCalm }]);
   assert.equal(peer.connection.unsentBytes, 0);
   peer.expectReset(1, ErrorCode.EnhanceYourCalm);
-  assert.equal(stream.sendData(nothing, new Uint8Array(1), false), false, 'and stays reset');
+  assert.equal(stream.sendData(EMPTY, new Uint8Array(1), false), false, 'and stays reset');
 });
 
-it('bounds what all streams of a connection leave unread', () => {
+it('the unsent bytes of all streams of a connection are limited', () => {
   const peer = Peer.open({ connectionUnsentBytesMax: 100_000 }, [[Setting.InitialWindowSize, 0]]);
   for (let id = 1; id <= 9; id += 2) peer.send(headersFrame(id, true));
   for (const { stream } of peer.requests)
-    stream.respond(okHeaders, nothing, new Uint8Array(40_000), endTrailers, false);
+    stream.respond(OK_HEADERS, EMPTY, new Uint8Array(40_000), END_TRAILERS, false);
   assert.deepEqual(
     peer.requests.map(({ resets }) => resets.length),
     [0, 0, 0, 1, 1],
@@ -273,54 +273,54 @@ it('bounds what all streams of a connection leave unread', () => {
   assert.equal(peer.connection.streams, 3);
 });
 
-const marks = { crowdedFromBytes: 100_000, crowdedUntilBytes: 50_000 };
+const WATER_MARKS = { highWaterMarkBytes: 100_000, lowWaterMarkBytes: 50_000 };
 
-/** A peer without windows, and so many requests that wait for their answers. */
-function crowdedPeer(requests: number): Peer {
-  const peer = Peer.open(marks, [[Setting.InitialWindowSize, 0]]);
+/** Returns a peer with a zero window and `requests` pending requests. */
+function blockedPeer(requests: number): Peer {
+  const peer = Peer.open(WATER_MARKS, [[Setting.InitialWindowSize, 0]]);
   for (let at = 0; at < requests; at += 1) peer.send(headersFrame(2 * at + 1, true));
   return peer;
 }
 
-const answer = ({ stream }: { stream: Stream }): void =>
-  stream.respond(okHeaders, nothing, new Uint8Array(40_000), endTrailers, false);
+const respond = ({ stream }: { stream: Stream }): void =>
+  stream.respond(OK_HEADERS, EMPTY, new Uint8Array(40_000), END_TRAILERS, false);
 
-it('says once that its answers are not taken, and once that they are', () => {
-  const peer = crowdedPeer(5);
-  const said = peer.requests.map(request => {
-    answer(request);
-    return [...peer.crowded];
+it('backpressure is reported once when it starts and once when it ends', () => {
+  const peer = blockedPeer(5);
+  const reported = peer.requests.map(request => {
+    respond(request);
+    return [...peer.backpressure];
   });
-  assert.deepEqual(said, [[], [], [true], [true], [true]]);
+  assert.deepEqual(reported, [[], [], [true], [true], [true]]);
   const steps = Array.from({ length: 10 }, () => {
     peer.send(windowUpdateFrame(0, 20_000), settingsFrame([[Setting.InitialWindowSize, 40_000]]));
-    return peer.crowded.length;
+    return peer.backpressure.length;
   });
-  // 200,000 bytes in steps of 20,000 behind a first one of 85,535: at the fifth no more than the lower mark is left.
+  // 200,000 bytes drain as 85,535 and then 20,000 per step, so the fifth step reaches the low-water mark.
   assert.deepEqual(steps, [1, 1, 1, 1, 2, 2, 2, 2, 2, 2]);
-  assert.deepEqual(peer.crowded, [true, false]);
+  assert.deepEqual(peer.backpressure, [true, false]);
   assert.equal(peer.connection.unsentBytes, 0);
 });
 
-it('is no longer crowded when its client gives the answers up, or is gone', () => {
-  const givenUp = crowdedPeer(3);
-  givenUp.requests.forEach(answer);
-  givenUp.send(rstStreamFrame(1, ErrorCode.Cancel));
-  assert.deepEqual(givenUp.crowded, [true]);
-  givenUp.send(rstStreamFrame(3, ErrorCode.Cancel));
-  assert.deepEqual(givenUp.crowded, [true, false]);
-  const gone = crowdedPeer(3);
-  gone.requests.forEach(answer);
-  gone.connection.abort();
-  assert.deepEqual(gone.crowded, [true, false]);
+it('backpressure ends when the client cancels the requests or disconnects', () => {
+  const canceled = blockedPeer(3);
+  canceled.requests.forEach(respond);
+  canceled.send(rstStreamFrame(1, ErrorCode.Cancel));
+  assert.deepEqual(canceled.backpressure, [true]);
+  canceled.send(rstStreamFrame(3, ErrorCode.Cancel));
+  assert.deepEqual(canceled.backpressure, [true, false]);
+  const disconnected = blockedPeer(3);
+  disconnected.requests.forEach(respond);
+  disconnected.connection.abort();
+  assert.deepEqual(disconnected.backpressure, [true, false]);
 });
 
-it('is not crowded by streams that go on: they have a wait of their own', () => {
-  const peer = crowdedPeer(1);
+it('streaming responses do not count toward connection backpressure', () => {
+  const peer = blockedPeer(1);
   const { stream } = peer.request;
-  stream.sendHeaders(okHeaders, false);
-  stream.sendData(nothing, new Uint8Array(150_000), false);
-  assert.deepEqual(peer.crowded, []);
-  stream.end(endTrailers);
-  assert.deepEqual(peer.crowded, [true]);
+  stream.sendHeaders(OK_HEADERS, false);
+  stream.sendData(EMPTY, new Uint8Array(150_000), false);
+  assert.deepEqual(peer.backpressure, []);
+  stream.end(END_TRAILERS);
+  assert.deepEqual(peer.backpressure, [true]);
 });

@@ -1,5 +1,5 @@
 /**
- * HPACK against the examples of RFC 7541 appendix C, and against what must not be accepted (§2.3.3, §4.2, §5, §6).
+ * Tests HPACK with the examples of RFC 7541 appendix C and with invalid input (§2.3.3, §4.2, §5, §6).
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
@@ -7,10 +7,10 @@ import { Decoder } from '../../src/http2/hpack/decoder.js';
 import { DynamicTable } from '../../src/http2/hpack/dynamic-table.js';
 import { Encoder, HeaderSet } from '../../src/http2/hpack/encoder.js';
 import { HeaderField } from '../../src/http2/hpack/field.js';
-import { staticTable, staticTableLength } from '../../src/http2/hpack/static-table.js';
+import { STATIC_TABLE, STATIC_TABLE_LENGTH } from '../../src/http2/hpack/static-table.js';
 import { hex, literal } from './peer.js';
 
-/** A block, the fields it stands for, and the table behind it, newest first, with its size. */
+/** A block, its decoded fields, and the resulting table (newest first) with its size. */
 interface Example {
   readonly name: string;
   readonly block: string;
@@ -37,33 +37,39 @@ function run(decoder: Decoder, examples: readonly Example[]): void {
   }
 }
 
-const custom = 'custom-key: custom-value';
-const noCache = 'cache-control: no-cache';
-const authority = ':authority: www.example.com';
-const get = [':method: GET', ':scheme: http', ':path: /'];
-const requestTables = [[authority], [noCache, authority], [custom, noCache, authority]];
-const requestFields = [
-  [...get, authority],
-  [...get, authority, noCache],
-  [':method: GET', ':scheme: https', ':path: /index.html', authority, custom],
+const CUSTOM = 'custom-key: custom-value';
+const NO_CACHE = 'cache-control: no-cache';
+const AUTHORITY = ':authority: www.example.com';
+const GET = [':method: GET', ':scheme: http', ':path: /'];
+const REQUEST_TABLES = [[AUTHORITY], [NO_CACHE, AUTHORITY], [CUSTOM, NO_CACHE, AUTHORITY]];
+const REQUEST_FIELDS = [
+  [...GET, AUTHORITY],
+  [...GET, AUTHORITY, NO_CACHE],
+  [':method: GET', ':scheme: https', ':path: /index.html', AUTHORITY, CUSTOM],
 ];
-const privately = 'cache-control: private';
-const date21 = 'date: Mon, 21 Oct 2013 20:13:21 GMT';
-const date22 = 'date: Mon, 21 Oct 2013 20:13:22 GMT';
-const location = 'location: https://www.example.com';
-const cookie = 'set-cookie: foo=ASDJKHQKBZXOQWEOPIUAXQWEOIU; max-age=3600; version=1';
-const responseFields = [
-  [':status: 302', privately, date21, location],
-  [':status: 307', privately, date21, location],
-  [':status: 200', privately, date22, location, 'content-encoding: gzip', cookie],
+const CACHE_PRIVATE = 'cache-control: private';
+const DATE21 = 'date: Mon, 21 Oct 2013 20:13:21 GMT';
+const DATE22 = 'date: Mon, 21 Oct 2013 20:13:22 GMT';
+const LOCATION = 'location: https://www.example.com';
+const COOKIE = 'set-cookie: foo=ASDJKHQKBZXOQWEOPIUAXQWEOIU; max-age=3600; version=1';
+const RESPONSE_FIELDS = [
+  [':status: 302', CACHE_PRIVATE, DATE21, LOCATION],
+  [':status: 307', CACHE_PRIVATE, DATE21, LOCATION],
+  [':status: 200', CACHE_PRIVATE, DATE22, LOCATION, 'content-encoding: gzip', COOKIE],
 ];
-const responseTables = [
-  [location, date21, privately, ':status: 302'],
-  [':status: 307', location, date21, privately],
-  [cookie, 'content-encoding: gzip', date22],
+const RESPONSE_TABLES = [
+  [LOCATION, DATE21, CACHE_PRIVATE, ':status: 302'],
+  [':status: 307', LOCATION, DATE21, CACHE_PRIVATE],
+  [COOKIE, 'content-encoding: gzip', DATE22],
 ];
 
-function story(section: string, blocks: string[], fields: string[][], tables: string[][], sizes: number[]): Example[] {
+function exampleSeries(
+  section: string,
+  blocks: string[],
+  fields: string[][],
+  tables: string[][],
+  sizes: number[],
+): Example[] {
   return blocks.map((block, index) => ({
     name: `${section}.${index + 1}`,
     block,
@@ -109,7 +115,7 @@ describe('HPACK examples of RFC 7541 appendix C', () => {
       '828684be58086e6f2d6361636865',
       '828785bf400a637573746f6d2d6b65790c637573746f6d2d76616c7565',
     ];
-    run(new Decoder(4_096), story('C.3', blocks, requestFields, requestTables, [57, 110, 164]));
+    run(new Decoder(4_096), exampleSeries('C.3', blocks, REQUEST_FIELDS, REQUEST_TABLES, [57, 110, 164]));
   });
 
   it('C.4 requests with Huffman code', () => {
@@ -118,7 +124,7 @@ describe('HPACK examples of RFC 7541 appendix C', () => {
       '828684be5886a8eb10649cbf',
       '828785bf408825a849e95ba97d7f8925a849e95bb8e8b4bf',
     ];
-    run(new Decoder(4_096), story('C.4', blocks, requestFields, requestTables, [57, 110, 164]));
+    run(new Decoder(4_096), exampleSeries('C.4', blocks, REQUEST_FIELDS, REQUEST_TABLES, [57, 110, 164]));
   });
 
   it('C.5 responses without Huffman code, in a table of 256 bytes', () => {
@@ -130,7 +136,7 @@ describe('HPACK examples of RFC 7541 appendix C', () => {
         '53444a4b48514b425a584f5157454f50495541585157454f49553b206d61782d6167653d333630303b20766572' +
         '73696f6e3d31',
     ];
-    run(new Decoder(256), story('C.5', blocks, responseFields, responseTables, [222, 222, 215]));
+    run(new Decoder(256), exampleSeries('C.5', blocks, RESPONSE_FIELDS, RESPONSE_TABLES, [222, 222, 215]));
   });
 
   it('C.6 responses with Huffman code, in a table of 256 bytes', () => {
@@ -140,35 +146,35 @@ describe('HPACK examples of RFC 7541 appendix C', () => {
       '88c16196d07abe941054d444a8200595040b8166e084a62d1bffc05a839bd9ab77ad94e7821dd7f2e6c7b335dfdfcd5b' +
         '3960d5af27087f3672c1ab270fb5291f9587316065c003ed4ee5b1063d5007',
     ];
-    run(new Decoder(256), story('C.6', blocks, responseFields, responseTables, [222, 222, 215]));
+    run(new Decoder(256), exampleSeries('C.6', blocks, RESPONSE_FIELDS, RESPONSE_TABLES, [222, 222, 215]));
   });
 });
 
 describe('HPACK decoder', () => {
-  it('knows 61 static fields', () => {
-    assert.equal(staticTable.length, staticTableLength + 1);
-    assert.equal(staticTable[61]!.name, 'www-authenticate');
-    assert.equal(staticTable[16]!.value, 'gzip, deflate');
+  it('has 61 static fields', () => {
+    assert.equal(STATIC_TABLE.length, STATIC_TABLE_LENGTH + 1);
+    assert.equal(STATIC_TABLE[61]!.name, 'www-authenticate');
+    assert.equal(STATIC_TABLE[16]!.value, 'gzip, deflate');
   });
 
-  it('refuses what is no valid block', () => {
+  it('rejects invalid blocks', () => {
     for (const [why, bytes] of [
       ['index 0', '80'],
       ['index 0 in two octets', 'ff8000'],
       ['index above the tables', 'be'],
       ['index above the tables, long', 'ff8001'],
       ['literal with an unknown name', '7f000161'],
-      ['integer cut short', 'ff'],
-      ['integer cut short later', 'ff80'],
-      ['integer without end', 'ff808080808080808001'],
+      ['truncated integer', 'ff'],
+      ['truncated integer continuation', 'ff80'],
+      ['unterminated integer', 'ff808080808080808001'],
       ['integer above 2^28', 'ffffffffff7f'],
       ['name longer than the block', '00056162'],
       ['value missing', '000161'],
       ['value longer than the block', '0001610362'],
-      ['string length cut short', '00017f'],
-      ['size update behind a field', '8220'],
+      ['truncated string length', '00017f'],
+      ['size update after a field', '8220'],
       ['size update above the limit', '3fe21f'],
-      ['size update cut short', '3f'],
+      ['truncated size update', '3f'],
       ['Huffman padding longer than seven bits', '000161821fff'],
       ['Huffman padding of zeros', '0001618118'],
       ['Huffman string of padding alone', '00016181ff'],
@@ -178,18 +184,18 @@ describe('HPACK decoder', () => {
     }
   });
 
-  it('lets the peer empty its table, shrink it, and go on', () => {
+  it('lets the peer shrink, empty and regrow the table', () => {
     const decoder = new Decoder(4_096);
     assert.deepEqual(decode(decoder, hex('40016101624001630164')), ['a: b', 'c: d']);
     assert.equal(decoder.tableSizeBytes, 68);
     assert.deepEqual(decode(decoder, hex('3f15be')), ['c: d'], 'a table of 52 bytes keeps the newest');
     assert.equal(decoder.tableSizeBytes, 34);
-    assert.deepEqual(decode(decoder, hex('203fe11f')), [], 'emptied, then wide again');
+    assert.deepEqual(decode(decoder, hex('emptied, then enlarged again')), [], 'emptied, then wide again');
     assert.equal(decoder.tableSizeBytes, 0);
     assert.deepEqual(decode(decoder, hex('4001650166be')), ['e: f', 'e: f']);
   });
 
-  it('empties the table for a field that is larger than all of it', () => {
+  it('empties the table when a field exceeds its capacity', () => {
     const decoder = new Decoder(64);
     assert.deepEqual(decode(decoder, hex('4001610162')), ['a: b']);
     const long = 'v'.repeat(64);
@@ -198,7 +204,7 @@ describe('HPACK decoder', () => {
     assert.equal(typeof decode(decoder, hex('be')), 'string');
   });
 
-  it('keeps its table straight over many insertions', () => {
+  it('matches a model table over many insertions', () => {
     const decoder = new Decoder(200);
     const model: string[] = [];
     for (let index = 0; index < 500; index += 1) {
@@ -242,7 +248,7 @@ describe('HPACK encoder', () => {
   const roundTrip = (decoder: Decoder, bytes: Uint8Array) => decode(decoder, bytes.slice());
   const headerFields = [':status: 200', 'content-type: application/grpc'];
 
-  it('says a fixed set in one octet a field from the second time on', () => {
+  it('encodes a repeated constant set in one octet per field', () => {
     const encoder = new Encoder();
     const decoder = new Decoder(4_096);
     for (let turn = 0; turn < 3; turn += 1) {
@@ -265,7 +271,7 @@ describe('HPACK encoder', () => {
     }
   });
 
-  it('announces the smallest and the last size when the peer changed it in between', () => {
+  it('announces the smallest and the final size after several size changes', () => {
     const encoder = new Encoder();
     const decoder = new Decoder(4_096);
     roundTrip(decoder, encoder.block(headers));
@@ -281,7 +287,7 @@ describe('HPACK encoder', () => {
     assert.deepEqual(roundTrip(decoder, encoder.block(headers)), headerFields);
   });
 
-  it('sends what nobody has seen before, long and short', () => {
+  it('encodes new fields of any length without indexing them', () => {
     const encoder = new Encoder();
     const decoder = new Decoder(4_096);
     for (const value of ['', 'x', 'a text with % and ~', '\x80\xff', 'y'.repeat(5_000)]) {

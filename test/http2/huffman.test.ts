@@ -1,5 +1,5 @@
 /**
- * The Huffman code (RFC 7541 appendix B, §5.2): every symbol, every ending.
+ * Tests the Huffman code (RFC 7541 appendix B, §5.2) with every symbol and every kind of padding.
  */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
@@ -18,7 +18,7 @@ function decode(bytes: Uint8Array): string | undefined {
   return length === -1 ? undefined : text(target.subarray(0, length));
 }
 
-it('codes the strings of RFC 7541 appendix C', () => {
+it('Huffman coding matches the strings of RFC 7541 appendix C', () => {
   for (const [value, code] of [
     ['www.example.com', 'f1e3c2e5f23a6ba0ab90f4ff'],
     ['no-cache', 'a8eb10649cbf'],
@@ -30,7 +30,7 @@ it('codes the strings of RFC 7541 appendix C', () => {
   }
 });
 
-it('codes single symbols of every length as the appendix lists them', () => {
+it('Huffman codes of single symbols match RFC 7541 appendix B', () => {
   for (const [symbol, code] of [
     ['0', '07'], // 00000
     ['t', '4f'], // 01001
@@ -54,7 +54,7 @@ it('codes single symbols of every length as the appendix lists them', () => {
   }
 });
 
-it('gives back every octet, alone and beside every other', () => {
+it('Huffman coding round-trips every octet, alone and in pairs', () => {
   for (let first = 0; first < 256; first += 1) {
     const alone = String.fromCharCode(first);
     assert.equal(decode(encode(alone)), alone);
@@ -67,14 +67,14 @@ it('gives back every octet, alone and beside every other', () => {
   assert.equal(decode(encode(all)), all);
 });
 
-it('takes padding of up to seven ones, and nothing else', () => {
+it('Huffman decoding accepts only padding of up to seven one bits', () => {
   assert.equal(decode(hex('')), '');
   assert.equal(decode(hex('1f')), 'a', 'three ones');
   assert.equal(decode(hex('1c')), undefined, 'three bits that are not ones: 00011 100');
   assert.equal(decode(hex('18')), undefined, 'zeros');
   assert.equal(decode(hex('1fff')), undefined, 'eleven ones');
   assert.equal(decode(hex('ff')), undefined, 'eight ones');
-  assert.equal(decode(hex('f8ff')), undefined, 'a whole octet of ones behind a symbol of eight bits');
+  assert.equal(decode(hex('f8ff')), undefined, 'a whole octet of ones after a symbol of eight bits');
   assert.equal(decode(hex('ffffffff')), undefined, 'EOS');
-  assert.equal(decode(hex('1fffffffff')), undefined, 'EOS behind a symbol');
+  assert.equal(decode(hex('1fffffffff')), undefined, 'EOS after a symbol');
 });

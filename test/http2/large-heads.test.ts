@@ -1,6 +1,6 @@
 /**
- * Requests with the cookies of a whole machine: over HTTP/1.1 and HTTP/2, at a real etcd and at kvorum. How many there may
- * be at a time: abuse.test.ts.
+ * Requests with very large cookies over HTTP/1.1 and HTTP/2, compared with a real etcd. abuse.test.ts covers the limit
+ * on concurrent ones.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -10,7 +10,7 @@ import { connect as connectTcp } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
-import { PacedSocket } from '../../src/http2/paced-socket.js';
+import { ThrottledSocket } from '../../src/http2/throttled-socket.js';
 import { prefixed } from '../host/abuse/attacker.js';
 import { requireEtcd } from '../support/etcd.js';
 import { encodeMessage } from '../support/messages.js';
@@ -27,7 +27,7 @@ async function statusOverHttp1(endpoint: string, cookie: string): Promise<number
   return response.statusCode;
 }
 
-/** The gRPC status of a read. */
+/** Returns the gRPC status of a Range call. */
 async function statusOverHttp2(endpoint: string, cookie: string): Promise<unknown> {
   const session = connect(`http://${endpoint}`, { maxSendHeaderBlockLength: 2 ** 21 });
   const fields = { ':method': 'POST', ':path': '/etcdserverpb.KV/Range', 'content-type': 'application/grpc' };
@@ -40,7 +40,7 @@ async function statusOverHttp2(endpoint: string, cookie: string): Promise<unknow
   return status;
 }
 
-test('heads of up to a megabyte are taken, as by etcd', async t => {
+test('request heads of up to 1 MB are accepted, as in etcd', async t => {
   if ((await requireEtcd(t, '3.4')) === undefined) return;
   const subjects = await startSubjects(['etcd-3.4', 'kvorum'], { members: 1 });
   t.after(() => Promise.all(subjects.map(subject => subject.stop())));
@@ -54,37 +54,37 @@ test('heads of up to a megabyte are taken, as by etcd', async t => {
   }
 });
 
-test('all connections together hold only so much of large heads, and small ones always have room', async t => {
-  const begun = Buffer.from(`GET / HTTP/1.1\r\nCookie: ${'x'.repeat(1_000_000)}`);
+test('large heads share a process-wide quota, and small heads are exempt', async t => {
+  const partialHead = Buffer.from(`GET / HTTP/1.1\r\nCookie: ${'x'.repeat(1_000_000)}`);
   const greedy = await Promise.all(
     Array.from({ length: 70 }, async () => {
       const { client, socket } = await connectedPair(t);
-      const paced = new PacedSocket(socket);
-      paced.resume();
-      client.write(begun);
-      const refusal = once(client, 'data').then(([words]) => String(words));
-      return { client, paced, refusal };
+      const throttled = new ThrottledSocket(socket);
+      throttled.resume();
+      client.write(partialHead);
+      const rejection = once(client, 'data').then(([data]) => String(data));
+      return { client, throttled, rejection };
     }),
   );
-  const refused = await Promise.race(greedy.map(({ refusal }) => refusal));
-  assert.match(refused, /^HTTP\/1\.1 503 /);
+  const rejected = await Promise.race(greedy.map(({ rejection }) => rejection));
+  assert.match(rejected, /^HTTP\/1\.1 503 /);
   const { client, socket } = await connectedPair(t);
-  const paced = new PacedSocket(socket);
+  const throttled = new ThrottledSocket(socket);
   client.write('GET / HTTP/1.1\r\n\r\n');
-  assert.equal(String((await once(paced, 'data'))[0]), 'GET / HTTP/1.1\r\n\r\n');
-  for (const each of greedy) each.paced.destroy();
+  assert.equal(String((await once(throttled, 'data'))[0]), 'GET / HTTP/1.1\r\n\r\n');
+  for (const each of greedy) each.throttled.destroy();
 });
 
-test('so it is at a port for metrics', async () => {
+test('the metrics port applies the same quota to large heads', async () => {
   const listenMetricsUrls = ['http://127.0.0.1:0'];
   await using cluster = await startCluster({ members: 1, listenMetricsUrls, logLevel: 'silent' });
   const { hostname, port, host } = new URL(cluster.members[0]?.metricsUrl as string);
   const greedy = Array.from({ length: 70 }, () => connectTcp(Number(port), hostname).on('error', () => undefined));
-  const refusals = greedy.map(async socket => {
+  const rejections = greedy.map(async socket => {
     socket.write(`GET /metrics HTTP/1.1\r\nCookie: ${'x'.repeat(1_000_000)}`);
     return String((await once(socket, 'data'))[0]);
   });
-  assert.match(await Promise.any(refusals), /^HTTP\/1\.1 503 /);
+  assert.match(await Promise.any(rejections), /^HTTP\/1\.1 503 /);
   const response = await fetch(`http://${host}/health`);
   assert.equal(response.status, 200);
   for (const socket of greedy) socket.destroy();

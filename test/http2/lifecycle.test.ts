@@ -1,31 +1,31 @@
 /**
- * A connection's life: how it is said goodbye to, what is waited for and for how long, who is told.
+ * Connection lifecycle: graceful shutdown, timeouts, pings, and the notification of receivers.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ErrorCode } from '../../src/http2/error-codes.js';
-import { clientPreface, readUint31, readUint32, streamIdLargest } from '../../src/http2/frames.js';
-import { dataFrame, Flag, FrameType, frame, headersFrame, okHeaders, Peer, Phase, rstStreamFrame } from './peer.js';
+import { CLIENT_PREFACE, readUint31, readUint32, STREAM_ID_LARGEST } from '../../src/http2/frames.js';
+import { dataFrame, Flag, FrameType, frame, headersFrame, OK_HEADERS, Peer, Phase, rstStreamFrame } from './peer.js';
 
-const goawayFrame = frame(FrameType.Goaway, 0, 0, new Uint8Array(8));
+const GOAWAY_FRAME = frame(FrameType.Goaway, 0, 0, new Uint8Array(8));
 
 describe('graceful shutdown', () => {
-  it('announces, waits a round trip, names the last stream, serves it, and finishes', () => {
+  it('sends two GOAWAYs a round trip apart, serves the accepted streams, and finishes', () => {
     const peer = Peer.open();
     peer.send(headersFrame(1, true));
     peer.connection.shutdown();
     peer.connection.shutdown();
     const [goaway, ping, ...rest] = peer.frames();
     assert.deepEqual(rest, []);
-    assert.equal(readUint31(goaway!.payload, 0), streamIdLargest);
+    assert.equal(readUint31(goaway!.payload, 0), STREAM_ID_LARGEST);
     assert.equal(readUint32(goaway!.payload, 4), ErrorCode.NoError);
     assert.equal(ping!.type, FrameType.Ping);
-    peer.send(headersFrame(3, true)); // under way when the peer had not read the first GOAWAY
+    peer.send(headersFrame(3, true)); // in flight before the peer read the first GOAWAY
     assert.equal(peer.requests.length, 2);
     peer.send(frame(FrameType.Ping, Flag.Ack, 0, ping!.payload));
     assert.equal(readUint31(peer.expectFrame(FrameType.Goaway).payload, 0), 3);
     peer.send(headersFrame(5, true), dataFrame(5, true, [1]));
-    assert.equal(peer.requests.length, 2, 'a stream above the last is not ours');
+    assert.equal(peer.requests.length, 2, 'streams above the last id are ignored');
     assert.deepEqual(peer.frames(), []);
     peer.requests[1]!.respond();
     assert.equal(peer.connection.phase, Phase.Draining);
@@ -35,7 +35,7 @@ describe('graceful shutdown', () => {
     assert.equal(peer.connection.phase, Phase.Finished);
   });
 
-  it('does not wait for ever for the round trip', () => {
+  it('times out waiting for the ping ack', () => {
     const peer = Peer.open({ keepaliveTimeoutMs: 20_000 });
     peer.connection.shutdown();
     peer.frames();
@@ -46,16 +46,16 @@ describe('graceful shutdown', () => {
     assert.equal(peer.connection.phase, Phase.Finished);
   });
 
-  it('ends a connection at once that has not begun', () => {
+  it('closes a connection immediately before the handshake', () => {
     const peer = new Peer();
     peer.frames();
     peer.connection.shutdown();
     peer.expectGoaway(ErrorCode.NoError);
   });
 
-  it('by the peer lets running streams end', () => {
+  it('by the peer lets open streams complete', () => {
     const peer = Peer.open();
-    peer.send(headersFrame(1, true), goawayFrame);
+    peer.send(headersFrame(1, true), GOAWAY_FRAME);
     assert.equal(peer.connection.phase, Phase.Open);
     peer.request.respond();
     assert.equal(peer.frames().length, 3);
@@ -64,8 +64,8 @@ describe('graceful shutdown', () => {
 });
 
 describe('timeouts', () => {
-  it('end a connection that does not say what it is', () => {
-    for (const first of [clientPreface.slice(0, 10), clientPreface]) {
+  it('close a connection that does not complete the handshake', () => {
+    for (const first of [CLIENT_PREFACE.slice(0, 10), CLIENT_PREFACE]) {
       const peer = new Peer({ prefaceTimeoutMs: 10_000 });
       peer.frames();
       peer.send(first);
@@ -76,7 +76,7 @@ describe('timeouts', () => {
     }
   });
 
-  it('ping a silent connection, and give it up when it stays silent', () => {
+  it('ping an idle connection and close it if no ack arrives', () => {
     const peer = Peer.open({ keepaliveIntervalMs: 60_000, keepaliveTimeoutMs: 20_000 });
     peer.send(headersFrame(1, true));
     peer.connection.tick(1_000);
@@ -96,10 +96,10 @@ describe('timeouts', () => {
   });
 });
 
-describe('pings of a client', () => {
+describe('client pings', () => {
   const ping = frame(FrameType.Ping, 0, 0, [2, 4, 16, 16, 9, 14, 7, 7]);
 
-  it('may come at any pace by default, and are answered at once', () => {
+  it('are acknowledged immediately at any rate by default', () => {
     const peer = Peer.open();
     for (let turn = 0; turn < 100; turn += 1) {
       peer.send(ping);
@@ -107,7 +107,7 @@ describe('pings of a client', () => {
     }
   });
 
-  it('are too many when a minimum is set: the third early one in a row', () => {
+  it('close the connection at the third strike when a minimum interval is set', () => {
     const peer = Peer.open({ pingIntervalMsMin: 5_000 });
     peer.send(headersFrame(1, false));
     for (let turn = 0; turn < 3; turn += 1) {
@@ -121,7 +121,7 @@ describe('pings of a client', () => {
     assert.equal(String.fromCharCode(...goaway.payload.subarray(8)), 'too_many_pings');
   });
 
-  it('that follow data of ours measure bandwidth and are no strike', () => {
+  it('are not strikes after we sent data', () => {
     const peer = Peer.open({ pingIntervalMsMin: 5_000 });
     peer.onRequest = request => request.respond();
     for (let id = 1; id < 41; id += 2) peer.send(headersFrame(id, true), ping);
@@ -130,15 +130,15 @@ describe('pings of a client', () => {
     assert.equal(peer.expectFrame(FrameType.Ping).flags, Flag.Ack);
   });
 
-  it('that follow an answer of headers alone are no strike either', () => {
+  it('are not strikes after a headers-only response', () => {
     const peer = Peer.open({ pingIntervalMsMin: 5_000 });
-    peer.onRequest = ({ stream }) => stream.sendHeaders(okHeaders, true);
+    peer.onRequest = ({ stream }) => stream.sendHeaders(OK_HEADERS, true);
     for (let id = 1; id < 41; id += 2) peer.send(headersFrame(id, true), ping);
     peer.frames();
     peer.expectAlive();
   });
 
-  it('without a call must be rare', () => {
+  it('close the connection when they are frequent and no call is active', () => {
     const peer = Peer.open({ pingIntervalMsMin: 5_000 });
     for (let turn = 0; turn < 4; turn += 1) {
       peer.nowMs += 6_000;
@@ -148,8 +148,8 @@ describe('pings of a client', () => {
   });
 });
 
-describe('the end of a connection', () => {
-  it('reaches every receiver once, whatever ends it', () => {
+describe('closing a connection', () => {
+  it('notifies every receiver exactly once, whatever the cause', () => {
     for (const end of [
       (peer: Peer) => peer.connection.abort(),
       (peer: Peer) => peer.send(frame(FrameType.Ping, 0, 1, new Uint8Array(8))),
@@ -172,7 +172,7 @@ describe('the end of a connection', () => {
     }
   });
 
-  it('takes nothing in afterwards', () => {
+  it('ignores all later frames', () => {
     const peer = Peer.open();
     peer.send(frame(FrameType.Ping, 0, 1, new Uint8Array(8)), headersFrame(1, true));
     peer.expectGoaway(ErrorCode.ProtocolError);
@@ -180,7 +180,7 @@ describe('the end of a connection', () => {
   });
 });
 
-it('wakes its owner once for all output until it is taken', () => {
+it('a connection calls wake once until its output is taken', () => {
   const peer = Peer.open();
   const before = peer.wakes;
   peer.send(headersFrame(1, true), headersFrame(3, true));

@@ -1,32 +1,32 @@
 /**
- * An Http2Listener on a free port that echoes, with what it saw, and connections to it.
+ * An echo Http2Listener on a free port that records its requests, plus helpers to connect to it.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type ClientHttp2Session, connect } from 'node:http2';
 import { type AddressInfo, connect as connectTcp, type Socket } from 'node:net';
 import type { TestContext } from 'node:test';
-import { clientPreface } from '../../src/http2/frames.js';
-import { type Http2Limits, http2LimitsDefault } from '../../src/http2/limits.js';
+import { CLIENT_PREFACE } from '../../src/http2/frames.js';
+import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from '../../src/http2/limits.js';
 import { Http2Listener } from '../../src/http2/socket.js';
 import type { ResetCause, Stream, StreamReceiver } from '../../src/http2/stream.js';
-import { endTrailers, okHeaders, settingsFrame } from './peer.js';
+import { END_TRAILERS, OK_HEADERS, settingsFrame } from './peer.js';
 
-const nothing = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
-/** Sends back what it gets: all of it at the end, or as many zeros as `/zeros/N` asks for. */
+/** Echoes the request body once it has ended, or responds with N zero bytes for `/zeros/N`. */
 class Echo implements StreamReceiver {
   readonly heldBytes = 0;
   readonly missingBytes = 0;
   readonly #stream: Stream;
   readonly #path: string;
   readonly #parts: Uint8Array[] = [];
-  readonly #told: (cause: ResetCause) => void;
+  readonly #notifyReset: (cause: ResetCause) => void;
 
-  constructor(stream: Stream, path: string, told: (cause: ResetCause) => void) {
+  constructor(stream: Stream, path: string, notifyReset: (cause: ResetCause) => void) {
     this.#stream = stream;
     this.#path = path;
-    this.#told = told;
+    this.#notifyReset = notifyReset;
   }
 
   onData(bytes: Uint8Array, from: number, to: number): void {
@@ -38,37 +38,37 @@ class Echo implements StreamReceiver {
     if (this.#path === '/never') return;
     const zeros = /^\/zeros\/(\d+)$/.exec(this.#path);
     const body = zeros === null ? Buffer.concat(this.#parts) : Buffer.alloc(Number(zeros[1]));
-    this.#stream.respond(okHeaders, nothing, body, endTrailers, true);
+    this.#stream.respond(OK_HEADERS, EMPTY, body, END_TRAILERS, true);
     this.#stream.release();
   }
 
   onReset(cause: ResetCause): void {
-    this.#told(cause);
+    this.#notifyReset(cause);
     this.#stream.release();
   }
 
   onWritable(): void {}
 }
 
-/** A listener, HTTP/1 behind it, and clients of both; everything ends with the test. */
+/** A listener with an HTTP/1 fallback, and clients for both protocols. All are closed after the test. */
 export class Fixture {
   readonly listener: Http2Listener;
   readonly address: AddressInfo;
   readonly resets: ResetCause[];
-  /** Of requests, in the order in which they were accepted, and the sockets that they came on. */
+  /** Paths and sockets of the requests, in the order in which they were accepted. */
   readonly paths: string[];
   readonly sockets: Socket[];
 
   private constructor(
     listener: Http2Listener,
     address: AddressInfo,
-    heard: { resets: ResetCause[]; paths: string[]; sockets: Socket[] },
+    recorded: { resets: ResetCause[]; paths: string[]; sockets: Socket[] },
   ) {
     this.listener = listener;
     this.address = address;
-    this.resets = heard.resets;
-    this.paths = heard.paths;
-    this.sockets = heard.sockets;
+    this.resets = recorded.resets;
+    this.paths = recorded.paths;
+    this.sockets = recorded.sockets;
   }
 
   static async start(t: TestContext, limits: Partial<Http2Limits> = {}, http = true): Promise<Fixture> {
@@ -84,7 +84,7 @@ export class Fixture {
       request.on('end', () => response.end(`${request.method} ${request.url} ${length}`));
     });
     const listener = new Http2Listener({
-      limits: { ...http2LimitsDefault, ...limits },
+      limits: { ...HTTP2_LIMITS_DEFAULT, ...limits },
       accept: (stream, head, socket) => {
         paths.push(head.path);
         sockets.push(socket);
@@ -115,10 +115,10 @@ export class Fixture {
     return socket;
   }
 
-  /** A socket whose handshake is done; what comes is dropped. */
+  /** Returns a socket that has completed the handshake and discards its input. */
   async open(t: TestContext): Promise<Socket> {
     const socket = this.socket(t);
-    socket.write(Buffer.concat([clientPreface, settingsFrame([])]));
+    socket.write(Buffer.concat([CLIENT_PREFACE, settingsFrame([])]));
     await once(socket, 'data');
     return socket.resume();
   }

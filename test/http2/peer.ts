@@ -1,16 +1,15 @@
 /**
- * A scripted client for the pure connection: sends frames, well-formed or not, and reads the ones that come back.
+ * A scripted client for the pure Connection. It sends valid or invalid frames and parses the server's output.
  *
- * Everything happens in memory and at once: after `send`, `frames` holds what the connection answered. Time is a number
- * that the test turns.
+ * Everything is synchronous and in memory: after `send`, `frames` returns the response. The test controls the clock.
  */
 import assert from 'node:assert/strict';
 import { Connection, Phase } from '../../src/http2/connection.js';
 import {
-  clientPreface,
+  CLIENT_PREFACE,
   Flag,
+  FRAME_HEADER_BYTES,
   FrameType,
-  frameHeaderBytes,
   readUint16,
   readUint24,
   readUint31,
@@ -21,7 +20,7 @@ import {
 import { Decoder } from '../../src/http2/hpack/decoder.js';
 import { HeaderSet } from '../../src/http2/hpack/encoder.js';
 import type { HeaderField } from '../../src/http2/hpack/field.js';
-import { type Http2Limits, http2LimitsDefault } from '../../src/http2/limits.js';
+import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from '../../src/http2/limits.js';
 import { SegmentPool } from '../../src/http2/output.js';
 import type { RequestHead } from '../../src/http2/request-head.js';
 import type { SharedUnsent } from '../../src/http2/send-side.js';
@@ -29,11 +28,11 @@ import type { ResetCause, Stream, StreamReceiver } from '../../src/http2/stream.
 
 export type Fields = readonly (readonly [name: string, value: string])[];
 
-export const okHeaders = new HeaderSet([[':status', '200']], [], true);
-export const endTrailers = new HeaderSet([['grpc-status', '0']], ['grpc-status'], true);
+export const OK_HEADERS = new HeaderSet([[':status', '200']], [], true);
+export const END_TRAILERS = new HeaderSet([['grpc-status', '0']], ['grpc-status'], true);
 
 /** A POST as gRPC sends it. */
-export const post: Fields = [
+export const POST: Fields = [
   [':method', 'POST'],
   [':scheme', 'http'],
   [':path', '/service/Method'],
@@ -50,7 +49,7 @@ export interface Frame {
   readonly payload: Uint8Array;
 }
 
-/** A request that the connection accepted, and all that its receiver heard. */
+/** An accepted request that records every event of its stream. */
 export class Request implements StreamReceiver {
   readonly stream: Stream;
   readonly head: RequestHead;
@@ -59,12 +58,12 @@ export class Request implements StreamReceiver {
   trailers: readonly HeaderField[] = [];
   resets: { cause: ResetCause; code: number }[] = [];
   drains = 0;
-  /** What it says of something unfinished. */
+  /** The values reported for an incomplete message. */
   heldBytes = 0;
   missingBytes = 0;
-  onDataDo: (() => void) | undefined = undefined;
-  onEndDo: (() => void) | undefined = undefined;
-  onWritableDo: (() => void) | undefined = undefined;
+  dataHook: (() => void) | undefined = undefined;
+  endHook: (() => void) | undefined = undefined;
+  writableHook: (() => void) | undefined = undefined;
 
   constructor(stream: Stream, head: RequestHead) {
     this.stream = stream;
@@ -72,17 +71,17 @@ export class Request implements StreamReceiver {
   }
 
   onData(bytes: Uint8Array, from: number, to: number): void {
-    assert.ok(to > from, 'empty data is not worth a call');
+    assert.ok(to > from, 'onData was called with no data');
     assert.ok(!this.ended && this.resets.length === 0, 'data after the end');
     for (let at = from; at < to; at += 1) this.received.push(bytes[at]!);
-    this.onDataDo?.();
+    this.dataHook?.();
   }
 
   onEnd(trailers: readonly HeaderField[]): void {
     assert.ok(!this.ended && this.resets.length === 0, 'a second end');
     this.ended = true;
     this.trailers = trailers;
-    this.onEndDo?.();
+    this.endHook?.();
   }
 
   onReset(cause: ResetCause, code: number): void {
@@ -92,12 +91,12 @@ export class Request implements StreamReceiver {
 
   onWritable(): void {
     this.drains += 1;
-    this.onWritableDo?.();
+    this.writableHook?.();
   }
 
-  /** Answers with headers, the text, and trailers. */
+  /** Responds with headers, `text` and trailers. */
   respond(text = 'ok'): void {
-    this.stream.respond(okHeaders, new Uint8Array(0), octets(text), endTrailers, false);
+    this.stream.respond(OK_HEADERS, new Uint8Array(0), octets(text), END_TRAILERS, false);
     this.stream.release();
   }
 }
@@ -108,9 +107,9 @@ export class Peer {
   readonly decoder = new Decoder(4_096);
   nowMs = 1_000;
   wakes = 0;
-  /** What the connection said of crowding, in order. */
-  readonly crowded: boolean[] = [];
-  /** What a new request does at once. */
+  /** The backpressure changes that the connection reported, in order. */
+  readonly backpressure: boolean[] = [];
+  /** Called synchronously for each new request. */
   onRequest: ((request: Request) => void) | undefined = undefined;
   readonly pool = new SegmentPool(2 ** 19);
 
@@ -121,32 +120,32 @@ export class Peer {
     shared: SharedUnsent = { bytes: 0 },
   ) {
     this.connection = new Connection({
-      limits: { ...http2LimitsDefault, ...limits },
+      limits: { ...HTTP2_LIMITS_DEFAULT, ...limits },
       clock: () => this.nowMs,
       pool: this.pool,
       shared,
       accept,
-      crowded: isCrowded => this.crowded.push(isCrowded),
+      onBackpressure: isBackpressured => this.backpressure.push(isBackpressured),
       wake: () => {
         this.wakes += 1;
       },
     });
   }
 
-  /** A peer whose handshake is done and whose frames are read. */
+  /** Returns a peer that has completed the handshake. */
   static open(
     limits: Partial<Http2Limits> = {},
     settings: readonly (readonly [number, number])[] = [],
     shared?: SharedUnsent,
   ): Peer {
     const peer = new Peer(limits, undefined, shared);
-    peer.shakeHands(settings);
+    peer.handshake(settings);
     return peer;
   }
 
-  /** Does the handshake and forgets its frames. */
-  shakeHands(settings: readonly (readonly [number, number])[] = []): void {
-    this.send(clientPreface, settingsFrame(settings));
+  /** Performs the handshake and discards its frames. */
+  handshake(settings: readonly (readonly [number, number])[] = []): void {
+    this.send(CLIENT_PREFACE, settingsFrame(settings));
     const types = this.frames().map(frame => frame.type);
     assert.deepEqual([types[0], types.at(-1)], [FrameType.Settings, FrameType.Settings]);
     assert.equal(this.connection.phase, Phase.Open);
@@ -169,7 +168,7 @@ export class Peer {
     this.connection.receive(joined(parts));
   }
 
-  /** What the connection has to say since the last call. */
+  /** Returns the frames that the connection has sent since the last call. */
   frames(): Frame[] {
     const parts: Uint8Array[] = [];
     for (const segment of this.connection.takeOutput()) {
@@ -179,7 +178,7 @@ export class Peer {
     return parseFrames(joined(parts));
   }
 
-  /** The only frame of a type among those waiting. */
+  /** Asserts that exactly one pending frame has this type, and returns it. */
   expectFrame(type: number): Frame {
     const frames = this.frames();
     const found = frames.filter(frame => frame.type === type);
@@ -187,15 +186,15 @@ export class Peer {
     return found[0]!;
   }
 
-  /** The connection ends with this code. */
+  /** Asserts that the connection closed with this error code. */
   expectGoaway(code: number): void {
     const goaway = this.expectFrame(FrameType.Goaway);
-    assert.equal(readUint32(goaway.payload, 4), code, `GOAWAY says ${text(goaway.payload.subarray(8))}`);
+    assert.equal(readUint32(goaway.payload, 4), code, `GOAWAY debug data: ${text(goaway.payload.subarray(8))}`);
     assert.equal(this.connection.phase, Phase.Finished);
     assert.equal(this.connection.streams, 0);
   }
 
-  /** One stream ends with this code, and the connection goes on. */
+  /** Asserts that the stream was reset with this code and the connection is still open. */
   expectReset(streamId: number, code: number): void {
     const reset = this.expectFrame(FrameType.RstStream);
     assert.equal(reset.streamId, streamId);
@@ -203,7 +202,7 @@ export class Peer {
     this.expectAlive();
   }
 
-  /** The connection answers a ping and has nothing else to say. */
+  /** Asserts that the connection acknowledges a ping and sends nothing else. */
   expectAlive(): void {
     const data = [1, 2, 3, 4, 5, 6, 7, 8];
     this.send(frame(FrameType.Ping, 0, 0, data));
@@ -226,15 +225,15 @@ export class Peer {
   }
 }
 
-/** A frame with a header that is right. */
+/** Builds a frame with a valid header. */
 export function frame(type: number, flags: number, streamId: number, payload: ArrayLike<number> = []): Uint8Array {
-  const bytes = new Uint8Array(frameHeaderBytes + payload.length);
+  const bytes = new Uint8Array(FRAME_HEADER_BYTES + payload.length);
   bytes.set(payload, writeFrameHeader(bytes, 0, payload.length, type, flags, streamId));
   return bytes;
 }
 
 /** HEADERS with END_HEADERS. */
-export function headersFrame(streamId: number, endStream: boolean, fields: Fields = post): Uint8Array {
+export function headersFrame(streamId: number, endStream: boolean, fields: Fields = POST): Uint8Array {
   return frame(FrameType.Headers, Flag.EndHeaders | (endStream ? Flag.EndStream : 0), streamId, block(fields));
 }
 
@@ -259,7 +258,7 @@ export function rstStreamFrame(streamId: number, code: number): Uint8Array {
   return frame(FrameType.RstStream, 0, streamId, uint32(code));
 }
 
-/** A header block of literals that leave the table alone: HPACK at its plainest. */
+/** Encodes fields as HPACK literals without indexing. */
 export function block(fields: Fields): number[] {
   return fields.flatMap(([name, value]) => [0, ...literal(name), ...literal(value)]);
 }
@@ -299,7 +298,7 @@ export function joined(parts: readonly Uint8Array[]): Uint8Array {
   return bytes;
 }
 
-/** Settings as a SETTINGS frame's payload lists them. */
+/** Parses the payload of a SETTINGS frame. */
 export function settingsOf(payload: Uint8Array): Map<number, number> {
   const settings = new Map<number, number>();
   for (let at = 0; at < payload.length; at += 6) settings.set(readUint16(payload, at), readUint32(payload, at + 2));
@@ -311,8 +310,8 @@ export function parseFrames(bytes: Uint8Array): Frame[] {
   let at = 0;
   while (at < bytes.length) {
     const length = readUint24(bytes, at);
-    const from = at + frameHeaderBytes;
-    assert.ok(from + length <= bytes.length, 'a frame that was cut');
+    const from = at + FRAME_HEADER_BYTES;
+    assert.ok(from + length <= bytes.length, 'truncated frame');
     frames.push({
       type: bytes[at + 3]!,
       flags: bytes[at + 4]!,

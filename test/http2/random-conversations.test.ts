@@ -1,28 +1,29 @@
 /**
- * A seeded fuzzer for the connection: valid conversations, cut anywhere, with frames changed, doubled, swapped and
- * lost.
+ * A seeded fuzzer for Connection: valid frame sequences are split at random offsets, and frames are corrupted,
+ * duplicated, reordered and dropped.
  *
- * Whatever arrives: nothing throws, every frame that comes back is well formed, the windows hold (an assertion of the
- * code under test), every accepted request hears its end exactly once, and nothing is left when the connection is over.
+ * For any input: nothing throws, every output frame is well-formed, the windows are respected (asserted by the code
+ * under test), every accepted request is notified of its end exactly once, and nothing leaks after the connection
+ * closes.
  */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { Prng } from '../../src/base/prng.js';
-import { clientPreface } from '../../src/http2/frames.js';
+import { CLIENT_PREFACE } from '../../src/http2/frames.js';
 import { seeds } from '../support/seeds.js';
 import {
   block,
   dataFrame,
-  endTrailers,
+  END_TRAILERS,
   FrameType,
   frame,
   headersFrame,
   joined,
   literal,
-  okHeaders,
+  OK_HEADERS,
   Peer,
   Phase,
-  post,
+  POST,
   type Request,
   rstStreamFrame,
   Setting,
@@ -30,9 +31,9 @@ import {
   windowUpdateFrame,
 } from './peer.js';
 
-const conversations = seeds(300, 3_000);
-const nothing = new Uint8Array(0);
-const interesting = [0, 1, 2, 4, 5, 8, 9, 100, 16_383, 16_384, 16_385, 65_535, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 1];
+const CONVERSATIONS = seeds(300, 3_000);
+const EMPTY = new Uint8Array(0);
+const INTERESTING = [0, 1, 2, 4, 5, 8, 9, 100, 16_383, 16_384, 16_385, 65_535, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 1];
 
 class Fuzzer {
   readonly #prng: Prng;
@@ -40,7 +41,7 @@ class Fuzzer {
 
   readonly #goaways: boolean;
 
-  /** Without `goaways` the peer does not say goodbye: when a connection that may end does end depends on the cuts. */
+  /** `goaways` enables GOAWAY frames. After one, the point at which the connection closes depends on the splits. */
   constructor(seed: number, goaways: boolean) {
     this.#prng = new Prng(seed);
     this.#goaways = goaways;
@@ -56,7 +57,7 @@ class Fuzzer {
 
   /** A conversation as a list of byte strings, most of them frames. */
   conversation(): Uint8Array[] {
-    const parts: Uint8Array[] = [clientPreface, settingsFrame(this.#settings())];
+    const parts: Uint8Array[] = [CLIENT_PREFACE, settingsFrame(this.#settings())];
     const length = 1 + this.below(30);
     for (let index = 0; index < length; index += 1) parts.push(this.#mutated(this.#frame()));
     if (this.below(8) === 0) parts.splice(this.below(parts.length), 1);
@@ -68,7 +69,7 @@ class Fuzzer {
   }
 
   #settings(): [number, number][] {
-    return Array.from({ length: this.below(4) }, () => [this.pick(Object.values(Setting)), this.pick(interesting)]);
+    return Array.from({ length: this.below(4) }, () => [this.pick(Object.values(Setting)), this.pick(INTERESTING)]);
   }
 
   #frame(): Uint8Array {
@@ -79,7 +80,7 @@ class Fuzzer {
       case 2:
       case 3:
         this.#nextId += 2;
-        return headersFrame(this.#nextId - 2, this.below(2) === 0, post);
+        return headersFrame(this.#nextId - 2, this.below(2) === 0, POST);
       case 4:
         return frame(FrameType.Headers, this.below(256), id, this.#block());
       case 5:
@@ -89,7 +90,7 @@ class Fuzzer {
       case 7:
         return rstStreamFrame(id, this.below(20));
       case 8:
-        return windowUpdateFrame(this.below(3) === 0 ? 0 : id, this.pick(interesting));
+        return windowUpdateFrame(this.below(3) === 0 ? 0 : id, this.pick(INTERESTING));
       case 9:
         return settingsFrame(this.#settings());
       case 10:
@@ -110,9 +111,9 @@ class Fuzzer {
 
   /** A header block that is often valid: indices, literals, size updates, and noise. */
   #block(): number[] {
-    const bytes: number[] = this.below(2) === 0 ? block(post) : [];
+    const bytes: number[] = this.below(2) === 0 ? block(POST) : [];
     for (let index = this.below(6); index > 0; index -= 1) {
-      const pieces = [
+      const fragments = [
         [0x80 | this.below(128)],
         [0x40, ...literal('x'), ...literal('y'.repeat(this.below(60)))],
         [0x40 | this.below(64), ...literal('z')],
@@ -120,7 +121,7 @@ class Fuzzer {
         [0x00, ...literal('n'), 0x80 | this.below(8), ...this.#bytes(6)],
         [...this.#bytes(4)],
       ];
-      bytes.push(...this.pick(pieces));
+      bytes.push(...this.pick(fragments));
     }
     return bytes;
   }
@@ -139,25 +140,25 @@ class Fuzzer {
   }
 }
 
-/** What handlers do: at once, later, in pieces, never. */
-function answer(fuzzer: Fuzzer, request: Request): void {
+/** Picks a handler behavior: respond immediately, later, in parts, or never. */
+function respondRandomly(fuzzer: Fuzzer, request: Request): void {
   const body = new Uint8Array(fuzzer.pick([0, 1, 100, 30_000, 200_000]));
   const { stream } = request;
   switch (fuzzer.below(6)) {
     case 0:
-      return stream.respond(okHeaders, nothing, body, endTrailers, false);
+      return stream.respond(OK_HEADERS, EMPTY, body, END_TRAILERS, false);
     case 1:
-      stream.sendHeaders(okHeaders, false);
-      stream.sendData(nothing, body, true);
-      request.onEndDo = () => stream.end(endTrailers);
+      stream.sendHeaders(OK_HEADERS, false);
+      stream.sendData(EMPTY, body, true);
+      request.endHook = () => stream.end(END_TRAILERS);
       return;
     case 2:
-      request.onEndDo = () => request.respond();
+      request.endHook = () => request.respond();
       return;
     case 3:
-      return stream.sendHeaders(okHeaders, true);
+      return stream.sendHeaders(OK_HEADERS, true);
     case 4:
-      request.onDataDo = () => stream.reset(8);
+      request.dataHook = () => stream.reset(8);
       return;
     default:
       return;
@@ -167,7 +168,7 @@ function answer(fuzzer: Fuzzer, request: Request): void {
 function converse(seed: number): void {
   const fuzzer = new Fuzzer(seed, true);
   const peer = new Peer({ streamUnsentBytesMax: 100_000, connectionUnsentBytesMax: 300_000, outputBytesMax: 50_000 });
-  peer.onRequest = request => answer(fuzzer, request);
+  peer.onRequest = request => respondRandomly(fuzzer, request);
   const bytes = joined(fuzzer.conversation());
   let at = 0;
   while (at < bytes.length && peer.connection.phase !== Phase.Finished) {
@@ -188,8 +189,8 @@ function converse(seed: number): void {
   assert.equal(peer.connection.handlers, 0);
 }
 
-it(`keeps its promises in ${conversations.length} broken conversations`, () => {
-  for (const seed of conversations) {
+it(`Connection keeps its invariants in ${CONVERSATIONS.length} corrupted conversations`, () => {
+  for (const seed of CONVERSATIONS) {
     try {
       converse(seed);
     } catch (error) {
@@ -198,7 +199,7 @@ it(`keeps its promises in ${conversations.length} broken conversations`, () => {
   }
 });
 
-it('comes to the same requests wherever the bytes are cut', () => {
+it('Connection parses the same requests however the input is split', () => {
   for (const seed of seeds(100, 1_000)) {
     const bytes = joined(new Fuzzer(seed, false).conversation());
     const seen = [1, 7, bytes.length].map(size => {

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import type { TestContext } from 'node:test';
 
-/** A client's socket, and the server's end of it, paused; both end with the test. */
+/** Returns a client socket and the paused server side. Both are closed after the test. */
 export async function connectedPair(t: TestContext): Promise<{ client: Socket; socket: Socket }> {
   const server = createServer({ allowHalfOpen: true, pauseOnConnect: true });
   await once(server.listen(0, '127.0.0.1'), 'listening');

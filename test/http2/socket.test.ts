@@ -1,5 +1,5 @@
 /**
- * The rim on real sockets: node:http2 and nghttp2's tools as clients, HTTP/1 on the same port, peers that stall or go.
+ * Http2Listener on real sockets: node:http2 and nghttp2 clients, HTTP/1 on the same port, stalled and closing peers.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -11,8 +11,8 @@ import { describe, it } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { ErrorCode } from '../../src/http2/error-codes.js';
-import { clientPreface } from '../../src/http2/frames.js';
-import { http2LimitsDefault } from '../../src/http2/limits.js';
+import { CLIENT_PREFACE } from '../../src/http2/frames.js';
+import { HTTP2_LIMITS_DEFAULT } from '../../src/http2/limits.js';
 import { followGlobalTimers } from '../support/mock-clock.js';
 import { requirePeer } from '../support/peers.js';
 import { Fixture } from './listener-fixture.js';
@@ -40,7 +40,7 @@ async function exchange(session: ClientHttp2Session, path: string, body: Buffer)
 const digest = (bytes: Buffer): string => createHash('sha256').update(bytes).digest('hex');
 
 describe('node:http2 as a client', () => {
-  it('gets back what it sent, on many streams at once, of all sizes', async t => {
+  it('receives echoes of all sizes on many concurrent streams', async t => {
     const fixture = await Fixture.start(t);
     const session = fixture.session(t);
     const sizes = [0, 1, 5, 100, 16_384, 16_385, 65_535, 65_536, 1_000_000, 3_000_000];
@@ -51,7 +51,7 @@ describe('node:http2 as a client', () => {
     assert.equal(fixture.listener.handlers, 0);
   });
 
-  it('gets a response of many megabytes, and small ones beside it', async t => {
+  it('receives small responses concurrently with a 50 MB one', async t => {
     const fixture = await Fixture.start(t);
     const session = fixture.session(t);
     const large = exchange(session, '/zeros/50000000', Buffer.alloc(0));
@@ -60,7 +60,7 @@ describe('node:http2 as a client', () => {
     assert.equal((await large).length, 50_000_000);
   });
 
-  it('understands headers, trailers and octets above 127 as they were sent', async t => {
+  it('exchanges headers, trailers and octets above 127', async t => {
     const fixture = await Fixture.start(t);
     const request = fixture.session(t).request({ ':method': 'POST', ':path': '/echo', 'x-octets': '\x80\xe4\xff' });
     const trailers = once(request, 'trailers');
@@ -70,7 +70,7 @@ describe('node:http2 as a client', () => {
     assert.equal((await trailers)[0]['grpc-status'], '0');
   });
 
-  it('may cancel, or go: the receivers hear it', async t => {
+  it('notifies the receivers when it cancels or disconnects', async t => {
     const fixture = await Fixture.start(t);
     const session = fixture.session(t);
     const request = session.request({ ':method': 'POST', ':path': '/never' });
@@ -91,48 +91,48 @@ describe('node:http2 as a client', () => {
   });
 });
 
-describe('a listener that was closed', () => {
-  it('leaves no timer of its connections behind', async t => {
-    const timersOf = () => process.getActiveResourcesInfo().filter(name => name === 'Timeout').length;
-    const timersBefore = timersOf();
+describe('a closed listener', () => {
+  it('leaks no connection timers', async t => {
+    const countTimers = () => process.getActiveResourcesInfo().filter(name => name === 'Timeout').length;
+    const timersBefore = countTimers();
     const fixture = await Fixture.start(t);
     const session = fixture.session(t);
     await exchange(session, '/echo', Buffer.alloc(1));
     session.request({ ':method': 'POST', ':path': '/never' }).on('error', () => {});
     await exchange(session, '/echo', Buffer.alloc(1));
     await fixture.listener.close(0);
-    // What a connection still writes is written in the round after.
+    // A connection's final writes happen in the next event loop iteration.
     for (let round = 0; round < 3; round += 1) await new Promise(resolve => setImmediate(resolve));
-    assert.equal(timersOf(), timersBefore);
+    assert.equal(countTimers(), timersBefore);
   });
 });
 
-describe('the same port', () => {
-  it('speaks HTTP/1, keeps such connections alive, and takes them octet by octet', async t => {
+describe('the shared port', () => {
+  it('serves HTTP/1 with keep-alive, even when sent octet by octet', async t => {
     const fixture = await Fixture.start(t);
     for (let turn = 0; turn < 3; turn += 1) {
       const response = await fetch(`${fixture.origin}/path`, { method: 'PUT', body: 'x'.repeat(100_000) });
       assert.equal(await response.text(), 'PUT /path 100000');
     }
-    for (const [request, answer] of [
+    for (const [request, reply] of [
       [
         'POST /a HTTP/1.1\r\nhost: a\r\nconnection: close\r\ncontent-length: 1\r\n\r\nx',
         /^HTTP\/1\.1 200 [\s\S]*POST \/a 1/,
       ],
-      ['PRI', /^HTTP\/1\.1 400 /], // and then the end: as far as it goes, the preface
+      ['PRI', /^HTTP\/1\.1 400 /], // starts like the HTTP/2 preface; the rest is sent below
     ] as const) {
       const socket = fixture.socket(t);
       for (const octet of request) await new Promise(resolve => socket.write(octet, resolve));
       if (request === 'PRI') socket.write('NT / HTTP/1.1\r\n\r\n');
       let text = '';
       for await (const chunk of socket) text += (chunk as Buffer).toString('latin1');
-      assert.match(text, answer);
+      assert.match(text, reply);
     }
     assert.equal(await (await fetch(`${fixture.origin}/b`, { method: 'POST' })).text(), 'POST /b 0');
     assert.equal(fixture.listener.connections, 0);
   });
 
-  it('does not wait for ever for the head of an HTTP/1 request', async t => {
+  it('times out an incomplete HTTP/1 request head', async t => {
     const fixture = await Fixture.start(t);
     const socket = fixture.socket(t);
     socket.write('GET / HTTP/1.1\r\nhost: a\r\n');
@@ -141,14 +141,14 @@ describe('the same port', () => {
     assert.match(text, /^HTTP\/1\.1 408 /);
   });
 
-  it('closes what is neither when nobody serves HTTP/1', async t => {
+  it('closes HTTP/1 connections when no HTTP/1 server is configured', async t => {
     const fixture = await Fixture.start(t, {}, false);
     const socket = fixture.socket(t);
     socket.write('GET / HTTP/1.1\r\n\r\n');
     await once(socket.resume(), 'close');
   });
 
-  it('does not wait long for a first word, nor for the rest of it', async t => {
+  it('times out a missing or incomplete preface', async t => {
     const fixture = await Fixture.start(t, { prefaceTimeoutMs: 50 });
     for (const first of ['', 'PRI * HT']) {
       const socket = fixture.socket(t);
@@ -160,12 +160,12 @@ describe('the same port', () => {
 
 describe('a peer that does not read', () => {
   const open = (socket: Socket) => {
-    socket.write(clientPreface);
+    socket.write(CLIENT_PREFACE);
     socket.write(settingsFrame([[Setting.InitialWindowSize, 2 ** 31 - 1]]));
     socket.write(windowUpdateFrame(0, 2 ** 31 - 1 - 65_535));
   };
 
-  it('holds up its own answers only, and gets them all when it reads again', async t => {
+  it('blocks only its own responses, and receives them when it resumes', async t => {
     const fixture = await Fixture.start(t);
     const socket = fixture.socket(t);
     socket.pause();
@@ -188,20 +188,20 @@ describe('a peer that does not read', () => {
     assert.ok(received > 60_000_000);
   });
 
-  it('is not read from either: its pings wait in its own socket', async t => {
+  it('is no longer read from, so its pings back up in its own socket', async t => {
     const fixture = await Fixture.start(t, { outputBytesMax: 64 * 1_024, pingsBurst: 10_000_000 });
     const socket = fixture.socket(t);
     socket.pause();
     open(socket);
     const pings = Buffer.concat(Array.from({ length: 4_000 }, () => frame(FrameType.Ping, 0, 0, new Uint8Array(8))));
-    const neighbour = fixture.session(t);
+    const neighbor = fixture.session(t);
     const takenBytes = (): number => socket.bytesWritten - socket.writableLength;
     let beforeBytes = -1;
     while (takenBytes() !== beforeBytes) {
       beforeBytes = takenBytes();
       assert.ok(beforeBytes < 2_000 * pings.length, 'the server took more than any socket buffer holds');
       while (socket.writableLength < 4 * pings.length) socket.write(pings);
-      await exchange(neighbour, '/echo', Buffer.from('x')); // meanwhile the server reads whatever it wants to
+      await exchange(neighbor, '/echo', Buffer.from('x')); // meanwhile the server reads whatever it wants to
     }
     assert.ok(socket.writableLength > 0);
     socket.resume();
@@ -209,33 +209,33 @@ describe('a peer that does not read', () => {
   });
 });
 
-it('a peer that attacks loses its connection, and its neighbours lose nothing', async t => {
+it('an attacking peer loses its connection without affecting others', async t => {
   const fixture = await Fixture.start(t);
-  const neighbour = fixture.session(t);
+  const neighbor = fixture.session(t);
   const attacker = fixture.socket(t);
-  attacker.write(Buffer.concat([clientPreface, settingsFrame([])]));
-  const attack = Array.from({ length: 3 * http2LimitsDefault.resetsBurst }, (_, index) =>
+  attacker.write(Buffer.concat([CLIENT_PREFACE, settingsFrame([])]));
+  const attack = Array.from({ length: 3 * HTTP2_LIMITS_DEFAULT.resetsBurst }, (_, index) =>
     Buffer.concat([headersFrame(2 * index + 1, false), rstStreamFrame(2 * index + 1, 8)]),
   );
   attacker.write(Buffer.concat(attack));
   const [echoes, last] = await Promise.all([
-    Promise.all(Array.from({ length: 50 }, () => exchange(neighbour, '/echo', Buffer.from('x')))),
+    Promise.all(Array.from({ length: 50 }, () => exchange(neighbor, '/echo', Buffer.from('x')))),
     lastFrame(attacker),
   ]);
   assert.ok(echoes.every(echo => echo.length === 1));
   assert.deepEqual([last.type, last.payload[7]], [FrameType.Goaway, ErrorCode.EnhanceYourCalm]);
-  assert.ok(fixture.resets.length <= 2 * http2LimitsDefault.resetsBurst, `${fixture.resets.length} streams`);
+  assert.ok(fixture.resets.length <= 2 * HTTP2_LIMITS_DEFAULT.resetsBurst, `${fixture.resets.length} streams`);
   assert.equal(fixture.listener.handlers, 0);
 });
 
-/** The last frame that comes before the other end closes. */
+/** Returns the last frame received before the server closes the socket. */
 async function lastFrame(socket: Socket): Promise<Frame> {
   const parts: Buffer[] = [];
   for await (const part of socket) parts.push(part as Buffer);
   return parseFrames(Buffer.concat(parts)).at(-1)!;
 }
 
-/** The head of a POST that a peer writes by hand. */
+/** Builds the HEADERS frame of a POST. */
 function postHead(streamId: number, path: string, endStream: boolean): Uint8Array {
   return headersFrame(streamId, endStream, [
     [':method', 'POST'],
@@ -245,33 +245,33 @@ function postHead(streamId: number, path: string, endStream: boolean): Uint8Arra
   ]);
 }
 
-describe('a peer that sends without end', () => {
-  it('is read by the chunk, and others between', async t => {
+describe('a peer that sends continuously', () => {
+  it('is read one chunk at a time, interleaved with other connections', async t => {
     const fixture = await Fixture.start(t);
     const [greedy, polite] = [await fixture.open(t), await fixture.open(t)];
     const flood = Array.from({ length: 20_000 }, (_, at) => postHead(2 * at + 1, '/greedy', true));
     greedy.write(Buffer.concat(flood));
     greedy.resume();
-    // All of both is in the kernel before the server reads the first octet.
+    // Both writes are in the kernel before the server reads the first octet.
     polite.write(postHead(1, '/polite', true));
     await once(polite, 'data');
     const bytesBefore = fixture.paths.indexOf('/polite') * (flood[0] as Uint8Array).length;
     assert.ok(bytesBefore <= 2 * 64 * 1024, `${bytesBefore} bytes of the other came first`);
   });
 
-  it('gets its share of the loop for what it uploads, and no more', async t => {
+  it('is limited to its share of the event loop for uploads', async t => {
     const fixture = await Fixture.start(t);
     const uploader = await fixture.open(t);
     followGlobalTimers(t);
-    t.mock.timers.enable({ apis: ['setTimeout'] }); // a rest that has begun does not end by itself
+    t.mock.timers.enable({ apis: ['setTimeout'] }); // a sleep ends only when the test advances the timers
     let nowMs = performance.now();
     t.mock.method(performance, 'now', () => {
-      nowMs += 0.02; // a machine that is busy with other things would be rest enough
+      nowMs += 0.02; // with the real clock, delays on a busy machine would count as sleep
       return nowMs;
     });
     const frames = Array.from({ length: 1_000 }, () => dataFrame(1, false, new Uint8Array(16_384)));
     uploader.write(Buffer.concat([postHead(1, '/costly', false), ...frames]));
-    // A chunk a round would have brought all of it several times over.
+    // Without throttling, one chunk per iteration would read everything several times over.
     for (let round = 0; round < 2_000; round++) await nextRound();
     const socket = fixture.sockets[0] as Socket;
     assert.ok(socket.bytesRead < 8_000_000, `${socket.bytesRead} bytes were read`);
@@ -281,7 +281,7 @@ describe('a peer that sends without end', () => {
     }
   });
 
-  it('is not held up when what it sends are calls', async t => {
+  it('is not throttled when it sends ordinary calls', async t => {
     const fixture = await Fixture.start(t);
     const caller = await fixture.open(t);
     followGlobalTimers(t);
@@ -291,13 +291,13 @@ describe('a peer that sends without end', () => {
       dataFrame(2 * at + 1, true, new Uint8Array(300)),
     ]).flat();
     caller.write(Buffer.concat(calls));
-    const neighbour = fixture.session(t);
-    while (fixture.paths.length < 10_000) await exchange(neighbour, '/echo', Buffer.from('x'));
+    const neighbor = fixture.session(t);
+    while (fixture.paths.length < 10_000) await exchange(neighbor, '/echo', Buffer.from('x'));
   });
 });
 
-describe('closing', () => {
-  it('lets a running call end, then the connection', async t => {
+describe('closing a listener or connection', () => {
+  it('lets an in-flight call complete first', async t => {
     const fixture = await Fixture.start(t);
     const session = fixture.session(t);
     const request = session.request({ ':method': 'POST', ':path': '/echo' });
@@ -314,16 +314,16 @@ describe('closing', () => {
     assert.equal(fixture.listener.connections, 0);
   });
 
-  it('does not wait for idle connections of HTTP/1', async t => {
+  it('does not wait for idle HTTP/1 connections', async t => {
     const fixture = await Fixture.start(t);
     const socket = fixture.socket(t);
     socket.write('GET / HTTP/1.1\r\nhost: a\r\n\r\n');
-    const [answer] = await once(socket, 'data');
-    assert.match(String(answer), /^HTTP\/1\.1 200 /);
+    const [reply] = await once(socket, 'data');
+    assert.match(String(reply), /^HTTP\/1\.1 200 /);
     await fixture.listener.close(2 ** 31 - 1);
   });
 
-  it('cuts what does not end in time, HTTP/1 included', async t => {
+  it('destroys connections that outlast the grace period, including HTTP/1', async t => {
     const fixture = await Fixture.start(t);
     const session = fixture.session(t);
     session.request({ ':method': 'POST', ':path': '/never' }).on('error', () => {});
@@ -337,16 +337,16 @@ describe('closing', () => {
     assert.equal(fixture.listener.handlers, 0);
   });
 
-  it('tells a peer that broke the rules why, before the socket closes', async t => {
+  it('sends the reason for a protocol error before the socket closes', async t => {
     const fixture = await Fixture.start(t);
     const socket = fixture.socket(t);
-    socket.write(Buffer.concat([clientPreface, settingsFrame([]), dataFrame(0, true, [1])]));
+    socket.write(Buffer.concat([CLIENT_PREFACE, settingsFrame([]), dataFrame(0, true, [1])]));
     const last = await lastFrame(socket);
     assert.equal(last.type, FrameType.Goaway);
     assert.equal(String.fromCharCode(...last.payload.subarray(8)), 'DATA on stream 0');
   });
 
-  it('reads little of what comes behind the end, and the peer still hears why', async t => {
+  it('reads little after a connection error and still delivers the GOAWAY', async t => {
     const fixture = await Fixture.start(t, { lingerTimeoutMs: 100 });
     const socket = fixture.socket(t);
     const closed = new Promise<void>(resolve => {
@@ -354,9 +354,9 @@ describe('closing', () => {
     });
     const parts: Buffer[] = [];
     socket.on('data', (part: Buffer) => parts.push(part));
-    socket.on('error', () => undefined); // it still writes when the other end has gone
+    socket.on('error', () => undefined); // the client is still writing when the server closes
     const wrong = dataFrame(0, true, [1]);
-    socket.write(Buffer.concat([clientPreface, settingsFrame([]), postHead(1, '/echo', false), wrong]));
+    socket.write(Buffer.concat([CLIENT_PREFACE, settingsFrame([]), postHead(1, '/echo', false), wrong]));
     for (let megabytes = 0; megabytes < 64; megabytes++) socket.write(Buffer.alloc(1024 * 1024));
     await closed;
     assert.equal(parseFrames(Buffer.concat(parts)).at(-1)!.type, FrameType.Goaway);
@@ -365,7 +365,7 @@ describe('closing', () => {
   });
 });
 
-describe('tools of nghttp2', () => {
+describe('nghttp2 tools', () => {
   const run = promisify(execFile);
 
   it('h2load: every request succeeds', async t => {

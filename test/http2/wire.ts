@@ -1,6 +1,6 @@
 /**
- * The cases of this process on real connections, as h2spec plays them: in cleartext and over TLS, each frame in a write
- * of its own, against a server that answers as soon as it has seen a request's head.
+ * Runs the registered cases on real connections, as h2spec does: in cleartext and over TLS, with one write per frame,
+ * against a server that responds as soon as it has the request head.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -9,32 +9,32 @@ import { describe, it, type TestContext } from 'node:test';
 import { createServer } from 'node:tls';
 import { deafListener } from '../../src/host/grpc/call.js';
 import { createGrpcListener } from '../../src/host/grpc/server.js';
-import { clientPreface } from '../../src/http2/frames.js';
+import { CLIENT_PREFACE } from '../../src/http2/frames.js';
 import type { Http2Limits } from '../../src/http2/limits.js';
 import { Attacker } from '../host/abuse/attacker.js';
 import { certificates } from '../support/certificates.js';
 import type { Case } from './cases.js';
 import { Flag, type Frame, FrameType, frame, readUint32, settingsFrame } from './peer.js';
 
-const unimplemented = 12;
+const UNIMPLEMENTED = 12;
 
-/** Registers all cases once more. */
-export function onTheWire(cases: readonly Case[]): void {
+/** Registers every case again, for cleartext and for TLS. */
+export function runOnSockets(cases: readonly Case[]): void {
   for (const isSecure of [false, true]) {
     describe(isSecure ? 'over TLS' : 'in cleartext', () => {
-      for (const one of cases) it(one.name, t => play(t, one, isSecure));
+      for (const one of cases) it(one.name, t => runCase(t, one, isSecure));
     });
   }
 }
 
-async function play(t: TestContext, { before = [], send, expect, limits, later }: Case, isSecure: boolean) {
+async function runCase(t: TestContext, { before = [], send, expect, limits, later }: Case, isSecure: boolean) {
   const client = await Attacker.connect(await listen(t, isSecure, limits), true, isSecure);
   t.after(() => client.destroy());
-  await write(client, clientPreface, settingsFrame([]), ...before);
-  await answered(client, 1);
+  await write(client, CLIENT_PREFACE, settingsFrame([]), ...before);
+  await roundTrip(client, 1);
   const from = client.frames.length;
   await write(client, ...send);
-  await answered(client, 2);
+  await roundTrip(client, 2);
   if (later === true || expect === 'closed') await client.end();
   const frames = client.frames.slice(from);
   if (expect === 'closed') return;
@@ -51,7 +51,7 @@ async function play(t: TestContext, { before = [], send, expect, limits, later }
   assert.deepEqual(codes, ['reset' in expect ? expect.reset : expect.goaway], client.story());
 }
 
-/** A server that refuses every call by its head, and lets requests that are answered go on for as long as they like. */
+/** Starts a server that rejects every call on its headers and lets the request stay open afterward. */
 async function listen(t: TestContext, isSecure: boolean, limits: Partial<Http2Limits> = {}): Promise<string> {
   const { cert, key } = (await certificates()).of.server;
   const handshakes = createServer({ cert, key, ALPNProtocols: ['h2'] }, socket => {
@@ -59,7 +59,7 @@ async function listen(t: TestContext, isSecure: boolean, limits: Partial<Http2Li
   });
   const listener = createGrpcListener({
     service: call => {
-      call.end(unimplemented, '');
+      call.end(UNIMPLEMENTED, '');
       return deafListener;
     },
     limits: { earlyEndTimeoutMs: 60_000, ...limits },
@@ -70,7 +70,7 @@ async function listen(t: TestContext, isSecure: boolean, limits: Partial<Http2Li
   return `127.0.0.1:${port}`;
 }
 
-/** Each in a write, and so in a record, of its own. */
+/** Sends each part in a separate write, and therefore a separate TLS record. */
 async function write(client: Attacker, ...parts: readonly Uint8Array[]): Promise<void> {
   for (const part of parts) {
     if (client.closed) return;
@@ -79,13 +79,13 @@ async function write(client: Attacker, ...parts: readonly Uint8Array[]): Promise
   }
 }
 
-/** Resolves when everything that was sent has had its effect: the server answers a ping behind it, or has closed. */
-async function answered(client: Attacker, number: number): Promise<void> {
+/** Resolves when the server has processed everything sent so far: it has acknowledged a ping or closed. */
+async function roundTrip(client: Attacker, number: number): Promise<void> {
   const data = [0, 0, 0, 0, 0, 0, 0, number];
   client.write(frame(FrameType.Ping, 0, 0, data));
-  const isAnswer = ({ type, flags, payload }: Frame): boolean =>
+  const isAck = ({ type, flags, payload }: Frame): boolean =>
     type === FrameType.Ping && flags === Flag.Ack && payload[7] === number;
-  await client.until(() => client.frames.some(isAnswer));
+  await client.until(() => client.frames.some(isAck));
 }
 
 function codeOf({ type, payload }: Frame): number {

@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
-import { tcpKeepAlive } from '../../http2/limits.js';
+import { TCP_KEEP_ALIVE } from '../../http2/limits.js';
 import { isLoopback, reachableHost } from '../edge.js';
 import { type ListenAddress, urlOf } from '../listen-address.js';
 import { listenAt } from './listening.js';
@@ -40,7 +40,7 @@ export class FurtherAddress {
 
   /** Throws StartError if the address cannot be used. */
   async open(connectionsMax: number | undefined, accept: (socket: Socket) => void): Promise<void> {
-    const server = createServer(tcpKeepAlive, accept);
+    const server = createServer(TCP_KEEP_ALIVE, accept);
     server.maxConnections = connectionsMax ?? Number.POSITIVE_INFINITY;
     server.unref().prependListener('connection', socket => socket.unref());
     await listenAt(this.#address, 'listenClientUrls', async (host, port) => {

@@ -2,7 +2,7 @@
  * A listener of --listen-metrics-urls: only serves a member's /metrics, /health, /livez and /readyz, on its own
  * address. It opens and closes with the member's endpoint and has the same limits.
  */
-import { http2LimitsDefault } from '../../http2/limits.js';
+import { HTTP2_LIMITS_DEFAULT } from '../../http2/limits.js';
 import { Http2Listener } from '../../http2/socket.js';
 import { peerOf } from '../gateway/http1.js';
 import { type ListenAddress, urlOf } from '../listen-address.js';
@@ -32,9 +32,9 @@ export class MetricsListener {
   async open(): Promise<void> {
     if (this.#listener !== undefined) return;
     const http = new PlainHttp({ ...this.#options, gateway: undefined, monitoringOnly: true });
-    const { connectionsMax = http2LimitsDefault.connectionsMax } = this.#options;
+    const { connectionsMax = HTTP2_LIMITS_DEFAULT.connectionsMax } = this.#options;
     const listener = new Http2Listener({
-      limits: { ...http2LimitsDefault, connectionsMax },
+      limits: { ...HTTP2_LIMITS_DEFAULT, connectionsMax },
       httpServer: http.server,
       accept: (stream, head, socket) => http.acceptStream(stream, head, peerOf(socket)),
     });

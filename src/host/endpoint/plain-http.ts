@@ -12,7 +12,7 @@ import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { posix } from 'node:path';
 import { clusterVersion, etcdVersion } from '../../base/version.js';
-import { http2LimitsDefault } from '../../http2/limits.js';
+import { HTTP2_LIMITS_DEFAULT } from '../../http2/limits.js';
 import type { RequestHead } from '../../http2/request-head.js';
 import type { Stream, StreamReceiver } from '../../http2/stream.js';
 import { Cell } from '../../transport/control.js';
@@ -61,7 +61,7 @@ export class PlainHttp {
 
   constructor(options: PlainHttpOptions) {
     this.#options = options;
-    const { connectionsMax = http2LimitsDefault.connectionsMax } = options;
+    const { connectionsMax = HTTP2_LIMITS_DEFAULT.connectionsMax } = options;
     this.server = createHttp1(
       {
         accept: exchange => this.accept(exchange),

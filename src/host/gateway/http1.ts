@@ -13,8 +13,8 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { requestHeadBytesMax, unwantedBytesMax } from '../../http2/limits.js';
-import { PacedSocket } from '../../http2/paced-socket.js';
+import { DISCARD_BYTES_MAX, REQUEST_HEAD_BYTES_MAX } from '../../http2/limits.js';
+import { ThrottledSocket } from '../../http2/throttled-socket.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { Peer } from '../grpc/call.js';
 import { peerCommonName } from '../tls/peer-certificate.js';
@@ -51,7 +51,7 @@ const serverOptions = {
   headersTimeout: headersTimeoutMs,
   connectionsCheckingInterval: headersCheckMs,
   keepAliveTimeout: 0,
-  maxHeaderSize: requestHeadBytesMax,
+  maxHeaderSize: REQUEST_HEAD_BYTES_MAX,
 } as const;
 
 /**
@@ -63,9 +63,9 @@ export function createHttp1(handler: Http1Handler, restingMax: number): Server {
   const server = createServer(serverOptions, (request, response) => {
     const { socket } = request as { socket: Duplex };
     resting.begun(socket, response);
-    if (socket instanceof PacedSocket) {
-      socket.begun(request, announcedBytes(request));
-      response.once('close', () => socket.answered());
+    if (socket instanceof ThrottledSocket) {
+      socket.requestStarted(request, announcedBytes(request));
+      response.once('close', () => socket.responseFinished());
     }
     handler.accept(new Http1Exchange(request, response));
   });
@@ -75,7 +75,7 @@ export function createHttp1(handler: Http1Handler, restingMax: number): Server {
   server.on('upgrade', (request: IncomingMessage, duplex: Duplex, head: Buffer) => {
     resting.over(duplex);
     const socket = socketOf(duplex);
-    if (duplex instanceof PacedSocket) head = Buffer.concat([head, duplex.release()]);
+    if (duplex instanceof ThrottledSocket) head = Buffer.concat([head, duplex.release()]);
     if (!handler.upgrade(request, socket, head)) beginAnew(server, request, socket, head);
   });
   server.on('clientError', (error: NodeJS.ErrnoException, socket) => refuse(error.code ?? '', socket as Socket));
@@ -105,7 +105,7 @@ export function headersOf(request: IncomingMessage): HeaderPair[] {
 
 /** The socket of a request, below any layers between it and node:http. */
 export function socketOf(stream: Duplex): Socket {
-  return stream instanceof PacedSocket ? stream.socket : (stream as Socket);
+  return stream instanceof ThrottledSocket ? stream.socket : (stream as Socket);
 }
 
 /** The client at the other end of a socket. */
@@ -121,7 +121,7 @@ function beginAnew(server: Server, request: IncomingMessage, socket: Socket, hea
   }
   socket.pause();
   socket.unshift(Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1'), head]));
-  server.emit('connection', new PacedSocket(socket));
+  server.emit('connection', new ThrottledSocket(socket));
 }
 
 /** A request of node:http. `headers` replaces its headers, if they are to look different. */
@@ -197,7 +197,7 @@ export class Http1Exchange implements Exchange {
 
   respond(status: number, headers: readonly HeaderPair[], body: string): void {
     const length: HeaderPair = ['Content-Length', String(Buffer.byteLength(body))];
-    const isLast = !this.#gate.complete && announcedBytes(this.#request) - this.#readBytes > unwantedBytesMax;
+    const isLast = !this.#gate.complete && announcedBytes(this.#request) - this.#readBytes > DISCARD_BYTES_MAX;
     if (isLast) this.#deafen();
     this.begin(status, [...headers, length, ...(isLast ? [lastHeader] : [])]);
     this.#response.end(body);
@@ -238,10 +238,10 @@ export class Http1Exchange implements Exchange {
     this.#gate.drain();
   }
 
-  /** The answer is complete. Of the rest of the body at most `unwantedBytesMax` is read. */
+  /** The answer is complete. Of the rest of the body at most `DISCARD_BYTES_MAX` is read. */
   #boundRest(): void {
     if (this.#gate.complete) return;
-    let leftBytes = unwantedBytesMax;
+    let leftBytes = DISCARD_BYTES_MAX;
     this.#request.on('data', (chunk: Buffer) => {
       leftBytes -= chunk.length;
       if (leftBytes >= 0) return;
@@ -252,7 +252,7 @@ export class Http1Exchange implements Exchange {
 
   #deafen(): void {
     const { socket } = this.#request as { socket: Duplex };
-    if (socket instanceof PacedSocket) socket.deafen(lingerTimeoutMs);
+    if (socket instanceof ThrottledSocket) socket.stopReading(lingerTimeoutMs);
   }
 
   /** One direction has closed. If the other has not, the connection is broken. */

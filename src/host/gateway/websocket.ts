@@ -41,7 +41,7 @@ export function acceptWebsocket(
   }
   server.handleUpgrade(request, socket, head, connection => {
     accept(new WebsocketExchange(connection, request, peerOf(socket)));
-    socket.resume(); // The socket is paused (http2/paced-socket.ts).
+    socket.resume(); // The socket is paused (http2/throttled-socket.ts).
   });
 }
 

@@ -3,7 +3,7 @@
  */
 import type { Server as HttpServer } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import { type Http2Limits, http2LimitsDefault } from '../../http2/limits.js';
+import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from '../../http2/limits.js';
 import { Http2Listener } from '../../http2/socket.js';
 import type { Timer } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
@@ -19,7 +19,7 @@ export interface ConnectionSources {
   take(): number | undefined;
   /** The connection was closed. */
   give(source: number): void;
-  /** See Http2Limits.crowdedFromBytes. */
+  /** See Http2Limits.highWaterMarkBytes. */
   crowded(source: number, isCrowded: boolean): void;
 }
 
@@ -106,7 +106,7 @@ export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
     return client;
   };
   const listener = new Http2Listener({
-    limits: { ...http2LimitsDefault, ...options.limits, ...(options.encrypt && { pingIntervalMsMin: 0 }) },
+    limits: { ...HTTP2_LIMITS_DEFAULT, ...options.limits, ...(options.encrypt && { pingIntervalMsMin: 0 }) },
     httpServer: options.httpServer,
     encrypt: options.encrypt,
     accept: (stream, head, socket) => {
@@ -114,7 +114,7 @@ export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
       deadlines.run();
       return receiver;
     },
-    crowded: (socket, isCrowded) => {
+    onBackpressure: (socket, isCrowded) => {
       const source = clients.get(socket)?.peer.source;
       if (source !== undefined) sources?.crowded(source, isCrowded);
     },

@@ -4,24 +4,24 @@
  *     1xxxxxxx  indexed field            01xxxxxx  literal, added to the table
  *     001xxxxx  table size update        0000xxxx  literal, not added        0001xxxx  literal, never indexed
  *
- * Every block must be decoded, also one whose message is refused: the table is state shared with the peer. A failure is
- * a COMPRESSION_ERROR of the connection, after which the decoder must not be used again.
+ * Every block must be decoded, even if its message is rejected, because the table is shared with the peer. A failure is
+ * a connection error (COMPRESSION_ERROR), after which the decoder must not be used again.
  */
 import { DynamicTable } from './dynamic-table.js';
 import { HeaderField } from './field.js';
 import { huffmanDecode } from './huffman.js';
-import { staticTable, staticTableLength } from './static-table.js';
+import { STATIC_TABLE, STATIC_TABLE_LENGTH } from './static-table.js';
 
-/** Takes the fields of a block one by one. False: too many, the rest is not worth decoding. */
+/** Receives the fields of a block one by one. Returning false aborts decoding because there are too many. */
 export interface FieldSink {
   field(field: HeaderField): unknown;
 }
 
-const tooMany = 'too many fields';
+const TOO_MANY = 'too many fields';
 
-/** Integers above this end the connection: no index, size or length of ours comes near (RFC 7541 §5.1). */
-const integerMax = 2 ** 28;
-const nothing = -1;
+/** Larger integers are a connection error; no valid index, size or length comes close (RFC 7541 §5.1). */
+const INTEGER_MAX = 2 ** 28;
+const INVALID_INTEGER = -1;
 
 export class Decoder {
   readonly #table: DynamicTable;
@@ -38,7 +38,7 @@ export class Decoder {
     this.#table = new DynamicTable(tableBytesMax);
   }
 
-  /** Equal versions before and after a block: it left the table alone; the same bytes will mean the same fields. */
+  /** Changes whenever the table does. While it stays the same, equal blocks decode to equal fields. */
   get tableVersion(): number {
     return this.#table.version;
   }
@@ -54,7 +54,7 @@ export class Decoder {
     return this.#table.sizeBytes;
   }
 
-  /** Decodes the whole block `bytes[from, to)`. Returns undefined, or what is wrong with it. */
+  /** Decodes the block `bytes[from, to)`. Returns an error description, or undefined on success. */
   decode(bytes: Uint8Array, from: number, to: number, sink: FieldSink): string | undefined {
     this.#bytes = bytes;
     this.#at = from;
@@ -63,72 +63,74 @@ export class Decoder {
     while (this.#at < to) {
       const octet = bytes[this.#at]!;
       if (octet >= 0x80) {
-        const field = this.#lookup(octet === 0xff || octet === 0x80 ? this.#integer(0x7f) : this.#shortIndex(octet));
+        const field = this.#lookup(
+          octet === 0xff || octet === 0x80 ? this.#readInteger(0x7f) : this.#readShortIndex(octet),
+        );
         if (field === undefined) return 'index outside of the tables';
-        if (sink.field(field) === false) return tooMany;
+        if (sink.field(field) === false) return TOO_MANY;
       } else if (octet >= 0x20 && octet < 0x40) {
-        if (!first) return 'table size update behind a field';
-        const sizeBytes = this.#integer(0x1f);
-        if (sizeBytes === nothing || sizeBytes > this.#tableBytesMax) return 'table size above the limit';
+        if (!first) return 'table size update after a field';
+        const sizeBytes = this.#readInteger(0x1f);
+        if (sizeBytes === INVALID_INTEGER || sizeBytes > this.#tableBytesMax) return 'table size above the limit';
         this.#table.resize(sizeBytes);
         continue;
       } else {
-        const field = this.#literal(octet >= 0x40 ? 0x3f : 0x0f);
-        if (field === undefined) return 'literal field not decodable';
+        const field = this.#readLiteral(octet >= 0x40 ? 0x3f : 0x0f);
+        if (field === undefined) return 'invalid literal field';
         if (octet >= 0x40) this.#table.insert(field);
-        if (sink.field(field) === false) return tooMany;
+        if (sink.field(field) === false) return TOO_MANY;
       }
       first = false;
     }
     return undefined;
   }
 
-  /** An index that fits the prefix: the usual case, one octet. */
-  #shortIndex(octet: number): number {
+  /** Reads an index that fits in the prefix. This is the common case and takes one octet. */
+  #readShortIndex(octet: number): number {
     this.#at += 1;
     return octet & 0x7f;
   }
 
   #lookup(index: number): HeaderField | undefined {
     if (index <= 0) return undefined;
-    if (index <= staticTableLength) return staticTable[index];
-    return this.#table.get(index - staticTableLength - 1);
+    if (index <= STATIC_TABLE_LENGTH) return STATIC_TABLE[index];
+    return this.#table.get(index - STATIC_TABLE_LENGTH - 1);
   }
 
-  #literal(prefixMax: number): HeaderField | undefined {
-    const index = this.#integer(prefixMax);
-    if (index === nothing) return undefined;
-    const name = index === 0 ? this.#string() : this.#lookup(index)?.name;
+  #readLiteral(prefixMax: number): HeaderField | undefined {
+    const index = this.#readInteger(prefixMax);
+    if (index === INVALID_INTEGER) return undefined;
+    const name = index === 0 ? this.#readString() : this.#lookup(index)?.name;
     if (name === undefined) return undefined;
-    const value = this.#string();
+    const value = this.#readString();
     if (value === undefined) return undefined;
     return new HeaderField(name, value);
   }
 
-  /** Reads an integer with a prefix of the bits in `prefixMax` (RFC 7541 §5.1), or -1: cut short or too large. */
-  #integer(prefixMax: number): number {
+  /** Reads an integer with the prefix mask `prefixMax` (RFC 7541 §5.1). Returns -1 if it is truncated or too large. */
+  #readInteger(prefixMax: number): number {
     const bytes = this.#bytes;
     let value = bytes[this.#at]! & prefixMax;
     this.#at += 1;
     if (value < prefixMax) return value;
     for (let shift = 0; shift <= 28; shift += 7) {
-      if (this.#at >= this.#to) return nothing;
+      if (this.#at >= this.#to) return INVALID_INTEGER;
       const octet = bytes[this.#at]!;
       this.#at += 1;
       value += (octet & 0x7f) * 2 ** shift;
-      if (octet < 0x80) return value <= integerMax ? value : nothing;
+      if (octet < 0x80) return value <= INTEGER_MAX ? value : INVALID_INTEGER;
     }
-    return nothing;
+    return INVALID_INTEGER;
   }
 
-  #string(): string | undefined {
+  #readString(): string | undefined {
     if (this.#at >= this.#to) return undefined;
-    const coded = this.#bytes[this.#at]! >= 0x80;
-    const length = this.#integer(0x7f);
-    if (length === nothing || length > this.#to - this.#at) return undefined;
+    const isHuffman = this.#bytes[this.#at]! >= 0x80;
+    const length = this.#readInteger(0x7f);
+    if (length === INVALID_INTEGER || length > this.#to - this.#at) return undefined;
     const from = this.#at;
     this.#at += length;
-    if (!coded) return octetString(this.#bytes, from, this.#at);
+    if (!isHuffman) return octetString(this.#bytes, from, this.#at);
     const decodedMax = Math.floor((length * 8) / 5);
     if (decodedMax > this.#scratch.length) this.#scratch = new Uint8Array(decodedMax * 2);
     const decoded = huffmanDecode(this.#bytes, from, this.#at, this.#scratch);
@@ -136,12 +138,12 @@ export class Decoder {
   }
 }
 
-/** Above this a native copy is faster. */
-const shortBytesMax = 1_024;
+/** Above this length a native copy is faster. */
+const SHORT_BYTES_MAX = 1_024;
 
-/** `bytes[from, to)` as a string of one character per octet. */
+/** Returns `bytes[from, to)` as a string with one character per octet. */
 function octetString(bytes: Uint8Array, from: number, to: number): string {
-  if (to - from > shortBytesMax)
+  if (to - from > SHORT_BYTES_MAX)
     return Buffer.from(bytes.buffer, bytes.byteOffset + from, to - from).toString('latin1');
   return String.fromCharCode.apply(null, bytes.subarray(from, to) as unknown as number[]);
 }

@@ -3,10 +3,10 @@
  *
  *     insert ->  [ 0: newest ][ 1 ][ 2 ] ... [ length - 1: oldest ]  -> evicted when sizeBytes > capacityBytes
  *
- * Kept as a circle of slots, so that an insertion moves nothing. Invariant: 0 <= sizeBytes <= capacityBytes.
+ * Stored in a circular buffer, so an insertion moves no entries. Invariant: 0 <= sizeBytes <= capacityBytes.
  */
 import { assert } from '../../base/assert.js';
-import { fieldOverheadBytes, type HeaderField } from './field.js';
+import { FIELD_OVERHEAD_BYTES, type HeaderField } from './field.js';
 
 export class DynamicTable {
   #slots: (HeaderField | undefined)[];
@@ -16,7 +16,7 @@ export class DynamicTable {
   #sizeBytes = 0;
   #capacityBytes: number;
 
-  /** Counts every change of the contents: equal versions mean equal tables. */
+  /** Incremented on every change, so equal versions mean equal contents. */
   version = 0;
 
   constructor(capacityBytes: number) {
@@ -36,7 +36,7 @@ export class DynamicTable {
     return this.#capacityBytes;
   }
 
-  /** The entry `offset` places behind the newest (0 = newest), or undefined past the oldest. */
+  /** Returns the entry at `offset` (0 is the newest), or undefined if there is none. */
   get(offset: number): HeaderField | undefined {
     if (offset >= this.#length) return undefined;
     const slots = this.#slots;
@@ -90,8 +90,8 @@ export class DynamicTable {
 }
 
 /**
- * An entry costs at least its overhead, so that many slots always suffice; one more keeps an empty table addressable.
+ * Returns the slots needed: every entry costs at least the overhead. The extra slot keeps an empty table addressable.
  */
 function slotsFor(capacityBytes: number): number {
-  return Math.floor(capacityBytes / fieldOverheadBytes) + 1;
+  return Math.floor(capacityBytes / FIELD_OVERHEAD_BYTES) + 1;
 }

@@ -4,8 +4,8 @@
  * The code is canonical: codes of one length are consecutive numbers in the order of their symbols, and each length
  * continues where the shorter one ended. So the 257 lengths below are the whole table; codes are computed from them.
  *
- * Decoding walks four bits a step through a table made of the code tree: one row per inner node, one column per nibble.
- * The shortest code has five bits, hence a step emits at most one symbol:
+ * The decoder consumes four bits per step, using a table built from the code tree: one row per inner node, one column
+ * per nibble. The shortest code has five bits, so a step emits at most one symbol:
  *
  *     cell = next node << 10 | emits << 9 | invalid << 8 | symbol
  *
@@ -15,7 +15,7 @@ import { assert } from '../../base/assert.js';
 
 /** Code lengths in bits of the symbols 0 to 255 and of EOS (256). */
 // biome-ignore format: sixteen symbols a row
-const codeBits = [
+const CODE_BITS = [
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28,
   28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 28,
   6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6,
@@ -35,53 +35,50 @@ const codeBits = [
   30,
 ];
 
-const symbolEos = 256;
-const codeBitsMax = 30;
-const paddingBitsMax = 7;
+const SYMBOL_EOS = 256;
+const CODE_BITS_MAX = 30;
+const PADDING_BITS_MAX = 7;
 
-const codes = canonicalCodes();
+const CODES = canonicalCodes();
 
-const cellEmits = 1 << 9;
-const cellInvalid = 1 << 8;
-/** Bit n is the value 1 where a string may end at node n. */
+const CELL_EMITS = 1 << 9;
+const CELL_INVALID = 1 << 8;
+/** `mayEnd[n]` is 1 if a string may end at node n. */
 const mayEnd = new Uint8Array(256);
-/** Made for the first string: a cluster without clients on sockets does not wait for it. */
+/** Built lazily, so that a cluster without network clients does not pay for it at startup. */
 let builtCells: Uint32Array | undefined;
 
-/** How many octets `text` takes when Huffman coded. */
+/** Returns the Huffman-encoded length of `text` in octets. */
 export function huffmanLength(text: string): number {
   let bits = 0;
-  for (let at = 0; at < text.length; at += 1) bits += codeBits[text.charCodeAt(at)]!;
+  for (let at = 0; at < text.length; at += 1) bits += CODE_BITS[text.charCodeAt(at)]!;
   return (bits + 7) >>> 3;
 }
 
-/**
- * Writes the code of `text` (octets) at `target[at]`; returns the place behind it. `huffmanLength` octets are
- * written.
- */
+/** Encodes `text` at `target[at]`, writing `huffmanLength(text)` octets. Returns the offset after them. */
 export function huffmanEncode(text: string, target: Uint8Array, at: number): number {
-  let held = 0;
-  let heldBits = 0;
+  let pending = 0;
+  let pendingBits = 0;
   let to = at;
   for (let index = 0; index < text.length; index += 1) {
     const symbol = text.charCodeAt(index);
-    let bits = codeBits[symbol]!;
-    const code = codes[symbol]!;
+    let bits = CODE_BITS[symbol]!;
+    const code = CODES[symbol]!;
     while (bits > 0) {
-      const taken = Math.min(bits, 8 - heldBits);
-      held = (held << taken) | ((code >>> (bits - taken)) & ((1 << taken) - 1));
-      heldBits += taken;
+      const taken = Math.min(bits, 8 - pendingBits);
+      pending = (pending << taken) | ((code >>> (bits - taken)) & ((1 << taken) - 1));
+      pendingBits += taken;
       bits -= taken;
-      if (heldBits === 8) {
-        target[to] = held;
+      if (pendingBits === 8) {
+        target[to] = pending;
         to += 1;
-        held = 0;
-        heldBits = 0;
+        pending = 0;
+        pendingBits = 0;
       }
     }
   }
-  if (heldBits > 0) {
-    target[to] = (held << (8 - heldBits)) | ((1 << (8 - heldBits)) - 1);
+  if (pendingBits > 0) {
+    target[to] = (pending << (8 - pendingBits)) | ((1 << (8 - pendingBits)) - 1);
     to += 1;
   }
   return to;
@@ -89,7 +86,7 @@ export function huffmanEncode(text: string, target: Uint8Array, at: number): num
 
 /**
  * Decodes `bytes[from, to)` into `target` (which must hold (to - from) * 8 / 5 octets). Returns the number of octets,
- * or -1 for a string that is not validly coded: EOS inside, padding that is too long or has a zero bit.
+ * or -1 if the encoding is invalid: it contains EOS, or its padding is too long or has a zero bit.
  */
 export function huffmanDecode(bytes: Uint8Array, from: number, to: number, target: Uint8Array): number {
   builtCells ??= buildCells();
@@ -99,14 +96,14 @@ export function huffmanDecode(bytes: Uint8Array, from: number, to: number, targe
   for (let at = from; at < to; at += 1) {
     const octet = bytes[at]!;
     const high = cells[(node << 4) | (octet >>> 4)]!;
-    if ((high & cellInvalid) !== 0) return -1;
-    if ((high & cellEmits) !== 0) {
+    if ((high & CELL_INVALID) !== 0) return -1;
+    if ((high & CELL_EMITS) !== 0) {
       target[length] = high;
       length += 1;
     }
     const low = cells[((high >>> 10) << 4) | (octet & 15)]!;
-    if ((low & cellInvalid) !== 0) return -1;
-    if ((low & cellEmits) !== 0) {
+    if ((low & CELL_INVALID) !== 0) return -1;
+    if ((low & CELL_EMITS) !== 0) {
       target[length] = low;
       length += 1;
     }
@@ -116,26 +113,26 @@ export function huffmanDecode(bytes: Uint8Array, from: number, to: number, targe
 }
 
 function canonicalCodes(): Uint32Array {
-  const result = new Uint32Array(codeBits.length);
+  const result = new Uint32Array(CODE_BITS.length);
   let code = 0;
-  for (let bits = 1; bits <= codeBitsMax; bits += 1) {
+  for (let bits = 1; bits <= CODE_BITS_MAX; bits += 1) {
     code *= 2;
-    for (let symbol = codeBits.indexOf(bits); symbol >= 0; symbol = codeBits.indexOf(bits, symbol + 1)) {
+    for (let symbol = CODE_BITS.indexOf(bits); symbol >= 0; symbol = CODE_BITS.indexOf(bits, symbol + 1)) {
       result[symbol] = code;
       code += 1;
     }
   }
-  assert(code === 2 ** codeBitsMax, 'the Huffman code is not complete', { code });
+  assert(code === 2 ** CODE_BITS_MAX, 'the Huffman code is not complete', { code });
   return result;
 }
 
 /** The tree as pairs of children: inner nodes are numbers >= 0, leaves are -1 - symbol. */
 function buildTree(): [number, number][] {
   const tree: [number, number][] = [[0, 0]];
-  codeBits.forEach((bits, symbol) => {
+  CODE_BITS.forEach((bits, symbol) => {
     let node = 0;
     for (let bit = bits - 1; bit >= 0; bit -= 1) {
-      const side = (codes[symbol]! >>> bit) & 1;
+      const side = (CODES[symbol]! >>> bit) & 1;
       const children = tree[node]!;
       if (bit === 0) {
         children[side] = -1 - symbol;
@@ -159,7 +156,7 @@ function buildCells(): Uint32Array {
     for (let nibble = 0; nibble < 16; nibble += 1) result[node * 16 + nibble] = walk(tree, node, nibble);
   }
   let node = 0;
-  for (let depth = 0; depth <= paddingBitsMax; depth += 1) {
+  for (let depth = 0; depth <= PADDING_BITS_MAX; depth += 1) {
     mayEnd[node] = 1;
     node = tree[node]![1];
   }
@@ -176,8 +173,8 @@ function walk(tree: [number, number][], start: number, nibble: number): number {
       continue;
     }
     const symbol = -1 - next;
-    if (symbol === symbolEos) return cellInvalid;
-    emitted = cellEmits | symbol;
+    if (symbol === SYMBOL_EOS) return CELL_INVALID;
+    emitted = CELL_EMITS | symbol;
     node = 0;
   }
   return (node << 10) | emitted;

@@ -4,7 +4,7 @@
 import { HeaderField } from './field.js';
 
 /** `name value` per line, in the order of their indices. */
-const source = `:authority
+const SOURCE = `:authority
 :method GET
 :method POST
 :path /
@@ -66,13 +66,13 @@ vary
 via
 www-authenticate`;
 
-/** How many indices the static table takes; dynamic entries start right behind. */
-export const staticTableLength = 61;
+/** Number of static entries. Dynamic indices start right after them. */
+export const STATIC_TABLE_LENGTH = 61;
 
-/** The entries by index; index 0 does not exist on the wire and holds a field that nobody may use. */
-export const staticTable: readonly HeaderField[] = [
+/** The entries by index. Index 0 is invalid on the wire and holds a placeholder. */
+export const STATIC_TABLE: readonly HeaderField[] = [
   new HeaderField('', ''),
-  ...source.split('\n').map(line => {
+  ...SOURCE.split('\n').map(line => {
     const blank = line.indexOf(' ');
     return blank === -1 ? new HeaderField(line, '') : new HeaderField(line.slice(0, blank), line.slice(blank + 1));
   }),
@@ -90,7 +90,7 @@ export function staticFieldIndex(name: string, value: string): number {
 
 const nameIndices = new Map<string, number>();
 const fieldIndices = new Map<string, number>();
-staticTable.forEach((field, index) => {
+STATIC_TABLE.forEach((field, index) => {
   if (index === 0) return;
   if (!nameIndices.has(field.name)) nameIndices.set(field.name, index);
   if (field.value !== '') fieldIndices.set(`${field.name} ${field.value}`, index);

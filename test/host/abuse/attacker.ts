@@ -10,7 +10,7 @@
 import { connect, type Socket } from 'node:net';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
-import { clientPreface, frameHeaderBytes, readUint24, readUint31, readUint32 } from '../../../src/http2/frames.js';
+import { CLIENT_PREFACE, FRAME_HEADER_BYTES, readUint24, readUint31, readUint32 } from '../../../src/http2/frames.js';
 import { Decoder } from '../../../src/http2/hpack/decoder.js';
 import {
   dataFrame,
@@ -69,7 +69,7 @@ export class Attacker {
     isSecure = false,
   ): Promise<Attacker> {
     const attacker = await Attacker.connect(endpoint, true, isSecure);
-    attacker.write(clientPreface, settingsFrame(settings));
+    attacker.write(CLIENT_PREFACE, settingsFrame(settings));
     await attacker.until(() => attacker.frames.some(isSettingsAck));
     attacker.write(frame(FrameType.Settings, Flag.Ack, 0));
     return attacker;
@@ -153,9 +153,9 @@ export class Attacker {
   #readFrames(chunk: Buffer): void {
     const bytes = Buffer.concat([this.#held, chunk]);
     let at = 0;
-    while (bytes.length - at >= frameHeaderBytes) {
+    while (bytes.length - at >= FRAME_HEADER_BYTES) {
       const length = readUint24(bytes, at);
-      const from = at + frameHeaderBytes;
+      const from = at + FRAME_HEADER_BYTES;
       if (from + length > bytes.length) break;
       const type = bytes[at + 3] as number;
       const payload = type === FrameType.Data ? new Uint8Array(0) : bytes.subarray(from, from + length);

@@ -468,14 +468,14 @@ export const slowAttacks: readonly Attack[] = [
   dripping('preface that drips', 'nothing, closed', true, 'PRI', Buffer.from(preface.slice(3))),
   dripping(
     'preface and no SETTINGS',
-    'GOAWAY 4 no SETTINGS in time, closed',
+    'GOAWAY 4 timed out waiting for SETTINGS, closed',
     true,
     preface,
     settingsFrame(manySettings),
   ),
   dripping(
     'header block that drips',
-    'GOAWAY 11 header block not finished in time, closed',
+    'GOAWAY 11 timed out waiting for the end of a header block, closed',
     true,
     Buffer.concat([Buffer.from(preface), settingsFrame([]), frame(FrameType.Headers, 0, 1, block(grpcFields(put)))]),
     frame(FrameType.Continuation, 0, 1, new Uint8Array(100)),

@@ -19,7 +19,7 @@ import {
   headersFrame,
   Peer,
   Phase,
-  post,
+  POST,
   rstStreamFrame,
   Setting,
   windowUpdateFrame,
@@ -85,12 +85,12 @@ class Server {
       buffers: new MessageBuffers(1_000),
     };
     this.peer = new Peer(limits, (stream, head) => acceptCall(context, stream, head, from));
-    this.peer.shakeHands(settings);
+    this.peer.handshake(settings);
   }
 
   /** Opens a call on stream 1 with further fields. */
   open(fields: Fields = [], endStream = false): Heard {
-    this.peer.send(headersFrame(1, endStream, [...post, ...fields]));
+    this.peer.send(headersFrame(1, endStream, [...POST, ...fields]));
     assert.equal(this.calls.length, 1);
     return this.calls[0]!;
   }
@@ -103,7 +103,7 @@ class Server {
   /** What the client got on stream 1: fields of headers, messages with flags, fields of trailers, RST_STREAM codes. */
   answer(): { headers: string; messages: [number, number[]][]; trailers: string; resets: number[] } {
     const atOnce = this.peer.frames();
-    this.peer.connection.settleEarly(); // the client had time enough to end its request
+    this.peer.connection.resetEarlyEnded(); // the client had time enough to end its request
     const frames = [...atOnce, ...this.peer.frames()].filter(({ streamId }) => streamId === 1);
     const heads = frames.filter(({ type }) => type === FrameType.Headers);
     const fields = heads.map(frame => this.peer.fields(frame).map(([name, value]) => `${name}: ${value}`));
@@ -388,7 +388,7 @@ describe('a large message', () => {
   /** Two calls of a method; the bytes that the first one's windows give to the second when the first has 200 bytes. */
   function begin(path: string): { server: Server; given: () => number[] } {
     const server = new Server(narrow);
-    const fields = post.map(([name, value]) => [name, name === ':path' ? path : value] as const);
+    const fields = POST.map(([name, value]) => [name, name === ':path' ? path : value] as const);
     for (const id of [1, 3]) server.peer.send(headersFrame(id, false, fields), dataFrame(id, false, begun));
     const given = (): number[] => {
       const updates = server.peer
@@ -470,7 +470,7 @@ describe('a request that is no call', () => {
       headersFrame(
         1,
         false,
-        post.filter(([name]) => name !== 'content-type'),
+        POST.filter(([name]) => name !== 'content-type'),
       ),
     );
     assert.equal(server.calls.length, 0);

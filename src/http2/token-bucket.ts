@@ -1,9 +1,9 @@
 /**
- * A token bucket: allows a burst of events, then a number per second, plus those that other events have earned.
+ * A token bucket: allows a burst of events, then a fixed rate, plus any tokens earned by other events.
  *
- *     left += elapsed * perSecond, at most burst; an event uses an earned token if there is one, otherwise one of these
+ *     left += elapsed * perSecond, capped at burst; earned tokens are used first
  */
-export class Budget {
+export class TokenBucket {
   readonly #burst: number;
   readonly #perMs: number;
   readonly #clock: () => number;
@@ -20,8 +20,8 @@ export class Budget {
     this.#filledMs = clock();
   }
 
-  /** Counts one event. Returns false if the budget is spent. */
-  spend(): boolean {
+  /** Takes one token. Returns false if none is left. */
+  tryTake(): boolean {
     if (this.#earned > 0) {
       this.#earned -= 1;
       return true;
@@ -32,8 +32,8 @@ export class Budget {
     return true;
   }
 
-  /** Adds tokens for events that something else explains, without a limit in number or time. */
-  allow(events: number): void {
+  /** Adds earned tokens. They are not capped and do not expire. */
+  earn(events: number): void {
     this.#earned += events;
   }
 
