@@ -14,6 +14,7 @@ import {
   tlsFlags,
 } from '../host/cluster-options.js';
 import { foundingMembers } from '../host/data/description.js';
+import { restoredMemberCount } from '../host/data/etcd-files.js';
 import { parseDurationMs } from '../host/duration.js';
 import { isForAll, membersMax } from '../host/options.js';
 import { invalidOption } from '../host/start-error.js';
@@ -402,7 +403,7 @@ export function clusterOptions(values: FlagValues, defaultPorts: readonly number
   }
   const dataDir = values.get('data-dir') ?? (ephemeral ? undefined : 'kvorum.data');
   const named = urls === undefined || isForAll(urls) ? undefined : urls.length;
-  const founded = dataDir === undefined ? undefined : foundingMembers(dataDir);
+  const founded = dataDir === undefined ? undefined : (foundingMembers(dataDir) ?? restoredMemberCount(dataDir));
   const members = numberOf(values, 'members') ?? named ?? founded ?? 3;
   const options: { readonly [Name in keyof ClusterOptions]: ClusterOptions[Name] | undefined } = {
     ...optionsOf(values, clusterFlags),

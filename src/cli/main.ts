@@ -39,6 +39,9 @@ const commands: Readonly<Record<string, () => Promise<Command>>> = {
 
 async function main(args: string[]): Promise<void> {
   speakOfFlags();
+  // etcdctl's flags may precede its command: `--endpoints URL snapshot restore FILE`.
+  const snapshotAt = args.findIndex((word, at) => word === 'snapshot' && args[at + 1] === 'restore');
+  if (snapshotAt > 0 && args[0]?.startsWith('-')) return await main(['snapshot', ...args.toSpliced(snapshotAt, 1)]);
   const forEtcd = argumentsForEtcd(process.argv[1] ?? '', args);
   if (forEtcd !== undefined) return await etcdCommand(forEtcd);
   const verb = args[0] !== undefined && !args[0].startsWith('-') ? args[0] : 'start';

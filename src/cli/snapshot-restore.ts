@@ -6,12 +6,14 @@
  * the peer URLs their ids come from.
  */
 import { resolve } from 'node:path';
-import { inShell } from '../host/data/directory.js';
+import { parseArgs } from 'node:util';
+import { inShell } from '../host/data/files.js';
 import { type RestoreOptions, restoreSnapshot } from '../host/data/restore.js';
 import { memberName, membersMax, peerUrl } from '../host/options.js';
 import { invalidOption, type StartError } from '../host/start-error.js';
 import { oneFile, type Printer, ProgressLine, readArgs } from './arguments.js';
-import type { FlagTable } from './help.js';
+import { booleanOf } from './flags.js';
+import type { Flag, FlagTable } from './help.js';
 
 const tokenDefault = 'etcd-cluster';
 
@@ -36,11 +38,46 @@ export const restoreFlags = {
   'mark-compacted': { type: 'boolean', default: false, help: 'have watchers see that revisions are missing' },
 } as const satisfies FlagTable;
 
+/** etcdctl's global flags. Scripts pass them to every subcommand; a restore connects to no server and ignores them. */
+const IGNORED_CONNECTION_FLAGS = {
+  ...flagsOfType('string', ['endpoints', 'cacert', 'cert', 'key', 'user', 'password', 'discovery-srv-name']),
+  ...flagsOfType('string', ['dial-timeout', 'command-timeout', 'keepalive-time', 'keepalive-timeout']),
+  ...flagsOfType('string', ['max-request-bytes', 'max-recv-bytes', 'auth-jwt-token']),
+  ...flagsOfType('boolean', ['insecure-transport', 'insecure-discovery', 'insecure-skip-tls-verify', 'debug', 'hex']),
+  'discovery-srv': { type: 'string', short: 'd' },
+  'write-out': { type: 'string', short: 'w' },
+} as const satisfies FlagTable;
+
+function flagsOfType(type: Flag['type'], names: readonly string[]): FlagTable {
+  return Object.fromEntries(names.map(name => [name, { type }]));
+}
+
+/** Rewrites `--flag=true` and `--flag=false`, which etcdctl accepts for a boolean flag and `parseArgs` does not. */
+function withoutBooleanValues(args: readonly string[]): string[] {
+  const flags: FlagTable = { ...IGNORED_CONNECTION_FLAGS, ...restoreFlags };
+  return args.flatMap(argument => {
+    const [, name = '', value] = /^--([\w-]+)=(.*)$/.exec(argument) ?? [];
+    if (value === undefined || flags[name]?.type !== 'boolean') return [argument];
+    return booleanOf(new Map([[name, value]]), name) ? [`--${name}`] : [];
+  });
+}
+
 type Members = RestoreOptions['members'];
+
+/** Returns the arguments without the word `restore`, if only connection flags precede it; otherwise undefined. */
+export function restoreArguments(args: readonly string[]): string[] | undefined {
+  const options = IGNORED_CONNECTION_FLAGS;
+  const { tokens } = parseArgs({ args: [...args], options, strict: false, tokens: true });
+  const first = tokens.find(token => token.kind === 'positional');
+  return first?.value === 'restore' ? args.toSpliced(first.index, 1) : undefined;
+}
 
 /** Runs the verb; the exit code. */
 export async function restoreCommand(args: readonly string[], print: Printer): Promise<number> {
-  const { values, positionals } = readArgs(args, restoreFlags);
+  const { values, positionals } = readArgs(withoutBooleanValues(args), {
+    ...IGNORED_CONNECTION_FLAGS,
+    ...restoreFlags,
+  });
   const file = oneFile('restore', positionals);
   const members = membersOf(values);
   const token = values['initial-cluster-token'];
@@ -56,7 +93,7 @@ export async function restoreCommand(args: readonly string[], print: Printer): P
     onProgress: ({ doneBytes, totalBytes }) => progress.tell(doneBytes, totalBytes),
   });
   const start = [`kvorum --data-dir ${inShell(dataDir)} --members ${members.length}`];
-  if (token !== tokenDefault) start.push(`--initial-cluster-token ${token}`);
+  if (token !== tokenDefault) start.push(`--initial-cluster-token ${inShell(token)}`);
   const count = `${members.length} member${members.length === 1 ? '' : 's'}`;
   print.out(`restored ${resolve(dataDir)}: ${count}, revision ${revision}, ${records} records\n`);
   print.out(`start it with: ${start.join(' ')}\n`);

@@ -15,7 +15,7 @@ import { oneFile, oneOf, type Printer, readArgs } from './arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';
 import { accessFlags, endpointsFlag } from './server.js';
 import { checkFile } from './snapshot-check.js';
-import { restoreCommand, restoreFlags } from './snapshot-restore.js';
+import { restoreArguments, restoreCommand, restoreFlags } from './snapshot-restore.js';
 import { saveCommand } from './snapshot-save.js';
 
 const flags = {
@@ -49,7 +49,8 @@ export async function snapshotCommand(args: readonly string[], print: Printer): 
     return 0;
   }
   if (args[0] === 'save') return await saveCommand(args.slice(1), print);
-  if (args[0] === 'restore') return await restoreCommand(args.slice(1), print);
+  const forRestore = restoreArguments(args);
+  if (forRestore !== undefined) return await restoreCommand(forRestore, print);
   const { values, positionals } = readArgs(args, flags);
   const verb = oneOf('snapshot', verbs, positionals[0]);
   const file = oneFile(verb, positionals.slice(1));

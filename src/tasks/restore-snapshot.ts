@@ -11,7 +11,6 @@
  * directory is nobody's until whoever asked gives it its name, so a crash here leaves nothing that could be taken for a
  * cluster. Memory: one commit.
  */
-import * as path from 'node:path';
 import { QUOTA_BYTES_DEFAULT } from '../member/apply/quota.js';
 import { RaftLog } from '../member/log/raft-log.js';
 import { type BootstrapLog, bootstrapLog } from '../member/membership/bootstrap.js';
@@ -61,8 +60,7 @@ async function restoreMembers(file: SnapshotFile, task: RestoreTask): Promise<Ta
   const founding = bootstrapLog(task.members);
   const sizes = { mapSizeBytes: mapSizeBytes(file, task), durable: task.durable };
   let first: { directory: string; taken: TakenState } | undefined;
-  for (const { id, name } of task.members) {
-    const directory = path.join(task.directory, name);
+  for (const { id, directory } of task.stores) {
     const stamp = { clusterId: task.clusterId, memberId: id, formatVersion: FORMAT_VERSION };
     const log = RaftLog.open({ disk: diskOf(task), directory, stamp });
     try {

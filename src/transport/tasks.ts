@@ -64,10 +64,10 @@ export interface EncodedSnapshot {
 /** A snapshot file becomes the stores of a new cluster's members. */
 export interface RestoreTask {
   readonly path: string;
-  /** An empty directory that nobody looks at yet; the members' directories are made in it. */
-  readonly directory: string;
   readonly clusterId: bigint;
   readonly members: readonly { readonly id: bigint; readonly name: string; readonly peerUrls: readonly string[] }[];
+  /** The members whose stores are created, each in a directory that does not exist yet. */
+  readonly stores: readonly { readonly id: bigint; readonly directory: string }[];
   /** Takes a file without a digest, or with a wrong one. */
   readonly skipHashCheck: boolean;
   /** How far the revisions move ahead; all before is marked as compacted. Zero: they stay. */

@@ -45,6 +45,10 @@ export async function etcdCommand(args: readonly string[]): Promise<void> {
     if (!(error instanceof StartError)) throw error;
     return (await import('./serve.js')).refuse('failed to verify flags', error);
   }
+  if (settings.restored !== undefined) {
+    const { importBeforeStart } = await import('./import.js');
+    if (!(await importBeforeStart(settings, settings.restored))) return;
+  }
   if (settings.company !== undefined) {
     const { serveInCompany } = await import('./serve-in-company.js');
     return await serveInCompany(settings);

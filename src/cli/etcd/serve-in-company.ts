@@ -5,6 +5,7 @@
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Founder } from '../../host/cluster-options.js';
+import { clusterIn } from '../../host/data/description.js';
 import { MemberProcess } from '../../host/processes/member-process.js';
 import { StartError } from '../../host/start-error.js';
 import { bootstrapIds } from '../../wire/ids.js';
@@ -35,9 +36,12 @@ export async function serveInCompany({ options, warnings, company = [] }: Settin
       company.map(member => member.peerUrls),
       token,
     );
+    // The ids of an imported cluster do not depend on the token of this command line.
+    const known = clusterIn(dataDir);
+    const clusterId = known?.imported === undefined ? ids.clusterId.toString(16) : known.clusterId;
     const member = await MemberProcess.open({
       ...{ name, dataDir: resolve(dataDir), listenClientUrls, listenMetricsUrls, advertiseClientUrls },
-      ...{ clusterId: ids.clusterId.toString(16), founders: company, options: { ...others, token } },
+      ...{ clusterId, founders: company, options: { ...others, token } },
       log: ({ level, msg, ...fields }) => logger[level](fields, msg),
       host: [program, hostVerb],
     });

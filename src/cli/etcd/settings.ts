@@ -4,7 +4,8 @@
 
 import type { ClusterOptions } from '../../host/cluster-options.js';
 import { clusterIn } from '../../host/data/description.js';
-import { refuseEtcds } from '../../host/data/directory.js';
+import { checkEtcdFiles, hasDefaultMembership, pendingEtcdRestore } from '../../host/data/etcd-files.js';
+import type { EtcdIdentity } from '../../host/data/etcd-wal.js';
 import { defaultClientPorts } from '../../host/options.js';
 import { invalidOption } from '../../host/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
@@ -18,6 +19,8 @@ export interface Settings {
   readonly warnings: readonly string[];
   /** All founding members, of which this process runs one: the others have processes of their own. */
   readonly company?: readonly NamedMember[];
+  /** The cluster that etcd's restore has written to the data directory, which must be imported before the start. */
+  readonly restored?: EtcdIdentity;
 }
 
 interface NamedMember {
@@ -34,17 +37,21 @@ export function settingsOf(values: FlagValues): Settings {
   const name = of('name');
   const own = kvorumValues(values);
   if (!isTrue(own.get('ephemeral')) || own.has('data-dir')) own.set('data-dir', own.get('data-dir') || `${name}.etcd`);
-  const known = clusterIn(own.get('data-dir') ?? '');
-  if (known === undefined) refuseEtcds(own.get('data-dir') ?? '', 1);
+  const dataDir = own.get('data-dir');
+  const known = dataDir === undefined ? undefined : clusterIn(dataDir);
+  const restored = dataDir === undefined ? undefined : restoreIn(dataDir, values);
+  if (dataDir !== undefined && restored === undefined) checkEtcdFiles(dataDir, 1);
   const isAlone = known?.standsFor !== undefined || known?.members.length === 1;
   if (!own.has('members')) own.set('members', String(known === undefined || isAlone ? 1 : known.members.length));
   const options = clusterOptions(own, defaultClientPorts);
   const token = known?.token ?? options.token ?? 'etcd-cluster';
-  if (options.members !== 1) return { options: { ...options, token }, warnings };
+  const common = { warnings, ...(restored && { restored }) };
+  if (options.members !== 1) return { options: { ...options, token }, ...common };
   const { members, ports, nextFreePorts, listenClientUrls, advertiseClientUrls, listenMetricsUrls, ...others } =
     options;
-  const company = known?.members ?? foundingMembers(values, name, of('initial-advertise-peer-urls'));
-  const self = company.find(member => member.name === (known?.standsFor ?? name)) ?? (company[0] as NamedMember);
+  const company = (known ?? restored)?.members ?? foundingMembers(values, name, of('initial-advertise-peer-urls'));
+  const ownName = known?.standsFor ?? restored?.members.find(({ id }) => id === restored.memberId)?.name ?? name;
+  const self = company.find(member => member.name === ownName) ?? (company[0] as NamedMember);
   // Who listens elsewhere by a configuration file need not say that clients go there.
   const advertise = urlsOf(of(values.has('advertise-client-urls') ? 'advertise-client-urls' : 'listen-client-urls'));
   const founder = {
@@ -52,8 +59,16 @@ export function settingsOf(values: FlagValues): Settings {
     ...clientUrls(own.get('port'), urlsOf(of('listen-client-urls')), advertise),
   };
   founder.listenClientUrls.push(...urlsOf(of('listen-client-http-urls')));
-  const single = { options: { ...others, token, founders: [founder] }, warnings };
+  const single = { options: { ...others, token, founders: [founder] }, ...common };
   return company.length === 1 ? single : { ...single, company };
+}
+
+/** Returns the cluster of a restore that awaits its import. As in etcd, `--name` names a member that has no name yet. */
+function restoreIn(dataDir: string, values: FlagValues): EtcdIdentity | undefined {
+  const restored = pendingEtcdRestore(dataDir, values.get('wal-dir') || undefined);
+  if (restored === undefined || !hasDefaultMembership(restored)) return restored;
+  const members = restored.members.map(member => ({ ...member, name: values.get('name') || member.name }));
+  return { ...restored, members };
 }
 
 function clientUrls(port: string | undefined, listen: string[], advertise: string[]) {

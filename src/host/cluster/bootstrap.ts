@@ -1,15 +1,15 @@
-/** The steps of a cluster's start before its members run: initial data, addresses, TLS, and the cluster's identity. */
+/** The steps of a cluster's start before its members run: addresses, TLS, and the cluster's identity. */
 import type { Logger } from 'pino';
 import { realClock } from '../../runtime/real-clock.js';
 import type { MemberIdentity } from '../../transport/control.js';
 import { bootstrapIds } from '../../wire/ids.js';
-import { type ClusterOptions, nameOf } from '../cluster-options.js';
-import { type ClusterDescription, clusterIn } from '../data/description.js';
+import { nameOf } from '../cluster-options.js';
+import type { ClusterDescription } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import { type ListenAddress, parseClientUrl } from '../listen-address.js';
 import { addedMetricsAddresses, type ResolvedOptions } from '../options.js';
-import { invalidOption, StartError } from '../start-error.js';
+import { StartError } from '../start-error.js';
 import type { OpenTls } from '../tls/open.js';
 
 /** The TLS settings of the endpoints; undefined if none of them uses TLS. */
@@ -27,30 +27,6 @@ export async function tlsFor(
   ]);
   const hosts = [...addresses, ...own].map(({ host }) => host);
   return openTls(tls, hosts, directory.path, logger);
-}
-
-/**
- * Creates the data directory from a snapshot or a running server. Returns false if the cluster starts empty or has data
- * already.
- */
-export async function beginWith({ fromSnapshot, from }: ClusterOptions, resolved: ResolvedOptions, dataDir: string) {
-  if (fromSnapshot !== undefined && from !== undefined) {
-    throw invalidOption('a cluster begins from a snapshot file or from a server; drop one of fromSnapshot and from');
-  }
-  if (fromSnapshot !== undefined) await restoreFor(resolved, fromSnapshot, dataDir);
-  else if (from === undefined || clusterIn(dataDir) !== undefined) return false;
-  else {
-    const { restoreFromServer } = await import('../data/from-server.js');
-    await restoreFromServer(from, dataDir, file => restoreFor(resolved, file, dataDir));
-  }
-  return true;
-}
-
-async function restoreFor(resolved: ResolvedOptions, file: string, dataDir: string): Promise<void> {
-  const { restoreSnapshot } = await import('../data/restore.js');
-  const members = resolved.founders.map(({ name, peerUrls }) => ({ name, peerUrls }));
-  const { durable, quotaBackendBytes } = resolved.settings;
-  await restoreSnapshot({ file, dataDir, members, token: resolved.token, durable, quotaBackendBytes });
 }
 
 export interface Founding {
@@ -102,14 +78,18 @@ export function foundOrReopen(
 ): Founding {
   const known = directory.describe();
   const founding = resolved.founders.map((founder, at) => known?.members[at] ?? founder);
-  const ids = bootstrapIds(
-    founding.map(member => member.peerUrls),
-    resolved.token,
-  );
+  // Like etcd after a restore, an imported cluster ignores the token.
+  const ids =
+    known?.imported === undefined
+      ? bootstrapIds(
+          founding.map(member => member.peerUrls),
+          resolved.token,
+        )
+      : { clusterId: BigInt(`0x${known.clusterId}`), memberIds: known.members.map(({ id }) => BigInt(`0x${id}`)) };
   const identities = founding.map(({ name, peerUrls }, at) => ({
     name,
     peerUrls,
-    id: ids.memberIds[at] as bigint,
+    id: ids.memberIds[at] ?? 0n,
     clientUrls: [],
   }));
   const description: Omit<ClusterDescription, 'formatVersion'> = known ?? {
@@ -119,6 +99,7 @@ export function foundOrReopen(
     complete: false,
   };
   if (known === undefined) {
+    for (const { name } of identities) directory.checkMemberDirectory(name);
     directory.record(description);
   } else if (known.members.length !== resolved.members) {
     const found = known.members.length;

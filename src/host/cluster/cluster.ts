@@ -11,7 +11,6 @@
  *
  * Endpoints are bound before anything is written, so that a port in use leaves no half-founded cluster behind.
  */
-import { rmSync } from 'node:fs';
 import { type InspectOptions, inspect } from 'node:util';
 import type { Logger } from 'pino';
 import type { CallOptions } from '../../client/channel.js';
@@ -47,10 +46,11 @@ import { V8Tuning } from '../v8-tuning.js';
 import { type AdvanceOptions, type AdvanceResult, ClusterClock } from './advance.js';
 import { checkNoArgument, checkOptionsArgument, checkTimeout, findMember, invalidArgument } from './arguments.js';
 import { Backups, prepareBackups } from './backups.js';
-import { beginWith, type Founding, foundOrReopen, movedWarning, placesOf, tlsFor } from './bootstrap.js';
+import { type Founding, foundOrReopen, movedWarning, placesOf, tlsFor } from './bootstrap.js';
 import { type Checkpoint, Checkpoints } from './checkpoints.js';
 import { DamageReport } from './damage-report.js';
 import { forkedOptions, forkStores } from './fork.js';
+import { prepareInitialData, withRestoredMemberCount } from './initial-data.js';
 import { LabRequests } from './lab-requests.js';
 import { Mesh } from './mesh.js';
 import { type Faults, Partitions } from './partitions.js';
@@ -177,11 +177,11 @@ export class Cluster {
     const endpoints: Endpoint[] = [];
     let directory: DataDirectory | undefined;
     let closed = (): void => {};
-    let isRestored = false;
+    let discardRestore: (() => void) | undefined;
     try {
       if (resolved.backup !== undefined) prepareBackups(resolved.backup);
       const auth = await prepareAuth(resolved.auth, logger);
-      isRestored = await beginWith(options, resolved, path);
+      discardRestore = await prepareInitialData(options, resolved, path, logger);
       directory = DataDirectory.open(path, { ephemeral });
       closed = clusterOpened(() => {
         if (ephemeral) directory?.close();
@@ -215,7 +215,7 @@ export class Cluster {
       closed();
       log.close();
       // The restored data were never used. They are removed, so that the same call can be repeated.
-      if (isRestored && endpoints.length < resolved.listen.length) rmSync(path, { recursive: true, force: true });
+      if (endpoints.length < resolved.listen.length) discardRestore?.();
       const isFull = (error as NodeJS.ErrnoException).code === 'ENOSPC';
       throw isFull
         ? new StartError(
@@ -677,7 +677,7 @@ function seatMember(seating: Seating, identity: MemberIdentity, endpoint: Endpoi
 /** The checked options. If they are wrong, `threads` are ended before the error is thrown. */
 async function settingsOf(options: ClusterOptions, threads: MemberThreads, shared: Log | undefined) {
   try {
-    const resolved = resolveOptions(options);
+    const resolved = resolveOptions(withRestoredMemberCount(options));
     return { resolved, log: shared?.share() ?? openLog(resolved.log) };
   } catch (error) {
     await threads.abandon();

@@ -1,5 +1,6 @@
 /** Describes members that are down because their files are damaged, with the command that recovers them. */
-import { type DataDirectory, inShell } from '../data/directory.js';
+import type { DataDirectory } from '../data/directory.js';
+import { inShell } from '../data/files.js';
 import { StartError } from '../start-error.js';
 import type { Roster } from './roster.js';
 import type { Supervised } from './supervised.js';

@@ -36,6 +36,20 @@ export interface ClusterDescription {
   readonly complete: boolean;
   /** The name of the only member whose store is here. The others have their own directories and processes. */
   readonly standsFor?: string;
+  /**
+   * Present if the cluster was imported from the output of etcd's restore, which does not record its token. The ids
+   * then cannot be derived from `token`.
+   */
+  readonly imported?: ImportedDatabase;
+}
+
+/** The database of etcd from which a cluster was imported. */
+interface ImportedDatabase {
+  readonly revision: number;
+  readonly records: number;
+  /** The file's fingerprint (etcd-files.ts). */
+  readonly digest: string;
+  readonly modifiedMs: number;
 }
 
 /** Reads and checks the description; undefined for a new directory. Throws StartError. */

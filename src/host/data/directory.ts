@@ -7,25 +7,29 @@
  *                      member was added or removed
  *       tls/           certificates made by --auto-tls (tls/auto.ts)
  *       m1/ m2/ m3/    the store of each member; deleted when the member is removed, because its id can never come back
+ *       member/        etcd's files, if the cluster was imported from them (etcd-files.ts)
  *
  * The cluster opens the directory before its members start; `kvorum snapshot restore` creates one (restore.ts). Only
  * one host may use it at a time, because two would write to the same stores. The directory of an ephemeral cluster is
  * removed with its host (temporary.ts).
  */
-import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { FORMAT_VERSION } from '../../base/format.js';
+import { FORMAT_VERSION, STAMP_FILE } from '../../base/format.js';
 import { nameOf } from '../cluster-options.js';
 import { StartError } from '../start-error.js';
 import { type ClusterDescription, folderOf, readDescription, writeDescription } from './description.js';
-import { makeDirectories, reason, syncPath } from './files.js';
-import { DirectoryLock, isLockedElsewhere } from './lock.js';
+import { checkEtcdFiles } from './etcd-files.js';
+import { LOST_AND_FOUND, makeDirectories, reason, syncPath } from './files.js';
+import { DirectoryLock } from './lock.js';
 import { sweepTemporaryDirectories } from './temporary.js';
+import { checkNoUnfinishedRestore } from './unfinished-restore.js';
 
 export class DataDirectory {
   readonly #lock: DirectoryLock;
   #path: string;
   #isEphemeral: boolean;
+  #etcdWarning: string | undefined;
 
   private constructor(path: string, lock: DirectoryLock, isEphemeral: boolean) {
     this.#path = path;
@@ -34,11 +38,25 @@ export class DataDirectory {
   }
 
   /**
-   * Creates the directory if necessary and locks it. Throws StartError if it is in use, not writable, or belongs to a
-   * real etcd. With `ephemeral` it is removed when it is closed, or by another process once this one has ended.
+   * Creates the directory if necessary and locks it. Throws StartError if it is in use, is not writable, belongs to
+   * an etcd or holds an interrupted restore. With `ephemeral` it is removed when it is closed, or by another process
+   * once this one has ended.
    */
-  static open(path: string, { ephemeral }: { readonly ephemeral: boolean }): DataDirectory {
-    refuseEtcds(path);
+  static open(path: string, options: { readonly ephemeral: boolean }): DataDirectory {
+    const etcdWarning = checkEtcdFiles(path);
+    const directory = DataDirectory.lock(path, options);
+    directory.#etcdWarning = etcdWarning;
+    try {
+      checkNoUnfinishedRestore(path);
+    } catch (error) {
+      directory.close();
+      throw error;
+    }
+    return directory;
+  }
+
+  /** Like `open`, for a restore: does not look at the directory's content. */
+  static lock(path: string, { ephemeral }: { readonly ephemeral: boolean }): DataDirectory {
     try {
       makeDirectories(path);
     } catch (error) {
@@ -46,6 +64,10 @@ export class DataDirectory {
         'KVORUM_FILE_ACCESS',
         `cannot create data directory ${path}: ${reason(error)}; choose another with ${nameOf('dataDir')}`,
       );
+    }
+    // In a directory with a cluster, a lock file with other content is merely damaged.
+    if (!ephemeral && !existsSync(join(path, 'cluster.json')) && DirectoryLock.isForeign(path)) {
+      throw foreignFile(join(path, 'lock'), 'its lock');
     }
     let lock: DirectoryLock | string;
     try {
@@ -78,10 +100,10 @@ export class DataDirectory {
     return this.#lock.descriptor;
   }
 
-  /** A warning for the operator if only process ids protect the directory; undefined if the kernel's lock does. */
+  /** A warning for the operator: only process ids protect the directory, or a restore of etcd in it is ignored. */
   get warning(): string | undefined {
     const { weakness } = this.#lock;
-    if (weakness === undefined) return undefined;
+    if (weakness === undefined) return this.#etcdWarning;
     return (
       `data directory ${this.#path} cannot be locked (${weakness}): make sure that no other kvorum uses it, ` +
       'in another container or on another machine'
@@ -90,6 +112,20 @@ export class DataDirectory {
 
   memberDirectory(name: string): string {
     return join(this.path, folderOf(name));
+  }
+
+  /** Throws StartError if the folder of a new member holds files of the user, which its removal would delete. */
+  checkMemberDirectory(name: string): void {
+    const path = this.memberDirectory(name);
+    const found = statSync(path, { throwIfNoEntry: false });
+    if (found === undefined) return;
+    if (found.isDirectory()) {
+      const names = readdirSync(path).filter(entry => entry !== LOST_AND_FOUND);
+      // A member creates its log first and its stamp last.
+      const isStore = [STAMP_FILE, join('log', 'data.mdb')].some(file => existsSync(join(path, file)));
+      if (names.length === 0 || isStore) return;
+    }
+    throw foreignFile(path, `the store of member ${name}`);
   }
 
   /** Deletes the directory of a removed member. */
@@ -119,11 +155,12 @@ export class DataDirectory {
     writeDescription(this.path, description, !this.#isEphemeral);
   }
 
-  /** Removes everything except the lock. */
-  clear(): void {
+  /** Removes everything except the lock and the file `except`. */
+  clear(except?: string): void {
     if (!existsSync(this.#path)) return;
     for (const name of readdirSync(this.#path)) {
-      if (!DirectoryLock.isLock(name)) rmSync(join(this.#path, name), { recursive: true, force: true });
+      if (name === except || DirectoryLock.isLock(name)) continue;
+      rmSync(join(this.#path, name), { recursive: true, force: true });
     }
   }
 
@@ -152,26 +189,10 @@ export class DataDirectory {
   }
 }
 
-/**
- * Throws StartError if a directory belongs to a real etcd. The error has the commands that take over the data.
- * `members` is the size of the cluster that is to have them, if it is not the default.
- */
-export function refuseEtcds(path: string, members?: number): void {
-  const database = join(path, 'member', 'snap', 'db');
-  if (!existsSync(database) || existsSync(join(path, 'cluster.json'))) return;
-  const flags = `--data-dir ${inShell(`${path}.kvorum`)}${members === undefined ? '' : ` --members ${members}`}`;
-  const restore = (file: string): string => `kvorum snapshot restore ${file} ${flags}`;
-  const [state, commands] = isLockedElsewhere(database)
-    ? // A database that is being written has no state that could be read.
-      [' that runs', `kvorum snapshot save etcd.db --endpoints HOST:PORT && ${restore('etcd.db')}`]
-    : ['', `${restore(inShell(database))} --skip-hash-check`];
-  throw new StartError(
-    'KVORUM_DATA_DIR_MISMATCH',
-    `${path} belongs to an etcd${state}; to take its data over: ${commands}`,
+/** Returns the error for a file of the user that has a name which kvorum needs for `purpose`. */
+export function foreignFile(path: string, purpose: string): StartError {
+  return new StartError(
+    'KVORUM_FILE_EXISTS',
+    `${path} was not created by kvorum, which needs that name for ${purpose}; move it away or choose another ${nameOf('dataDir')}`,
   );
-}
-
-/** Quotes a word for a shell, if necessary. */
-export function inShell(word: string): string {
-  return /^[\w./:@%+=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

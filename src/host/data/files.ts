@@ -2,6 +2,9 @@
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync } from 'node:fs';
 import { dirname } from 'node:path';
 
+/** The directory that mkfs creates at the root of a volume. */
+export const LOST_AND_FOUND = 'lost+found';
+
 /** Unlike mkdir's own `recursive`, this returns if a parent cannot have directories (/proc). */
 export function makeDirectories(path: string): void {
   if (existsSync(path)) return;
@@ -24,4 +27,9 @@ export function syncPath(path: string): void {
 export function reason(error: unknown): string {
   const { code = String(error) } = error as NodeJS.ErrnoException;
   return code === 'ENOSPC' ? 'no space left on its disk' : code;
+}
+
+/** Quotes a word for a shell, if necessary. */
+export function inShell(word: string): string {
+  return /^[\w./:@%+=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -17,6 +17,7 @@ import {
   constants,
   fstatSync,
   ftruncateSync,
+  lstatSync,
   openSync,
   readFileSync,
   statSync,
@@ -28,6 +29,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 
 const lockFile = 'lock';
+const LOCK_BYTES_MAX = 4096;
 
 /** The content of a lock file. */
 interface Owner {
@@ -45,8 +47,11 @@ export class DirectoryLock {
   readonly descriptor: number;
   /** The reason why only process ids protect this directory; undefined if the kernel does. */
   readonly weakness: string | undefined;
+  /** The file existed and was empty. It may be the user's, so it is emptied again instead of being removed. */
+  readonly #wasEmpty: boolean;
 
-  private constructor(descriptor: number, weakness: string | undefined) {
+  private constructor(descriptor: number, weakness: string | undefined, wasEmpty = false) {
+    this.#wasEmpty = wasEmpty;
     this.descriptor = descriptor;
     this.weakness = weakness;
   }
@@ -59,6 +64,7 @@ export class DirectoryLock {
   static take(directory: string, isTemporary: boolean): DirectoryLock | string {
     const path = join(directory, lockFile);
     for (;;) {
+      const wasEmpty = statSync(path, { throwIfNoEntry: false })?.size === 0;
       const file = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o644);
       let isTaken = false;
       try {
@@ -70,7 +76,7 @@ export class DirectoryLock {
         if (!wasKernels && isAlive(owner)) return inWords(owner);
         writeOwner(file, outcome === 'locked', isTemporary);
         isTaken = true;
-        return new DirectoryLock(file, outcome === 'locked' ? undefined : outcome.reason);
+        return new DirectoryLock(file, outcome === 'locked' ? undefined : outcome.reason, wasEmpty);
       } finally {
         if (!isTaken) closeSync(file);
       }
@@ -97,13 +103,28 @@ export class DirectoryLock {
   /** Removes the file, wherever the directory is now, and unlocks it. */
   release(directory: string): void {
     const path = join(directory, lockFile);
-    if (leadsTo(path, this.descriptor)) unlinkSync(path);
+    if (this.#wasEmpty) ftruncateSync(this.descriptor, 0);
+    else if (leadsTo(path, this.descriptor)) unlinkSync(path);
     closeSync(this.descriptor);
   }
 
   /** Unlocks the directory but leaves the file, as if the owner had died. */
   abandon(): void {
     closeSync(this.descriptor);
+  }
+
+  /** Whether a directory has something under the lock's name that kvorum has not written. */
+  static isForeign(directory: string): boolean {
+    const path = join(directory, lockFile);
+    try {
+      const found = lstatSync(path);
+      if (!found.isFile() || found.size > LOCK_BYTES_MAX) return true;
+      // A power cut can leave zeros. A kill before the truncation leaves the end of the previous owner's line.
+      return !/^(\0*$|\d+ \d*( \S+( temporary)?)?\n)/.test(readFileSync(path, 'utf8'));
+    } catch {
+      // There is no file, or `take` will report why it is not accessible.
+      return false;
+    }
   }
 
   /** Whether this name in a data directory belongs to the lock. */

@@ -1,25 +1,27 @@
 /**
- * Creates the data directory of a new cluster from a snapshot file of kvorum or etcd.
+ * Creates the data of a new cluster from a snapshot file of kvorum or etcd, or from the output of etcd's own restore.
  *
- *     DIR.restoring: locked, emptied -> stores made (in a task thread) -> cluster.json -> renamed to DIR -> unlocked
- *
- * Only the rename is visible. If the process is killed before it, DIR does not exist, and the next restore starts again
- * in DIR.restoring. After it, DIR has a complete cluster with the state of the snapshot.
+ * A task thread builds the stores in a staging directory (staging.ts). If the process is killed, the data directory has
+ * either no cluster or a complete one, and the restore can be repeated.
  */
-import { readdirSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { existsSync, lstatSync, rmSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { MessageChannel } from 'node:worker_threads';
 import type { RestoredSnapshot, RestoreProgress, RestoreTask } from '../../transport/tasks.js';
-import { bootstrapIds } from '../../wire/ids.js';
+import { bootstrapIds, idToHex } from '../../wire/ids.js';
 import { prepareStoreThreads } from '../process.js';
 import { StartError } from '../start-error.js';
 import { runTask } from '../tasks.js';
-import { DataDirectory } from './directory.js';
+import { type ClusterDescription, folderOf } from './description.js';
+import { etcdDatabasePath, fingerprintEtcdDatabase } from './etcd-files.js';
+import { reason } from './files.js';
+import { type Staging, stageInEmptyDirectory, stageInside } from './staging.js';
+import { storeFolders } from './unfinished-restore.js';
 
 export interface RestoreOptions {
-  /** The snapshot file. */
-  readonly file: string;
-  /** Must not exist or must be empty. */
+  /** The snapshot file, or a function that writes it to the given path. */
+  readonly file: string | ((path: string) => Promise<void>);
+  /** Must not exist or must be empty; `lost+found` does not count. */
   readonly dataDir: string;
   readonly members: readonly { readonly name: string; readonly peerUrls: readonly string[] }[];
   readonly token: string;
@@ -35,47 +37,111 @@ export interface RestoreOptions {
 
 export type { RestoredSnapshot, RestoreProgress };
 
-/** Rejects with StartError, one line. There is then no data directory. */
+/** The identity of a new cluster. With `standsFor`, only that member's store is created. */
+export type NewCluster = Pick<ClusterDescription, 'clusterId' | 'token' | 'members' | 'standsFor'>;
+
+type StoreOptions = Omit<RestoreOptions, 'file' | 'dataDir' | 'members' | 'token'>;
+
+/** Restores a snapshot as a new cluster. Rejects with StartError; the data directory is then unchanged. */
 export async function restoreSnapshot(options: RestoreOptions): Promise<RestoredSnapshot> {
-  const dataDir = resolve(options.dataDir);
-  refuseExisting(dataDir);
-  const { clusterId, memberIds } = bootstrapIds(
+  const { file, token } = options;
+  const ids = bootstrapIds(
     options.members.map(member => member.peerUrls),
-    options.token,
+    token,
   );
-  const members = options.members.map((member, at) => ({ ...member, id: memberIds[at] as bigint }));
-  const directory = DataDirectory.open(`${dataDir}.restoring`, { ephemeral: true });
-  try {
-    directory.clear();
-    const restored = await makeStores(options, directory.path, clusterId, members);
-    directory.record({
-      clusterId: clusterId.toString(16),
-      token: options.token,
-      members: members.map(({ id, name, peerUrls }) => ({ id: id.toString(16), name, peerUrls })),
-      complete: true,
-    });
-    publish(directory, dataDir);
+  const members = options.members.map(({ name, peerUrls }, at) => ({
+    id: idToHex(ids.memberIds[at] as bigint),
+    name,
+    peerUrls,
+  }));
+  const cluster = { clusterId: idToHex(ids.clusterId), token, members };
+  return await withStaging(resolve(options.dataDir), stageInEmptyDirectory, async staging => {
+    // No member's folder begins with a dot.
+    const download = join(staging.path, '.snapshot.db');
+    if (typeof file !== 'string') await file(download);
+    const restored = await createStores(typeof file === 'string' ? file : download, staging.path, cluster, options);
+    rmSync(download, { force: true });
+    staging.publish({ ...cluster, complete: true });
     return restored;
-  } finally {
-    directory.close();
+  });
+}
+
+/**
+ * Imports, in place, a directory for which `pendingEtcdRestore` has returned a cluster. etcd's files stay unchanged.
+ * Rejects with StartError.
+ */
+export function importEtcdRestore(
+  dataDir: string,
+  cluster: NewCluster,
+  options: Pick<RestoreOptions, 'durable' | 'quotaBackendBytes'>,
+): Promise<RestoredSnapshot> {
+  const stage = (path: string): Staging => stageInside(path, () => checkImportTarget(path, cluster));
+  return withStaging(resolve(dataDir), stage, async staging => {
+    const fingerprint = fingerprintEtcdDatabase(dataDir);
+    // etcd's restore has checked the digest and removed it.
+    const storeOptions = { ...options, skipHashCheck: true };
+    const restored = await createStores(etcdDatabasePath(dataDir), staging.path, cluster, storeOptions);
+    const { revision, records } = restored;
+    staging.publish({ ...cluster, complete: true, imported: { revision, records, ...fingerprint } });
+    return restored;
+  });
+}
+
+function checkImportTarget(dataDir: string, cluster: NewCluster): void {
+  if (existsSync(join(dataDir, 'cluster.json'))) {
+    throw new StartError('KVORUM_DATA_DIR_IN_USE', `another process has just imported ${dataDir}; start again`);
+  }
+  for (const folder of storeFolders(cluster)) {
+    const path = join(dataDir, folder);
+    if (lstatSync(path, { throwIfNoEntry: false }) === undefined) continue;
+    throw new StartError(
+      'KVORUM_FILE_EXISTS',
+      `cannot import the restore of etcd in ${dataDir}: ${path} exists; if it is the store of an earlier import, put ` +
+        'its cluster.json back; otherwise move it away, or restore with another --name',
+    );
   }
 }
 
-async function makeStores(
-  options: RestoreOptions,
+/** Runs `build` in a staging directory, and turns errors of the file system into StartError. */
+async function withStaging<Result>(
+  dataDir: string,
+  stage: (dataDir: string) => Staging,
+  build: (staging: Staging) => Promise<Result>,
+): Promise<Result> {
+  try {
+    const staging = stage(dataDir);
+    try {
+      return await build(staging);
+    } finally {
+      staging.close();
+    }
+  } catch (error) {
+    const { syscall, code, path = dataDir } = error as NodeJS.ErrnoException;
+    if (syscall === undefined) throw error;
+    throw new StartError(
+      code === 'ENOSPC' ? 'KVORUM_NO_SPACE' : 'KVORUM_FILE_ACCESS',
+      `cannot restore into ${dataDir}: ${syscall} ${path}: ${reason(error)}; choose a writable directory with free space`,
+      { cause: error },
+    );
+  }
+}
+
+async function createStores(
+  file: string,
   directory: string,
-  clusterId: bigint,
-  members: RestoreTask['members'],
+  { clusterId, members, standsFor }: NewCluster,
+  options: StoreOptions,
 ): Promise<RestoredSnapshot> {
   prepareStoreThreads();
   const { port1: progress, port2: port } = new MessageChannel();
   progress.on('message', (message: RestoreProgress) => options.onProgress?.(message));
+  const stored = members.filter(({ name }) => name === (standsFor ?? name));
   try {
     return await runTask('restoreSnapshot', {
-      path: options.file,
-      directory,
-      clusterId,
-      members,
+      path: file,
+      clusterId: BigInt(`0x${clusterId}`),
+      members: members.map(member => ({ ...member, id: BigInt(`0x${member.id}`) })),
+      stores: stored.map(({ id, name }) => ({ id: BigInt(`0x${id}`), directory: join(directory, folderOf(name)) })),
       skipHashCheck: options.skipHashCheck ?? false,
       bumpRevision: options.bumpRevision ?? 0,
       durable: options.durable ?? true,
@@ -85,33 +151,4 @@ async function makeStores(
   } finally {
     progress.close();
   }
-}
-
-/**
- * The lock moves with the directory and is released last, so that no process can use the directory before the rename.
- */
-function publish(directory: DataDirectory, dataDir: string): void {
-  const from = directory.path;
-  try {
-    directory.publish(dataDir);
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === 'ENOTEMPTY' || code === 'EEXIST' || code === 'ENOTDIR') refuseExisting(dataDir);
-    throw new StartError('KVORUM_FILE_ACCESS', `cannot rename ${from} to ${dataDir}: ${code}`);
-  }
-}
-
-/** etcd's text, and what to do. */
-function refuseExisting(dataDir: string): void {
-  let names: string[] | undefined;
-  try {
-    names = readdirSync(dataDir);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
-  }
-  if (names?.length === 0) return;
-  throw new StartError(
-    'KVORUM_DATA_DIR_MISMATCH',
-    `data-dir "${dataDir}" not empty or could not be read; a restore makes a new one`,
-  );
 }

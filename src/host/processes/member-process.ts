@@ -58,6 +58,7 @@ export class MemberProcess {
   static async open(standing: Standing): Promise<MemberProcess> {
     const member = new MemberProcess(DataDirectory.open(standing.dataDir, { ephemeral: false }));
     try {
+      if (member.#directory.describe() === undefined) member.#directory.checkMemberDirectory(standing.name);
       for (const url of standing.listenClientUrls) {
         const address = parseClientUrl(url);
         member.urls.push((await member.#listen(address, address.secure ? 'secure' : 'plain')).advertisedUrl);

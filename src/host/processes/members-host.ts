@@ -59,6 +59,16 @@ export async function hostMembers(place: string): Promise<void> {
   await new MembersHost(place).run();
 }
 
+/**
+ * Whether a member's data began like those of `cluster`: empty, or from the same snapshot. The ids do not show this, and
+ * Raft would not notice that the members' states differ.
+ */
+function hasOrigin({ known }: Join, cluster: Join['known']): boolean {
+  if (known === undefined) return true;
+  const [own, other] = [known.imported, cluster?.imported];
+  return own?.revision === other?.revision && own?.records === other?.records;
+}
+
 class MembersHost {
   readonly #place: string;
   readonly #data: string;
@@ -124,11 +134,21 @@ class MembersHost {
     const seat: Seat = { join: wish, channel, over, end, isLeaving: false };
     this.#seats.set(name, seat);
     try {
-      if (this.#cluster === undefined && this.#seats.size > wish.founders.length / 2) {
-        this.#cluster = this.#start();
+      const wishes = [...this.#seats.values()].map(each => each.join);
+      const origin = wish.known ?? wishes.find(each => each.known !== undefined)?.known;
+      const agreeing = wishes.filter(each => hasOrigin(each, origin));
+      if (this.#cluster === undefined && agreeing.length > wish.founders.length / 2) {
+        this.#cluster = this.#start(agreeing);
         this.#begin(this.#cluster);
       }
       const cluster = await this.#begun;
+      if (!hasOrigin(wish, clusterIn(this.#data))) {
+        throw new StartError(
+          'KVORUM_DATA_DIR_MISMATCH',
+          `${wish.dataDir} does not come from the same snapshot as the other members' data; stop all members and ` +
+            'restore each from the same snapshot',
+        );
+      }
       const member = cluster.members.find(each => each.name === name) as Supervised | undefined;
       if (member === undefined)
         throw new StartError('KVORUM_MEMBER_REMOVED', `member ${name} was removed from the cluster`);
@@ -184,8 +204,7 @@ class MembersHost {
   }
 
   /** Starts the cluster with the members whose processes are connected. */
-  async #start(): Promise<Cluster> {
-    const wishes = [...this.#seats.values()].map(seat => seat.join);
+  async #start(wishes: readonly Join[]): Promise<Cluster> {
     const [{ founders, options }] = wishes as [Join];
     const [known] = wishes
       .flatMap(wish => wish.known ?? [])
@@ -244,8 +263,15 @@ class MembersHost {
     if (description === undefined) return;
     const isComplete = description.complete || description.members.every(({ name }) => this.#started.has(name));
     for (const { join: wish } of this.#seats.values()) {
+      if (!hasOrigin(wish, description)) continue;
       const path = join(wish.dataDir, 'cluster.json');
-      const text = JSON.stringify({ ...description, complete: isComplete, standsFor: wish.name }, undefined, 2);
+      // Each directory keeps the fingerprint of its own copy of etcd's database.
+      const own = {
+        complete: isComplete,
+        standsFor: wish.name,
+        imported: wish.known?.imported ?? description.imported,
+      };
+      const text = JSON.stringify({ ...description, ...own }, undefined, 2);
       try {
         writeFileSync(`${path}.new`, `${text}\n`);
         renameSync(`${path}.new`, path);

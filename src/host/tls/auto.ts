@@ -11,11 +11,12 @@
  */
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { realClock } from '../../runtime/real-clock.js';
 import type { CredentialsPem } from '../../transport/tasks.js';
 import { nameOf } from '../cluster-options.js';
+import { foreignFile } from '../data/directory.js';
 import { invalidOption, StartError } from '../start-error.js';
 import { runTask } from '../tasks.js';
 import { isFor } from './peer-certificate.js';
@@ -54,10 +55,12 @@ export async function autoTls(directory: string, listenHosts: readonly string[],
   const client = authority && usable(folder, 'client', now, authority);
   const isComplete = server !== undefined && client !== undefined && coversAll(server, hosts);
   if (!isComplete) {
+    const replaced: Part[] = authority === undefined ? ['ca', 'server', 'client'] : ['server', 'client'];
+    for (const part of replaced) checkReplaceable(folder, part, existsSync(join(directory, 'cluster.json')));
     const untilMs = now + years * yearMs;
     const authorityUntilMs = Math.max(untilMs, now + authorityYears * yearMs);
     const issued = await runTask('issueCertificates', { authority, hosts, untilMs, authorityUntilMs });
-    keep(folder, { ca: issued.authority, server: issued.server, client: issued.client });
+    keep(folder, { ca: issued.authority, server: issued.server, client: issued.client }, replaced);
   }
   const [ca, cert, key] = [pathOf(folder, 'ca'), pathOf(folder, 'client'), keyPathOf(folder, 'client')];
   const [caPem, certPem, keyPem] = [ca, cert, key].map(path => readFileSync(path, 'utf8')) as [string, string, string];
@@ -94,19 +97,37 @@ function usable(folder: string, part: Part, now: number, authority?: Credentials
   }
 }
 
+/**
+ * Throws StartError if a certificate or its key is the user's. In a directory that has a cluster, an unreadable
+ * certificate counts as a damaged one of kvorum.
+ */
+function checkReplaceable(folder: string, part: Part, hasCluster: boolean): void {
+  const paths = [pathOf(folder, part), keyPathOf(folder, part)];
+  const existing = paths.find(path => existsSync(path) && statSync(path).size > 0);
+  if (existing === undefined) return;
+  let isOwn = hasCluster;
+  try {
+    isOwn = new X509Certificate(readFileSync(pathOf(folder, part))).subject.startsWith('O=kvorum\nCN=kvorum');
+  } catch {
+    // The certificate is missing or unreadable.
+  }
+  if (!isOwn) throw foreignFile(existing, nameOf('autoTls'));
+}
+
 function coversAll({ cert }: CredentialsPem, hosts: readonly string[]): boolean {
   const certificate = new X509Certificate(cert);
   return hosts.every(host => isFor(certificate, host));
 }
 
 /** Each file appears complete. If a start is killed in between, certificate and key do not match and are made again. */
-function keep(folder: string, parts: Readonly<Record<Part, CredentialsPem>>): void {
+function keep(folder: string, parts: Readonly<Record<Part, CredentialsPem>>, replaced: readonly Part[]): void {
   try {
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    for (const part of ['ca', 'server', 'client'] as const) {
+    for (const part of replaced) {
       for (const [path, pem] of [
-        [keyPathOf(folder, part), parts[part].key],
+        // The certificate comes first, because it shows that the key is kvorum's.
         [pathOf(folder, part), parts[part].cert],
+        [keyPathOf(folder, part), parts[part].key],
       ] as const) {
         writeFileSync(`${path}.new`, pem, { mode: 0o600 });
         renameSync(`${path}.new`, path);

@@ -1,0 +1,104 @@
+/** The data with which a new cluster starts: a snapshot file, a running server, or the output of etcd's restore. */
+import { existsSync, rmdirSync } from 'node:fs';
+import type { Logger } from 'pino';
+import { foundingMemberId, idToHex } from '../../wire/ids.js';
+import { type ClusterOptions, nameOf } from '../cluster-options.js';
+import { clusterIn } from '../data/description.js';
+import { pendingEtcdRestore, restoredMemberCount } from '../data/etcd-files.js';
+import type { EtcdIdentity, EtcdMember } from '../data/etcd-wal.js';
+import type { NewCluster, RestoreOptions } from '../data/restore.js';
+import { freePeerUrl, type ResolvedOptions } from '../options.js';
+import { invalidOption, StartError } from '../start-error.js';
+
+/** Sets `members` for a directory that comes from etcd's restore, unless the options determine that number. */
+export function withRestoredMemberCount(options: ClusterOptions): ClusterOptions {
+  // The options have not been validated yet.
+  if (typeof options?.dataDir !== 'string') return options;
+  if ((options.members ?? options.founders ?? options.listenClientUrls ?? options.ports) !== undefined) return options;
+  const members = restoredMemberCount(options.dataDir);
+  return members === undefined ? options : { ...options, members };
+}
+
+/**
+ * Fills the data directory, unless the cluster starts empty or has data already.
+ *
+ * @returns After a restore, a function that removes its data again, so that a failed start can be repeated.
+ */
+export async function prepareInitialData(
+  { fromSnapshot, from }: ClusterOptions,
+  resolved: ResolvedOptions,
+  dataDir: string,
+  logger: Logger,
+): Promise<(() => void) | undefined> {
+  if (fromSnapshot !== undefined && from !== undefined) {
+    throw invalidOption('a cluster begins from a snapshot file or from a server; drop one of fromSnapshot and from');
+  }
+  if (fromSnapshot !== undefined) return await restore(fromSnapshot, resolved, dataDir);
+  const restored = pendingEtcdRestore(dataDir);
+  if (restored !== undefined) {
+    await importCluster(dataDir, clusterWithAllMembers(restored, resolved), resolved.settings, logger);
+    return undefined;
+  }
+  if (from === undefined || clusterIn(dataDir) !== undefined) return undefined;
+  const { downloadSnapshot } = await import('../data/from-server.js');
+  return await restore(file => downloadSnapshot(from, file), resolved, dataDir);
+}
+
+/** Imports the output of etcd's restore, and logs it. Rejects with StartError. */
+export async function importCluster(
+  dataDir: string,
+  cluster: NewCluster,
+  { durable, quotaBackendBytes }: Pick<ResolvedOptions['settings'], 'durable' | 'quotaBackendBytes'>,
+  logger: Logger,
+): Promise<void> {
+  const { importEtcdRestore } = await import('../data/restore.js');
+  const { revision } = await importEtcdRestore(dataDir, cluster, { durable, quotaBackendBytes });
+  const members = cluster.members.map(({ name }) => name);
+  const fields = { 'data-dir': dataDir, 'cluster-id': cluster.clusterId, members, revision };
+  logger.info(fields, 'imported the restored data directory of etcd');
+}
+
+/**
+ * Returns the restored cluster with as many members as the options ask for. A restored member takes the position of the
+ * configured member with its name, or else the first free one. The configured members fill the remaining positions.
+ */
+export function clusterWithAllMembers(
+  restored: EtcdIdentity,
+  { founders, token, dataDir }: ResolvedOptions,
+): NewCluster {
+  const count = restored.members.length;
+  if (count > founders.length) {
+    throw new StartError(
+      'KVORUM_DATA_DIR_MISMATCH',
+      `data directory ${dataDir} was restored for ${count} members, not ${founders.length}; ` +
+        `start it with ${nameOf('members')} ${count}, or restore it with another --initial-cluster`,
+    );
+  }
+  const unplaced = restored.members.filter(member => !founders.some(({ name }) => name === member.name));
+  const usedUrls = restored.members.flatMap(({ peerUrls }) => peerUrls);
+  const members = founders.map((founder): EtcdMember => {
+    const member = restored.members.find(({ name }) => name === founder.name) ?? unplaced.shift();
+    if (member !== undefined) return member;
+    const peerUrls = founder.peerUrls.some(url => usedUrls.includes(url)) ? [freePeerUrl(usedUrls)] : founder.peerUrls;
+    usedUrls.push(...peerUrls);
+    return { id: idToHex(foundingMemberId(peerUrls, token)), name: founder.name, peerUrls };
+  });
+  return { clusterId: restored.clusterId, token, members };
+}
+
+async function restore(file: RestoreOptions['file'], resolved: ResolvedOptions, dataDir: string): Promise<() => void> {
+  const { restoreSnapshot } = await import('../data/restore.js');
+  const { discardRestoredCluster } = await import('../data/staging.js');
+  const members = resolved.founders.map(({ name, peerUrls }) => ({ name, peerUrls }));
+  const { durable, quotaBackendBytes } = resolved.settings;
+  const hasExisted = existsSync(dataDir);
+  await restoreSnapshot({ file, dataDir, members, token: resolved.token, durable, quotaBackendBytes });
+  return () => {
+    try {
+      discardRestoredCluster(dataDir);
+      if (!hasExisted) rmdirSync(dataDir);
+    } catch {
+      // Another process uses the directory, or it is gone. The error of the start is the one to report.
+    }
+  };
+}

@@ -1,0 +1,137 @@
+/**
+ * The directory in which a restore builds a cluster, and the step that publishes the cluster atomically.
+ *
+ *     DIR does not exist   DIR.restoring/ is built and renamed to DIR.
+ *     DIR exists           DIR/.kvorum-restore-ID/ is built, its stores move to DIR, and cluster.json moves last.
+ *
+ * An existing DIR may be a mount point or have a read-only parent, so nothing is written outside it. Until cluster.json
+ * has moved, it names the stores that must be moved back after a crash (unfinished-restore.ts).
+ */
+import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { StartError } from '../start-error.js';
+import { type ClusterDescription, clusterIn, writeDescription } from './description.js';
+import { DataDirectory } from './directory.js';
+import { LOST_AND_FOUND, makeDirectories, syncPath } from './files.js';
+import { DirectoryLock } from './lock.js';
+import { isStagingName, newStagingName, removeUnfinishedRestores, storeFolders } from './unfinished-restore.js';
+
+/** The file that marks a `DIR.restoring` as kvorum's. */
+const MARKER_FILE = '.kvorum-restoring';
+
+type Description = Omit<ClusterDescription, 'formatVersion'>;
+
+export interface Staging {
+  /** The directory in which to create the stores. */
+  readonly path: string;
+  /** Makes the stores and their description the cluster of the data directory. */
+  publish(description: Description): void;
+  /** Removes what was not published, and releases the lock. */
+  close(): void;
+}
+
+/** Opens the staging directory for a data directory that is missing or empty. Throws StartError for any other. */
+export function stageInEmptyDirectory(dataDir: string): Staging {
+  checkEmpty(dataDir);
+  return existsSync(dataDir) ? stageInside(dataDir, () => checkEmpty(dataDir, true)) : stageNextTo(dataDir);
+}
+
+/** Opens a staging directory in an existing data directory. `check` runs under the lock, before anything is built. */
+export function stageInside(dataDir: string, check: () => void): Staging {
+  const directory = DataDirectory.lock(dataDir, { ephemeral: false });
+  const path = join(dataDir, newStagingName());
+  try {
+    removeUnfinishedRestores(dataDir);
+    check();
+    mkdirSync(path, { mode: 0o700 });
+  } catch (error) {
+    directory.close();
+    throw error;
+  }
+  return {
+    path,
+    publish(description) {
+      writeDescription(path, description, true);
+      syncPath(dataDir);
+      for (const names of [storeFolders(description), ['cluster.json']]) {
+        for (const name of names) renameSync(join(path, name), join(dataDir, name));
+        syncPath(dataDir);
+        syncPath(path);
+      }
+    },
+    close() {
+      try {
+        removeUnfinishedRestores(dataDir);
+      } finally {
+        directory.close();
+      }
+    },
+  };
+}
+
+/**
+ * Removes a cluster that this process has just restored into an empty directory and has not started. Does nothing if
+ * another process uses the directory.
+ */
+export function discardRestoredCluster(dataDir: string): void {
+  if (clusterIn(dataDir) === undefined) return;
+  const staging = stageInside(dataDir, () => {});
+  try {
+    // From here on it is an unfinished restore.
+    renameSync(join(dataDir, 'cluster.json'), join(staging.path, 'cluster.json'));
+    // The directory was empty, so the failed start has created these certificates.
+    rmSync(join(dataDir, 'tls'), { recursive: true, force: true });
+  } finally {
+    staging.close();
+  }
+}
+
+function stageNextTo(dataDir: string): Staging {
+  const path = claimSibling(dataDir);
+  const directory = DataDirectory.open(path, { ephemeral: true });
+  directory.clear(MARKER_FILE);
+  return {
+    path,
+    publish(description) {
+      directory.record(description);
+      try {
+        // The lock moves with the directory, so that no process can use it before the restore has finished.
+        directory.publish(dataDir);
+      } catch (error) {
+        checkEmpty(dataDir);
+        throw error;
+      }
+      rmSync(join(dataDir, MARKER_FILE), { force: true });
+    },
+    close: () => directory.close(),
+  };
+}
+
+/** Returns `DIR.restoring`, or `DIR.restoring-2` and so on if the user has a file of that name. */
+function claimSibling(dataDir: string): string {
+  makeDirectories(dirname(dataDir));
+  for (let attempt = 1; ; attempt++) {
+    const path = `${dataDir}.restoring${attempt === 1 ? '' : `-${attempt}`}`;
+    if (existsSync(join(path, MARKER_FILE))) return path;
+    if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) continue;
+    mkdirSync(path, { mode: 0o700 });
+    writeFileSync(join(path, MARKER_FILE), '', { mode: 0o600 });
+    return path;
+  }
+}
+
+/** Throws StartError, with etcd's text. Without `isLocked`, the files of an unfinished restore are tolerated. */
+function checkEmpty(dataDir: string, isLocked = false): void {
+  let names: string[] | undefined;
+  try {
+    names = readdirSync(dataDir);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
+  }
+  if (!isLocked && names?.some(isStagingName) && !names.includes('cluster.json')) return;
+  if (names?.every(name => name === LOST_AND_FOUND || DirectoryLock.isLock(name))) return;
+  throw new StartError(
+    'KVORUM_DATA_DIR_MISMATCH',
+    `data-dir "${dataDir}" not empty or could not be read; a restore makes a new one`,
+  );
+}

@@ -1,0 +1,64 @@
+/** Finds and removes the files of a restore that was interrupted inside a data directory (staging.ts). */
+import { randomBytes } from 'node:crypto';
+import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { StartError } from '../start-error.js';
+import { type ClusterDescription, clusterIn, folderOf } from './description.js';
+import { syncPath } from './files.js';
+
+/** Returns a name for a staging directory. No member's folder begins with a dot. */
+export function newStagingName(): string {
+  return `.kvorum-restore-${randomBytes(8).toString('hex')}`;
+}
+
+/** Whether a name in a data directory is that of a staging directory. */
+export function isStagingName(name: string): boolean {
+  return /^\.kvorum-restore-[0-9a-f]{16}$/.test(name);
+}
+
+/** Returns the folders of the stores that a restore creates. */
+export function storeFolders({ members, standsFor }: Pick<ClusterDescription, 'members' | 'standsFor'>): string[] {
+  return (standsFor === undefined ? members.map(({ name }) => name) : [standsFor]).map(folderOf);
+}
+
+/** Removes all staging directories, and the stores that they have moved out. The caller holds the lock. */
+export function removeUnfinishedRestores(dataDir: string): void {
+  for (const path of stagingDirectories(dataDir)) {
+    rollBack(dataDir, path);
+    rmSync(path, { recursive: true, force: true });
+  }
+}
+
+/**
+ * Throws StartError if a restore was interrupted, because a start would create an empty cluster instead of the restored
+ * one. The caller holds the lock.
+ */
+export function checkNoUnfinishedRestore(dataDir: string): void {
+  const [path] = stagingDirectories(dataDir);
+  if (path === undefined) return;
+  if (existsSync(join(dataDir, 'cluster.json'))) return removeUnfinishedRestores(dataDir);
+  rollBack(dataDir, path);
+  throw new StartError(
+    'KVORUM_DATA_DIR_MISMATCH',
+    `a restore into ${dataDir} was interrupted; repeat it, or remove ${path} to start an empty cluster`,
+  );
+}
+
+function stagingDirectories(dataDir: string): string[] {
+  return readdirSync(dataDir)
+    .filter(isStagingName)
+    .map(name => join(dataDir, name));
+}
+
+/** Moves the stores of an incomplete publication back. It can itself be interrupted and repeated. */
+function rollBack(dataDir: string, staging: string): void {
+  const description = clusterIn(staging);
+  if (description === undefined || existsSync(join(dataDir, 'cluster.json'))) return;
+  for (const folder of storeFolders(description)) {
+    const [published, staged] = [join(dataDir, folder), join(staging, folder)];
+    if (!existsSync(staged) && existsSync(published)) renameSync(published, staged);
+  }
+  syncPath(dataDir);
+  rmSync(join(staging, 'cluster.json'));
+  syncPath(staging);
+}
