@@ -6,22 +6,23 @@
  *
  * The targets are the members of the cluster that answers at --endpoints; where nobody listens, --endpoints as they
  * stand. A cluster that is slow is waited for: some of its members are no cluster.
- * Files that are there already are written anew; others stay. Prometheus watches targets.json: run the command again
- * after a member was added, and its series appear.
+ * Only unchanged files of an earlier run are replaced. Prometheus watches targets.json: run the command again after a
+ * member was added, and its series appear.
  */
-import { cpSync, existsSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { EtcdError, GrpcCode, type Member } from '../client/client.js';
 import { makeDirectories } from '../host/data/files.js';
+import { writeOutputFiles } from '../host/output/files.js';
 import { invalidOption, StartError } from '../host/start-error.js';
 import { defaultEndpoints, type Printer, readArgs } from './arguments.js';
+import { dashboardFiles } from './dashboard-files.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';
 import { accessFlags, connectTo, endpointsFlag, type Server, serverOf } from './server.js';
 
 const flags = {
   out: { type: 'string', placeholder: 'DIR', help: 'where the files are written' },
+  overwrite: { type: 'boolean', help: 'also replace edited files and those of other programs' },
   ...endpointsFlag,
   ...helpFlags,
 } as const satisfies FlagTable;
@@ -37,10 +38,6 @@ const help = {
   groups: { Flags: flags },
   rest: { 'TLS and users': accessFlags },
 };
-
-/** What of the package's folder is written: not its pictures. */
-const parts = ['compose.yml', 'prometheus', 'grafana'] as const;
-const packageFolder = folderAbove(fileURLToPath(new URL('.', import.meta.url)));
 
 /** How long a port may refuse before it counts as nobody's. */
 const connectTimeoutMs = 2_000;
@@ -62,9 +59,12 @@ export async function dashboardsCommand(args: readonly string[], print: Printer)
   const targets = await targetsAt(server, print);
   try {
     makeDirectories(values.out);
-    for (const part of parts) cpSync(join(packageFolder, part), join(values.out, part), { recursive: true });
-    writeFileSync(join(values.out, 'prometheus', 'targets.json'), targetsFile(targets));
+    await writeOutputFiles(values.out, dashboardFiles(values.out, targets), {
+      remedy: 'choose another --out, move the file away, or replace it with --overwrite',
+      overwrite: values.overwrite === true,
+    });
   } catch (error) {
+    if (error instanceof StartError) throw error;
     throw new StartError(
       'KVORUM_FILE_ACCESS',
       `cannot write ${values.out}: ${(error as Error).message}; choose another with --out`,
@@ -72,13 +72,6 @@ export async function dashboardsCommand(args: readonly string[], print: Printer)
   }
   print.out(summary(values.out, targets));
   return 0;
-}
-
-/** The package's folder, wherever below the package this file was built to. */
-function folderAbove(directory: string): string {
-  const folder = join(directory, 'dashboards');
-  if (existsSync(join(folder, parts[0])) || dirname(directory) === directory) return folder;
-  return folderAbove(dirname(directory));
 }
 
 /** `host:port` of the members of the cluster at the endpoints; these themselves when nobody listens there. */
@@ -136,11 +129,6 @@ function hostOf(endpoint: string): string {
   const host = endpoint.replace(/^https?:\/\//, '').replace(/\/$/, '');
   if (!/^[^/\s]+:\d+$/.test(host)) throw invalidOption(`${endpoint} is not HOST:PORT`);
   return host;
-}
-
-/** Prometheus' own format of targets that are read from a file; the label is for etcd's dashboards. */
-function targetsFile(targets: readonly string[]): string {
-  return `${JSON.stringify([{ targets, labels: { cluster: 'dev' } }], undefined, 2)}\n`;
 }
 
 function summary(directory: string, targets: readonly string[]): string {

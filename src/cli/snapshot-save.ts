@@ -3,6 +3,7 @@
  */
 import { EtcdError } from '../client/client.js';
 import { type ConnectOptions, connect } from '../client/connect.js';
+import { checkSnapshotPath } from '../host/output/snapshot-path.js';
 import { invalidOption, StartError } from '../host/start-error.js';
 import { SnapshotError } from '../snapshot/buckets.js';
 import { NewFile, SnapshotFile } from '../snapshot/file.js';
@@ -23,13 +24,22 @@ export async function saveCommand(args: readonly string[], print: Printer): Prom
       `snapshot must be requested to one selected node, not multiple [${named}]; name one with --endpoints`,
     );
   }
+  await checkSnapshotPath(path);
   const version = await saveSnapshot(path, server, print);
   print.out(`Snapshot saved at ${path}\n${version === '' ? '' : `Server version ${version}\n`}`);
   return 0;
 }
 
-/** The version the server says the file is of. Rejects with StartError; then the file is not there. */
-export async function saveSnapshot(path: string, server: ConnectOptions, print: Printer): Promise<string> {
+/**
+ * Saves the server's snapshot at `path`, which the caller has checked, and returns its storage version. `check` may
+ * reject the file before it gets its name. Rejects with StartError; then `path` is unchanged.
+ */
+export async function saveSnapshot(
+  path: string,
+  server: ConnectOptions,
+  print: Printer,
+  check?: (partPath: string) => void,
+): Promise<string> {
   const file = newFile(path);
   try {
     const client = connect(server);
@@ -47,6 +57,7 @@ export async function saveSnapshot(path: string, server: ConnectOptions, print: 
       client.close();
     }
     checkWhole(file.partPath);
+    check?.(file.partPath);
     file.keep();
     return version;
   } catch (error) {

@@ -7,9 +7,20 @@
  * Reading goes through a few windows of the file, each read whole, so that memory does not depend on the file's length
  * but on its largest value. A file appears under its name complete and synced, or not at all.
  */
-import { createHash } from 'node:crypto';
-import { closeSync, fstatSync, fsyncSync, openSync, readSync, renameSync, rmSync, writeSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { createHash, randomBytes } from 'node:crypto';
+import {
+  closeSync,
+  fstatSync,
+  fsyncSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readSync,
+  renameSync,
+  rmSync,
+  writeSync,
+} from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { equalBytes } from '../base/bytes.js';
 import { BboltError, type ByteSource, PAGE_SIZE_DEFAULT } from './bbolt/format.js';
 import { DatabaseWriter, type WriterOptions } from './bbolt/writer.js';
@@ -22,6 +33,10 @@ const WINDOWS_MAX = 64;
 const COPY_BYTES = 1 << 20;
 /** One read of the system is shorter than this. */
 const READ_BYTES_MAX = 1 << 30;
+/** The suffix of a `NewFile` that is being written. */
+const PART_SUFFIX = /\.kvorum-[0-9a-f]{12}\.part$/;
+/** A temporary file that has not been written to for this long belongs to a process that was killed. */
+const PART_STALE_MS = 3_600_000;
 
 /** An open snapshot file: its database as a source of bytes, without the digest. */
 export class SnapshotFile implements ByteSource {
@@ -149,21 +164,23 @@ export function writeSnapshotFile(
   }
 }
 
-/** A file that appears under its name complete and synced, or not at all; until then it has the name with `.part`. */
+/**
+ * A file that appears under its name complete and synced, or not at all. Until then it has a random temporary name, so
+ * that it replaces neither a file of the user nor that of a concurrent save.
+ */
 export class NewFile {
   /** Open for reading and writing. */
   readonly descriptor: number;
+  readonly partPath: string;
   readonly #path: string;
   #open = true;
 
-  /** What a former attempt left is overwritten. Throws the system's error. */
+  /** Also removes the temporary files that killed processes left for `path`. Throws the system's error. */
   constructor(path: string) {
     this.#path = path;
-    this.descriptor = openSync(this.partPath, 'w+', 0o600);
-  }
-
-  get partPath(): string {
-    return `${this.#path}.part`;
+    this.partPath = `${path}.kvorum-${randomBytes(6).toString('hex')}.part`;
+    this.descriptor = openSync(this.partPath, 'wx+', 0o600);
+    removeStaleParts(path);
   }
 
   write(bytes: Uint8Array, position: number): void {
@@ -187,6 +204,18 @@ export class NewFile {
   #close(): void {
     if (this.#open) closeSync(this.descriptor);
     this.#open = false;
+  }
+}
+
+function removeStaleParts(path: string): void {
+  try {
+    for (const name of readdirSync(dirname(path))) {
+      if (!PART_SUFFIX.test(name) || name.replace(PART_SUFFIX, '') !== basename(path)) continue;
+      const part = join(dirname(path), name);
+      if (Date.now() - lstatSync(part).mtimeMs > PART_STALE_MS) rmSync(part);
+    }
+  } catch {
+    // A failed clean-up must not prevent the snapshot.
   }
 }
 

@@ -8,7 +8,6 @@
  * All of it goes over the wire, whoever the target is, so that two targets differ in nothing but themselves. The flags
  * have the names that etcd's own benchmark tool gives them, where it has them.
  */
-import { writeFileSync } from 'node:fs';
 import { StartError } from '../../host/start-error.js';
 import { type Printer, readArgs } from '../arguments.js';
 import { askedHelp } from '../help.js';
@@ -16,6 +15,7 @@ import { type BenchPlan, benchHelp, benchOptions, planOf, type Values } from './
 import { LiveView } from './live.js';
 import { matrixPlanOf, matrixText, measureMatrix } from './matrix.js';
 import { measure, type Outcome } from './measure.js';
+import { checkOutputs, writeOutput } from './output.js';
 import { drawPicture } from './picture.js';
 import { reportOf, textOf } from './report.js';
 import { type Target, withTargets } from './target.js';
@@ -41,6 +41,7 @@ export async function benchCommand(args: readonly string[], print: Printer): Pro
 
 async function run(values: Values, positionals: readonly string[], print: Printer): Promise<number> {
   const plan = planOf(values, positionals);
+  await checkOutputs(plan);
   const names = [plan.target, ...(plan.vs === undefined ? [] : [plan.vs])];
   const outcomes: Outcome[] = [];
   const view = new LiveView(print, terminalWidth, plan);
@@ -57,19 +58,20 @@ async function run(values: Values, positionals: readonly string[], print: Printe
     : await measureAll(plan, names, measureWith);
   const report = reportOf(plan, targets, outcomes);
   if (plan.json !== '-') print.out(textOf(report));
-  writeTo(plan.json, `${JSON.stringify(report, undefined, 2)}\n`, print);
-  writeTo(plan.svg, drawPicture(report), print);
+  await writeOutput('json', plan.json, `${JSON.stringify(report, undefined, 2)}\n`, print);
+  await writeOutput('svg', plan.svg, drawPicture(report), print);
   return outcomes.some(({ failed }) => Object.keys(failed).length > 0) ? 1 : 0;
 }
 
 async function runMatrix(values: Values, positionals: readonly string[], print: Printer): Promise<number> {
   const plan = matrixPlanOf(values, positionals);
+  await checkOutputs(plan);
   const width = terminalWidth();
   const report = await measureMatrix(plan, line => {
     if (width !== undefined) print.error(`\r\x1b[K${line.slice(0, width - 1)}`);
   });
   if (plan.json !== '-') print.out(matrixText(report));
-  writeTo(plan.json, `${JSON.stringify(report, undefined, 2)}\n`, print);
+  await writeOutput('json', plan.json, `${JSON.stringify(report, undefined, 2)}\n`, print);
   return report.failed === 0 ? 0 : 1;
 }
 
@@ -99,14 +101,4 @@ async function measureCold(plan: BenchPlan, names: readonly string[], measureWit
 
 function terminalWidth(): number | undefined {
   return process.stderr.isTTY ? process.stderr.columns || 80 : undefined;
-}
-
-function writeTo(file: string | undefined, text: string, print: Printer): void {
-  if (file === undefined) return;
-  if (file === '-') return print.out(text);
-  try {
-    writeFileSync(file, text);
-  } catch (error) {
-    throw new StartError('KVORUM_FILE_ACCESS', `cannot write ${file}: ${(error as NodeJS.ErrnoException).code}`);
-  }
 }

@@ -5,7 +5,7 @@
  *
  * The first backup is due when the newest existing file is an interval old. Restarts thus neither skip a backup nor
  * cause extra ones. A failed backup is tried again soon. A file appears when it is complete, on disk, read again and
- * checked; older ones are removed only after that. Only files of this cluster with such names are touched.
+ * checked; older ones are removed only after that. Only regular files of this cluster with such names are touched.
  */
 import { accessSync, constants, readdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -55,7 +55,7 @@ export class Backups {
     this.#logger = logger;
     this.#counts = backupCountsOf(clusterId);
     // Removes files that a killed process has left unfinished.
-    for (const name of this.#names('.db.part')) rmSync(join(this.#settings.directory, name), { force: true });
+    for (const name of this.#names('.part')) rmSync(join(this.#settings.directory, name), { force: true });
     this.#running = this.#run();
   }
 
@@ -112,7 +112,9 @@ export class Backups {
 
   /** This cluster's files with this ending, oldest first. */
   #names(ending: string): string[] {
-    return readdirSync(this.#settings.directory)
+    return readdirSync(this.#settings.directory, { withFileTypes: true })
+      .filter(entry => entry.isFile())
+      .map(entry => entry.name)
       .filter(name => name.endsWith(ending) && timeOf(name, this.#prefix) > 0)
       .sort();
   }
@@ -120,7 +122,7 @@ export class Backups {
 
 /** The start time of a backup; 0 if the file is not one of this cluster. */
 function timeOf(name: string, prefix: string): number {
-  const pattern = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{3})Z\.db(?:\.part)?$/;
+  const pattern = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{3})Z\.db(?:(?:\.kvorum-[0-9a-f]{12})?\.part)?$/;
   const match = name.startsWith(prefix) ? pattern.exec(name.slice(prefix.length)) : null;
   if (match === null) return 0;
   const [, year, month, day, hour, minute, second] = match;

@@ -477,9 +477,10 @@ export class Cluster {
    * Writes a snapshot of everything acknowledged so far to a file that etcd can restore. The file appears complete and
    * checked, or not at all.
    *
-   * @param path - The file to write.
+   * @param path - The file to write. An existing file is replaced only if it is empty or an intact snapshot.
    * @param options - A signal that cancels the snapshot.
-   * @throws {@link StartError} with `KVORUM_SNAPSHOT_FAILED`, or {@link EtcdError} without a quorum.
+   * @throws {@link StartError} with `KVORUM_FILE_EXISTS` or `KVORUM_SNAPSHOT_FAILED`, or {@link EtcdError} without a
+   * quorum.
    */
   async snapshot(path: string, options: { readonly signal?: AbortSignal } = {}): Promise<SavedSnapshot> {
     if (typeof path !== 'string' || path === '') {

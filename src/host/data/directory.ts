@@ -190,7 +190,7 @@ export class DataDirectory {
 }
 
 /** Returns the error for a file of the user that has a name which kvorum needs for `purpose`. */
-export function foreignFile(path: string, purpose: string): StartError {
+function foreignFile(path: string, purpose: string): StartError {
   return new StartError(
     'KVORUM_FILE_EXISTS',
     `${path} was not created by kvorum, which needs that name for ${purpose}; move it away or choose another ${nameOf('dataDir')}`,

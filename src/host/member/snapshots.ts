@@ -23,6 +23,7 @@ import {
 } from '../../transport/tasks.js';
 import { type EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
+import { checkSnapshotPath } from '../output/snapshot-path.js';
 import { runTask } from '../tasks.js';
 import { type CallContext, serverContext } from './call.js';
 import type { MemberPort, StreamWaiter } from './port.js';
@@ -85,10 +86,11 @@ export async function spoolSnapshot(port: MemberPort, context: CallContext, sign
 
 /**
  * Saves a snapshot under a name. The file is read again and checked before it appears there. Rejects like
- * spoolSnapshot.
+ * spoolSnapshot and checkSnapshotPath.
  */
-export function saveSnapshot(port: MemberPort, path: string, signal?: AbortSignal): Promise<SavedSnapshot> {
-  return encodeState(port, serverContext, { path }, signal);
+export async function saveSnapshot(port: MemberPort, path: string, signal?: AbortSignal): Promise<SavedSnapshot> {
+  await checkSnapshotPath(path, signal);
+  return await encodeState(port, serverContext, { path }, signal);
 }
 
 async function encodeState(

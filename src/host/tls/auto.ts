@@ -11,12 +11,12 @@
  */
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { realClock } from '../../runtime/real-clock.js';
 import type { CredentialsPem } from '../../transport/tasks.js';
 import { nameOf } from '../cluster-options.js';
-import { foreignFile } from '../data/directory.js';
+import { writeOutputFiles } from '../output/files.js';
 import { invalidOption, StartError } from '../start-error.js';
 import { runTask } from '../tasks.js';
 import { isFor } from './peer-certificate.js';
@@ -56,11 +56,11 @@ export async function autoTls(directory: string, listenHosts: readonly string[],
   const isComplete = server !== undefined && client !== undefined && coversAll(server, hosts);
   if (!isComplete) {
     const replaced: Part[] = authority === undefined ? ['ca', 'server', 'client'] : ['server', 'client'];
-    for (const part of replaced) checkReplaceable(folder, part, existsSync(join(directory, 'cluster.json')));
     const untilMs = now + years * yearMs;
     const authorityUntilMs = Math.max(untilMs, now + authorityYears * yearMs);
     const issued = await runTask('issueCertificates', { authority, hosts, untilMs, authorityUntilMs });
-    keep(folder, { ca: issued.authority, server: issued.server, client: issued.client }, replaced);
+    const parts = { ca: issued.authority, server: issued.server, client: issued.client };
+    await save(folder, parts, replaced, existsSync(join(directory, 'cluster.json')));
   }
   const [ca, cert, key] = [pathOf(folder, 'ca'), pathOf(folder, 'client'), keyPathOf(folder, 'client')];
   const [caPem, certPem, keyPem] = [ca, cert, key].map(path => readFileSync(path, 'utf8')) as [string, string, string];
@@ -98,20 +98,15 @@ function usable(folder: string, part: Part, now: number, authority?: Credentials
 }
 
 /**
- * Throws StartError if a certificate or its key is the user's. In a directory that has a cluster, an unreadable
+ * Returns true if kvorum has issued a certificate, and thus its key. In a directory that has a cluster, an unreadable
  * certificate counts as a damaged one of kvorum.
  */
-function checkReplaceable(folder: string, part: Part, hasCluster: boolean): void {
-  const paths = [pathOf(folder, part), keyPathOf(folder, part)];
-  const existing = paths.find(path => existsSync(path) && statSync(path).size > 0);
-  if (existing === undefined) return;
-  let isOwn = hasCluster;
+function isGenerated(folder: string, part: Part, hasCluster: boolean): boolean {
   try {
-    isOwn = new X509Certificate(readFileSync(pathOf(folder, part))).subject.startsWith('O=kvorum\nCN=kvorum');
+    return new X509Certificate(readFileSync(pathOf(folder, part))).subject.startsWith('O=kvorum\nCN=kvorum');
   } catch {
-    // The certificate is missing or unreadable.
+    return hasCluster;
   }
-  if (!isOwn) throw foreignFile(existing, nameOf('autoTls'));
 }
 
 function coversAll({ cert }: CredentialsPem, hosts: readonly string[]): boolean {
@@ -119,21 +114,27 @@ function coversAll({ cert }: CredentialsPem, hosts: readonly string[]): boolean 
   return hosts.every(host => isFor(certificate, host));
 }
 
-/** Each file appears complete. If a start is killed in between, certificate and key do not match and are made again. */
-function keep(folder: string, parts: Readonly<Record<Part, CredentialsPem>>, replaced: readonly Part[]): void {
+/** If a start is killed in between, a certificate and its key do not match and are made again. */
+async function save(
+  folder: string,
+  parts: Readonly<Record<Part, CredentialsPem>>,
+  replaced: readonly Part[],
+  hasCluster: boolean,
+): Promise<void> {
+  const files = replaced.flatMap(part => {
+    const isOwn = (): boolean => isGenerated(folder, part, hasCluster);
+    // The certificate comes first, because it shows that the key is kvorum's.
+    return [
+      { name: `${part}.pem`, text: parts[part].cert, mode: 0o600, isOwn },
+      { name: `${part}-key.pem`, text: parts[part].key, mode: 0o600, isOwn },
+    ];
+  });
+  const remedy = `${nameOf('autoTls')} needs that name, so move it away or choose another ${nameOf('dataDir')}`;
   try {
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    for (const part of replaced) {
-      for (const [path, pem] of [
-        // The certificate comes first, because it shows that the key is kvorum's.
-        [pathOf(folder, part), parts[part].cert],
-        [keyPathOf(folder, part), parts[part].key],
-      ] as const) {
-        writeFileSync(`${path}.new`, pem, { mode: 0o600 });
-        renameSync(`${path}.new`, path);
-      }
-    }
+    await writeOutputFiles(folder, files, { remedy });
   } catch (error) {
+    if (error instanceof StartError) throw error;
     throw new StartError(
       'KVORUM_FILE_ACCESS',
       `${nameOf('autoTls')}: cannot write ${folder}: ${(error as NodeJS.ErrnoException).code}`,

@@ -1,0 +1,95 @@
+/**
+ * The files of `kvorum bench --json` and `--svg`. Each ends with the SHA-256 of the rest, so that the next run detects
+ * edits. Files of the releases that wrote no digest are recognized by their layout.
+ */
+import { createHash } from 'node:crypto';
+import { statSync, writeFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { checkOutputPath, recognizeText, writeCheckedFile } from '../../host/output/files.js';
+import { invalidOption, StartError } from '../../host/start-error.js';
+import type { Printer } from '../arguments.js';
+
+interface Format {
+  /** Returns `text` with its digest. */
+  addDigest(text: string, digest: string): string;
+  /** Matches what `addDigest` has inserted. */
+  readonly digest: RegExp;
+  /** Returns true if a file without a digest looks like the output of an earlier release. */
+  hasLayout(text: string): boolean;
+}
+
+const FORMATS = {
+  json: {
+    addDigest: (text, digest) => text.replace(/\n}\n$/, `,\n  "sha256": "${digest}"$&`),
+    digest: /,\s*"sha256": "\w+"/,
+    hasLayout: hasReportLayout,
+  },
+  svg: {
+    addDigest: (text, digest) => text.replace(/<\/svg>\n$/, `<!-- sha256 ${digest} -->\n$&`),
+    digest: /<!-- sha256 \w+ -->\n/,
+    hasLayout: text => /^<svg .*\n<rect .*\n<text .*>kvorum bench [\s\S]*-byte values<\/text>\n<\/svg>\n$/.test(text),
+  },
+} as const satisfies Record<string, Format>;
+
+type Flag = keyof typeof FORMATS;
+
+/** Rejects with StartError if a file must not be written. Called before the run, so that no measurement is wasted. */
+export async function checkOutputs(paths: { readonly [Name in Flag]?: string | undefined }): Promise<void> {
+  const { json, svg } = paths;
+  if (isFilePath(json) && isFilePath(svg) && resolve(json) === resolve(svg)) {
+    throw invalidOption(`--json and --svg both name ${json}; give each its own file`);
+  }
+  for (const flag of ['json', 'svg'] as const) {
+    const path = paths[flag];
+    if (!isFilePath(path)) continue;
+    const isOwn = recognizeText(text => isUnchanged(FORMATS[flag], text));
+    await checkOutputPath(path, isOwn, { remedy: `move or delete it, or choose another file with --${flag}` });
+  }
+}
+
+/** Writes the output of `flag`, if a path is given; `-` is standard output. Rejects with StartError. */
+export async function writeOutput(flag: Flag, path: string | undefined, text: string, print: Printer): Promise<void> {
+  if (path === undefined) return;
+  if (path === '-') return print.out(text);
+  // A run can take minutes.
+  await checkOutputs({ [flag]: path });
+  try {
+    if (isFilePath(path)) writeCheckedFile(path, withDigest(FORMATS[flag], text));
+    else writeFileSync(path, text, { flag: 'a' });
+  } catch (error) {
+    throw new StartError('KVORUM_FILE_ACCESS', `cannot write ${path}: ${(error as NodeJS.ErrnoException).code}`);
+  }
+}
+
+function withDigest(format: Format, text: string): string {
+  return format.addDigest(text, createHash('sha256').update(text).digest('hex'));
+}
+
+function isUnchanged(format: Format, found: string): boolean {
+  // Git may convert line endings.
+  const text = found.replaceAll('\r\n', '\n');
+  return format.digest.test(text)
+    ? withDigest(format, text.replace(format.digest, '')) === text
+    : format.hasLayout(text);
+}
+
+/** Returns false for no path, an inherited descriptor, a pipe or a device such as /dev/null. */
+function isFilePath(path: string | undefined): path is string {
+  if (path === undefined || /^(-|\/dev\/std(out|err)|\/(dev|proc\/self)\/fd\/\d+)$/.test(path)) return false;
+  try {
+    const stats = statSync(path);
+    return !stats.isFIFO() && !stats.isCharacterDevice();
+  } catch {
+    return true;
+  }
+}
+
+function hasReportLayout(text: string): boolean {
+  try {
+    const report = JSON.parse(text) as object;
+    const isReport = /^kvorum,node,cpus,at,(plan,targets,outcomes,ratios|sides,load,failed,cells)$/;
+    return isReport.test(Object.keys(report).join()) && text === `${JSON.stringify(report, undefined, 2)}\n`;
+  } catch {
+    return false;
+  }
+}
