@@ -35,8 +35,13 @@ export function tlsOptionsOf(given: Given, environment: NodeJS.ProcessEnv): TlsO
   };
 }
 
+/** Returns the name of etcdctl's environment variable for a TLS flag. */
+export function tlsVariable(name: keyof Given): string {
+  return `ETCDCTL_${name.toUpperCase().replaceAll('-', '_')}`;
+}
+
 function settingOf(name: keyof Given, given: Given, environment: NodeJS.ProcessEnv): string | boolean | undefined {
-  const variable = `ETCDCTL_${name.toUpperCase().replaceAll('-', '_')}`;
+  const variable = tlsVariable(name);
   const value = settingIn(environment, variable);
   if (value === undefined) return given[name];
   if (given[name] === undefined) return value;

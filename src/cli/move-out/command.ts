@@ -10,7 +10,8 @@ import { invalidOption } from '../../host/start-error.js';
 import { defaultEndpoints, type Printer, readArgs } from '../arguments.js';
 import { evenSizeWarning } from '../flags.js';
 import { askedHelp, type FlagTable, helpFlags } from '../help.js';
-import { accessFlags, endpointsFlag, endpointsOf, serverOf } from '../server.js';
+import { accessFlags, endpointsFlag, endpointsOf, type Server, serverOf } from '../server.js';
+import { sourceAccess } from './commands.js';
 import { type CertificateFiles, checkPath, planOf } from './plan.js';
 import { writeFolder } from './write.js';
 
@@ -23,6 +24,7 @@ const fileFlags = {
 const liveFlags = {
   live: { type: 'boolean', help: 'keep a running etcd up to date, until Ctrl-C' },
   to: { type: 'string', placeholder: 'URL,…', help: 'its client URLs' },
+  'snapshot-revision': { type: 'string', placeholder: 'N', help: 'revision of the snapshot that it was restored from' },
 } as const satisfies FlagTable;
 
 /** Without any of them the new etcd is spoken to as the present cluster is. */
@@ -89,6 +91,7 @@ export async function moveOutCommand(args: readonly string[], print: Printer): P
   }
   if (positionals.length > 0) throw invalidOption(`move-out takes nothing but flags, not ${positionals[0]}`);
   if (values.live === true || values.to !== undefined) return await live(values, print);
+  if (values['snapshot-revision'] !== undefined) throw invalidOption('--snapshot-revision goes with --live');
   const { hosts, out } = values;
   if (hosts === undefined) throw invalidOption('move-out needs the new hosts: --hosts m1=10.0.0.1,m2=10.0.0.2,…');
   if (out === undefined) throw invalidOption('move-out needs a directory for its files: --out DIR');
@@ -104,9 +107,10 @@ export async function moveOutCommand(args: readonly string[], print: Printer): P
   const warning = evenSizeWarning(plan.members.length);
   if (warning !== undefined) print.error(`warning: ${warning}\n`);
   const server = await serverOf(values, process.env, defaultEndpoints);
+  const source = sourceAccess(server, values, process.env);
   const image = imageOf(values.image);
   const revision = await writeFolder(
-    { folder: out, plan, server, image, mayOverwrite: values.overwrite === true },
+    { folder: out, plan, server, source, image, mayOverwrite: values.overwrite === true },
     print,
   );
   print.out(`written to ${out}: revision ${revision}, for ${plan.members.map(({ name }) => name).join(', ')}\n`);
@@ -120,18 +124,31 @@ async function live(values: Values, print: Printer): Promise<number> {
   if (values.out !== undefined || values.hosts !== undefined) {
     throw invalidOption('--live writes to a running etcd, --hosts and --out write files; one after the other');
   }
+  const snapshotRevision = parseRevision(values['snapshot-revision']);
   const from = await serverOf(values, process.env, defaultEndpoints);
+  const to = await targetServer(values.to, values, from);
+  const { keepUpToDate } = await import('./live/live.js');
+  await keepUpToDate(from, to, { mayOverwrite: values.overwrite === true, snapshotRevision }, print);
+  return 0;
+}
+
+async function targetServer(endpoints: string, values: Values, from: Server): Promise<Server> {
   const given = targetAccess.flatMap(name => {
     const value = values[`to-${name}`];
     return value === undefined ? [] : [[name, value] as const];
   });
-  const to =
-    given.length === 0
-      ? { ...from, endpoints: endpointsOf(values.to, {}, '') }
-      : await serverOf({ endpoints: values.to, ...Object.fromEntries(given) }, {}, '');
-  const { keepUpToDate } = await import('./live/live.js');
-  await keepUpToDate(from, to, values.overwrite === true, print);
-  return 0;
+  if (given.length === 0) return { ...from, endpoints: endpointsOf(endpoints, {}, '') };
+  // The snapshot has copied the users, so the password is asked for only once.
+  const isSameLogin =
+    values['to-user'] === values.user && values.user === from.username && values.password === undefined;
+  const password = isSameLogin ? from.password : undefined;
+  return await serverOf({ endpoints, password, ...Object.fromEntries(given) }, {}, '');
+}
+
+function parseRevision(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  if (/^\d{1,15}$/.test(text)) return Number(text);
+  throw invalidOption(`--snapshot-revision must be an integer, not ${text}; kvorum snapshot status prints it`);
 }
 
 function portOf(flag: string, text: string): number {

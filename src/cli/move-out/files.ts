@@ -6,34 +6,35 @@
  *     m1/etcd.service  starts etcd by systemd; or
  *     m1/etcd.yaml     by a kubelet, as a static pod
  */
-import { dirname } from 'node:path';
+import { dirname } from 'node:path/posix';
 import { stringify } from 'yaml';
+import type { OutputFile } from '../../host/output/files.js';
+import { clientUrls, liveCommand, type SourceAccess, statusCommand } from './commands.js';
 import { type CertificateFiles, etcdFlags, type Plan, type PlannedMember } from './plan.js';
+import { quoteWord } from './shell.js';
 
 export const snapshotName = 'snapshot.db';
 
-/** What the files say of the snapshot beside them. */
+/** The source of the snapshot, and the settings that the plan does not have. */
 export interface Origin {
-  /** Of the cluster that it was taken from. */
-  readonly endpoints: readonly string[];
+  readonly source: SourceAccess;
   readonly revision: number;
   /** The container image of the static pods. */
   readonly image: string;
 }
 
-export interface PlannedFile {
-  readonly path: string;
-  readonly text: string;
-  readonly isProgram: boolean;
-}
+export type PlannedFile = Omit<OutputFile, 'isOwn'>;
+
+/** The name of the installed unit, manifest and pod. `etcd` belongs to kubeadm, or to the distribution's package. */
+const INSTALLED_NAME = 'etcd-migrated';
 
 export function filesOf(plan: Plan, origin: Origin): PlannedFile[] {
   const ofMembers = plan.members.flatMap(member => [
-    { path: `${member.name}/restore.sh`, text: restoreScript(plan, member), isProgram: true },
-    { path: `${member.name}/etcd.service`, text: serviceUnit(plan, member), isProgram: false },
-    { path: `${member.name}/etcd.yaml`, text: staticPod(plan, member, origin.image), isProgram: false },
+    { name: `${member.name}/restore.sh`, text: restoreScript(plan, member), mode: 0o755 },
+    { name: `${member.name}/etcd.service`, text: serviceUnit(plan, member), mode: 0o644 },
+    { name: `${member.name}/etcd.yaml`, text: staticPod(plan, member, origin.image), mode: 0o644 },
   ]);
-  return [{ path: 'README.md', text: readme(plan, origin), isProgram: false }, ...ofMembers];
+  return [{ name: 'README.md', text: readme(plan, origin), mode: 0o644 }, ...ofMembers];
 }
 
 function restoreScript(plan: Plan, { name, host, peerUrl, dataDir }: PlannedMember): string {
@@ -48,18 +49,29 @@ if [ -e ${dataDir} ]; then
   echo "${dataDir} is there already; nothing was done" >&2
   exit 1
 fi
-mkdir -p ${dirname(dataDir)}
+if [ -d ${dirname(dataDir)}/member/wal ]; then
+  echo "${dirname(dataDir)} is the data directory of another etcd, such as kubeadm's, and may be deleted with it;" \\
+    "move it away if that etcd is retired, or run kvorum move-out with another --data-dir" >&2
+  exit 1
+fi
+# The user etcd must be able to enter the parent directories, whatever the umask is.
+(umask 022 && mkdir -p ${dirname(dataDir)})
 
 # Since etcd 3.6 etcdutl alone restores; etcd 3.4 has only etcdctl.
 if command -v etcdutl >/dev/null; then tool=etcdutl; else tool=etcdctl; fi
 ETCDCTL_API=3 "$tool" snapshot restore "$snapshot" \\
   --name=${name} \\
   --data-dir=${dataDir} \\
-  --initial-cluster=${plan.initialCluster} \\
+  --initial-cluster=${quoteWord(plan.initialCluster)} \\
   --initial-cluster-token=${plan.token} \\
-  --initial-advertise-peer-urls=${peerUrl}
+  --initial-advertise-peer-urls=${quoteWord(peerUrl)}
 
-if [ "$(id -u)" = 0 ] && id etcd >/dev/null 2>&1; then chown -R etcd: ${dataDir}; fi
+if [ "$(id -u)" = 0 ] && id etcd >/dev/null 2>&1; then
+  chown -R etcd: ${dataDir}
+  if command -v runuser >/dev/null && ! runuser -u etcd -- test -w ${dataDir}; then
+    echo "warning: the user etcd cannot reach ${dataDir}; run chmod o+x on the directories above it" >&2
+  fi
+fi
 `;
 }
 
@@ -93,11 +105,12 @@ function staticPod(plan: Plan, member: PlannedMember, image: string): string {
     httpGet: { host: '127.0.0.1', port: metricsPort, path: '/health?exclude=NOSPACE&serializable=true' },
     ...{ periodSeconds: 10, timeoutSeconds: 15, failureThreshold },
   });
-  return stringify(
+  const manifest = stringify(
     {
       apiVersion: 'v1',
       kind: 'Pod',
-      metadata: { name: 'etcd', namespace: 'kube-system', labels: { component: 'etcd', tier: 'control-plane' } },
+      // kubeadm finds the members of its own etcd by the labels `component: etcd` and `tier: control-plane`.
+      metadata: { name: INSTALLED_NAME, namespace: 'kube-system', labels: { component: INSTALLED_NAME } },
       spec: {
         hostNetwork: true,
         priorityClassName: 'system-node-critical',
@@ -119,29 +132,27 @@ function staticPod(plan: Plan, member: PlannedMember, image: string): string {
     },
     { lineWidth: 0 },
   );
+  return `# Install this file as ${INSTALLED_NAME}.yaml: the etcd.yaml among a kubelet's manifests is kubeadm's.\n${manifest}`;
 }
 
 function foldersOf(tls: CertificateFiles | undefined): string[] {
   return [tls?.cert, tls?.key, tls?.ca].filter(path => path !== undefined).map(path => dirname(path));
 }
 
-function readme(plan: Plan, { endpoints, revision }: Origin): string {
-  const { members, clientTls } = plan;
-  const urls = members.map(({ clientUrl }) => clientUrl).join(',');
-  const tlsFlags = [
-    ...(clientTls?.ca === undefined ? [] : [` --cacert=${clientTls.ca}`]),
-    ...(clientTls?.clientAuth ? [` --cert=${clientTls.cert} --key=${clientTls.key}`] : []),
-  ].join('');
-  const copies = members.map(
-    ({ name, host }) => `scp -r ${name} root@${host}: && scp ${snapshotName} root@${host}:${name}/`,
-  );
+function readme(plan: Plan, { source, revision }: Origin): string {
+  const { members } = plan;
+  const copies = members.map(({ name, host }) => {
+    const [home, folder] = [quoteWord(`root@${host}:`), quoteWord(`root@${host}:${name}/`)];
+    return `scp -r ${name} ${home} && scp ${snapshotName} ${folder}`;
+  });
   return `# To etcd on ${members.map(({ name }) => name).join(', ')}
 
-\`${snapshotName}\` has the cluster at ${endpoints.join(', ')} as of revision ${revision}: keys with their
+\`${snapshotName}\` has the cluster at ${source.endpoints.join(', ')} as of revision ${revision}: keys with their
 history, leases, users and roles.
 
-1. Install etcd on every host, 3.4 or later, and for systemd its user: \`useradd --system etcd\`. Stop an etcd that a
-   package has started there.${certificateStep(plan)}
+1. Install etcd on every host, 3.4 or later, and for systemd its user: \`useradd --system etcd\`. Stop and disable an
+   unused etcd that a package has started there. Next to an etcd that is in use, such as kubeadm's, generate these files
+   with another \`--data-dir\`, \`--client-port\` and \`--peer-port\`.${certificateStep(plan)}
 2. Copy each host its folder and the snapshot:
 
    \`\`\`sh
@@ -157,28 +168,46 @@ history, leases, users and roles.
 4. On every host start etcd, by systemd:
 
    \`\`\`sh
-   cp etcd.service /etc/systemd/system/ && systemctl daemon-reload && systemctl enable --now etcd
+   cp -i etcd.service /etc/systemd/system/${INSTALLED_NAME}.service
+   systemctl daemon-reload && systemctl enable --now ${INSTALLED_NAME}
    \`\`\`
 
-   or by a kubelet: \`cp etcd.yaml /etc/kubernetes/manifests/\`. A member serves as soon as a majority runs.
+   or by a kubelet:
+
+   \`\`\`sh
+   cp -i etcd.yaml /etc/kubernetes/manifests/${INSTALLED_NAME}.yaml
+   \`\`\`
+
+   A member serves as soon as a majority runs.
 5. Look whether all are there:
 
    \`\`\`sh
-   ETCDCTL_API=3 etcdctl --endpoints=${urls}${tlsFlags} endpoint status -w table
+   ${statusCommand(plan, source)}
    \`\`\`
 
 6. What was written after revision ${revision} is not there yet. Bring it over until the clients have moved:
 
    \`\`\`sh
-   kvorum move-out --live --endpoints ${endpoints.join(',')} --to ${urls}
+   ${liveCommand(plan, source, revision)}
    \`\`\`
-
-   Stop the clients, end this command with Ctrl-C, and start the clients with the endpoints
-   \`${urls}\`.
+${accessNotes(plan, source)}
+   Stop the clients and press Ctrl-C. The command copies the rest and compares both clusters. When it has exited with
+   code 0, start the clients with the endpoints \`${clientUrls(plan)}\`.
 
 A snapshot has no settings: quota, compaction, request limits and the kind of tokens are flags, in \`etcd.service\` and
 \`etcd.yaml\`.
 `;
+}
+
+function accessNotes({ clientTls }: Plan, { username }: SourceAccess): string {
+  const notes: string[] = [];
+  if (username !== undefined) notes.push('The command asks for the password, or reads it from `ETCDCTL_PASSWORD`.');
+  if (clientTls?.ca !== undefined) {
+    notes.push('The `--to-*` files have their paths on the hosts. On another machine, use a client certificate there.');
+  } else if (clientTls !== undefined) {
+    notes.push('If another CA has signed the new certificates, add `--to-cacert FILE`, and `--to-user` with users.');
+  }
+  return notes.map(note => `\n   ${note}\n`).join('');
 }
 
 function certificateStep({ clientTls, peerTls }: Plan): string {

@@ -116,10 +116,13 @@ function hostsOf(text: string): { name: string; host: string }[] {
     throw invalidOption(`--hosts: "${part}" is not NAME=ADDRESS; write m1=10.0.0.1,m2=10.0.0.2,m3=10.0.0.3`);
   });
   for (const part of ['name', 'host'] as const) {
-    const all = hosts.map(each => each[part]);
+    // Host names ignore case, and so do the file systems of macOS and Windows.
+    const all = hosts.map(each => each[part].toLowerCase());
     const twice = all.find((each, at) => all.indexOf(each) !== at);
     if (twice !== undefined) throw invalidOption(`--hosts has ${twice} twice; each member has a host of its own`);
   }
+  const reserved = hosts.find(({ name }) => /^(readme\.md|snapshot\.db)$/i.test(name));
+  if (reserved !== undefined) throw invalidOption(`--hosts: ${reserved.name} is a generated file; choose another name`);
   return hosts;
 }
 

@@ -1,14 +1,16 @@
 /**
  * The folder of `kvorum move-out`: the snapshot first, checked, then the files that need it.
  */
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { makeDirectories } from '../../host/data/files.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
+import { checkOutputFiles, writeOutputFiles } from '../../host/output/files.js';
+import { StartError } from '../../host/start-error.js';
 import type { Printer } from '../arguments.js';
 import type { Server } from '../server.js';
 import { checkFile } from '../snapshot-check.js';
 import { saveSnapshot } from '../snapshot-save.js';
+import type { SourceAccess } from './commands.js';
 import { filesOf, snapshotName } from './files.js';
 import type { Plan } from './plan.js';
 
@@ -17,32 +19,31 @@ export interface Folder {
   readonly plan: Plan;
   /** The running cluster. */
   readonly server: Server;
+  readonly source: SourceAccess;
   readonly image: string;
   readonly mayOverwrite: boolean;
 }
 
+const REMEDY = 'choose another --out, or write over it with --overwrite';
+
 /** Resolves with the snapshot's revision. Rejects with StartError. */
 export async function writeFolder(
-  { folder, plan, server, image, mayOverwrite }: Folder,
+  { folder, plan, server, source, image, mayOverwrite }: Folder,
   print: Printer,
 ): Promise<number> {
-  if (!mayOverwrite) refuseFull(folder);
-  const snapshot = join(folder, snapshotName);
+  if (!mayOverwrite) checkEmpty(folder);
+  // Each run has a new snapshot and token, so the output of an earlier one is not replaced without --overwrite.
+  const isOwn = (): boolean => false;
+  const filesAt = (revision: number) => filesOf(plan, { source, revision, image }).map(file => ({ ...file, isOwn }));
+  const options = { remedy: mayOverwrite ? 'move it away, or choose another --out' : REMEDY, overwrite: mayOverwrite };
+  await checkOutputFiles(folder, [{ name: snapshotName, isOwn }, ...filesAt(0)], options);
   try {
     makeDirectories(folder);
-    await saveSnapshot(snapshot, server, print);
-    const { problems, revision } = checkFile(snapshot);
-    if (problems.length > 0) {
-      rmSync(snapshot);
-      throw new StartError(
-        'KVORUM_SNAPSHOT_FAILED',
-        `what the server sent is damaged: ${problems[0]}; try another member with --endpoints`,
-      );
-    }
-    for (const { path, text, isProgram } of filesOf(plan, { endpoints: server.endpoints, revision, image })) {
-      mkdirSync(dirname(join(folder, path)), { recursive: true });
-      writeFileSync(join(folder, path), text, { mode: isProgram ? 0o755 : 0o644 });
-    }
+    let revision = 0;
+    await saveSnapshot(join(folder, snapshotName), server, print, path => {
+      revision = checkSnapshot(path);
+    });
+    await writeOutputFiles(folder, filesAt(revision), options);
     return revision;
   } catch (error) {
     if (typeof (error as NodeJS.ErrnoException).syscall !== 'string') throw error;
@@ -53,7 +54,17 @@ export async function writeFolder(
   }
 }
 
-function refuseFull(folder: string): void {
+/** Returns the revision of a snapshot. Throws StartError if it is damaged. */
+function checkSnapshot(path: string): number {
+  const { problems, revision } = checkFile(path);
+  if (problems.length === 0) return revision;
+  throw new StartError(
+    'KVORUM_SNAPSHOT_FAILED',
+    `what the server sent is damaged: ${problems[0]}; try another member with --endpoints`,
+  );
+}
+
+function checkEmpty(folder: string): void {
   if (!existsSync(folder)) return;
   let names: string[] = ['.'];
   try {
@@ -61,6 +72,5 @@ function refuseFull(folder: string): void {
   } catch {
     // A file, or nobody may look.
   }
-  if (names.length > 0)
-    throw invalidOption(`${folder} is not empty; choose another --out, or write over it with --overwrite`);
+  if (names.length > 0) throw new StartError('KVORUM_FILE_EXISTS', `${folder} is not empty; ${REMEDY}`);
 }

@@ -3,14 +3,17 @@
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { connect, type EtcdClient, startCluster } from 'kvorum';
 import { parse } from 'yaml';
 import { moveOutCommand } from '../../../src/cli/move-out/command.js';
+import { liveCommand, sourceAccess } from '../../../src/cli/move-out/commands.js';
+import { planOf } from '../../../src/cli/move-out/plan.js';
+import { quoteWord } from '../../../src/cli/move-out/shell.js';
 import { StartError } from '../../../src/host/start-error.js';
 import { type EtcdBinaries, freePorts, requireEtcd } from '../../support/etcd.js';
 import { controlPatience } from '../../support/patience.js';
@@ -109,6 +112,54 @@ test('with certificates everything is https, and the pods see their folders', as
   assert.match(readFileSync(join(out, 'README.md'), 'utf8'), /--cacert=\/etc\/etcd\/ca\.crt/);
 });
 
+test("the generated files leave kubeadm's etcd alone, and work under umask 027", async t => {
+  const { path, remove } = await ownDirectory('kvorum-move-out-');
+  t.after(remove);
+  await using source = await startCluster({ members: 1, logLevel: 'silent' });
+  const [out, dataDir] = [join(path, 'out'), join(path, 'lib', 'etcd')];
+  const umask = process.umask(0o027);
+  t.after(() => process.umask(umask));
+  const flags = ['--hosts', 'm1=127.0.0.1', '--out', out, '--data-dir', dataDir];
+  await runVerb(moveOutCommand, ...flags, '--endpoints', source.endpoints.join());
+  const modeOf = (...parts: string[]) => statSync(join(...parts)).mode & 0o777;
+  const modes = ['m1', 'm1/restore.sh', 'm1/etcd.service', 'm1/etcd.yaml', 'snapshot.db'].map(name =>
+    modeOf(out, name),
+  );
+  assert.deepEqual(modes, [0o755, 0o755, 0o644, 0o644, 0o600]);
+
+  const copies = [...readFileSync(join(out, 'README.md'), 'utf8').matchAll(/\bcp .* (\S+)$/gm)].map(([, to]) => to);
+  assert.deepEqual(copies, [
+    '/etc/systemd/system/etcd-migrated.service',
+    '/etc/kubernetes/manifests/etcd-migrated.yaml',
+  ]);
+  const { metadata } = parse(readFileSync(join(out, 'm1', 'etcd.yaml'), 'utf8')) as { metadata: object };
+  assert.deepEqual(metadata, {
+    name: 'etcd-migrated',
+    namespace: 'kube-system',
+    labels: { component: 'etcd-migrated' },
+  });
+
+  if ((await requireEtcd(t, '3.4')) === undefined) return;
+  const restore = () => run('sh', [join(out, 'm1', 'restore.sh')], { env: environmentWithout('ETCDCTL_') });
+  await restore();
+  assert.deepEqual([modeOf(path, 'lib'), modeOf(dataDir)], [0o755, 0o755]);
+  renameSync(join(dataDir, 'm1', 'member'), join(dataDir, 'member'));
+  rmSync(join(dataDir, 'm1'), { recursive: true });
+  await assert.rejects(restore(), /is the data directory of another etcd/);
+});
+
+test('the --live command repeats TLS settings from the environment as variables, with absolute paths', () => {
+  const settings = { hosts: 'm1=[::1]', token: 't', dataDir: '/d', clientPort: 1, peerPort: 2 };
+  const plan = planOf({ ...settings, clientTls: undefined, peerTls: undefined });
+  const server = { endpoints: ['https://a:1'], username: '-ann', password: 'secret' };
+  const source = sourceAccess(server, { cert: 'c.pem', key: '/k k' }, { ETCDCTL_CACERT: '/ca.pem' });
+  assert.equal(
+    liveCommand(plan, source, 7),
+    "ETCDCTL_CACERT=/ca.pem kvorum move-out --live --endpoints https://a:1 --to 'http://[::1]:1' " +
+      `--cert ${quoteWord(resolve('c.pem'))} --key '/k k' --user=-ann --snapshot-revision 7`,
+  );
+});
+
 const to = ['--out', join(tmpdir(), 'kvorum-never-written')];
 const refusals: [args: string[], words: RegExp][] = [
   [['--out', 'x'], /needs the new hosts: --hosts m1=/],
@@ -119,6 +170,10 @@ const refusals: [args: string[], words: RegExp][] = [
   [['--hosts', '../m1=10.0.0.1', ...to], /is not NAME=ADDRESS/],
   [['--hosts', 'a=10.0.0.1,a=10.0.0.2', ...to], /--hosts has a twice/],
   [['--hosts', 'a=10.0.0.1,b=10.0.0.1', ...to], /--hosts has 10\.0\.0\.1 twice/],
+  [['--hosts', 'a=10.0.0.1,A=10.0.0.2', ...to], /--hosts has a twice/],
+  [['--hosts', 'README.md=h', ...to], /README\.md is a generated file/],
+  [['--hosts', 'a=h', '--snapshot-revision', '5', ...to], /--snapshot-revision goes with --live/],
+  [['--live', '--to', '127.0.0.1:1', '--snapshot-revision', 'x'], /--snapshot-revision must be an integer/],
   [['--hosts', 'a=h', '--cert-file', '/a', ...to], /--cert-file and --key-file go together/],
   [['--hosts', 'a=h', '--cert-file', 'a.crt', '--key-file', '/k', ...to], /--cert-file is a path on the hosts/],
   [['--hosts', 'a=h', '--data-dir', '/a b', ...to], /--data-dir is a path on the hosts/],

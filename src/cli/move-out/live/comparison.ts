@@ -1,45 +1,79 @@
-/**
- * What has to change at the target so that it has the keys of the source: both ranges read in key order, side by side, in
- * as much memory as two keys take.
- */
-import type { KeyValue } from '../../../client/client.js';
+/** Compares the keys of two clusters. Both are read in key order, side by side, in constant memory. */
+import type { EtcdClient, KeyValue } from '../../../client/client.js';
 
-/** A key as it is to be. */
+/** The key in which a running migration records its state at the target. It is never compared or copied. */
+export const BOOKMARK_KEY = 'kvorum.move-out/bookmark';
+export const ALL_KEYS = { prefix: '' } as const;
+
+const BOOKMARK_BYTES = Buffer.from(BOOKMARK_KEY);
+
+/** A write to the target. */
 export type Change = { readonly put: KeyValue } | { readonly delete: Uint8Array };
 
-/** Yields the changes in key order. Both sides ascend; `ignored` is a key that neither has. */
-export async function* differences(
-  source: AsyncIterator<KeyValue>,
-  target: AsyncIterator<KeyValue>,
-  ignored: Uint8Array,
-): AsyncGenerator<Change, void> {
-  let [wanted, present] = await Promise.all([nextOf(source, ignored), nextOf(target, ignored)]);
-  while (wanted !== undefined || present !== undefined) {
-    const order = orderOf(wanted, present);
-    if (wanted !== undefined && (order < 0 || (order === 0 && !isSame(wanted, present)))) yield { put: wanted };
-    if (present !== undefined && order > 0) yield { delete: present.keyBytes };
-    [wanted, present] = await Promise.all([
-      order <= 0 ? nextOf(source, ignored) : wanted,
-      order >= 0 ? nextOf(target, ignored) : present,
-    ]);
+/** A cluster at one revision. */
+export interface View {
+  readonly client: EtcdClient;
+  readonly revision: number;
+}
+
+/** One key in both clusters. At least one side has it. */
+export interface KeyPair {
+  readonly source: KeyValue | undefined;
+  readonly target: KeyValue | undefined;
+}
+
+export function isBookmark(key: Uint8Array): boolean {
+  return BOOKMARK_BYTES.equals(key);
+}
+
+/** Returns the current revision of a cluster, by a linearizable read. */
+export async function currentRevision(client: EtcdClient): Promise<number> {
+  return (await client.getAll(BOOKMARK_KEY, { countOnly: true })).revision;
+}
+
+/** Yields the changes that give `target` the keys, values and lease attachments of `source`. */
+export async function* differences(source: View, target: View): AsyncGenerator<Change, void> {
+  for await (const { source: wanted, target: found } of pairKeys(source, target)) {
+    if (wanted === undefined) yield { delete: (found as KeyValue).keyBytes };
+    else if (found === undefined || !hasSameContent(wanted, found)) yield { put: wanted };
   }
 }
 
-async function nextOf(side: AsyncIterator<KeyValue>, ignored: Uint8Array): Promise<KeyValue | undefined> {
+/** Yields every key of either cluster, in key order. */
+export async function* pairKeys(source: View, target: View): AsyncGenerator<KeyPair, void> {
+  const done = new AbortController();
+  const open = ({ client, revision }: View) => client.stream(ALL_KEYS, { revision, signal: done.signal });
+  const [sourceKeys, targetKeys] = [open(source), open(target)];
+  try {
+    let [left, right] = await Promise.all([nextKey(sourceKeys), nextKey(targetKeys)]);
+    while (left !== undefined || right !== undefined) {
+      const order = compareKeys(left, right);
+      yield { source: order <= 0 ? left : undefined, target: order >= 0 ? right : undefined };
+      [left, right] = await Promise.all([
+        order <= 0 ? nextKey(sourceKeys) : left,
+        order >= 0 ? nextKey(targetKeys) : right,
+      ]);
+    }
+  } finally {
+    done.abort();
+  }
+}
+
+/** Returns true if two keys have the same value and lease. */
+export function hasSameContent(a: KeyValue, b: KeyValue): boolean {
+  return a.lease === b.lease && Buffer.compare(a.valueBytes, b.valueBytes) === 0;
+}
+
+async function nextKey(keys: AsyncIterator<KeyValue>): Promise<KeyValue | undefined> {
   for (;;) {
-    const { done, value } = await side.next();
+    const { done, value } = await keys.next();
     if (done === true) return undefined;
-    if (Buffer.compare(value.keyBytes, ignored) !== 0) return value;
+    if (!isBookmark(value.keyBytes)) return value;
   }
 }
 
-/** Negative: the source's key comes first. */
-function orderOf(wanted: KeyValue | undefined, present: KeyValue | undefined): number {
-  if (wanted === undefined) return 1;
-  return present === undefined ? -1 : Buffer.compare(wanted.keyBytes, present.keyBytes);
-}
-
-function isSame(wanted: KeyValue, present: KeyValue | undefined): boolean {
-  if (present === undefined || wanted.lease !== present.lease) return false;
-  return Buffer.compare(wanted.valueBytes, present.valueBytes) === 0;
+/** Sorts the end of a range, undefined, last. */
+function compareKeys(a: KeyValue | undefined, b: KeyValue | undefined): number {
+  if (a === undefined) return 1;
+  return b === undefined ? -1 : Buffer.compare(a.keyBytes, b.keyBytes);
 }

@@ -1,21 +1,35 @@
 /**
  * The source's leases at the target: the same ids and TTLs, renewed there for as long as they exist at the source.
+ *
+ * A lease that has ended at the source is revoked at the target only when no key is attached to it any more. The
+ * deletions of its keys come from the source's history, so a wrong response about a lease cannot delete a key.
  */
 import { type EtcdClient, EtcdError, GrpcCode } from '../../../client/client.js';
 import { LeaseKeeper } from '../../../client/keep-alive.js';
+import { foreignWriteError } from './errors.js';
+import { listLeases } from './lease-list.js';
 
-/** A lease ended at the target that the source still has, and its keys with it. */
-export class LeaseEnded extends Error {}
+/** A lease has expired at the target, and its keys with it, although the source still has it. */
+export class LeaseExpiredError extends Error {}
 
-/** Questions under way at a time. */
-const atOnce = 64;
+/** The granted TTL in seconds of each lease, by id. */
+export type LeaseTtls = ReadonlyMap<bigint, number>;
+
+const CONCURRENT_REQUESTS = 64;
+/** The TTL for a lease that has ended at the source, but has keys at the revision that is being copied. */
+const ENDED_LEASE_TTL_SECONDS = 10;
 
 export class MirroredLeases {
   readonly #source: EtcdClient;
   readonly #target: EtcdClient;
   readonly #keeper: LeaseKeeper;
-  readonly #kept = new Set<bigint>();
-  #hasLost = false;
+  /** The leases that the target had at the start, and those granted since. Any other one belongs to a client. */
+  readonly #owned = new Set<bigint>();
+  /** The TTL that this process requested for a lease. The target may have raised it to its minimum. */
+  readonly #requestedTtls = new Map<bigint, number>();
+  readonly #renewed = new Set<bigint>();
+  #isFirstSync = true;
+  #hasExpired = false;
 
   constructor(source: EtcdClient, target: EtcdClient) {
     this.#source = source;
@@ -23,51 +37,126 @@ export class MirroredLeases {
     this.#keeper = new LeaseKeeper(target.channel);
   }
 
-  /** Grants what is new at the source and revokes what is gone there. Rejects with LeaseEnded. */
+  /** Returns the leases that the source has now. */
+  async readSource(): Promise<LeaseTtls> {
+    const ttls = new Map<bigint, number>();
+    await forEachLease(await listLeases(this.#source), async id => {
+      const ttl = await grantedTtl(this.#source, id);
+      if (ttl !== undefined) ttls.set(id, ttl);
+    });
+    return ttls;
+  }
+
+  /**
+   * Compares the target's leases with `wanted`, and corrects them. Returns the number of corrections. Rejects with
+   * StartError if a client has granted a lease at the target.
+   */
+  async sync(wanted: LeaseTtls): Promise<number> {
+    this.#hasExpired = false;
+    const found = await listLeases(this.#target);
+    if (this.#isFirstSync) for (const id of found) this.#owned.add(id);
+    this.#isFirstSync = false;
+    if ([...found].some(id => !this.#owned.has(id))) throw foreignWriteError();
+    for (const id of [...this.#renewed]) if (!found.has(id)) this.#stopRenewing(id);
+    let corrections = 0;
+    await forEachLease(wanted, async ([id, ttl]) => {
+      if (!found.has(id) || !(await this.#hasTtl(id, ttl))) {
+        corrections += 1;
+        // The source has reused the id. The caller's comparison of keys restores those that this deletes.
+        if (found.has(id)) await this.#revoke(id);
+      }
+      await this.#grant(id, ttl);
+    });
+    const revoked = await this.#revokeEnded(wanted);
+    return corrections + revoked;
+  }
+
+  /** Grants the leases that are new at the source, and revokes those that have ended. Rejects with LeaseExpiredError. */
   async follow(): Promise<void> {
-    if (this.#hasLost) {
-      this.#hasLost = false;
-      throw new LeaseEnded('a lease ended at the target while it could not be renewed');
-    }
-    const present = new Set(await this.#source.leases());
-    const missing = [...present].filter(id => !this.#kept.has(id));
-    while (missing.length > 0) await Promise.all(missing.splice(0, atOnce).map(id => this.has(id)));
-    for (const id of [...this.#kept].filter(kept => !present.has(kept))) {
-      this.#drop(id);
-      await this.#target.leaseRevoke(id).catch(unlessCode(GrpcCode.NotFound));
-    }
+    if (this.#hasExpired) throw new LeaseExpiredError('a lease ended at the target while it could not be renewed');
+    const listed = await listLeases(this.#source);
+    const added = [...listed].filter(id => !this.#renewed.has(id));
+    await forEachLease(added, async id => {
+      const ttl = await grantedTtl(this.#source, id);
+      if (ttl !== undefined) await this.#grant(id, ttl);
+    });
+    await this.#revokeEnded(listed);
   }
 
-  /** Whether keys can hang on it at the target; false: the source has it no more, and will say that its keys are gone. */
-  async has(id: bigint): Promise<boolean> {
-    if (this.#kept.has(id)) return true;
-    const lease = await this.#source.leaseTimeToLive(id);
-    if (lease === undefined) return false;
-    const ttlSeconds = lease.grantedTtlSeconds;
-    await this.#target.leaseGrant({ id, ttlSeconds }).catch(unlessCode(GrpcCode.FailedPrecondition));
-    this.#kept.add(id);
+  /** Makes sure that the target has the leases `ids`, so that keys can be attached to them. */
+  async ensure(ids: ReadonlySet<bigint>): Promise<void> {
+    const missing = [...ids].filter(id => !this.#renewed.has(id));
+    await forEachLease(missing, async id => {
+      await this.#grant(id, (await grantedTtl(this.#source, id)) ?? ENDED_LEASE_TTL_SECONDS);
+    });
+  }
+
+  /** Stops all renewals. The clients of the leases take over. */
+  close(): void {
+    for (const id of [...this.#renewed]) this.#stopRenewing(id);
+  }
+
+  async #hasTtl(id: bigint, wanted: number): Promise<boolean> {
+    const found = (await grantedTtl(this.#target, id)) ?? 0;
+    return found === wanted || (found > wanted && this.#requestedTtls.get(id) === wanted);
+  }
+
+  async #grant(id: bigint, ttlSeconds: number): Promise<void> {
+    if (this.#renewed.has(id)) return;
+    this.#owned.add(id);
+    await this.#target
+      .leaseGrant({ id, ttlSeconds })
+      .then(() => this.#requestedTtls.set(id, ttlSeconds), ignoreCode(GrpcCode.FailedPrecondition));
+    this.#renewed.add(id);
     const lost = (): void => {
-      // Revoked here, or not renewed.
-      if (this.#kept.delete(id)) this.#hasLost = true;
+      if (this.#renewed.delete(id)) this.#hasExpired = true;
     };
-    // One that was there already may be near its end: it is renewed at once.
+    // A lease that already existed may be about to expire, so it counts as due for renewal.
     this.#keeper.keep({ id, lost }, ttlSeconds, this.#keeper.nowMs() - (ttlSeconds * 1000) / 3);
-    return true;
   }
 
-  /** Renews nothing more, and knows of no lease: its clients renew it, or it is asked for anew. */
-  release(): void {
-    this.#hasLost = false;
-    for (const id of [...this.#kept]) this.#drop(id);
+  /** Revokes the leases that are not `listed`, have no keys, and have ended according to the source's leader. */
+  async #revokeEnded(listed: { has(id: bigint): boolean }): Promise<number> {
+    let revoked = 0;
+    const unlisted = [...this.#owned].filter(id => !listed.has(id));
+    await forEachLease(unlisted, async id => {
+      if ((await grantedTtl(this.#source, id)) !== undefined) return;
+      const lease = await this.#target.leaseTimeToLive(id, { keys: true });
+      if (lease !== undefined && lease.keyBytes.length > 0) return;
+      await this.#revoke(id);
+      if (lease !== undefined) revoked += 1;
+    });
+    return revoked;
   }
 
-  #drop(id: bigint): void {
-    this.#kept.delete(id);
+  async #revoke(id: bigint): Promise<void> {
+    this.#stopRenewing(id);
+    await this.#target.leaseRevoke(id).catch(ignoreCode(GrpcCode.NotFound));
+    this.#owned.delete(id);
+    this.#requestedTtls.delete(id);
+  }
+
+  #stopRenewing(id: bigint): void {
+    this.#renewed.delete(id);
     this.#keeper.drop(id);
   }
 }
 
-function unlessCode(code: number): (error: unknown) => void {
+/** Returns undefined if the lease has ended. The leader responds to this request. */
+async function grantedTtl(client: EtcdClient, id: bigint): Promise<number | undefined> {
+  return (await client.leaseTimeToLive(id))?.grantedTtlSeconds;
+}
+
+/** Runs `action` concurrently in batches. After a failure it rejects only when no action is in progress. */
+async function forEachLease<T>(leases: Iterable<T>, action: (lease: T) => Promise<void>): Promise<void> {
+  const remaining = [...leases];
+  while (remaining.length > 0) {
+    const results = await Promise.allSettled(remaining.splice(0, CONCURRENT_REQUESTS).map(action));
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+  }
+}
+
+function ignoreCode(code: number): (error: unknown) => void {
   return error => {
     if (!(error instanceof EtcdError && error.code === code)) throw error;
   };

@@ -1,34 +1,42 @@
-/**
- * `kvorum move-out --live --to URL,…`: the mirror as a command, which a signal ends in order.
- */
+/** `kvorum move-out --live --to URL,…`: runs the mirror until a signal requests the end. */
 import { EtcdError } from '../../../client/client.js';
-import { StartError } from '../../../host/start-error.js';
 import type { Printer } from '../../arguments.js';
 import { connectTo, type Server } from '../../server.js';
-import { mirror } from './mirror.js';
+import { migrationError } from './errors.js';
+import { type MirrorOptions, mirror } from './mirror.js';
 
-const signals = ['SIGINT', 'SIGTERM'] as const;
+const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
-/** Resolves after the first signal, once the target has all that the source had by then; the second one ends it. */
-export async function keepUpToDate(from: Server, to: Server, mayOverwrite: boolean, print: Printer): Promise<void> {
+/** Resolves after the first signal, when both clusters have been compared. A second signal kills the process. */
+export async function keepUpToDate(
+  from: Server,
+  to: Server,
+  options: Pick<MirrorOptions, 'mayOverwrite' | 'snapshotRevision'>,
+  print: Printer,
+): Promise<void> {
   const source = connectTo(from);
   const target = connectTo(to);
-  const ending = new AbortController();
-  const tell = (line: string): void => print.error(`${line}\n`);
+  const stop = new AbortController();
+  const log = (line: string): void => print.error(`${line}\n`);
   const onSignal = (): void => {
-    for (const signal of signals) process.off(signal, onSignal);
-    tell('catching up, then it ends; once more ends it at once');
-    ending.abort();
+    for (const signal of SIGNALS) process.off(signal, onSignal);
+    log('catching up, then comparing both clusters; a second signal exits immediately');
+    stop.abort();
   };
-  for (const signal of signals) process.on(signal, onSignal);
+  for (const signal of SIGNALS) process.on(signal, onSignal);
   try {
-    const revision = await mirror({ source, target, ending: ending.signal, mayOverwrite, tell });
+    const { revision, sourceRevision } = await mirror({ ...options, source, target, stop: stop.signal, log });
+    if (sourceRevision > revision) {
+      log(
+        `warning: the source has moved on to revision ${sourceRevision}, and changes after ${revision} were not ` +
+          'copied; if clients still write there, stop them and run this command again with --overwrite',
+      );
+    }
     print.out(`${to.endpoints.join(',')} has everything up to revision ${revision}; let the clients begin there\n`);
   } catch (error) {
-    if (error instanceof EtcdError) throw new StartError('KVORUM_COMMAND_FAILED', `move-out --live: ${error.message}`);
-    throw error;
+    throw error instanceof EtcdError ? migrationError(`move-out --live: ${error.message}`) : error;
   } finally {
-    for (const signal of signals) process.off(signal, onSignal);
+    for (const signal of SIGNALS) process.off(signal, onSignal);
     source.close();
     target.close();
   }

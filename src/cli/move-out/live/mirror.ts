@@ -1,164 +1,186 @@
 /**
  * `kvorum move-out --live`: keeps another cluster up to date until its clients have moved.
  *
- *     claim the target -> leases -> compare both at the source's revision R -> watch from R + 1 on -> caught up, the end
- *          ^                                                                        |
- *          +---- history compacted, a lease ended there, a server gone for long ----+
+ *     claim the target -> copy the differences at revision R -> watch from R + 1 -> stop: catch up -> verify -> release
+ *          ^                                                          |
+ *          +---- history compacted, a lease expired, a server down ---+
  *
- * Nothing is remembered but the bookmark: after any break the comparison finds what is missing.
+ * The bookmark is the only persistent state: after any interruption, the comparison finds the missing changes.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { CompactedError, type EtcdClient, EtcdError, GrpcCode, type WatchBatch } from '../../../client/client.js';
-import { invalidOption, StartError } from '../../../host/start-error.js';
-import { type Change, differences } from './comparison.js';
-import { LeaseEnded, MirroredLeases } from './leases.js';
-import { isPassing, patiently } from './passing.js';
-import { bookmarkKey, everything, Target } from './target.js';
+import { CompactedError, type EtcdClient, type WatchBatch } from '../../../client/client.js';
+import { invalidOption } from '../../../host/start-error.js';
+import { EtcdErrorCode } from '../../../wire/errors.js';
+import { ALL_KEYS, type Change, currentRevision, differences, isBookmark } from './comparison.js';
+import { migrationError } from './errors.js';
+import { LeaseExpiredError, type LeaseTtls, MirroredLeases } from './leases.js';
+import type { Origin } from './origin.js';
+import { isServerError, isTransient, type Log } from './retry.js';
+import { Target, TXN_CHANGES_MAX } from './target.js';
 
-export interface MirrorOptions {
-  readonly source: EtcdClient;
+export interface MirrorOptions extends Origin {
   readonly target: EtcdClient;
-  /** Aborted when all that the source has by then is to be brought over, and no more. */
-  readonly ending: AbortSignal;
+  /** Aborted to request the end: everything that the source has by then is copied and verified. */
+  readonly stop: AbortSignal;
   readonly mayOverwrite: boolean;
-  readonly tell: (line: string) => void;
+  readonly log: Log;
 }
 
-/** How often leases are compared and the distance is told. */
-const lookEveryMs = 1_000;
-/** Changes that the comparison collects before it writes. */
-const comparedAtOnce = 127;
+export interface MirrorResult {
+  /** The source's revision at which both clusters were compared and found equal. */
+  readonly revision: number;
+  /** The source's revision after the comparison. It is higher if the source is still being written to. */
+  readonly sourceRevision: number;
+}
 
-/** Resolves with the revision of the source that the target has. Rejects with StartError. */
-export async function mirror(options: MirrorOptions): Promise<number> {
-  const { source, target, tell } = options;
+/** The interval at which leases are copied and the lag is logged. */
+const POLL_INTERVAL_MS = 1_000;
+/** The longest time until a stop request is noticed. */
+const WAKE_INTERVAL_MS = 100;
+const VERIFICATIONS_MAX = 5;
+
+/** Resolves after `stop`, when a comparison has found both clusters equal. Rejects with StartError or EtcdError. */
+export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
+  const { source, target, log } = options;
   const { clusterId } = await source.status();
-  if ((await target.status()).clusterId === clusterId)
+  if ((await target.status()).clusterId === clusterId) {
     throw invalidOption('--to is the cluster that --endpoints names');
-  const run = new Run(options, clusterId);
+  }
+  const migration = new Migration(options, clusterId);
   try {
     for (;;) {
       try {
-        return await run.once();
+        return await migration.run();
       } catch (error) {
-        if (!isReasonToCompare(error)) throw error;
-        tell(`comparing again: ${(error as Error).message}`);
-        await delay(lookEveryMs);
+        if (!needsNewComparison(error)) throw error;
+        log(`comparing again: ${(error as Error).message}`);
+        await delay(POLL_INTERVAL_MS);
       }
     }
   } finally {
-    run.end();
+    migration.close();
   }
 }
 
-function isReasonToCompare(error: unknown): boolean {
-  if (error instanceof LeaseEnded || error instanceof CompactedError || isPassing(error)) return true;
-  // Compacted under the comparison; a lease that ended under a put.
-  return error instanceof EtcdError && (error.code === GrpcCode.OutOfRange || error.code === GrpcCode.NotFound);
+function needsNewComparison(error: unknown): boolean {
+  if (error instanceof LeaseExpiredError || error instanceof CompactedError || isTransient(error)) return true;
+  return isServerError(error, EtcdErrorCode.Compacted) || isServerError(error, EtcdErrorCode.LeaseNotFound);
 }
 
-class Run {
+class Migration {
   readonly #options: MirrorOptions;
   readonly #sourceId: bigint;
   readonly #target: Target;
   readonly #leases: MirroredLeases;
+  /** The source's revision that the target has. */
   #position = 0;
-  #told = '';
+  #lastProgress = '';
 
   constructor(options: MirrorOptions, sourceId: bigint) {
     this.#options = options;
     this.#sourceId = sourceId;
-    this.#target = new Target(options.target, sourceId, options.mayOverwrite, options.tell);
+    this.#target = new Target(options.target, sourceId, options.mayOverwrite, options.log);
     this.#leases = new MirroredLeases(options.source, options.target);
   }
 
-  async once(): Promise<number> {
-    // What is known of the leases there may be wrong after a break.
-    this.#leases.release();
-    const present = await this.#target.claim(this.#options.source);
-    await this.#leases.follow();
-    this.#position = await this.#compare(present);
-    await this.#follow();
-    await patiently(() => this.#target.release(), this.#options.tell);
-    return this.#position;
+  /** Runs all steps. May be called again after a failure. */
+  async run(): Promise<MirrorResult> {
+    const { source, log } = this.#options;
+    await this.#target.claim(this.#options);
+    await this.#leases.sync(await this.#leases.readSource());
+    this.#position = await currentRevision(source);
+    log(`comparing at revision ${this.#position}`);
+    await this.#syncKeys(await this.#target.fence());
+    this.#lastProgress = '';
+    await this.#verify(await this.#follow());
+    const sourceRevision = await currentRevision(source);
+    await this.#target.release();
+    return { revision: this.#position, sourceRevision };
   }
 
-  end(): void {
-    this.#leases.release();
+  close(): void {
+    this.#leases.close();
   }
 
-  /** Makes the target, whose revision is `present`, what the source is now. Resolves with the source's revision. */
-  async #compare(present: number): Promise<number> {
-    const { source, target, tell } = this.#options;
-    const revision = await this.#sourceRevision();
-    tell(`comparing at revision ${revision}`);
-    const over = new AbortController();
-    const { signal } = over;
-    const wanted = source.stream(everything, { revision, signal });
-    const found = target.stream(everything, { revision: present, signal });
-    try {
-      let changes: Change[] = [];
-      for await (const change of differences(wanted, found, Buffer.from(bookmarkKey))) {
-        changes.push(change);
-        if (changes.length < comparedAtOnce) continue;
-        await this.#write(changes, 0);
-        changes = [];
-      }
-      await this.#write(changes, revision);
-    } finally {
-      over.abort();
+  /** Compares the source at the position with the target at `targetRevision`. Returns the number of keys corrected. */
+  async #syncKeys(targetRevision: number): Promise<number> {
+    const source = { client: this.#options.source, revision: this.#position };
+    const target = { client: this.#options.target, revision: targetRevision };
+    const changes: Change[] = [];
+    let count = 0;
+    for await (const change of differences(source, target)) {
+      count += 1;
+      if (changes.push(change) === TXN_CHANGES_MAX) await this.#write(changes.splice(0), 0);
     }
-    return revision;
+    await this.#write(changes, this.#position);
+    return count;
   }
 
-  /** Writes what changes at the source, until the end has come and everything before it is written. */
-  async #follow(): Promise<void> {
-    const { source, ending } = this.#options;
-    const watch = source.watch(everything, { startRevision: this.#position + 1, fragment: true });
+  /** Copies the source's changes until the stop is requested and the target has caught up. Returns the last leases. */
+  async #follow(): Promise<LeaseTtls> {
+    const { source, stop } = this.#options;
+    const watch = source.watch(ALL_KEYS, { startRevision: this.#position + 1, fragment: true });
     const batches = watch.batches();
     const nextBatch = (): ReturnType<typeof batches.next> => {
       const next = batches.next();
-      // It is heard when its turn comes.
+      // The rejection is handled when the batch is awaited.
       next.catch(() => {});
       return next;
     };
-    let last: number | undefined;
+    let next = nextBatch();
+    const apply = async (batch: Awaited<typeof next>): Promise<void> => {
+      if (batch.done === true) throw new Error('the watch ended');
+      next = nextBatch();
+      await this.#apply(batch.value);
+    };
     try {
-      let next = nextBatch();
-      let look = delay(0, undefined);
-      let lookedMs = Number.NEGATIVE_INFINITY;
-      while (last === undefined || this.#position < last) {
-        const arrived = await Promise.race([next, look]);
-        if (arrived !== undefined) {
-          if (arrived.done === true) throw new Error('the watch ended');
-          next = nextBatch();
-          await this.#apply(arrived.value);
-        }
-        // By the clock: a busy source always has a next batch.
-        if (performance.now() - lookedMs < lookEveryMs && !(ending.aborted && last === undefined)) {
-          if (arrived === undefined) look = delay(lookEveryMs / 10, undefined);
-          continue;
-        }
-        const isLast = ending.aborted;
+      let wake = delay(0, undefined);
+      let polledMs = Number.NEGATIVE_INFINITY;
+      while (!stop.aborted) {
+        const batch = await Promise.race([next, wake]);
+        if (batch === undefined) wake = delay(WAKE_INTERVAL_MS, undefined);
+        else await apply(batch);
+        // By the clock, because a busy source always has a next batch.
+        if (performance.now() - polledMs < POLL_INTERVAL_MS) continue;
         await this.#leases.follow();
-        const revision = await this.#sourceRevision();
-        this.#tellDistance(revision);
-        if (isLast) last ??= revision;
-        lookedMs = performance.now();
-        look = delay(lookEveryMs / 10, undefined);
+        this.#logProgress(await currentRevision(source));
+        polledMs = performance.now();
       }
+      // Leases have no revisions. They are read first, so that one that has ended has no keys at the last revision.
+      const leases = await this.#leases.readSource();
+      const lastRevision = await currentRevision(source);
+      while (this.#position < lastRevision) await apply(await next);
+      return leases;
     } finally {
       watch.cancel();
     }
   }
 
+  /** Compares all keys and leases, and corrects the target, until one whole comparison finds no difference. */
+  async #verify(leases: LeaseTtls): Promise<void> {
+    const { log } = this.#options;
+    await this.#target.fence();
+    await this.#leases.sync(leases);
+    for (let attempt = 0; attempt < VERIFICATIONS_MAX; attempt++) {
+      log(`verifying keys and leases at revision ${this.#position}`);
+      const before = await this.#target.fence();
+      const corrections = (await this.#syncKeys(before)) + (await this.#leases.sync(leases));
+      // Any further revision means that the target has changed during the comparison.
+      if (corrections === 0 && (await this.#target.fence()) === before + 1) return;
+      if (corrections > 0) log(`corrected ${corrections} keys or leases that differed`);
+    }
+    throw migrationError(
+      `--to still differs from the source after ${VERIFICATIONS_MAX} comparisons; ` +
+        'stop the clients that delete keys or revoke leases there, and run this command again',
+    );
+  }
+
   async #apply({ events, header }: WatchBatch): Promise<void> {
-    if (header.clusterId !== this.#sourceId)
-      throw new StartError('KVORUM_COMMAND_FAILED', 'another cluster answers at --endpoints');
+    if (header.clusterId !== this.#sourceId) throw migrationError('another cluster answers at --endpoints');
     const changes = new Map<string, Change>();
     for (const { type, kv } of events) {
-      const key = Buffer.from(kv.keyBytes).toString('latin1');
-      if (key !== bookmarkKey) changes.set(key, type === 'put' ? { put: kv } : { delete: kv.keyBytes });
+      if (isBookmark(kv.keyBytes)) continue;
+      changes.set(Buffer.from(kv.keyBytes).toString('latin1'), type === 'put' ? { put: kv } : { delete: kv.keyBytes });
     }
     const position = events.at(-1)?.revision;
     if (position === undefined) return;
@@ -167,23 +189,15 @@ class Run {
   }
 
   async #write(changes: readonly Change[], position: number): Promise<void> {
-    const ready: Change[] = [];
-    for (const change of changes) {
-      // The deletion of such a key is still to come from the source.
-      const isOver = 'put' in change && change.put.lease !== 0n && !(await this.#leases.has(change.put.lease));
-      if (!isOver) ready.push(change);
-    }
-    await this.#target.write(ready, position);
+    const leases = changes.flatMap(change => ('put' in change && change.put.lease !== 0n ? [change.put.lease] : []));
+    await this.#leases.ensure(new Set(leases));
+    await this.#target.write(changes, position);
   }
 
-  async #sourceRevision(): Promise<number> {
-    return (await this.#options.source.getAll(bookmarkKey, { countOnly: true })).revision;
-  }
-
-  #tellDistance(revision: number): void {
+  #logProgress(revision: number): void {
     const behind = Math.max(0, revision - this.#position);
     const line = behind === 0 ? `up to date at revision ${this.#position}` : `${behind} revisions behind ${revision}`;
-    if (line !== this.#told) this.#options.tell(line);
-    this.#told = line;
+    if (line !== this.#lastProgress) this.#options.log(line);
+    this.#lastProgress = line;
   }
 }

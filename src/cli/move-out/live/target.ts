@@ -1,16 +1,17 @@
 /**
- * The cluster that is kept up to date, written to by one mirror and nobody else.
+ * Writes to the target cluster, and detects writes of other clients there.
  *
- * Every transaction puts the bookmark: which source, up to which revision, and a mark of its own. It asks for two things
- * first: that the bookmark is still the last one, and that no key in it is newer than what was seen here. So two mirrors
- * cannot write at once, and no write of a client that has moved already is undone.
+ * Every transaction puts the bookmark, which names the source and is unique. It requires that the bookmark is still the
+ * previous one, and that none of its keys is newer than the last own write. Two migrations therefore cannot write at
+ * once, and no write of a client that has already moved is undone.
  *
- *     put a, put b, delete c ... 127 changes, 1 MiB at most     + bookmark
+ * Each write raises the revision by one. If it has risen further, the history in between is checked: a deletion may be
+ * an expired lease, but a put is a client's, and stops the migration.
  *
- * Each transaction raises the revision by one. Where it rose further, others wrote: deletions are leases that ended, a
- * put is a client's, and ends the mirror.
+ * Transactions shrink until the target's limits accept them. A change that does not fit into one, next to the bookmark,
+ * is announced in the bookmark and then sent as a plain request, which is no larger than the one that the source took.
  */
-import { randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import {
   CompactedError,
   type EtcdClient,
@@ -19,188 +20,261 @@ import {
   type KeyValue,
   type Operation,
 } from '../../../client/client.js';
-import { StartError } from '../../../host/start-error.js';
-import type { Change } from './comparison.js';
-import { patiently } from './passing.js';
+import { EtcdErrorCode } from '../../../wire/errors.js';
+import { ALL_KEYS, BOOKMARK_KEY, type Change, currentRevision, isBookmark } from './comparison.js';
+import { foreignWriteError, migrationError, overwriteError } from './errors.js';
+import { checkOrigin, type Origin } from './origin.js';
+import { isServerError, type Log, retryTransient } from './retry.js';
 
-export const bookmarkKey = 'kvorum.move-out/bookmark';
-const bookmarkBytes = Buffer.from(bookmarkKey);
-export const everything = { prefix: '' } as const;
+interface Bookmark {
+  /** The id of the source cluster, in hex. */
+  readonly cluster: string;
+  /** The source's revision up to which everything is written. */
+  readonly revision: number;
+  /** The target's revision up to which no other client has put a key. Older releases did not record it. */
+  readonly checked?: number;
+  /** Random, so that a transaction whose response was lost can be recognized. */
+  readonly mark: string;
+  /** The digest of a plain put that follows this bookmark. */
+  readonly pending?: string | undefined;
+}
 
-/** etcd takes 128 operations; one is the bookmark. */
-const changesMax = 127;
-const bytesMax = 1024 * 1024;
-
-/** The hint of every refusal. */
-const wayOut = '--overwrite makes it the same as the source nevertheless';
+/** etcd's default `--max-txn-ops`, less one for the bookmark. */
+export const TXN_CHANGES_MAX = 127;
+const TXN_BYTES_MAX = 1024 * 1024;
+/** An upper bound of the encoding overhead of one comparison and one operation. */
+const CHANGE_OVERHEAD_BYTES = 64;
 
 export class Target {
-  readonly client: EtcdClient;
+  readonly #client: EtcdClient;
   readonly #sourceId: string;
-  readonly #tell: (what: string) => void;
+  readonly #log: Log;
   #mayOverwrite: boolean;
-  /** Revision of the bookmark; 0: there is none. */
-  #bookmark = 0;
-  /** No key is newer than this, but those of others. */
-  #seen = 0;
-  /** Of the source: everything up to here is written. */
+  /** The mod revision of the bookmark; 0 if there is none. */
+  #bookmarkRevision = 0;
+  /** The revision of the last own write. A newer key belongs to another client. */
+  #ownRevision = 0;
   #position = 0;
+  /** The `pending` of the current bookmark. */
+  #pending: string | undefined;
+  #changesMax = TXN_CHANGES_MAX;
+  #bytesMax = TXN_BYTES_MAX;
 
-  constructor(client: EtcdClient, sourceId: bigint, mayOverwrite: boolean, tell: (what: string) => void) {
-    this.client = client;
+  constructor(client: EtcdClient, sourceId: bigint, mayOverwrite: boolean, log: Log) {
+    this.#client = client;
     this.#sourceId = sourceId.toString(16);
     this.#mayOverwrite = mayOverwrite;
-    this.#tell = tell;
+    this.#log = log;
   }
 
-  /** Begins to write: resolves with the revision of what is there. Rejects with StartError when that is somebody else's. */
-  async claim(source: EtcdClient): Promise<number> {
-    const bookmark = await this.client.get(bookmarkKey);
-    const { revision } = await this.client.getAll(bookmarkKey, { countOnly: true });
-    if (!this.#mayOverwrite) {
-      const newest = await this.#newest(revision);
-      if (bookmark !== undefined) this.#checkBookmark(bookmark, newest);
-      else if (newest !== undefined) await this.#checkOrigin(source, newest);
+  /** Puts the first bookmark. Rejects with StartError if the target's data come from elsewhere. */
+  async claim(origin: Origin): Promise<void> {
+    const revision = await currentRevision(this.#client);
+    const found = await this.#client.get(BOOKMARK_KEY, { revision });
+    if (!this.#mayOverwrite && found !== undefined) await this.#checkBookmark(found, revision);
+    else if (!this.#mayOverwrite) {
+      let newest = 0;
+      for await (const { modRevision } of this.#keys(revision)) newest = Math.max(newest, modRevision);
+      if (newest > 0) await checkOrigin(origin, { client: this.#client, revision }, newest);
     }
-    this.#bookmark = bookmark?.modRevision ?? 0;
-    this.#seen = revision;
+    this.#bookmarkRevision = found?.modRevision ?? 0;
+    this.#ownRevision = revision;
     this.#position = 0;
     await this.#commit([]);
     this.#mayOverwrite = false;
-    return revision;
   }
 
-  /** Writes changes of different keys, after which the source's revision `position` is reached. */
+  /** Writes changes of distinct keys, after which the target has the source's revision `position`. */
   async write(changes: readonly Change[], position: number): Promise<void> {
-    let part: Change[] = [];
-    let bytes = 0;
-    for (const change of changes) {
-      const size = sizeOf(change);
-      if (part.length === changesMax || (part.length > 0 && bytes + size > bytesMax)) {
-        await this.#commit(part);
-        part = [];
-        bytes = 0;
-      }
-      part.push(change);
-      bytes += size;
+    for (let start = 0; start < changes.length; ) {
+      const batch = this.#nextBatch(changes, start);
+      const isLast = start + batch.length === changes.length;
+      if (batch.length === 0) {
+        await this.#writeAlone(changes[start] as Change);
+        start += 1;
+      } else if (await this.#tryCommit(batch, isLast ? position : this.#position)) start += batch.length;
     }
     this.#position = position;
-    await this.#commit(part);
   }
 
-  /** The mirror ends: what is there is the clients' from now on. */
+  /** Puts the bookmark again, and returns its revision. Rejects with StartError if another client has put a key. */
+  async fence(): Promise<number> {
+    await this.#commit([]);
+    return this.#ownRevision;
+  }
+
+  /** Deletes the bookmark. From now on the target belongs to its clients. */
   async release(): Promise<void> {
-    await this.client.txn({
-      compare: [{ key: bookmarkKey, modRevision: this.#bookmark }],
-      success: [{ delete: bookmarkKey }],
-    });
+    await retryTransient(async () => {
+      const { succeeded } = await this.#client.txn({
+        compare: [{ key: BOOKMARK_KEY, modRevision: this.#bookmarkRevision }],
+        success: [{ delete: BOOKMARK_KEY }],
+      });
+      // Without a bookmark, an earlier attempt has succeeded and its response was lost.
+      if (!succeeded && (await this.#client.get(BOOKMARK_KEY)) !== undefined) throw concurrentMigrationError();
+    }, this.#log);
   }
 
-  async #commit(changes: readonly Change[]): Promise<void> {
+  /** Returns the changes from `start` on that fit into one transaction, which may be none. */
+  #nextBatch(changes: readonly Change[], start: number): Change[] {
+    const batch: Change[] = [];
+    let bytes = 0;
+    for (const change of changes.slice(start, start + this.#changesMax)) {
+      bytes += sizeOf(change);
+      if (bytes > this.#bytesMax) break;
+      batch.push(change);
+    }
+    return batch;
+  }
+
+  /** Returns false, and halves the limit, if the target has rejected the transaction for its size. */
+  async #tryCommit(batch: readonly Change[], position: number): Promise<boolean> {
+    try {
+      await this.#commit(batch, { revision: position });
+      return true;
+    } catch (error) {
+      if (isServerError(error, EtcdErrorCode.TooManyOps)) this.#changesMax = Math.floor(batch.length / 2);
+      else if (isTooLarge(error)) this.#bytesMax = batch.reduce((sum, change) => sum + sizeOf(change), 0) / 2;
+      else throw error;
+      return false;
+    }
+  }
+
+  async #writeAlone(change: Change): Promise<void> {
+    await this.#commit([], { pending: 'put' in change ? digestOf(change.put) : undefined });
+    try {
+      await retryTransient(async () => {
+        if ('delete' in change) {
+          const { deleted, revision } = await this.#client.delete(change.delete);
+          if (deleted > 0) await this.#advanceTo(revision);
+        } else {
+          const { keyBytes, valueBytes, lease } = change.put;
+          await this.#advanceTo((await this.#client.put(keyBytes, valueBytes, { lease })).revision);
+        }
+      }, this.#log);
+    } catch (error) {
+      if (!isTooLarge(error)) throw error;
+      const key = Buffer.from(keyOf(change));
+      const bytes = key.length + ('put' in change ? change.put.valueBytes.length : 0);
+      throw migrationError(
+        `--to rejects the key ${JSON.stringify(key.toString('utf8', 0, 200))} (${bytes} bytes with its value) as too ` +
+          'large; raise --max-request-bytes of that etcd, and run this command again',
+      );
+    }
+  }
+
+  async #commit(changes: readonly Change[], fields: Partial<Bookmark> = {}): Promise<void> {
     const mark = randomBytes(8).toString('hex');
-    const bookmark = JSON.stringify({ cluster: this.#sourceId, revision: this.#position, mark });
-    const keys = changes.map(change => ('put' in change ? change.put.keyBytes : change.delete));
+    const bookmark: Bookmark = {
+      cluster: this.#sourceId,
+      revision: this.#position,
+      checked: this.#ownRevision,
+      mark,
+      ...fields,
+    };
+    const value = JSON.stringify(bookmark);
     const transaction = {
       compare: [
-        { key: bookmarkKey, modRevision: this.#bookmark },
-        ...keys.map(key => ({ key, is: '<' as const, modRevision: this.#seen + 1 })),
+        { key: BOOKMARK_KEY, modRevision: this.#bookmarkRevision },
+        ...changes.map(change => ({ key: keyOf(change), is: '<' as const, modRevision: this.#ownRevision + 1 })),
       ],
-      success: [...changes.map(operationOf), { put: bookmarkKey, value: bookmark }],
+      success: [...changes.map(toOperation), { put: BOOKMARK_KEY, value }],
     };
-    await patiently(async () => {
-      const { succeeded, revision } = await this.client.txn(transaction);
-      if (succeeded) return await this.#written(revision);
-      const found = await this.client.get(bookmarkKey);
-      // It was done, and the answer was lost.
-      if (found?.value === bookmark) return await this.#written(found.modRevision);
-      if ((found?.modRevision ?? 0) !== this.#bookmark)
-        throw new StartError('KVORUM_COMMAND_FAILED', 'another move-out --live writes to --to');
-      throw othersWrote();
-    }, this.#tell);
+    const revision = await retryTransient(async () => {
+      const result = await this.#client.txn(transaction);
+      if (result.succeeded) return result.revision;
+      const found = await this.#client.get(BOOKMARK_KEY);
+      // An earlier attempt has succeeded, and its response was lost.
+      if (found?.value === value) return found.modRevision;
+      throw (found?.modRevision ?? 0) === this.#bookmarkRevision ? foreignWriteError() : concurrentMigrationError();
+    }, this.#log);
+    this.#bookmarkRevision = revision;
+    await retryTransient(() => this.#advanceTo(revision), this.#log);
+    this.#pending = bookmark.pending;
   }
 
-  async #written(revision: number): Promise<void> {
-    if (revision !== this.#seen + 1) await this.#checkBetween(this.#seen + 1, revision);
-    this.#bookmark = revision;
-    this.#seen = revision;
+  /** Records an own write. Rejects with StartError if another client has put a key since the previous one. */
+  async #advanceTo(revision: number): Promise<void> {
+    if (revision > this.#ownRevision + 1) await this.#checkHistory(revision);
+    this.#ownRevision = revision;
   }
 
-  /** Rejects with StartError when somebody has put a key since; `own`: a revision of this mirror, which ends the search. */
-  async #checkBetween(from: number, own: number): Promise<void> {
-    const watch = this.client.watch(everything, { startRevision: from, filter: 'noDelete', fragment: true });
+  async #checkHistory(untilRevision: number): Promise<void> {
+    const watch = this.#client.watch(ALL_KEYS, { startRevision: this.#ownRevision + 1, fragment: true });
     try {
-      for await (const { revision } of watch) {
-        if (revision < own) throw othersWrote();
-        return;
+      for await (const { type, kv, revision } of watch) {
+        if (revision >= untilRevision) return;
+        // A retried plain put may have been applied twice.
+        if (type === 'put' && digestOf(kv) !== this.#pending) throw foreignWriteError();
       }
     } catch (error) {
-      // What was compacted that soon was not written by clients that come one by one.
       if (!(error instanceof CompactedError)) throw error;
+      await this.#checkKeys(await currentRevision(this.#client), this.#ownRevision, untilRevision);
     } finally {
       watch.cancel();
     }
   }
 
-  /** The key that was put last, besides the bookmark. */
-  async #newest(revision: number): Promise<KeyValue | undefined> {
-    let newest: KeyValue | undefined;
-    for await (const kv of this.client.stream(everything, { keysOnly: true, revision })) {
-      if (kv.modRevision <= (newest?.modRevision ?? 0) || Buffer.compare(kv.keyBytes, bookmarkBytes) === 0) continue;
-      newest = kv;
+  /** Rejects with StartError if another client has put a key after revision `after`. `own` is a revision of this migration. */
+  async #checkKeys(revision: number, after: number, own: number): Promise<void> {
+    for await (const { keyBytes, modRevision } of this.#keys(revision)) {
+      if (modRevision <= after || modRevision === own) continue;
+      const kv = await this.#client.get(keyBytes, { revision });
+      if (kv !== undefined && digestOf(kv) !== this.#pending) throw foreignWriteError();
     }
-    return newest;
   }
 
-  #checkBookmark(bookmark: KeyValue, newest: KeyValue | undefined): void {
-    const { cluster } = JSON.parse(bookmark.value) as { cluster: string };
-    if (cluster !== this.#sourceId) {
-      throw new StartError(
-        'KVORUM_COMMAND_FAILED',
-        `--to is kept up to date from another cluster, ${cluster}; ${wayOut}`,
-      );
-    }
-    if (newest !== undefined && newest.modRevision > bookmark.modRevision) throw othersWrote();
+  async #checkBookmark(found: KeyValue, revision: number): Promise<void> {
+    const { cluster, pending, checked = found.modRevision } = parseBookmark(found.value);
+    if (cluster === undefined) throw overwriteError(`--to has a key ${BOOKMARK_KEY} that move-out did not write`);
+    if (cluster !== this.#sourceId) throw overwriteError(`--to is kept up to date from another cluster, ${cluster}`);
+    this.#pending = pending;
+    await this.#checkKeys(revision, checked, found.modRevision);
   }
 
-  /** A restored snapshot has the source's own revisions. */
-  async #checkOrigin(source: EtcdClient, { keyBytes, modRevision }: KeyValue): Promise<void> {
-    const there = await this.client.get(keyBytes);
-    const here = await atRevision(source, keyBytes, modRevision);
-    const isSame =
-      here !== undefined &&
-      there !== undefined &&
-      here.modRevision === there.modRevision &&
-      here.version === there.version &&
-      Buffer.compare(here.valueBytes, there.valueBytes) === 0;
-    if (!isSame)
-      throw new StartError('KVORUM_COMMAND_FAILED', `--to has data that do not come from this cluster; ${wayOut}`);
+  /** Yields the keys other than the bookmark, without their values. */
+  async *#keys(revision: number): AsyncGenerator<KeyValue, void> {
+    for await (const kv of this.#client.stream(ALL_KEYS, { keysOnly: true, revision })) {
+      if (!isBookmark(kv.keyBytes)) yield kv;
+    }
   }
 }
 
-/** A key as it was; where that is forgotten, as it is. */
-async function atRevision(source: EtcdClient, key: Uint8Array, revision: number): Promise<KeyValue | undefined> {
+function parseBookmark(text: string): Partial<Bookmark> {
   try {
-    return await source.get(key, { revision });
-  } catch (error) {
-    // Compacted, or still to come.
-    if (!(error instanceof EtcdError && error.code === GrpcCode.OutOfRange)) throw error;
-    return await source.get(key);
+    return JSON.parse(text) ?? {};
+  } catch {
+    return {};
   }
 }
 
-function othersWrote(): StartError {
-  return new StartError(
-    'KVORUM_COMMAND_FAILED',
-    `somebody else writes to --to: clients have moved, and nothing of theirs is undone; ${wayOut}`,
+function concurrentMigrationError(): Error {
+  return migrationError('another move-out --live writes to --to; stop one of the two');
+}
+
+/** Beyond `--max-request-bytes` etcd rejects a request; 512 KiB further, gRPC does. */
+function isTooLarge(error: unknown): boolean {
+  if (isServerError(error, EtcdErrorCode.RequestTooLarge)) return true;
+  return (
+    error instanceof EtcdError && error.code === GrpcCode.ResourceExhausted && /larger than max/.test(error.message)
   );
 }
 
-function operationOf(change: Change): Operation {
+function digestOf({ keyBytes, valueBytes, lease }: KeyValue): string {
+  return createHash('sha256').update(`${lease} ${keyBytes.length} `).update(keyBytes).update(valueBytes).digest('hex');
+}
+
+function keyOf(change: Change): Uint8Array {
+  return 'put' in change ? change.put.keyBytes : change.delete;
+}
+
+function toOperation(change: Change): Operation {
   if ('delete' in change) return { delete: change.delete };
   const { keyBytes, valueBytes, lease } = change.put;
   return { put: keyBytes, value: valueBytes, lease };
 }
 
+/** A transaction has the key twice: in the comparison and in the operation. */
 function sizeOf(change: Change): number {
-  return 'put' in change ? change.put.keyBytes.length * 2 + change.put.valueBytes.length : change.delete.length * 2;
+  return CHANGE_OVERHEAD_BYTES + keyOf(change).length * 2 + ('put' in change ? change.put.valueBytes.length : 0);
 }

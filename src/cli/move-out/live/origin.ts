@@ -1,0 +1,69 @@
+/**
+ * Decides whether a target without a bookmark was restored from a snapshot of the source, and is unchanged since.
+ *
+ * A restored snapshot keeps the source's revisions. While the source has the history, each key of the target is compared
+ * with it. After a compaction, the source's current keys must be a possible future of the target's: a key that has not
+ * changed is identical, and one that has changed has the same create revision and a higher version.
+ */
+import type { EtcdClient, KeyValue } from '../../../client/client.js';
+import { EtcdErrorCode } from '../../../wire/errors.js';
+import { BOOKMARK_KEY, currentRevision, hasSameContent, type KeyPair, pairKeys, type View } from './comparison.js';
+import { foreignWriteError, overwriteError } from './errors.js';
+import { isServerError } from './retry.js';
+
+export interface Origin {
+  readonly source: EtcdClient;
+  /** The revision of the snapshot that the target was restored from, if the user has given it. */
+  readonly snapshotRevision: number | undefined;
+}
+
+const FOREIGN_DATA = '--to has data that do not come from this cluster';
+
+/** Rejects with StartError unless `target`, whose highest mod revision is `newest`, comes from the source. */
+export async function checkOrigin({ source, snapshotRevision }: Origin, target: View, newest: number): Promise<void> {
+  const revision = await currentRevision(source);
+  if (newest > revision) throw overwriteError(FOREIGN_DATA);
+  if (await hasHistory(source, newest)) {
+    // Keys that only the source has were deleted before the snapshot, or have expired at the target.
+    for await (const pair of pairKeys({ client: source, revision: newest }, target)) {
+      if (pair.target !== undefined && !isIdentical(pair.source, pair.target)) throw overwriteError(FOREIGN_DATA);
+    }
+    return;
+  }
+  if (snapshotRevision !== undefined && newest > snapshotRevision) throw foreignWriteError();
+  let hasCommonKey = false;
+  for await (const pair of pairKeys({ client: source, revision }, target)) {
+    if (!isPossibleFuture(pair, newest)) throw overwriteError(FOREIGN_DATA);
+    hasCommonKey ||= pair.source?.createRevision === pair.target?.createRevision;
+  }
+  if (hasCommonKey || snapshotRevision !== undefined) return;
+  throw overwriteError(
+    '--to has no key in common with this cluster, whose history is compacted; ' +
+      'if it was restored from a snapshot of this cluster, add --snapshot-revision',
+  );
+}
+
+async function hasHistory(source: EtcdClient, revision: number): Promise<boolean> {
+  try {
+    await source.get(BOOKMARK_KEY, { revision });
+    return true;
+  } catch (error) {
+    if (isServerError(error, EtcdErrorCode.Compacted)) return false;
+    throw error;
+  }
+}
+
+/** Returns true if writes after revision `newest` can have turned the target's key into the source's. */
+function isPossibleFuture({ source, target }: KeyPair, newest: number): boolean {
+  if (source === undefined || source.createRevision > newest) return true;
+  // The lease of a key may have expired at the target. If the key has changed since, its previous lease is unknown.
+  if (target === undefined) return source.lease !== 0n || source.modRevision > newest;
+  if (source.modRevision <= newest) return isIdentical(source, target);
+  return source.createRevision === target.createRevision && source.version > target.version;
+}
+
+function isIdentical(source: KeyValue | undefined, target: KeyValue): boolean {
+  return (
+    source?.modRevision === target.modRevision && source.version === target.version && hasSameContent(source, target)
+  );
+}

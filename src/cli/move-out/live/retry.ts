@@ -1,0 +1,37 @@
+/** Retries of requests that fail while a server restarts or the network is down. */
+import { setTimeout as delay } from 'node:timers/promises';
+import { ClosedError, EtcdError, GrpcCode } from '../../../client/client.js';
+import { EtcdErrorCode, etcdError } from '../../../wire/errors.js';
+
+/** Receives one line of progress. */
+export type Log = (line: string) => void;
+
+const TRANSIENT_CODES: ReadonlySet<number> = new Set([
+  GrpcCode.Unavailable,
+  GrpcCode.DeadlineExceeded,
+  GrpcCode.Internal,
+]);
+const RETRY_DELAY_MS = 500;
+
+/** Returns true if `error` is the server's error `code`. Several errors share a gRPC status, so the text is compared. */
+export function isServerError(error: unknown, code: EtcdErrorCode): boolean {
+  return error instanceof EtcdError && error.message === etcdError(code).message;
+}
+
+export function isTransient(error: unknown): error is EtcdError {
+  if (!(error instanceof EtcdError) || error instanceof ClosedError) return false;
+  return TRANSIENT_CODES.has(error.code) || isServerError(error, EtcdErrorCode.RequestTooManyRequests);
+}
+
+/** Retries `operation` while it fails with a transient error. Logs the first failure; rethrows any other error. */
+export async function retryTransient<T>(operation: () => Promise<T>, log: Log): Promise<T> {
+  for (let attempt = 0; ; attempt++) {
+    try {
+      return await operation();
+    } catch (error) {
+      if (!isTransient(error)) throw error;
+      if (attempt === 0) log(`waiting: ${error.message}`);
+      await delay(RETRY_DELAY_MS);
+    }
+  }
+}

@@ -1,0 +1,153 @@
+/** `move-out` with a real etcd as the target: its request limits, a lagging source member, and the README's commands. */
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { type TestContext, test } from 'node:test';
+import { promisify } from 'node:util';
+import { type ClusterMember, connect, startCluster } from 'kvorum';
+import { moveOutCommand } from '../../../src/cli/move-out/command.js';
+import { listLeases } from '../../../src/cli/move-out/live/lease-list.js';
+import { certificates } from '../../support/certificates.js';
+import { type EtcdVersion, freePorts, requireEtcd, startEtcd } from '../../support/etcd.js';
+import { packageRoot } from '../../support/package-root.js';
+import { environmentWithout, ownDirectory, startServer } from '../../support/server-process.js';
+import { runVerb } from '../../support/verb.js';
+import { assertSameContent, connectFor, mirrorOnce, startMirror, startSingle } from './mirror-support.js';
+
+const run = promisify(execFile);
+const REQUEST_BYTES_DEFAULT = 1536 * 1024;
+
+async function startTarget(t: TestContext, version: EtcdVersion, ...flags: string[]) {
+  if ((await requireEtcd(t, version)) === undefined) return undefined;
+  const etcd = await startEtcd({ members: 1, version, flags });
+  t.after(() => etcd.stop());
+  return connectFor(t, etcd.endpoints);
+}
+
+for (const version of ['3.4', '3.5'] as const) {
+  test(`etcd ${version} receives a value and a key just below the request limit`, async t => {
+    const target = await startTarget(t, version);
+    if (target === undefined) return;
+    const { client: source } = await startSingle(t);
+    const longKey = 'k'.repeat(900_000);
+    await source.put('before', 'x'.repeat(REQUEST_BYTES_DEFAULT - 40));
+    await source.put(longKey, 'x');
+    const mirror = startMirror({ source, target });
+    await mirror.logged(/^up to date/);
+    const { id } = await source.leaseGrant({ ttlSeconds: 600 });
+    await source.put('during', 'y'.repeat(REQUEST_BYTES_DEFAULT - 50), { lease: id });
+    await source.delete(longKey);
+    await mirror.stop();
+    await assertSameContent(source, target);
+  });
+
+  for (const flag of ['--max-txn-ops=1', '--max-txn-ops=10', '--max-request-bytes=8192']) {
+    test(`etcd ${version} with ${flag} receives all keys and deletions`, async t => {
+      const target = await startTarget(t, version, flag);
+      if (target === undefined) return;
+      const { client: source } = await startSingle(t);
+      const success = Array.from({ length: 128 }, (_, index) => ({ put: `key/${index}`, value: 'x'.repeat(8_000) }));
+      await source.txn({ success });
+      const mirror = startMirror({ source, target });
+      await mirror.logged(/^up to date/);
+      await source.delete({ prefix: 'key/1' });
+      await mirror.stop();
+      await assertSameContent(source, target);
+    });
+  }
+
+  test(`a value above the request limit of etcd ${version} fails with its key and the remedy`, async t => {
+    const target = await startTarget(t, version, '--max-request-bytes=8192');
+    if (target === undefined) return;
+    const { client: source } = await startSingle(t);
+    for (const bytes of [10_000, 1_000_000]) {
+      await source.put('large', 'x'.repeat(bytes));
+      const expected = { code: 'KVORUM_COMMAND_FAILED', message: /"large".*--max-request-bytes/ };
+      await assert.rejects(mirrorOnce({ source, target }), expected);
+    }
+    await source.put('large', 'small');
+    await mirrorOnce({ source, target });
+    await assertSameContent(source, target);
+  });
+}
+
+test('listLeases has a new lease although the first endpoint is a partitioned member that lacks it', async t => {
+  await using cluster = await startCluster({ logLevel: 'silent' });
+  const leader = await cluster.waitForLeader();
+  const lagging = cluster.members.find(member => member !== leader) as ClusterMember;
+  cluster.partition([lagging]);
+  const { id } = await connectFor(t, [leader.endpoint]).leaseGrant({ ttlSeconds: 600 });
+  const client = connectFor(t, [lagging.endpoint, leader.endpoint]);
+  assert.deepEqual(await client.leases(), []);
+  // The read fails at the partitioned member, and the client then uses the next endpoint.
+  assert.deepEqual([...(await listLeases(client).catch(() => listLeases(client)))], [id]);
+});
+
+test("the README's --live command runs unchanged with TLS and users, after the source has compacted", async t => {
+  const binaries = await requireEtcd(t, '3.4');
+  if (binaries === undefined) return;
+  const { path, remove } = await ownDirectory('kvorum-move-out-');
+  t.after(remove);
+  const { ca, of } = await certificates();
+  const { certFile, keyFile } = of.successor;
+  await using cluster = await startCluster({
+    members: 1,
+    logLevel: 'silent',
+    bcryptCost: 4,
+    tls: { certFile, keyFile },
+  });
+  const source = cluster.client();
+  await source.put('key', 'old');
+  await source.role.add('root');
+  await source.user.add('root', 'top-secret');
+  await source.user.grantRole('root', 'root');
+  await source.auth.enable();
+  const sourceCa = join(path, "the source's $CA.pem");
+  copyFileSync(ca.certFile, sourceCa);
+  const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
+  const out = join(path, 'out');
+  await runVerb(
+    moveOutCommand,
+    ...['--endpoints', cluster.endpoints.join(), '--cacert', sourceCa, '--user', 'root:top-secret'],
+    ...['--hosts', 'm1=127.0.0.1', '--out', out, '--data-dir', join(path, 'data')],
+    ...['--client-port', String(clientPort), '--peer-port', String(peerPort)],
+    ...['--cert-file', certFile, '--key-file', keyFile, '--trusted-ca-file', ca.certFile],
+  );
+  const readme = readFileSync(join(out, 'README.md'), 'utf8');
+  assert.ok(!readme.includes('top-secret'));
+  await source.compact((await source.put('key', 'new')).revision);
+
+  const main = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
+  writeFileSync(join(path, 'kvorum'), `#!/bin/sh\nexec '${process.execPath}' '${main}' "$@"\n`, { mode: 0o755 });
+  const PATH = [path, dirname(binaries.server), process.env.PATH].join(delimiter);
+  const env = { ...environmentWithout('ETCDCTL_'), PATH };
+  await run('sh', [join(out, 'm1', 'restore.sh')], { env });
+  const unit = readFileSync(join(out, 'm1', 'etcd.service'), 'utf8').replaceAll('\\\n', '');
+  const start = `exec ${/^ExecStart=(.*)$/m.exec(unit)?.[1]} --logger=zap`;
+  const isReady = (line: string) => line.includes('serving client traffic') || undefined;
+  const { server } = await startServer('etcd', 'sh', ['-c', start], isReady);
+  t.after(() => server.end());
+
+  const status = /^ *(ETCDCTL_API=3 etcdctl .*)$/m.exec(readme)?.[1] as string;
+  await run('sh', ['-c', status], { env: { ...env, ETCDCTL_PASSWORD: 'top-secret' } });
+  const live = spawn('sh', ['-c', `exec ${/^ *(kvorum move-out --live .*)$/m.exec(readme)?.[1]}`], { env });
+  t.after(() => live.kill('SIGKILL'));
+  live.stdin.end('top-secret\n');
+  const lines: string[] = [];
+  createInterface({ input: live.stderr }).on('line', line => {
+    lines.push(line);
+    if (line.startsWith('up to date')) live.kill('SIGINT');
+  });
+  assert.deepEqual(await once(live, 'close'), [0, null], lines.join('\n'));
+  const tls = { ca: ca.cert, cert: of.client.cert, key: of.client.key };
+  using target = connect({
+    endpoints: `https://127.0.0.1:${clientPort}`,
+    tls,
+    username: 'root',
+    password: 'top-secret',
+  });
+  assert.equal((await target.get('key'))?.value, 'new');
+});

@@ -1,0 +1,80 @@
+/** Runs the mirror of `move-out --live` in the test's process. */
+import assert from 'node:assert/strict';
+import { EventEmitter, once } from 'node:events';
+import type { TestContext } from 'node:test';
+import { type ClusterOptions, startCluster } from 'kvorum';
+import { type MirrorOptions, mirror } from '../../../src/cli/move-out/live/mirror.js';
+import { type Channel, EtcdClient } from '../../../src/client/client.js';
+import { connect } from '../../../src/client/connect.js';
+import type { Method } from '../../../src/wire/methods.js';
+
+type Options = Pick<MirrorOptions, 'source' | 'target'> & Partial<MirrorOptions>;
+
+/** Returns a client that is closed after the test. */
+export function connectFor(t: TestContext, endpoints: readonly string[]): EtcdClient {
+  const client = connect({ endpoints });
+  t.after(() => client.close());
+  return client;
+}
+
+/** Starts a cluster of one member, and returns its endpoint and a client. */
+export async function startSingle(t: TestContext, options: ClusterOptions = {}) {
+  const cluster = await startCluster({ members: 1, logLevel: 'silent', ...options });
+  t.after(() => cluster.close());
+  return { endpoint: cluster.endpoints[0] as string, client: connectFor(t, cluster.endpoints) };
+}
+
+/** Returns a client whose unary calls go through `intercept`. */
+export function intercepted(
+  { channel }: EtcdClient,
+  intercept: (method: Method, send: () => Promise<Uint8Array>) => Promise<Uint8Array>,
+): EtcdClient {
+  const wrapper: Channel = {
+    unary: (method, request, options) => intercept(method, () => channel.unary(method, request, options)),
+    stream: (...args) => channel.stream(...args),
+  };
+  return new EtcdClient(wrapper);
+}
+
+/** Copies, verifies and ends, as after an immediate Ctrl-C. */
+export function mirrorOnce(options: Options) {
+  return startMirror({ ...options, stop: AbortSignal.abort() }).result;
+}
+
+export function startMirror(options: Options) {
+  const stop = new AbortController();
+  const lines: string[] = [];
+  const events = new EventEmitter();
+  const log = (line: string): void => {
+    lines.push(line);
+    events.emit('line');
+  };
+  const result = mirror({ mayOverwrite: false, snapshotRevision: undefined, stop: stop.signal, log, ...options });
+  result.catch(() => {});
+  return {
+    lines,
+    result,
+    /** Resolves when a line has matched; rejects if the mirror ends first. */
+    async logged(pattern: RegExp): Promise<void> {
+      while (!lines.some(line => pattern.test(line))) {
+        await Promise.race([once(events, 'line'), result.then(() => assert.fail(lines.join('\n')))]);
+      }
+    },
+    stop() {
+      stop.abort();
+      return result;
+    },
+  };
+}
+
+/** Asserts that both clusters have the same keys, values, lease attachments, leases and granted TTLs. */
+export async function assertSameContent(source: EtcdClient, target: EtcdClient): Promise<void> {
+  assert.deepEqual(await contentOf(target), await contentOf(source));
+}
+
+async function contentOf(client: EtcdClient): Promise<object> {
+  const { kvs } = await client.getAll({ prefix: '' });
+  const ids = (await client.leases()).sort();
+  const leases = ids.map(async id => [id, (await client.leaseTimeToLive(id))?.grantedTtlSeconds]);
+  return { keys: kvs.map(({ key, value, lease }) => [key, value, lease]), leases: await Promise.all(leases) };
+}

@@ -1,0 +1,177 @@
+/** Commands and library calls that write files replace their own unchanged output, and nothing else. */
+import assert from 'node:assert/strict';
+import {
+  appendFileSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { devNull } from 'node:os';
+import { join } from 'node:path';
+import { after, type TestContext, test } from 'node:test';
+import { rootCertificates } from 'node:tls';
+import { startCluster } from 'kvorum';
+import { benchCommand } from '../../src/cli/bench/bench.js';
+import { dashboardsCommand } from '../../src/cli/dashboards.js';
+import { moveOutCommand } from '../../src/cli/move-out/command.js';
+import { snapshotCommand } from '../../src/cli/snapshot.js';
+import { ownDirectory } from '../support/server-process.js';
+import { runVerb } from '../support/verb.js';
+
+const EXISTS = { name: 'StartError', code: 'KVORUM_FILE_EXISTS', message: /^.+; .+$/ };
+const FOREIGN_CERTIFICATE = rootCertificates[0] as string;
+
+const cluster = await startCluster({ members: 1, logLevel: 'silent' });
+after(() => cluster.close());
+const endpoint = cluster.endpoints[0] as string;
+
+/** Returns a function that resolves paths in a temporary directory. */
+async function temporary(t: TestContext): Promise<(...parts: string[]) => string> {
+  const { path, remove } = await ownDirectory('kvorum-output-');
+  t.after(remove);
+  return (...parts) => join(path, ...parts);
+}
+
+const read = (path: string): string => readFileSync(path, 'utf8');
+const dashboards = (out: string, ...flags: string[]) =>
+  runVerb(dashboardsCommand, '--out', out, '--endpoints', endpoint, ...flags);
+const bench = (...flags: string[]) =>
+  runVerb(benchCommand, 'put', '--target', endpoint, '--clients', '1', '--warmup', '0', '--total', '2', ...flags);
+
+const singleFileWriters: Record<string, (path: string) => Promise<unknown>> = {
+  'snapshot save': path => runVerb(snapshotCommand, 'save', path, '--endpoints', endpoint),
+  'cluster.snapshot': path => cluster.snapshot(path),
+  'bench --json': path => bench('--json', path),
+  'bench --svg': path => bench('--svg', path),
+};
+
+for (const [name, write] of Object.entries(singleFileWriters)) {
+  test(`${name} replaces an empty file and its own output, but no edited file`, async t => {
+    const at = await temporary(t);
+    writeFileSync(at('out'), '');
+    await write(at('out'));
+    const first = readFileSync(at('out'));
+    await cluster.client().put('key', name);
+    await write(at('out'));
+    const edited = readFileSync(at('out'));
+    assert.notDeepEqual(edited, first);
+    edited.write('X', edited.includes('kvorum bench') ? edited.indexOf('sans-serif') : edited.indexOf('key'));
+    writeFileSync(at('out'), edited);
+    await assert.rejects(write(at('out')), EXISTS);
+    assert.deepEqual(readFileSync(at('out')), edited);
+  });
+
+  test(`${name} rejects a foreign file, a directory and symbolic links, and writes nothing`, async t => {
+    const at = await temporary(t);
+    writeFileSync(at('package.json'), '{}\n');
+    mkdirSync(at('directory'));
+    symlinkSync(at('package.json'), at('link'));
+    symlinkSync(at('missing'), at('dangling'));
+    const names = readdirSync(at());
+    for (const existing of names) await assert.rejects(write(at(existing)), EXISTS, existing);
+    assert.deepEqual(readdirSync(at()), names);
+    assert.equal(read(at('package.json')), '{}\n');
+  });
+}
+
+test("a snapshot removes only its own stale temporary files, and leaves the user's .part file alone", async t => {
+  const at = await temporary(t);
+  const [foreign, stale, active] = ['a.db.part', 'a.db.kvorum-000000000000.part', 'a.db.kvorum-111111111111.part'];
+  for (const name of [foreign, stale, active]) writeFileSync(at(name), 'content');
+  for (const name of [foreign, stale]) utimesSync(at(name), 0, 0);
+  await Promise.all([cluster.snapshot(at('a.db')), singleFileWriters['snapshot save']?.(at('a.db'))]);
+  assert.deepEqual(readdirSync(at()).sort(), ['a.db', active, foreign]);
+  assert.equal(read(at(foreign)), 'content');
+});
+
+test('bench replaces reports without a digest, writes to a device, and rejects one path for two reports', async t => {
+  const at = await temporary(t);
+  const flags = ['--json', at('r.json'), '--svg', at('r.svg')];
+  await bench(...flags);
+  const { sha256, ...report } = JSON.parse(read(at('r.json'))) as { sha256: string };
+  writeFileSync(at('r.json'), `${JSON.stringify(report, undefined, 2)}\n`);
+  writeFileSync(at('r.svg'), read(at('r.svg')).replace(/<!-- sha256 .*\n/, ''));
+  await bench(...flags);
+  for (const name of ['r.json', 'r.svg']) assert.match(read(at(name)), /sha256/);
+  assert.equal((await bench('--json', devNull)).code, 0);
+  await assert.rejects(bench('--json', at('r'), '--svg', at('r')), { code: 'KVORUM_INVALID_OPTION' });
+});
+
+test("dashboards rejects a project's compose.yml before it writes anything, unless --overwrite is given", async t => {
+  const at = await temporary(t);
+  writeFileSync(at('compose.yml'), 'mine');
+  await assert.rejects(dashboards(at()), EXISTS);
+  assert.deepEqual([readdirSync(at()), read(at('compose.yml'))], [['compose.yml'], 'mine']);
+  await dashboards(at(), '--overwrite');
+  assert.match(read(at('compose.yml')), /grafana/);
+});
+
+test('dashboards updates its own output, with or without a manifest, and rejects each edited file', async t => {
+  const at = await temporary(t);
+  const targets = at('prometheus', 'targets.json');
+  await runVerb(dashboardsCommand, '--out', at(), '--endpoints', '127.0.0.1:1');
+  const first = read(targets);
+  await dashboards(at());
+  assert.ok(read(targets).includes(new URL(endpoint).host));
+  writeFileSync(targets, first);
+  await assert.rejects(dashboards(at()), EXISTS);
+  rmSync(at('.kvorum-dashboards.json'));
+  await dashboards(at());
+  assert.notEqual(read(targets), first);
+  appendFileSync(at('prometheus', 'rules', 'alerts.yml'), '# mine\n');
+  await assert.rejects(dashboards(at()), EXISTS);
+  assert.match(read(at('prometheus', 'rules', 'alerts.yml')), /# mine/);
+});
+
+test("dashboards writes files that a container's user can read under umask 027", async t => {
+  const at = await temporary(t);
+  const umask = process.umask(0o027);
+  t.after(() => process.umask(umask));
+  await dashboards(at());
+  for (const name of readdirSync(at(), { recursive: true, encoding: 'utf8' })) {
+    const stats = statSync(at(name));
+    assert.equal(stats.mode & 0o777, stats.isFile() ? 0o644 : 0o755, name);
+  }
+});
+
+for (const [name, write, file, directory] of [
+  ['dashboards', dashboards, 'compose.yml', 'prometheus'],
+  [
+    'move-out',
+    (out: string, ...flags: string[]) =>
+      runVerb(moveOutCommand, '--hosts', 'm1=127.0.0.1', '--out', out, '--endpoints', endpoint, ...flags),
+    'README.md',
+    'm1',
+  ],
+] as const) {
+  test(`${name} does not write through a symbolic link, even with --overwrite`, async t => {
+    const at = await temporary(t);
+    for (const folder of ['out', 'elsewhere']) mkdirSync(at(folder));
+    writeFileSync(at('mine'), 'mine');
+    symlinkSync(at('mine'), at('out', file));
+    await assert.rejects(write(at('out')), EXISTS);
+    symlinkSync(at('elsewhere'), at('out', directory));
+    await assert.rejects(write(at('out'), '--overwrite'), EXISTS);
+    assert.deepEqual([readdirSync(at('out')).length, readdirSync(at('elsewhere'))], [2, []]);
+    rmSync(at('out', directory));
+    await write(at('out'), '--overwrite');
+    assert.ok(lstatSync(at('out', file)).isFile());
+    assert.equal(read(at('mine')), 'mine');
+  });
+}
+
+test('autoTls does not replace a certificate that the user has put into the data directory', async t => {
+  const at = await temporary(t);
+  mkdirSync(at('tls'));
+  writeFileSync(at('tls', 'server.pem'), FOREIGN_CERTIFICATE);
+  await assert.rejects(startCluster({ members: 1, dataDir: at(), tls: { autoTls: true }, logLevel: 'silent' }), EXISTS);
+  assert.equal(read(at('tls', 'server.pem')), FOREIGN_CERTIFICATE);
+  assert.ok(!existsSync(at('tls', 'ca.pem')));
+});
