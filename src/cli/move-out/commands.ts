@@ -1,4 +1,4 @@
-/** The commands in the generated README that connect to a cluster. They have the TLS flags and the user, but no password. */
+/** The README's commands that connect to a cluster. They have the TLS flags and the user, but no password. */
 import { resolve } from 'node:path';
 import { settingIn } from '../arguments.js';
 import type { Server } from '../server.js';

@@ -132,7 +132,7 @@ function staticPod(plan: Plan, member: PlannedMember, image: string): string {
     },
     { lineWidth: 0 },
   );
-  return `# Install this file as ${INSTALLED_NAME}.yaml: the etcd.yaml among a kubelet's manifests is kubeadm's.\n${manifest}`;
+  return `# Install this file as ${INSTALLED_NAME}.yaml: kubeadm has its own etcd.yaml.\n${manifest}`;
 }
 
 function foldersOf(tls: CertificateFiles | undefined): string[] {

@@ -122,7 +122,7 @@ test('a lease is not revoked at the target if the source omits it from the list,
   assert.equal((await target.get('leased'))?.lease, 1n);
 });
 
-test('a target restored from a snapshot is accepted after the source has changed its newest keys and compacted', async t => {
+test('a restored target is accepted after the source has changed its newest keys and compacted', async t => {
   const { source, target } = await restoredPair(t, async client => {
     for (const key of ['unchanged', 'updated', 'recreated', 'deleted']) await client.put(key, 'old');
   });

@@ -215,7 +215,7 @@ export class Target {
     }
   }
 
-  /** Rejects with StartError if another client has put a key after revision `after`. `own` is a revision of this migration. */
+  /** Rejects with StartError if another client has put a key since revision `after`, other than at `own`. */
   async #checkKeys(revision: number, after: number, own: number): Promise<void> {
     for await (const { keyBytes, modRevision } of this.#keys(revision)) {
       if (modRevision <= after || modRevision === own) continue;
