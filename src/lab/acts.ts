@@ -3,7 +3,11 @@
  */
 import type { Cluster, Faults } from '../host/cluster/cluster.js';
 import { type Experiment, seatOf } from './state.js';
+import { leaseHex, parseLeaseId } from './texts.js';
 import type { Body, VerbName } from './verbs.js';
+
+/** Two lists of this many ids fit in a response. */
+const LEASE_IDS_MAX = 100_000;
 
 /** Each resolves when it is done; with an object where there is something to tell of it. */
 type Acts = { readonly [Name in VerbName]: (experiment: Experiment, body: Body<Name>) => Promise<unknown> };
@@ -28,13 +32,19 @@ export const acts: Acts = {
   advance: async (experiment, { seconds }) => {
     const { expired, keptAlive } = await experiment.cluster.advance({ seconds });
     experiment.advancedSeconds += seconds;
-    return { expired: expired.map(id => id.toString(16)), keptAlive: keptAlive.map(id => id.toString(16)) };
+    return { ...leaseList('expired', expired), ...leaseList('keptAlive', keptAlive) };
   },
   checkpoint: ({ checkpoints }) => checkpoints.take(),
   restore: ({ checkpoints }, { checkpoint }) => checkpoints.restore(checkpoint),
   release: ({ checkpoints }, { checkpoint }) => checkpoints.release(checkpoint),
-  revoke: ({ cluster }, { lease }) => cluster.client().leaseRevoke(BigInt(`0x${lease}`)),
+  revoke: ({ cluster }, { lease }) => cluster.client().leaseRevoke(parseLeaseId(lease)),
 };
+
+/** Returns the ids as the field `name`, and their number as `nameCount` if the list is truncated. */
+function leaseList(name: string, ids: readonly bigint[]): object {
+  const list = { [name]: ids.slice(0, LEASE_IDS_MAX).map(leaseHex) };
+  return ids.length > LEASE_IDS_MAX ? { ...list, [`${name}Count`]: ids.length } : list;
+}
 
 /** Both ways, unless one was asked for. */
 function disturb(cluster: Cluster, { from, to, oneWay = false }: Body<'cut'>, faults: Partial<Faults>): void {

@@ -1,14 +1,48 @@
-/**
- * What the lab refuses: an HTTP status, a word for programs, and one line for people that says what to do.
- */
+/** The errors of the lab API, and the HTTP status of every other error. */
+import type { KvorumError } from '../base/errors.js';
+import { EtcdError, GrpcCode } from '../client/client.js';
+import { StartError } from '../host/start-error.js';
+import { EtcdErrorCode, etcdError } from '../wire/errors.js';
+
+const MESSAGE_LENGTH_MAX = 1_000;
+
+/** A rejected request: an HTTP status, a code for programs, and one line with the remedy. */
 export class LabError extends Error {
   readonly status: number;
   readonly code: string;
 
   constructor(status: number, code: string, message: string) {
-    super(message);
+    super(shorten(message));
     this.name = 'LabError';
     this.status = status;
     this.code = code;
   }
+}
+
+/** Returns a thrown value as the LabError that describes it to the client. */
+export function toLabError(error: unknown): LabError {
+  if (error instanceof LabError) return error;
+  const { message } = error as Error;
+  if (error instanceof EtcdError) return new LabError(...classifyEtcdError(error), message);
+  const { code } = error as Partial<KvorumError>;
+  if (code === 'KVORUM_INVALID_ARGUMENT' || code === 'KVORUM_INVALID_OPTION')
+    return new LabError(400, 'value', message);
+  if (code === 'KVORUM_UNKNOWN_MEMBER') return new LabError(404, 'member', message);
+  return error instanceof StartError ? new LabError(409, 'state', message) : new LabError(500, 'internal', message);
+}
+
+function classifyEtcdError({ code, message }: EtcdError): readonly [status: number, code: string] {
+  const is = (known: EtcdErrorCode): boolean => message === etcdError(known).message;
+  if (code === GrpcCode.Unauthenticated || is(EtcdErrorCode.UserEmpty)) return [401, 'login'];
+  if (code === GrpcCode.PermissionDenied) return [403, 'permission'];
+  if (code === GrpcCode.NotFound) return [404, is(EtcdErrorCode.MemberNotFound) ? 'member' : 'lease'];
+  // An old revision of the auth store is transient, despite its code.
+  const isInvalid = code === GrpcCode.InvalidArgument && !is(EtcdErrorCode.AuthOldRevision);
+  return isInvalid || is(EtcdErrorCode.BadLeaderTransferee) ? [400, 'value'] : [503, 'etcd'];
+}
+
+/** A message may quote the request. Its middle is dropped, because the remedy is at the end. */
+function shorten(message: string): string {
+  if (message.length <= MESSAGE_LENGTH_MAX) return message;
+  return `${message.slice(0, MESSAGE_LENGTH_MAX / 2)}…${message.slice(1 - MESSAGE_LENGTH_MAX / 2)}`;
 }

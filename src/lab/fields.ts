@@ -56,6 +56,9 @@ interface Kind<Value> {
 
 const isText = (value: unknown): value is string => typeof value === 'string' && value !== '';
 const isCount = (value: unknown): value is number => typeof value === 'number' && value >= 0 && Number.isFinite(value);
+/** Maximum length of a list in a request; far more than a cluster has members. */
+export const LIST_ITEMS_MAX = 100;
+const isShortList = (value: unknown): value is unknown[] => Array.isArray(value) && value.length <= LIST_ITEMS_MAX;
 const secondsOf: Readonly<Record<string, number>> = { ms: 0.001, s: 1, m: 60, h: 3600, d: 86_400 };
 
 /** Seconds of `30s`, `1m30s`, `200ms`. */
@@ -106,7 +109,7 @@ export const kinds: { readonly [Name in FieldKind]: Kind<Values[Name]> } = {
   groups: {
     about: 'lists of members: [["m1"], ["m2", "m3"]]',
     isValid: value =>
-      Array.isArray(value) && value.every(group => Array.isArray(group) && group.every(name => isText(name))),
+      isShortList(value) && value.every(group => isShortList(group) && group.every(name => isText(name))),
     write: groups => groups.map(group => group.join(',')).join(' '),
     read: words => words.map(word => word.split(',')),
   },
@@ -120,11 +123,19 @@ export function problemOf(name: string, fields: Fields, body: AnyBody): string |
   for (const [field, { kind, isOptional }] of Object.entries(fields)) {
     const value = body[field];
     if (value === undefined && isOptional === true) continue;
-    if (!kinds[kind].isValid(value)) return `${name}: ${field} is ${kinds[kind].about}, not ${JSON.stringify(value)}`;
+    if (!kinds[kind].isValid(value)) return `${name}: ${field} is ${kinds[kind].about}, not ${quote(value)}`;
   }
   const unknown = Object.keys(body).find(key => !Object.hasOwn(fields, key));
   if (unknown === undefined) return undefined;
   return `${name} takes ${Object.keys(fields).join(', ') || 'nothing'}; there is no ${unknown}`;
+}
+
+function quote(value: unknown): string {
+  try {
+    return JSON.stringify(value);
+  } catch {
+    return 'a value that is nested too deeply';
+  }
 }
 
 /** A body in which other words stand for the members. */

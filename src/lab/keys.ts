@@ -5,18 +5,17 @@ import { compareBytes, isOpenEnded, keyBehind } from '../base/bytes.js';
 import type { EtcdClient } from '../client/client.js';
 import { boundsOf } from '../client/ranges.js';
 import type { Supervised } from '../host/cluster/supervised.js';
+import type { KeyRevision } from '../transport/control.js';
+import { EtcdErrorCode, etcdError } from '../wire/errors.js';
 import { LabError } from './error.js';
+import { limitOf, PageBudget } from './page-budget.js';
 import type { Asked } from './queries.js';
 import { answerOf } from './state.js';
-import { bytesOf, named } from './texts.js';
+import { bytesOf, leaseHex, named } from './texts.js';
 
-const itemsDefault = 100;
-const itemsMax = 1_000;
-
-/** How many items a page may have. */
-export function limitOf(limit = itemsDefault): number {
-  return Math.min(Math.max(1, limit), itemsMax);
-}
+/** A longer key is shortened for `next`, so that it fits in a URL. */
+const NEXT_BYTES_MAX = 1_000;
+const BATCH_KEYS_MAX = 64;
 
 /** The keys below a prefix. What lies deeper than the next delimiter is one item with its number of keys. */
 export async function listKeys(client: EtcdClient, asked: Asked<'keys'>): Promise<object> {
@@ -29,32 +28,33 @@ export async function listKeys(client: EtcdClient, asked: Asked<'keys'>): Promis
   const items: object[] = [];
   const start = bytesOf('from', asked.from, asked.from64) ?? prefix;
   let from: Uint8Array | undefined = compareBytes(start, prefix) < 0 ? prefix : start;
+  const budget = new PageBudget(named('prefix', prefix));
+  let previous: Uint8Array = from;
   let next: Uint8Array | undefined;
-  while (from !== undefined && next === undefined) {
+  // Key sizes are not known in advance, so the batches start small.
+  for (let batch = 1; from !== undefined && next === undefined; ) {
     const range: { from: Uint8Array; to?: Uint8Array } = end === undefined ? { from } : { from, to: end };
-    const { kvs, more } = await client.getAll(range, { ...then, keysOnly: true, limit: limit + 1 - items.length });
+    const options = { ...then, keysOnly: true, limit: Math.min(batch, limit + 1 - items.length) };
+    const { kvs, more } = await client.getAll(range, options);
     const last = kvs.at(-1);
     from = more && last !== undefined ? keyBehind(last.keyBytes) : undefined;
+    batch = Math.min(2 * batch, BATCH_KEYS_MAX);
     for (const { keyBytes, version, modRevision, lease } of kvs) {
-      if (items.length === limit) {
-        next = keyBytes;
-        break;
-      }
       const key = Buffer.from(keyBytes);
       const cut = key.indexOf(delimiter, prefix.length);
-      if (cut === -1) {
-        items.push({
-          ...named('key', key),
-          version,
-          modRevision,
-          ...(lease === 0n ? {} : { lease: lease.toString(16) }),
-        });
-        continue;
+      const folder = cut === -1 ? undefined : key.subarray(0, cut + delimiter.length);
+      const item =
+        folder === undefined
+          ? { ...named('key', key), version, modRevision, ...(lease === 0n ? {} : { lease: leaseHex(lease) }) }
+          : { ...named('prefix', folder), count: await countKeys(client, folder, revision) };
+      if (items.length === limit || !budget.take(item)) {
+        next = cursorBetween(previous, key);
+        break;
       }
-      const folder = key.subarray(0, cut + delimiter.length);
-      const inside = await client.getAll({ prefix: folder }, { ...then, countOnly: true });
-      items.push({ ...named('prefix', folder), count: inside.count });
-      // The rest of this answer may lie in the folder, too.
+      items.push(item);
+      previous = key;
+      if (folder === undefined) continue;
+      // The rest of this batch may lie in the folder, too.
       from = behind(folder);
       break;
     }
@@ -62,7 +62,18 @@ export async function listKeys(client: EtcdClient, asked: Asked<'keys'>): Promis
   return { ...named('prefix', prefix), count, revision, items, ...(next === undefined ? {} : named('next', next)) };
 }
 
-/** Every revision of a key since the last compaction, deletions too, newest first. */
+async function countKeys(client: EtcdClient, prefix: Uint8Array, revision: number): Promise<number> {
+  return (await client.getAll({ prefix }, { revision, serializable: true, countOnly: true })).count;
+}
+
+/** Returns `key`, or for a long key a prefix of it that still sorts after `previous`. */
+function cursorBetween(previous: Uint8Array, key: Uint8Array): Uint8Array {
+  if (key.length <= NEXT_BYTES_MAX) return key;
+  const length = key.findIndex((byte, at) => byte !== previous[at]) + 1;
+  return key.subarray(0, length);
+}
+
+/** Returns a page of a key's revisions since the last compaction, deletions too, newest first. */
 export async function history(
   client: EtcdClient,
   seat: Supervised,
@@ -70,21 +81,51 @@ export async function history(
   asked: Asked<'history'>,
 ): Promise<object> {
   const key = bytesOf('key', asked.key, asked.key64);
-  if (key === undefined) throw new LabError(400, 'key', 'say which key: /lab/history?key=NAME');
+  if (key === undefined || key.length === 0) throw new LabError(400, 'key', 'say which key: /lab/history?key=NAME');
   // Who may not read it is refused here.
-  await client.get(key, { serializable: true });
+  const { revision: current } = await client.getAll(key, { serializable: true, countOnly: true });
   const before = asked.before ?? Number.MAX_SAFE_INTEGER;
-  const known = await answerOf(seat, control => control.revisions(key, before, limitOf(asked.limit)));
+  const limit = limitOf(asked.limit);
+  const known = await answerOf(seat, control => control.revisions(key, before, limit + 1));
   if (known === undefined) throw new LabError(503, 'no-answer', `${seat.name} does not answer; try again`);
-  const revisions = await Promise.all(
-    known.map(async ({ revision, isDeletion }) => {
-      if (isDeletion) return { type: 'delete', revision, version: 0 };
-      const kv = await client.get(key, { revision, serializable: true });
-      const value = Buffer.from(kv?.valueBytes ?? []).toString('base64');
-      return { type: 'put', revision, version: kv?.version ?? 0, value };
-    }),
-  );
-  return { ...named('key', key), compactRevision, revisions };
+  const page = { ...named('key', key), compactRevision, revisions: [] as Revision[] };
+  const budget = new PageBudget(page);
+  for (const each of known) {
+    // One at a time, so that at most one value is read in vain.
+    const lastValid = Math.min(current, (page.revisions.at(-1)?.revision ?? before) - 1);
+    const item = await readRevision(client, key, each, Math.max(each.revision, lastValid, compactRevision));
+    if (item === undefined) break;
+    if (page.revisions.length === limit || !budget.take(item))
+      return { ...page, next: page.revisions.at(-1)?.revision };
+    page.revisions.push(item);
+  }
+  return page;
+}
+
+interface Revision {
+  readonly type: 'put' | 'delete';
+  readonly revision: number;
+  readonly version: number;
+  /** In base64. */
+  readonly value?: string;
+}
+
+/**
+ * Returns undefined if a compaction has removed the revision. `readAt` is the last revision at which the value was
+ * current: a value can survive a compaction although its own revision is no longer readable.
+ */
+async function readRevision(
+  client: EtcdClient,
+  key: Uint8Array,
+  { revision, isDeletion }: KeyRevision,
+  readAt: number,
+): Promise<Revision | undefined> {
+  if (isDeletion) return { type: 'delete', revision, version: 0 };
+  const kv = await client.get(key, { revision: readAt, serializable: true }).catch((error: Error) => {
+    if (error.message !== etcdError(EtcdErrorCode.Compacted).message) throw error;
+  });
+  if (kv?.modRevision !== revision) return undefined;
+  return { type: 'put', revision, version: kv.version, value: Buffer.from(kv.valueBytes).toString('base64') };
 }
 
 /** The first key behind all that begin with `prefix`; undefined: there is none. */

@@ -4,18 +4,18 @@
  */
 import type { EtcdClient, Watch } from '../client/client.js';
 import type { Cluster } from '../host/cluster/cluster.js';
-import { StartError } from '../host/start-error.js';
 import { realClock } from '../runtime/real-clock.js';
 import { Cell } from '../transport/control.js';
 import { acts } from './acts.js';
 import { Checkpoints } from './checkpoints.js';
-import { LabError } from './error.js';
+import { LabError, toLabError } from './error.js';
 import { Events, type Send } from './events.js';
 import { type AnyBody, problemOf, withMembers } from './fields.js';
-import { history, limitOf, listKeys } from './keys.js';
+import { history, listKeys } from './keys.js';
 import { nextLeader } from './leader.js';
 import { readLog } from './log.js';
 import { openApi } from './openapi.js';
+import { limitOf } from './page-budget.js';
 import { type Asked, isQuery, type QueryName, queries, readQuery } from './queries.js';
 import { Recent } from './recent.js';
 import { type ClusterState, type Experiment, readState, seatOf, seatsOf, servingSeat } from './state.js';
@@ -47,7 +47,7 @@ export class Lab {
     leader: (asked, { signal }) => nextLeader(this.cluster, asked, signal),
     log: async ({ limit, before = Number.MAX_SAFE_INTEGER }, asker) => {
       await this.#refuseStrangers(asker);
-      return { entries: await readLog(seatsOf(this.cluster), limitOf(limit), before) };
+      return await readLog(seatsOf(this.cluster), limitOf(limit), before);
     },
     keys: async (asked, asker) => listKeys(await this.#clientOf(asker), asked),
     history: async (asked, asker) =>
@@ -105,8 +105,9 @@ export class Lab {
       this.#events.tell('lab', { ...done, phase: 'done' });
       return done;
     } catch (error) {
-      this.#events.tell('lab', { ...step, phase: 'failed', message: (error as Error).message });
-      throw error instanceof StartError ? new LabError(409, 'state', error.message) : error;
+      const failure = toLabError(error);
+      this.#events.tell('lab', { ...step, phase: 'failed', message: failure.message });
+      throw failure;
     }
   }
 

@@ -10,6 +10,7 @@ import { Cell, type LogEntry } from '../transport/control.js';
 import { type OutlineView, readOutline } from '../transport/log-outline.js';
 import { Scalar } from '../transport/metric-cells.js';
 import { describeEntry } from './entry-text.js';
+import { PageBudget } from './page-budget.js';
 import { answerOf } from './state.js';
 
 export interface ToldEntry {
@@ -30,8 +31,14 @@ interface Log {
   readonly commitIndex: number;
 }
 
-/** The last `limit` indexes below `before`. */
-export async function readLog(seats: readonly Supervised[], limit: number, before: number): Promise<ToldEntry[]> {
+interface LogPage {
+  readonly entries: readonly ToldEntry[];
+  /** The `before` of the next page. */
+  readonly next?: number;
+}
+
+/** Returns the last `limit` indexes below `before`, or as many as fit in a page. */
+export async function readLog(seats: readonly Supervised[], limit: number, before: number): Promise<LogPage> {
   const logs = seats.map(seat => ({
     seat,
     outline: readOutline(seat.handle.cells, Cell.logOutline),
@@ -40,8 +47,10 @@ export async function readLog(seats: readonly Supervised[], limit: number, befor
   const end = Math.min(before, 1 + Math.max(0, ...logs.map(({ outline }) => outline.lastIndex)));
   const from = Math.max(1, end - limit);
   const contents = await contentsOf(logs, from, end);
-  const told: ToldEntry[] = [];
+  const entries: ToldEntry[] = [];
+  const budget = new PageBudget();
   for (let index = end - 1; index >= from; index -= 1) {
+    const told: ToldEntry[] = [];
     const terms = new Set(logs.flatMap(({ outline }) => [termAt(outline, index), ...replacedAt(outline, index)]));
     for (const term of [...terms].filter(each => each !== undefined).sort((a, b) => b - a)) {
       const holders = logs.filter(({ outline }) => termAt(outline, index) === term);
@@ -55,8 +64,12 @@ export async function readLog(seats: readonly Supervised[], limit: number, befor
         discarded: namesOf(logs.filter(({ outline }) => replacedAt(outline, index).includes(term))),
       });
     }
+    // The entries of one index stay on one page.
+    if (!budget.take(told)) return { entries, next: index + 1 };
+    entries.push(...told);
   }
-  return told;
+  const hasOlder = from > 1 && logs.some(({ outline }) => termAt(outline, from - 1) !== undefined);
+  return hasOlder ? { entries, next: from } : { entries };
 }
 
 /** What is in the entries [from, end), by index and term. Members are asked until all are known. */

@@ -3,7 +3,7 @@
  * `GET /lab/openapi` tells it, and docs/lab.openapi.json is a copy.
  */
 import { kvorumVersion } from '../base/version.js';
-import type { Field, FieldKind, Fields } from './fields.js';
+import { type Field, type FieldKind, type Fields, LIST_ITEMS_MAX } from './fields.js';
 import { type QueryName, queries } from './queries.js';
 import { verbs } from './verbs.js';
 
@@ -30,7 +30,7 @@ const kindSchemas: Readonly<Record<FieldKind, Schema>> = {
   member: text,
   text,
   lease: { type: 'string', pattern: '^[0-9a-fA-F]{1,16}$' },
-  groups: list(list(text)),
+  groups: { ...list({ ...list(text), maxItems: LIST_ITEMS_MAX }), maxItems: LIST_ITEMS_MAX },
   milliseconds: { type: 'integer', minimum: 0 },
   seconds: { type: 'number', exclusiveMinimum: 0 },
   permille: { type: 'integer', minimum: 0, maximum: 1000 },
@@ -57,14 +57,17 @@ const answers: Readonly<Record<QueryName, Schema>> = {
     ...{ members: list(member), links: list(link) },
   }),
   leader: object({ leader: text, term: count, endpoint: text }),
-  log: object({
-    entries: list(
-      object({
-        ...{ index: count, term: count, type: text, text },
-        ...{ members: list(text), committed: list(text), discarded: list(text) },
-      }),
-    ),
-  }),
+  log: object(
+    {
+      entries: list(
+        object({
+          ...{ index: count, term: count, type: text, text },
+          ...{ members: list(text), committed: list(text), discarded: list(text) },
+        }),
+      ),
+    },
+    { next: count },
+  ),
   keys: object(
     {
       ...{ count, revision: count },
@@ -79,18 +82,25 @@ const answers: Readonly<Record<QueryName, Schema>> = {
       compactRevision: count,
       revisions: list(object({ type: oneOf('put', 'delete'), revision: count, version: count }, { value: text })),
     },
-    named('key'),
+    { ...named('key'), next: count },
   ),
-  watchers: object({
-    watchers: list(
-      object(
-        { client: text, member: text, startRevision: count, revision: count, behind: count },
-        { ...named('key'), ...named('prefix'), ...named('from'), ...named('to') },
+  watchers: object(
+    {
+      watchers: list(
+        object(
+          { client: text, member: text, startRevision: count, revision: count, behind: count },
+          { ...named('key'), ...named('prefix'), ...named('from'), ...named('to') },
+        ),
       ),
-    ),
-  }),
+    },
+    { next: count },
+  ),
   leases: object(
-    { leases: list(object({ id: text, ttl: count, grantedTtl: count, keys: list(text) })) },
+    {
+      leases: list(
+        object({ id: text, ttl: count, grantedTtl: count, keys: list(text) }, { keyCount: count, nextKeys: count }),
+      ),
+    },
     { next: text },
   ),
   openapi: { type: 'object' },
@@ -103,6 +113,8 @@ const outcomes: Readonly<Record<string, Schema>> = {
   revision: count,
   expired: list(text),
   keptAlive: list(text),
+  expiredCount: count,
+  keptAliveCount: count,
 };
 
 const problem = object({ error: object({ code: text, message: text }) });
@@ -119,7 +131,7 @@ export function openApi(): object {
     { post: operation(name, about, doneSchema(name, fields), { requestBody: bodyOf(fields) }) },
   ]);
   const events = {
-    summary: 'what happens, as server-sent events: state, raft, lab, writes, change',
+    summary: 'what happens, as server-sent events: state, raft, lab, writes, change, dropped',
     operationId: 'events',
     parameters: [{ name: 'changes', in: 'query', description: 'also every change below this prefix', schema: text }],
     responses: {

@@ -12,6 +12,7 @@ interface Query<Named extends Fields> {
   readonly fields: Named;
 }
 
+const NEXT_PAGE = 'where a page begins: the `next` of the last';
 const limit = { kind: 'count', about: 'how many at most', isOptional: true, flag: 'limit' } as const;
 const before = {
   kind: 'count',
@@ -43,7 +44,7 @@ export const queries = {
       prefix: { kind: 'text', about: 'how they begin', isOptional: true },
       prefix64: { kind: 'text', about: 'the same in base64, for what is no text', isOptional: true, flag: 'prefix64' },
       delimiter: { kind: 'text', about: 'what ends a folder (default /)', isOptional: true, flag: 'delimiter' },
-      from: { kind: 'text', about: 'where a page begins: the `next` of the last', isOptional: true, flag: 'from' },
+      from: { kind: 'text', about: NEXT_PAGE, isOptional: true, flag: 'from' },
       from64: { kind: 'text', about: 'the same in base64', isOptional: true, flag: 'from64' },
       limit,
     },
@@ -57,10 +58,18 @@ export const queries = {
       before,
     },
   },
-  watchers: { about: 'who watches what, and how far behind', fields: { limit } },
+  watchers: {
+    about: 'who watches what, and how far behind',
+    fields: { limit, from: { kind: 'count', about: NEXT_PAGE, isOptional: true, flag: 'from' } },
+  },
   leases: {
     about: 'leases, their time left and their keys',
-    fields: { limit, from: { kind: 'lease', about: 'from this id on', isOptional: true, flag: 'from' } },
+    fields: {
+      limit,
+      from: { kind: 'lease', about: NEXT_PAGE, isOptional: true, flag: 'from' },
+      keysFrom: { kind: 'count', about: 'the `nextKeys` of the lease `from`', isOptional: true, flag: 'keys-from' },
+      keyLimit: { kind: 'count', about: 'maximum number of keys for each lease', isOptional: true, flag: 'key-limit' },
+    },
   },
   openapi: { about: 'this API, for tools that make clients of it', fields: {} },
 } as const satisfies Readonly<Record<string, Query<Fields>>>;

@@ -7,22 +7,22 @@
  */
 import { randomBytes } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import { EtcdError, GrpcCode } from '../client/client.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import { listenAt } from '../host/endpoint/listening.js';
 import { serveGateway } from '../host/gateway/gateway.js';
 import { Http1Exchange, headersOf } from '../host/gateway/http1.js';
-import { EtcdErrorCode, etcdError } from '../wire/errors.js';
 import { checkAsker, checkHost } from './access.js';
-import { LabError } from './error.js';
+import { LabError, toLabError } from './error.js';
 import type { AnyBody } from './fields.js';
 import { type Asker, Lab } from './lab.js';
 import { servePage } from './page.js';
 import { servingSeat } from './state.js';
 
 const bodyBytesMax = 1_000_000;
-/** Of events, for a reader that is slow: more is dropped, for the next state is whole again. */
+/** Maximum of unsent events. Further events are dropped until a slow reader has caught up. */
 const unsentBytesMax = 1_000_000;
+/** A query may hold a key of etcd's default request limit, percent-encoded. */
+const HEADER_BYTES_MAX = 5 << 20;
 const tokenBytes = 18;
 
 /** A lab that can be asked. */
@@ -38,7 +38,7 @@ export interface LabServer {
 export async function openLab(cluster: Cluster): Promise<LabServer> {
   const lab = new Lab(cluster);
   const token = randomBytes(tokenBytes).toString('base64url');
-  const server = createServer((request, response) => {
+  const server = createServer({ maxHeaderSize: HEADER_BYTES_MAX }, (request, response) => {
     answer(request, response).catch((error: unknown) => refuse(response, error));
   });
   let place = 0;
@@ -102,11 +102,20 @@ function serveEtcd(cluster: Cluster, request: IncomingMessage, response: ServerR
 
 async function serveEvents(lab: Lab, changes: string | null, asker: Asker, response: ServerResponse): Promise<void> {
   const early: string[] = [];
+  let dropped = 0;
   const tell = (event: string, data: unknown): void => {
-    const text = `event: ${event}\ndata: ${JSON.stringify(data)}\n\n`;
-    if (!response.headersSent) early.push(text);
-    else if (response.writableLength < unsentBytesMax) response.write(text);
+    const format = (): string => `event: ${event}\ndata: ${JSON.stringify(data)}\n\n`;
+    if (!response.headersSent) early.push(format());
+    else if (dropped === 0 && response.writableLength < unsentBytesMax) response.write(format());
+    else dropped += 1;
   };
+  response.on('drain', () => {
+    const count = dropped;
+    if (count === 0) return;
+    dropped = 0;
+    tell('dropped', { count });
+    tell('state', lab.state());
+  });
   const stop = await lab.subscribe(tell, changes, asker);
   if (asker.signal.aborted) return stop();
   response.once('close', stop);
@@ -137,19 +146,8 @@ async function bodyOf(request: IncomingMessage): Promise<AnyBody> {
 
 function refuse(response: ServerResponse, error: unknown): void {
   if (response.headersSent || response.destroyed) return void response.destroy();
-  const { message } = error as Error;
-  if (error instanceof LabError) return send(response, error.status, { error: { code: error.code, message } });
-  const [status, code] = error instanceof EtcdError ? refusalOf(error) : [500, 'internal'];
+  const { status, code, message } = toLabError(error);
   send(response, status, { error: { code, message } });
-}
-
-/** What etcd says to who has not logged in. */
-const noUser = etcdError(EtcdErrorCode.UserEmpty).message;
-
-/** The cluster itself said no: who asks must log in or may not, or there is no leader, no quorum, no such lease. */
-function refusalOf({ code, message }: EtcdError): readonly [status: number, code: string] {
-  if (code === GrpcCode.Unauthenticated || message === noUser) return [401, 'login'];
-  return code === GrpcCode.PermissionDenied ? [403, 'permission'] : [503, 'etcd'];
 }
 
 function send(response: ServerResponse, status: number, value: unknown): void {

@@ -33,3 +33,13 @@ export function bytesOf(name: string, text: string | undefined, base64: string |
   if (/^[A-Za-z0-9+/]*={0,2}$/.test(base64)) return Buffer.from(base64, 'base64');
   throw new LabError(400, `${name}64`, `${name}64 is base64, not ${base64}`);
 }
+
+/** Formats a lease id, which is a signed 64-bit integer, as unsigned hexadecimal. */
+export function leaseHex(id: bigint): string {
+  return BigInt.asUintN(64, id).toString(16);
+}
+
+/** Parses the result of {@link leaseHex}. */
+export function parseLeaseId(hex: string): bigint {
+  return BigInt.asIntN(64, BigInt(`0x${hex}`));
+}

@@ -1,30 +1,36 @@
 /**
  * Who watches what on each member, and how far behind; and the leases with what hangs on them.
  */
-import { equalBytes, isOpenEnded } from '../base/bytes.js';
+import { compareBytes, equalBytes, isOpenEnded } from '../base/bytes.js';
 import type { EtcdClient } from '../client/client.js';
 import { boundsOf } from '../client/ranges.js';
 import type { Supervised } from '../host/cluster/supervised.js';
 import type { WatcherView } from '../transport/control.js';
-import { limitOf } from './keys.js';
+import { limitOf, PageBudget } from './page-budget.js';
 import type { Asked } from './queries.js';
 import { answerOf } from './state.js';
-import { named } from './texts.js';
+import { leaseHex, named, parseLeaseId } from './texts.js';
 
 /** Of all members that answer, those that are furthest behind first. */
 export async function listWatchers(seats: readonly Supervised[], asked: Asked<'watchers'>): Promise<object> {
-  const limit = limitOf(asked.limit);
+  const { from = 0 } = asked;
+  const end = from + limitOf(asked.limit);
   const answers = await Promise.all(
     seats.map(async seat => {
-      const views = (await answerOf(seat, control => control.watchers(limit))) ?? [];
+      const views = (await answerOf(seat, control => control.watchers(end + 1))) ?? [];
       return views.map(view => ({ seat, view }));
     }),
   );
-  const watchers = answers
-    .flat()
-    .sort((left, right) => right.view.behind - left.view.behind)
-    .slice(0, limit);
-  return { watchers: watchers.map(({ seat, view }) => watcherOf(seat, view)) };
+  const all = answers.flat().sort((left, right) => right.view.behind - left.view.behind);
+  const budget = new PageBudget();
+  const watchers: object[] = [];
+  for (const { seat, view } of all.slice(from, end)) {
+    const watcher = watcherOf(seat, view);
+    if (!budget.take(watcher)) break;
+    watchers.push(watcher);
+  }
+  const next = from + watchers.length;
+  return { watchers, ...(next < all.length ? { next } : {}) };
 }
 
 function watcherOf({ name, handle }: Supervised, view: WatcherView): object {
@@ -43,19 +49,34 @@ function rangeOf({ key, rangeEnd }: WatcherView): object {
   return { ...named('from', key), ...(isOpenEnded(rangeEnd) ? {} : named('to', rangeEnd)) };
 }
 
-/** Leases by id. */
+/** Returns a page of the leases, by id. `keysFrom` applies to the lease `from`. */
 export async function listLeases(client: EtcdClient, asked: Asked<'leases'>): Promise<object> {
   const from = asked.from === undefined ? 0n : BigInt(`0x${asked.from}`);
-  const ids = (await client.leases()).filter(id => id >= from).sort((a, b) => (a < b ? -1 : 1));
+  const unsigned = (await client.leases()).map(id => BigInt.asUintN(64, id));
+  const ids = unsigned.filter(id => id >= from).sort((a, b) => (a < b ? -1 : 1));
   const limit = limitOf(asked.limit);
-  const found = await Promise.all(
-    ids.slice(0, limit).map(async id => {
-      const lease = await client.leaseTimeToLive(id, { keys: true });
-      if (lease === undefined) return [];
-      const { ttlSeconds: ttl, grantedTtlSeconds: grantedTtl, keys } = lease;
-      return [{ id: id.toString(16), ttl, grantedTtl, keys }];
-    }),
-  );
-  const next = ids[limit];
-  return { leases: found.flat(), ...(next === undefined ? {} : { next: next.toString(16) }) };
+  const budget = new PageBudget();
+  const leases: object[] = [];
+  for (const id of ids) {
+    if (leases.length === limit) return { leases, next: leaseHex(id) };
+    const lease = await readLease(client, leaseHex(id), id === from ? (asked.keysFrom ?? 0) : 0, asked.keyLimit);
+    if (lease === undefined) continue;
+    if (!budget.take(lease)) return { leases, next: leaseHex(id) };
+    leases.push(lease);
+  }
+  return { leases };
+}
+
+/** Returns a lease with as many of its keys as fit in a page; undefined if it has expired. */
+async function readLease(client: EtcdClient, id: string, keysFrom: number, keyLimit = Infinity) {
+  const lease = await client.leaseTimeToLive(parseLeaseId(id), { keys: true });
+  if (lease === undefined) return undefined;
+  const { ttlSeconds: ttl, grantedTtlSeconds: grantedTtl, keyBytes } = lease;
+  // Sorted, so that positions do not depend on the member that responds.
+  const wanted = keyBytes.toSorted(compareBytes).slice(keysFrom, keysFrom + Math.max(1, keyLimit));
+  const keys = new PageBudget().takeFrom(wanted.map(key => Buffer.from(key).toString()));
+  const end = keysFrom + keys.length;
+  const isComplete = keys.length === keyBytes.length;
+  const rest = { keyCount: keyBytes.length, ...(end < keyBytes.length ? { nextKeys: end } : {}) };
+  return { id, ttl, grantedTtl, keys, ...(isComplete ? {} : rest) };
 }

@@ -46,6 +46,21 @@ test('a key is edited, its past is walked, and nobody is overwritten', async t =
   assert.deepEqual(complaints, []);
 });
 
+test('older revisions of a key are loaded on request', async t => {
+  const browser = await openBrowser(t);
+  if (browser === undefined) return;
+  const { revision } = await client.put('counter', 'first');
+  await Promise.all(Array.from({ length: 100 }, (_, at) => client.put('counter', String(at))));
+  const { page, complaints } = await openPage(browser, lab.url);
+  await page.getByRole('link', { name: 'Keys' }).click();
+  await page.getByRole('link', { name: 'counter' }).click();
+  await page.getByRole('button', { name: 'Older revisions' }).click();
+  await page.getByRole('button', { name: `${revision} created` }).click();
+  await page.getByText('first', { exact: true }).waitFor();
+  assert.equal(await page.getByRole('button', { name: 'Older revisions' }).count(), 0);
+  assert.deepEqual(complaints, []);
+});
+
 test('many keys come in pages, never all', async t => {
   const browser = await openBrowser(t);
   if (browser === undefined) return;

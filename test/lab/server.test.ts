@@ -134,7 +134,7 @@ test('a wrong request is answered with what would be right', async () => {
     ['/lab/kill', [], 400, /^the body is a JSON object/],
     ['/lab/explode', {}, 404, /^there is no verb explode; there are kill, /],
     ['/lab/delay', { from: 'm1', to: 'm2', ms: -1 }, 400, /^delay: ms is a whole number of milliseconds, not -1$/],
-    ['/lab/delay', { from: 'm1', to: 'm1', ms: 1 }, 409, /^a member has no link to itself/],
+    ['/lab/delay', { from: 'm1', to: 'm1', ms: 1 }, 400, /^a member has no link to itself/],
     ['/lab/state', {}, 404, /^there is no verb state; state is read: GET it$/],
     ['/lab/kill', { member: 'x'.repeat(1_100_000) }, 413, /^a body has at most 1000000 bytes$/],
     ['/lab/kill', undefined, 404, /^there is no GET \/lab\/kill; kill is a verb: POST it$/],

@@ -36,6 +36,17 @@ export function Key({ name, onSaved }: KeyProps) {
   }, [path, past, problem]);
   useEffect(() => void look(), [look]);
 
+  const loadOlder = async (): Promise<void> => {
+    const newer = past.value;
+    try {
+      const older = await ask<History>(`${path}&before=${newer?.next}`);
+      if (newer !== null && past.value === newer) {
+        past.value = { ...older, revisions: [...newer.revisions, ...older.revisions] };
+      }
+    } catch (error) {
+      problem.value = (error as Error).message;
+    }
+  };
   const saved = (): void => {
     isEdited.value = false;
     chosen.value = undefined;
@@ -81,6 +92,7 @@ export function Key({ name, onSaved }: KeyProps) {
           <Revisions
             revisions={revisions}
             now={now}
+            onOlder={past.value?.next === undefined ? undefined : () => void loadOlder()}
             onChoose={revision => {
               chosen.value = revision;
               base.value = undefined;
@@ -158,9 +170,11 @@ interface RevisionsProps {
   readonly revisions: readonly Revision[];
   readonly now: Revision;
   readonly onChoose: (revision: number) => void;
+  /** Loads the next page; undefined on the last one. */
+  readonly onOlder: (() => void) | undefined;
 }
 
-function Revisions({ revisions, now, onChoose }: RevisionsProps) {
+function Revisions({ revisions, now, onChoose, onOlder }: RevisionsProps) {
   return (
     <ol aria-label="Revisions">
       {revisions.map(({ revision, type, version }) => (
@@ -171,6 +185,13 @@ function Revisions({ revisions, now, onChoose }: RevisionsProps) {
           </button>
         </li>
       ))}
+      {onOlder !== undefined && (
+        <li>
+          <button type="button" onClick={onOlder}>
+            Older revisions
+          </button>
+        </li>
+      )}
     </ol>
   );
 }

@@ -93,6 +93,8 @@ export interface Revision {
 export interface History extends KeyName {
   readonly compactRevision: number;
   readonly revisions: readonly Revision[];
+  /** The `before` of the next page. */
+  readonly next?: number;
 }
 
 /** A watch of one key, of a prefix, or from a key on. */
@@ -116,6 +118,8 @@ export interface Lease {
   readonly ttl: number;
   readonly grantedTtl: number;
   readonly keys: readonly string[];
+  /** Present if `keys` is incomplete. */
+  readonly keyCount?: number;
 }
 
 export const stageNames = ['queue', 'propose', 'persist', 'commit', 'apply', 'reply'] as const;
@@ -149,6 +153,8 @@ export interface Deed {
   readonly verb: VerbName;
   readonly body: AnyBody;
   readonly expired?: readonly string[];
+  /** Present if `expired` is truncated. */
+  readonly expiredCount?: number;
   readonly member?: string;
 }
 

@@ -91,7 +91,7 @@ const hear: { readonly [Name in keyof Events]?: (data: Events[Name]) => void } =
       votes.value = votes.value.filter(other => other !== vote);
     }, voteMs);
   },
-  lab({ phase, id, at, verb, body, expired, member }: Deed) {
+  lab({ phase, id, at, verb, body, expired, expiredCount, member }: Deed) {
     if (phase === 'begun') {
       const { leader = null, members = [] } = state.value ?? {};
       record({ kind: 'deed', id, at, verb, body, leader, members: members.map(({ name }) => name) });
@@ -105,7 +105,7 @@ const hear: { readonly [Name in keyof Events]?: (data: Events[Name]) => void } =
         event.kind === 'deed' && event.id === id ? { ...event, added: member } : event,
       );
     }
-    if (expired !== undefined) record({ kind: 'expired', at, leases: expired.length });
+    if (expired !== undefined) record({ kind: 'expired', at, leases: expiredCount ?? expired.length });
   },
   writes(figures) {
     writes.value = [...writes.value.slice(1 - writesKept), figures];

@@ -10,7 +10,7 @@ import { duration, plural } from '../words/numbers.js';
 const lookMs = 1000;
 
 export function Leases() {
-  const { answer, error } = usePoll<{ leases: readonly Lease[] }>('/lab/leases', lookMs).value;
+  const { answer, error } = usePoll<{ leases: readonly Lease[] }>('/lab/leases?keyLimit=1', lookMs).value;
   if (needsLogIn(error)) {
     return (
       <section aria-label="Leases">
@@ -53,14 +53,14 @@ export function Leases() {
   );
 }
 
-function LeaseRow({ lease: { id, ttl, grantedTtl, keys } }: { lease: Lease }) {
+function LeaseRow({ lease: { id, ttl, grantedTtl, keys, keyCount = keys.length } }: { lease: Lease }) {
   const line = commandOf('revoke', { lease: id });
   const [first] = keys;
   return (
     <tr>
       <td>
         {first === undefined ? 'none' : <code>{first}</code>}
-        {keys.length > 1 && ` and ${keys.length - 1} more`}
+        {keyCount > 1 && ` and ${keyCount - 1} more`}
       </td>
       <td>
         <code>{id}</code>
