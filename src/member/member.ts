@@ -264,7 +264,7 @@ export class Member implements Turning {
       isLearner: () => this.#isLearner,
       hasLeader: () => this.#hasLeader(),
       peerGone: position => this.#gonePeers.push(position),
-      unusual: () => this.#wantChores(),
+      onNonKeyRecord: () => this.#wantChores(),
     });
     publishRaft(this.#cells, this.#open, this.#peers);
     publishApplied(this.#cells, this.#open, this.#host);
@@ -340,7 +340,7 @@ export class Member implements Turning {
    */
   async close(): Promise<void> {
     // Also after a crash: a view that outlives its thread would keep its pages as long as the process lives.
-    this.#streams.stateLeaves();
+    this.#streams.abortSnapshots();
     if (this.#ending === 'crash') return;
     this.#openCalls.endAll(EtcdErrorCode.Stopped);
     this.#abandonCopies();
@@ -353,7 +353,7 @@ export class Member implements Turning {
 
   /** After a crash or an error, in a thread that goes on: closes all files, and commits nothing. */
   async abandon(): Promise<void> {
-    this.#streams.stateLeaves();
+    this.#streams.abortSnapshots();
     this.#abandonCopies();
     await this.#open.state.store.close();
     await this.#open.log.abandon();
@@ -636,7 +636,7 @@ export class Member implements Turning {
     if (ready.entries.length > 0) this.#open.log.append(ready.entries, undefined, true);
     publishLog(this.#outline, this.#open.log);
     this.#changeState(() => {
-      this.#streams.stateLeaves();
+      this.#streams.abortSnapshots();
       replaceState(this.#open);
     });
     cells.set(Scalar.snapshotApplyInProgress, 0);

@@ -8,7 +8,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { encodePut, encodeRange } from '../../src/client/kv-requests.js';
 import { AlarmAction, AlarmType } from '../../src/member/apply/alarms.js';
-import { turnBytesMax } from '../../src/member/calls/fair-reads.js';
+import { TURN_BYTES_MAX } from '../../src/member/calls/fair-reads.js';
 import { Member } from '../../src/member/member.js';
 import { decodeMessage, MessageEncoder } from '../../src/member/raft/codec.js';
 import { draftMessage } from '../../src/member/raft/outbox.js';
@@ -326,7 +326,7 @@ for (const [order, sortOrder] of [
       'all of one revision',
     );
     const bytes = turns.map(said => said.reduce((sum, { payload }) => sum + payload.length, 0));
-    assert.ok(Math.max(...bytes) < 2 * turnBytesMax || sortOrder !== 'none', `${bytes} bytes in the turns`);
+    assert.ok(Math.max(...bytes) < 2 * TURN_BYTES_MAX || sortOrder !== 'none', `${bytes} bytes in the turns`);
     const small = turns.findIndex(said => said.some(({ id }) => id === 502));
     assert.ok(small !== -1 && small < turns.length - 1, `the small read is answered in turn ${small}`);
   });
@@ -342,7 +342,7 @@ for (const [what, asked, readings] of [
     stage.request(500, Method.KvRange, encode('etcdserverpb.RangeRequest', range));
     const { answer, turns } = answerTo(stage, 500, () => undefined);
     assert.equal(decode('etcdserverpb.RangeResponse', answer).kvs.length, 100);
-    const turnsMin = (readings * 100 * 50_000) / (2 * turnBytesMax);
+    const turnsMin = (readings * 100 * 50_000) / (2 * TURN_BYTES_MAX);
     assert.ok(turns.length >= turnsMin, `${turns.length} turns, not ${turnsMin}`);
   });
 }
@@ -378,7 +378,7 @@ test('ranges of a transaction are read in bounded pieces at one revision, and be
   const old = Array<number>(100).fill(50_000);
   assert.deepEqual(valuesOf(first.answer), [old, [50_000], old]);
   const bytes = first.turns.map(said => said.reduce((sum, { payload }) => sum + payload.length, 0));
-  assert.ok(Math.max(...bytes) < 2 * turnBytesMax, `${bytes} bytes in the turns`);
+  assert.ok(Math.max(...bytes) < 2 * TURN_BYTES_MAX, `${bytes} bytes in the turns`);
   const small = first.turns.findIndex(said => said.some(({ id }) => id === 502));
   assert.ok(small !== -1 && small < first.turns.length - 1, `the small read is answered in turn ${small}`);
 

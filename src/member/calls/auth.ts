@@ -1,10 +1,10 @@
 /**
- * The Auth service inside a member. As in etcd all its requests go through the log, even those that only read. The
- * answer, and the decision whether the client may have it, then belong to the moment at which the entry is applied.
+ * The Auth service inside a member. As in etcd, all its requests go through the log, even read-only ones. Both the
+ * response and the permission check therefore reflect the state when the entry is applied.
  *
- *     AuthPassword  ─> confirmed read ─> what the host needs to compare a password        only the host asks
- *     Authenticate  ─> entry ─> token; refused when the users have changed since
- *     all others    ─> entry with the principal's identity ─> answer
+ *     AuthPassword  ─> confirmed read ─> the data that the host needs to verify a password        host only
+ *     Authenticate  ─> entry ─> token; rejected if the users have changed since
+ *     all others    ─> entry with the principal's identity ─> response
  */
 import { encodePasswordFacts, splitRevision, withRevision } from '../../transport/authentication.js';
 import { type Principal, SERVER_PRINCIPAL } from '../../transport/principal.js';
@@ -23,7 +23,7 @@ interface AuthProposal {
   readonly authRevision?: number;
 }
 
-const entries: ReadonlyMap<number, readonly [InternalField, MessageName]> = new Map<
+const AUTH_REQUESTS: ReadonlyMap<number, readonly [InternalField, MessageName]> = new Map<
   number,
   readonly [InternalField, MessageName]
 >([
@@ -49,10 +49,10 @@ const entries: ReadonlyMap<number, readonly [InternalField, MessageName]> = new 
 ]);
 
 /**
- * Returns the log entry for a call of the Auth service, or the error that refuses it. Throws ProtoError if the request
- * cannot be decoded, because every member must be able to read the entry.
+ * Returns the log entry for a call of the Auth service, or an error. Throws ProtoError if the request cannot be
+ * decoded, because every member must be able to read the entry.
  */
-export function authProposal(
+export function createAuthProposal(
   method: number,
   payload: Uint8Array,
   principal: Principal | undefined,
@@ -63,14 +63,14 @@ export function authProposal(
     decode('etcdserverpb.InternalAuthenticateRequest', message);
     return { field: InternalField.Authenticate, body: message, authRevision: revision };
   }
-  const entry = entries.get(method);
+  const entry = AUTH_REQUESTS.get(method);
   if (entry === undefined) return EtcdErrorCode.UnknownMethod;
   const [field, message] = entry;
   decode(message, payload);
   return { field, body: withoutPassword(method, payload) };
 }
 
-/** The host has replaced the password by a hash. This makes sure that no plain password reaches the log. */
+/** Makes sure that no plaintext password reaches the log. The host has already replaced the password by a hash. */
 function withoutPassword(method: number, payload: Uint8Array): Uint8Array {
   if (method === Method.UserAdd) {
     const request = decode('etcdserverpb.AuthUserAddRequest', payload);
@@ -83,15 +83,15 @@ function withoutPassword(method: number, payload: Uint8Array): Uint8Array {
   return payload;
 }
 
-/** The answer to a login. The login fails if users have changed since its password was compared. */
+/** Returns the response to a login. The login fails if users have changed since its password was verified. */
 export function loginReply(reply: Reply, comparedAt: number, { revision }: AuthStore): Reply {
   if (!('ok' in reply)) return reply;
   if (revision !== comparedAt) return { error: EtcdErrorCode.AuthOldRevision };
   return { ok: withRevision(revision, reply.ok) };
 }
 
-/** The response to AuthPassword. */
-export function passwordFacts(userName: string, auth: AuthStore): Uint8Array {
+/** Encodes the response to AuthPassword. */
+export function encodePasswordResponse(userName: string, auth: AuthStore): Uint8Array {
   const user = auth.user(userName);
   return encodePasswordFacts({
     enabled: auth.enabled,

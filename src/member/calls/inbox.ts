@@ -1,12 +1,12 @@
 /**
- * This folder answers what clients ask of a member: one file for each service, and key-reads.ts for ranges. This file
- * is its entry: at the start of each turn it takes the host's records from the ring and passes them to the other files.
+ * This folder serves client requests, with one file per service and key-reads.ts for ranges. This file is the entry
+ * point: at the start of each turn it reads the host's records from the ring and dispatches them.
  *
- *     record ─┬─ Open ─> who calls ─┬─> may it be answered here ─> Streams | UnaryCalls
- *             │                     `─ a login that is not applied here yet ─> waits (late-calls.ts)
+ *     record ─┬─ Open ─> identify ─┬─> learner and leader checks ─> Streams | UnaryCalls
+ *             │                    `─ login not applied here yet ─> deferred (deferred-calls.ts)
  *             ├─ Message, HalfClose, Credit ─> the handler of the open call
- *             ├─ Cancel ─> the open call is over
- *             └─ Control ─> a member's thread has ended; a client does not take its answers, or takes them again
+ *             ├─ Cancel ─> closes the call
+ *             └─ Control ─> a member's thread has exited; pause or resume the reads of a client
  */
 
 import {
@@ -25,10 +25,10 @@ import { Method } from '../../wire/methods.js';
 import type { HostLink } from '../host-link.js';
 import type { OpenMember } from '../open.js';
 import type { OpenCall, OpenCalls } from '../pending/open-calls.js';
-import { LateCalls } from './late-calls.js';
+import { DeferredCalls } from './deferred-calls.js';
 import type { Principals } from './principals.js';
 import type { Streams } from './streams.js';
-import { servedByLearner, type UnaryCalls } from './unary-calls.js';
+import { isServedByLearner, type UnaryCalls } from './unary-calls.js';
 
 interface HostInboxContext {
   readonly host: HostLink;
@@ -40,25 +40,25 @@ interface HostInboxContext {
   readonly isLearner: () => boolean;
   /** Whether there is a leader, for clients that require one. */
   readonly hasLeader: () => boolean;
-  /** Called when the thread of the member at this position has ended. */
+  /** Called when the thread of the member at this position has exited. */
   readonly peerGone: (position: number) => void;
-  /** Called for every record but a request that reads or writes keys. */
-  readonly unusual: () => void;
+  /** Called for every record except a request that reads or writes keys. */
+  readonly onNonKeyRecord: () => void;
 }
 
 export class HostInbox {
   readonly #context: HostInboxContext;
-  readonly #late = new LateCalls();
+  readonly #deferred = new DeferredCalls();
   #nowMs = 0;
 
   constructor(context: HostInboxContext) {
     this.#context = context;
   }
 
-  /** Takes as many records as one turn may. Returns true if there may be more. */
+  /** Processes as many records as one turn allows. Returns true if there may be more. */
   drain(nowMs: number): boolean {
     this.#nowMs = nowMs;
-    return this.#context.host.drain(this.#take);
+    return this.#context.host.drain(this.#onRecord);
   }
 
   /**
@@ -66,20 +66,20 @@ export class HostInbox {
    * `timeoutMs`.
    */
   applied(timeoutMs: number): void {
-    if (this.#late.size === 0) return;
-    this.#late.applied(this.#context.open.state.store.appliedIndex, this.#nowMs, timeoutMs);
+    if (this.#deferred.size === 0) return;
+    this.#deferred.applied(this.#context.open.state.store.appliedIndex, this.#nowMs, timeoutMs);
   }
 
-  readonly #take = (kind: number, aux: number, id: number, payload: Uint8Array, flags: number): void => {
+  readonly #onRecord = (kind: number, aux: number, id: number, payload: Uint8Array, flags: number): void => {
     const { openCalls } = this.#context;
-    if (kind !== EnvelopeKind.Open || !isOfKeys(methodOf(aux))) this.#context.unusual();
+    if (kind !== EnvelopeKind.Open || !isKeyMethod(methodOf(aux))) this.#context.onNonKeyRecord();
     if (kind === EnvelopeKind.Open) this.#identify(aux, id, payload, flags);
     else if (kind === EnvelopeKind.Cancel) openCalls.cancel(id);
-    else if (kind === EnvelopeKind.Control) this.#notice(aux, id);
-    else this.#tell(openCalls.get(id), kind, payload);
+    else if (kind === EnvelopeKind.Control) this.#onControl(aux, id);
+    else this.#dispatchToHandler(openCalls.get(id), kind, payload);
   };
 
-  #notice(aux: number, id: number): void {
+  #onControl(aux: number, id: number): void {
     const { peerGone, unaryCalls } = this.#context;
     if (aux === ControlNotice.PeerGone) peerGone(id);
     else if (aux === ControlNotice.Pause) unaryCalls.keyReads.pause(id);
@@ -87,13 +87,13 @@ export class HostInbox {
   }
 
   /** Passes a client's message, half-close or credit to the handler of its stream. */
-  #tell(call: OpenCall | undefined, kind: number, payload: Uint8Array): void {
+  #dispatchToHandler(call: OpenCall | undefined, kind: number, payload: Uint8Array): void {
     const handler = call?.handler;
     if (call === undefined || handler === undefined) return;
     try {
       if (kind === EnvelopeKind.Message) handler.message?.(payload, this.#nowMs);
       else if (kind === EnvelopeKind.HalfClose) handler.halfClose?.();
-      else if (kind === EnvelopeKind.Credit) handler.credit?.(creditOf(payload));
+      else if (kind === EnvelopeKind.Credit) handler.credit?.(decodeCredit(payload));
     } catch (error) {
       call.endUndecodable(error);
     }
@@ -110,9 +110,9 @@ export class HostInbox {
     const principal = decodePrincipal(payload);
     const call = openCalls.open(id, principal, source, this.#nowMs);
     const request = payload.subarray(principalBytes(payload));
-    if (principals.enabled && this.#late.mustWait(principal, open.state.store.appliedIndex)) {
-      const kept = Buffer.from(request);
-      this.#late.add(call, kept.length, this.#nowMs, () => this.#open(call, methodOf(aux), kept, flags));
+    if (principals.enabled && this.#deferred.mustWait(principal, open.state.store.appliedIndex)) {
+      const copy = Buffer.from(request);
+      this.#deferred.add(call, copy.length, this.#nowMs, () => this.#open(call, methodOf(aux), copy, flags));
     } else {
       this.#open(call, methodOf(aux), request, flags);
     }
@@ -122,25 +122,27 @@ export class HostInbox {
     const { unaryCalls, streams } = this.#context;
     const requiresLeader = (flags & FLAG_REQUIRE_LEADER) !== 0;
     const isUnary = (flags & FLAG_END) !== 0;
-    if (this.#isForVoters(call.principal, method, isUnary ? payload : undefined)) {
+    if (this.#isRejectedByLearner(call.principal, method, isUnary ? payload : undefined)) {
       call.end(EtcdErrorCode.NotSupportedForLearner);
     } else if (requiresLeader && !this.#context.hasLeader()) call.end(EtcdErrorCode.NoLeader);
     else if (isUnary) unaryCalls.open(method, call, payload, this.#nowMs);
     else streams.open(method, call, requiresLeader);
   }
 
-  /** Whether this member is a learner and refuses the call for that reason. `payload` is undefined for a stream. */
-  #isForVoters(principal: Principal | undefined, method: number, payload: Uint8Array | undefined): boolean {
-    return principal !== SERVER_PRINCIPAL && this.#context.isLearner() && !servedByLearner(method, payload);
+  /**
+   * Returns whether the call must be rejected because this member is a learner. `payload` is undefined for a stream.
+   */
+  #isRejectedByLearner(principal: Principal | undefined, method: number, payload: Uint8Array | undefined): boolean {
+    return principal !== SERVER_PRINCIPAL && this.#context.isLearner() && !isServedByLearner(method, payload);
   }
 }
 
-function isOfKeys(method: number): boolean {
+function isKeyMethod(method: number): boolean {
   return (
     method === Method.KvPut || method === Method.KvRange || method === Method.KvTxn || method === Method.KvDeleteRange
   );
 }
 
-function creditOf(payload: Uint8Array): number {
+function decodeCredit(payload: Uint8Array): number {
   return new DataView(payload.buffer, payload.byteOffset, payload.length).getUint32(0, true);
 }

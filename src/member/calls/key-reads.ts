@@ -1,8 +1,8 @@
 /**
- * Serves ranges, and transactions that only read.
+ * Serves ranges and read-only transactions.
  *
- *     serializable ───────────────────────────────> ready ─┬─> its client's turn (fair-reads.ts) ─> answer
- *     linearizable ──> ReadIndex (pending/reads.ts) ─> ready ─'
+ *     serializable ───────────────────────────────────> ready ─┬─> scheduler (fair-reads.ts) ─> response
+ *     linearizable ──> ReadIndex (pending/reads.ts) ──> ready ─'
  *
  * A read sees the state at the moment when it runs. A linearizable read may therefore see more than was committed when
  * it arrived.
@@ -19,7 +19,7 @@ import type { HostLink } from '../host-link.js';
 import type { OpenMember } from '../open.js';
 import type { CallHandler, OpenCall } from '../pending/open-calls.js';
 import type { Read, Reads } from '../pending/reads.js';
-import { type FairRead, FairReads, turnBytesMax } from './fair-reads.js';
+import { type FairRead, FairReads, TURN_BYTES_MAX } from './fair-reads.js';
 import type { Principals } from './principals.js';
 
 interface KeyReadContext {
@@ -29,14 +29,14 @@ interface KeyReadContext {
   readonly reads: Reads;
 }
 
-/** The difference between a range and a read-only transaction. */
+/** The operations that differ between a range and a read-only transaction. */
 interface ReadKind<Request> {
   /**
-   * Checks the client's permission and reads about `bytesMax` of the answer. Both happen in one step, so the permission
-   * cannot change in between.
+   * Checks the client's permission and reads about `bytesMax` of the response. Both happen in one step, so the
+   * permission cannot change in between.
    */
   begin(call: OpenCall, request: Request, bytesMax: number): Reply | ReadPiece;
-  /** Counts a read in the metrics that began its first piece at `beganMs`, and is finished at `nowMs`. */
+  /** Records the metrics of a read that started its first chunk at `beganMs` and finished at `nowMs`. */
   count(call: OpenCall, isFailed: boolean, nowMs: number, beganMs: number): void;
 }
 
@@ -44,7 +44,7 @@ interface WaitingRead extends Read, FairRead {
   queued(): void;
 }
 
-/** A read that waits: for its ReadIndex if it is linearizable, then for its client's turn. */
+/** A pending read. It waits for its ReadIndex if it is linearizable, and then to be scheduled. */
 class KeyRead<Request> implements WaitingRead, CallHandler {
   readonly requestBytes: number;
   readonly #owner: KeyReads;
@@ -73,20 +73,20 @@ class KeyRead<Request> implements WaitingRead, CallHandler {
   }
 
   confirmed(): void {
-    this.#owner.makeInTurn(this);
+    this.#owner.schedule(this);
   }
 
   failed(error: EtcdErrorCode): void {
     this.#call.end(error);
   }
 
-  make(): number {
-    return this.#owner.make(this.#call, this.#request, this.requestBytes, this.#kind);
+  run(): number {
+    return this.#owner.run(this.#call, this.#request, this.requestBytes, this.#kind);
   }
 
   /**
-   * Called when the read waits for its turn. From then on the read is the call's handler, so that a cancelled call
-   * leaves the queue.
+   * Called when the read is queued. It becomes the call's handler, so that canceling the call removes it from the
+   * queue.
    */
   queued(): void {
     this.#call.handler = this;
@@ -97,26 +97,26 @@ class KeyRead<Request> implements WaitingRead, CallHandler {
   }
 }
 
-/** The bytes of one read that a turn may make. A larger read continues in later turns. */
-const pieceBytesMax = turnBytesMax / 2;
-/** The largest message that gRPC for Go sends, and so the largest answer of etcd. */
-const answerBytesMax = 2 ** 31 - 1;
+/** Maximum size of the chunk that one read produces per turn. A larger read continues in later turns. */
+const CHUNK_BYTES_MAX = TURN_BYTES_MAX / 2;
+/** The largest message that grpc-go sends, and therefore etcd's largest response. */
+const RESPONSE_BYTES_MAX = 2 ** 31 - 1;
 /**
- * A read starts again when a compaction removes revisions that it still needs. The last start reads everything in one
- * piece, so that it cannot be overtaken again.
+ * A read restarts when a compaction removes revisions that it still needs. After this many attempts it reads everything
+ * in one chunk, which a compaction cannot interrupt.
  */
-const startsMax = 3;
+const ATTEMPTS_MAX = 3;
 
 /**
- * The cost of a piece for the turn. A sorted range and a transaction read much before they bring anything, so every piece
- * counts as full.
+ * Returns the cost of a chunk for the turn. Sorted ranges and transactions read a lot before they produce any output,
+ * so every chunk counts as full.
  */
-function costOf({ piece }: ReadPiece): number {
-  return Math.max(piece.length, pieceBytesMax);
+function chunkCost({ piece }: ReadPiece): number {
+  return Math.max(piece.length, CHUNK_BYTES_MAX);
 }
 
-/** The rest of a read that is too large for one turn. It queues with the other reads again after each piece. */
-class LongRead<Request> implements FairRead, CallHandler {
+/** The remainder of a read that is too large for one turn. It is queued with the other reads again after each chunk. */
+class ChunkedRead<Request> implements FairRead, CallHandler {
   readonly requestBytes: number;
   readonly #owner: KeyReads;
   readonly #call: OpenCall;
@@ -125,7 +125,7 @@ class LongRead<Request> implements FairRead, CallHandler {
   #state: OpenMember['state'];
   #rest: ReadRest;
   #sentBytes: number;
-  #starts = 1;
+  #attempts = 1;
   readonly #beganMs = performance.now();
 
   constructor(
@@ -146,35 +146,35 @@ class LongRead<Request> implements FairRead, CallHandler {
     this.#sentBytes = first.piece.length;
     call.part(first.piece, true);
     call.handler = this;
-    owner.goOn(this);
+    owner.requeue(this);
   }
 
   get source(): number {
     return this.#call.source;
   }
 
-  make(): number {
+  run(): number {
     const { state } = this.#owner.open;
     const isLost = this.#rest.isLost || state !== this.#state;
-    if (isLost) this.#starts += 1;
-    const bytesMax = this.#starts > startsMax ? Number.POSITIVE_INFINITY : pieceBytesMax;
+    if (isLost) this.#attempts += 1;
+    const bytesMax = this.#attempts > ATTEMPTS_MAX ? Number.POSITIVE_INFINITY : CHUNK_BYTES_MAX;
     const next = isLost
       ? this.#kind.begin(this.#call, this.#request, bytesMax)
       : state.applier.goOn(this.#rest, bytesMax);
     if (isLost) [this.#state, this.#sentBytes] = [state, 0];
     const bytes = 'piece' in next ? next.piece.length : 'ok' in next ? next.ok.length : 0;
     this.#sentBytes += bytes;
-    if (this.#sentBytes > answerBytesMax) {
-      this.#call.end(EtcdErrorCode.AnswerTooLarge, `(${this.#sentBytes} vs. ${answerBytesMax})`);
+    if (this.#sentBytes > RESPONSE_BYTES_MAX) {
+      this.#call.end(EtcdErrorCode.AnswerTooLarge, `(${this.#sentBytes} vs. ${RESPONSE_BYTES_MAX})`);
     } else if ('piece' in next) {
       this.#rest = next.rest;
       this.#call.part(next.piece, isLost);
-      this.#owner.goOn(this);
+      this.#owner.requeue(this);
     } else {
       if (isLost) this.#call.part(EMPTY_BYTES, true);
-      answerRead(this.#kind, this.#call, next, this.#beganMs);
+      completeRead(this.#kind, this.#call, next, this.#beganMs);
     }
-    return 'piece' in next ? costOf(next) : bytes;
+    return 'piece' in next ? chunkCost(next) : bytes;
   }
 
   ended(): void {
@@ -182,10 +182,10 @@ class LongRead<Request> implements FairRead, CallHandler {
   }
 }
 
-/** Answers a read that started at `beganMs`. Returns the size of the answer in bytes. */
-function answerRead<Request>(kind: ReadKind<Request>, call: OpenCall, reply: Reply, beganMs: number): number {
+/** Completes a read that started at `beganMs`. Returns the size of the response in bytes. */
+function completeRead<Request>(kind: ReadKind<Request>, call: OpenCall, reply: Reply, beganMs: number): number {
   kind.count(call, 'error' in reply, performance.now(), beganMs);
-  return answer(call, reply);
+  return respond(call, reply);
 }
 
 export class KeyReads {
@@ -201,36 +201,34 @@ export class KeyReads {
     this.#fair.begin(this.#context.host.untakenBytes);
   }
 
-  /**
-   * Serves a range that was checked. The request must not be a view of the ring, because the range may have to wait.
-   */
+  /** Serves a validated range. The request must not be a view of the ring, because the range may have to wait. */
   range(call: OpenCall, request: RangeRequest, requestBytes: number): void {
     this.#read(call, request, requestBytes, request.serializable, this.#ranges);
   }
 
-  /** Serves a transaction without writes. The same holds for its request. */
+  /** Serves a validated read-only transaction. The request must not be a view of the ring. */
   txn(call: OpenCall, request: TxnRequest, requestBytes: number, serializable: boolean): void {
     this.#read(call, request, requestBytes, serializable, this.#txns);
   }
 
-  /** Runs a read now, or queues it until its client's turn. Only KeyRead uses it. */
-  makeInTurn(read: WaitingRead): void {
-    if (this.#fair.mayServe(read.source)) this.#fair.spend(read.make());
+  /** Runs a read immediately if possible, and queues it otherwise. */
+  schedule(read: WaitingRead): void {
+    if (this.#fair.mayServe(read.source)) this.#fair.spend(read.run());
     else if (this.#fair.add(read)) read.queued();
     else read.failed(EtcdErrorCode.RequestTooManyRequests);
   }
 
-  /** Makes a read, or its first piece if it is large. Returns its cost in bytes. Only KeyRead uses it. */
-  make<Request>(call: OpenCall, request: Request, requestBytes: number, kind: ReadKind<Request>): number {
+  /** Runs a read, or its first chunk if it is large. Returns its cost in bytes. */
+  run<Request>(call: OpenCall, request: Request, requestBytes: number, kind: ReadKind<Request>): number {
     const beganMs = performance.now();
-    const reply = kind.begin(call, request, pieceBytesMax);
-    if (!('piece' in reply)) return answerRead(kind, call, reply, beganMs);
-    new LongRead(this, call, request, requestBytes, kind, reply);
-    return costOf(reply);
+    const reply = kind.begin(call, request, CHUNK_BYTES_MAX);
+    if (!('piece' in reply)) return completeRead(kind, call, reply, beganMs);
+    new ChunkedRead(this, call, request, requestBytes, kind, reply);
+    return chunkCost(reply);
   }
 
-  /** Queues a read for its next piece. Only LongRead uses it. */
-  goOn(read: FairRead): void {
+  /** Queues a read for its next chunk. Used only by ChunkedRead. */
+  requeue(read: FairRead): void {
     this.#fair.add(read);
   }
 
@@ -238,34 +236,34 @@ export class KeyReads {
     return this.#context.open;
   }
 
-  /** Removes a read whose call is over. Only KeyRead and LongRead use it. */
+  /** Removes a read whose call is closed. Used only by KeyRead and ChunkedRead. */
   remove(read: FairRead): void {
     this.#fair.remove(read);
   }
 
-  /** Runs the queued reads whose turn it is. */
+  /** Runs as many queued reads as this turn allows. */
   turn(): void {
     this.#fair.serve();
   }
 
   /**
-   * Whether the next turn can run more reads at once. If not, the host wakes the thread when it has taken the answers.
-   * To be called after the turn's last flush.
+   * Returns whether the next turn can run more reads immediately. If the backlog prevents it, the host wakes the thread
+   * once it has consumed the responses. Must be called after the turn's last flush.
    */
   more(): boolean {
     if (this.#fair.size === 0) return false;
     const { host } = this.#context;
-    if (host.untakenBytes < turnBytesMax) return true;
+    if (host.untakenBytes < TURN_BYTES_MAX) return true;
     host.ringWhenTaken();
-    return host.untakenBytes < turnBytesMax;
+    return host.untakenBytes < TURN_BYTES_MAX;
   }
 
-  /** The number of reads that wait until their clients take earlier answers. */
+  /** The number of reads that wait for their clients to read earlier responses. */
   get paused(): number {
     return this.#fair.pausedSize;
   }
 
-  /** The client of this source does not take its answers, so its reads have to wait. */
+  /** Pauses the reads of a source whose client does not read its responses. */
   pause(sourceId: number): void {
     this.#fair.pause(sourceId);
   }
@@ -282,11 +280,11 @@ export class KeyReads {
     kind: ReadKind<Request>,
   ): void {
     if (serializable && this.#fair.mayServe(call.source)) {
-      this.#fair.spend(this.make(call, request, requestBytes, kind));
+      this.#fair.spend(this.run(call, request, requestBytes, kind));
       return;
     }
     const read = new KeyRead(this, call, request, requestBytes, kind);
-    if (serializable) this.makeInTurn(read);
+    if (serializable) this.schedule(read);
     else this.#context.reads.add(read);
   }
 
@@ -294,7 +292,7 @@ export class KeyReads {
     begin: (call, request, bytesMax) => {
       const { principals, open } = this.#context;
       const error = principals.enabled
-        ? principals.refuse(call.principal, (auth, _rights, identity) =>
+        ? principals.authorize(call.principal, (auth, _permissions, identity) =>
             auth.checkRead(identity, request.key, request.rangeEnd),
           )
         : undefined;
@@ -311,10 +309,11 @@ export class KeyReads {
     begin: (call, request, bytesMax) => {
       const { principals, open } = this.#context;
       const error = principals.enabled
-        ? principals.refuse(
+        ? principals.authorize(
             call.principal,
             // A transaction without operations needs no permission, but its token must be current.
-            (auth, rights, identity) => rights.checkTxn(identity, request) ?? auth.checkAuthRevision(identity),
+            (auth, permissions, identity) =>
+              permissions.checkTxn(identity, request) ?? auth.checkAuthRevision(identity),
           )
         : undefined;
       return error === undefined ? open.state.applier.beginTxn(request, open.raft.term, bytesMax) : { error };
@@ -325,8 +324,8 @@ export class KeyReads {
   };
 }
 
-/** Ends a call with the outcome of its request. Returns the size of the answer in bytes. */
-export function answer(call: OpenCall, reply: Reply): number {
+/** Completes a call with the outcome of its request. Returns the size of the response in bytes. */
+export function respond(call: OpenCall, reply: Reply): number {
   if ('ok' in reply) {
     call.reply(reply.ok);
     return reply.ok.length;

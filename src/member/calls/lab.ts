@@ -1,17 +1,17 @@
 /**
- * The lab's requests to one member: let time pass, and create the stores of a forked cluster.
+ * The lab's requests to one member: advancing time, and creating the stores of a forked cluster.
  *
- * Only leases, tokens and auto-compaction see the time jump. Raft, request timeouts and the network keep to real time,
- * so no leader is deposed by it.
+ * Only leases, tokens and auto-compaction see the time jump. Raft, request timeouts and the network use real time, so a
+ * jump does not depose the leader.
  *
- *   host ─> the other members:  "which leases are held?"
- *   host ─> the leader:         "advance the clock by up to 598 s; these leases are held"
- *   leader: confirm the leadership ─> renew the held leases ─> jump to the moment when the next lease is due
+ *   host ─> the other members:  "which leases are kept alive?"
+ *   host ─> the leader:         "advance the clock by up to 598 s; these leases are kept alive"
+ *   leader: confirm the leadership ─> renew those leases ─> jump to the moment when the next lease is due
  *           ─> revoke it ─> applied ─> respond
  *
- * Leases thus expire in their order, and a client that hears of one can act before the next expires. A lease is held if
- * a client with an open keep-alive stream has renewed it within its time to live: that client would have renewed it
- * again.
+ * Leases thus expire in order, and a client that observes one expiry can act before the next. A lease is kept alive
+ * (`held` in the messages) if a client with an open keep-alive stream has renewed it within its TTL: that client would
+ * have renewed it again.
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { ClockOffset } from '../../transport/clock-offset.js';
@@ -32,7 +32,7 @@ interface LabCallsContext {
   readonly indexImages: IndexImages;
 }
 
-/** A jump in time that has not been answered yet. */
+/** A time jump whose response is pending. */
 interface Jump {
   readonly call: OpenCall;
   /** The leases that were renewed for it. */
@@ -70,16 +70,16 @@ export class LabCalls {
   }
 
   /** Responds with the leases that the clients of this member keep alive. */
-  listHeld(call: OpenCall): void {
-    call.reply(encode('kvorumpb.LabResponse', { held: this.#context.leases.held(this.#realMs) }));
+  listKeptAlive(call: OpenCall): void {
+    call.reply(encode('kvorumpb.LabResponse', { held: this.#context.leases.keptAlive(this.#realMs) }));
   }
 
-  /** Advances the cluster's clock by one step. A leader that was deposed without knowing it must not do so. */
-  pass(call: OpenCall, request: Message<'kvorumpb.PassTime'>): void {
-    this.#context.reads.add(new CallRead(call, () => this.#pass(call, request)));
+  /** Advances the cluster's clock by one step. Confirms leadership first, so that a deposed leader does not do so. */
+  advanceTime(call: OpenCall, request: Message<'kvorumpb.PassTime'>): void {
+    this.#context.reads.add(new CallRead(call, () => this.#advanceTime(call, request)));
   }
 
-  #pass(call: OpenCall, request: Message<'kvorumpb.PassTime'>): void {
+  #advanceTime(call: OpenCall, request: Message<'kvorumpb.PassTime'>): void {
     const { open, leases } = this.#context;
     const { lessor } = open.state.applier;
     if (!lessor.isPrimary || this.#jump !== undefined) {
@@ -87,7 +87,7 @@ export class LabCalls {
       return;
     }
     this.advanceClocks(this.#realMs);
-    const held = new Set([...request.held, ...leases.held(this.#realMs)].filter(id => lessor.has(id)));
+    const held = new Set([...request.held, ...leases.keptAlive(this.#realMs)].filter(id => lessor.has(id)));
     const { passMs, waitMs } = lessor.planTimeJump(Math.max(0, Number(request.until_ms) - this.#offsetMs), held);
     if (waitMs > 0) {
       call.reply(encode('kvorumpb.LabResponse', { wait_ms: Math.ceil(waitMs) }));
@@ -99,7 +99,7 @@ export class LabCalls {
     this.#jump = { call, held: [...held] };
   }
 
-  /** Creates the forked cluster's stores with everything that was committed until now. */
+  /** Creates the forked cluster's stores with everything that has been committed so far. */
   fork(call: OpenCall, { members }: Message<'kvorumpb.Fork'>): void {
     const { open, reads, indexImages } = this.#context;
     const fork = (): void => {
@@ -112,7 +112,7 @@ export class LabCalls {
         forkMember(open, members, image);
         call.reply(EMPTY_BYTES);
       } catch (error) {
-        // An error of the forked cluster's disk. This member is not affected.
+        // The error is from the forked cluster's disk and does not affect this member.
         call.reply(encode('kvorumpb.LabResponse', { refusal: (error as Error).message }));
       } finally {
         image?.close();
@@ -121,7 +121,7 @@ export class LabCalls {
     reads.add(new CallRead(call, fork));
   }
 
-  /** Called at the end of a turn. Returns whether the next turn is to follow at once. */
+  /** Completes a pending jump. Called at the end of a turn. Returns whether the next turn should follow immediately. */
   turn(): boolean {
     if (this.#jump === undefined) return false;
     const { call, held } = this.#jump;

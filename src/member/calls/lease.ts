@@ -1,27 +1,27 @@
 /**
- * Renews leases and answers how much time they have left. Only the leader knows when a lease expires, and only after it
- * has confirmed that it still leads may it answer (etcd #15247, #20615).
+ * Serves LeaseKeepAlive and LeaseTimeToLive. Only the leader knows when a lease expires, and it may respond only after
+ * confirming its leadership (etcd #15247, #20615).
  *
- *     keepAlive  ─> queue ─> round (one at a time) ─┬─ this member leads: read index confirmed ─> lessor
- *     timeToLive ───────────────────────────────────┴─ another leads: PeerCall ─> the same there ─> PeerReply
+ *     keepAlive  ─> queue ─> round (one at a time) ─┬─ on the leader: read index confirmed ─> lessor
+ *     timeToLive ───────────────────────────────────┴─ on a follower: PeerCall ─> the same on the leader ─> PeerReply
  *
- * A round contains all renewals that are waiting, so ten thousand keep-alives in a turn cost one confirmation. If a
- * round gets lost because the leader died or did not answer, its renewals return to the front of the queue.
+ * A round contains all waiting renewals, so ten thousand keep-alives in a turn cost one confirmation. If a round is
+ * lost because the leader died or did not respond, its renewals return to the front of the queue.
  *
  * A leader that was confirmed less than half an election timeout ago renews without a new confirmation. This is safe:
- * if there is a new leader by now, it gives every lease its whole TTL plus an election timeout (Lessor.promote), which
- * ends later than what was promised here. A lease that the leader does not know takes a round, because its grant may be
- * in an entry that is not applied yet.
+ * if there is a new leader by now, it gives every lease its full TTL plus an election timeout (Lessor.promote), which
+ * expires later than what was promised here. Renewing a lease that the leader does not know always needs a
+ * confirmation, because its grant may be in an entry that is not applied yet.
  *
- * Two kinds of renewals are tried again a little later. In the first the lease has expired but is not revoked yet; at
- * the next try it is gone, or a new leader has extended it. In the second the lease has a checkpoint, by which a new
- * leader would go; the renewal only counts once all members have cleared it. The later renewals of the same stream wait
- * too, because its answers keep the order of the requests, as in etcd.
+ * Two kinds of renewals are retried after a short delay. In the first, the lease has expired but is not revoked yet; by
+ * the retry it is gone, or a new leader has extended it. In the second, the lease has a checkpoint that a new leader
+ * would use; the renewal only counts once all members have cleared it. Later renewals of the same stream wait too,
+ * because responses keep the order of the requests, as in etcd.
  *
- * The payload of a round is the lease ids (i64 each); the answer is the new TTL of each in seconds (i64), or one of the
- * two constants below.
+ * The payload of a round is the lease ids (i64 each); the response is the new TTL of each in seconds (i64), or one of
+ * the two constants below.
  *
- * Invariant: the renewals of a stream are answered in their order.
+ * Invariant: the responses of a stream are in the order of its requests.
  */
 import { Scalar } from '../../transport/metric-cells.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
@@ -36,15 +36,15 @@ import type { Reads } from '../pending/reads.js';
 import { NO_MEMBER } from '../raft/types.js';
 import type { Principals } from './principals.js';
 
-/** Values in the answer of a round that are not a TTL. */
-const unknownLease = 0n;
-const askAgain = -1n;
+/** Special values in the response to a round, in place of a TTL. */
+const UNKNOWN_LEASE = 0n;
+const RETRY_LATER = -1n;
 
 /**
- * The delay before a renewal is tried again because its lease is being revoked or its checkpoint cleared, and before
- * the next request to a member that has answered that it does not lead.
+ * Delay before retrying a renewal whose lease is being revoked or whose checkpoint is being cleared, and before
+ * retrying after a NotLeader response.
  */
-const askAgainMs = 100;
+const RETRY_DELAY_MS = 100;
 
 interface LeaseCallsContext {
   readonly calls: PeerCalls;
@@ -67,15 +67,15 @@ interface KeepAliveCalls {
   ended(stream: KeepAliveStream): void;
 }
 
-/** A LeaseKeepAlive stream. It ends when its client has half-closed it and every renewal is answered. */
+/** A LeaseKeepAlive stream. It ends when its client has half-closed it and every renewal has a response. */
 class KeepAliveStream implements CallHandler {
   readonly call: OpenCall;
-  /** A renewal of this stream has to be tried again, but not before this time. */
+  /** Earliest time at which a renewal of this stream may be retried. */
   notBeforeMs = 0;
-  /** Until when each lease counts as held, in real time: its client has renewed it on this stream. */
-  readonly heldUntilMs = new Map<bigint, number>();
+  /** For each lease renewed on this stream, the real time until which it counts as kept alive. */
+  readonly keptAliveUntilMs = new Map<bigint, number>();
   readonly #calls: KeepAliveCalls;
-  #unanswered = 0;
+  #pendingResponses = 0;
   #isHalfClosed = false;
 
   constructor(call: OpenCall, calls: KeepAliveCalls) {
@@ -84,13 +84,13 @@ class KeepAliveStream implements CallHandler {
   }
 
   /** Whether the client can still send renewals. */
-  get isHeld(): boolean {
+  get canRenew(): boolean {
     return !this.#isHalfClosed;
   }
 
   message(payload: Uint8Array, nowMs: number): void {
     const { ID: leaseId } = decode('etcdserverpb.LeaseKeepAliveRequest', payload);
-    this.#unanswered += 1;
+    this.#pendingResponses += 1;
     this.#calls.renew({ stream: this, leaseId, startedMs: nowMs });
   }
 
@@ -103,32 +103,32 @@ class KeepAliveStream implements CallHandler {
     this.#finishIfDone();
   }
 
-  answer(response: Uint8Array): void {
-    this.#unanswered -= 1;
+  respond(response: Uint8Array): void {
+    this.#pendingResponses -= 1;
     this.call.message(response);
     this.#finishIfDone();
   }
 
   #finishIfDone(): void {
-    if (this.#isHalfClosed && this.#unanswered === 0) this.call.finish();
+    if (this.#isHalfClosed && this.#pendingResponses === 0) this.call.finish();
   }
 }
 
-interface TimeQuestion {
+interface TimeToLiveRequest {
   readonly call: OpenCall;
   readonly payload: Uint8Array;
   readonly startedMs: number;
-  isAsked: boolean;
+  isInFlight: boolean;
 }
 
 export class LeaseCalls {
   readonly #context: LeaseCallsContext;
   readonly #streams = new Set<KeepAliveStream>();
-  #times: TimeQuestion[] = [];
+  #ttlRequests: TimeToLiveRequest[] = [];
   #queue: Renewal[] = [];
   #round: Renewal[] | undefined;
   #nowMs = 0;
-  /** A member answered that it does not lead: no member is asked again before this time. */
+  /** Earliest time for the next request to any member after a NotLeader response. */
   #notBeforeMs = 0;
 
   constructor(context: LeaseCallsContext) {
@@ -139,144 +139,145 @@ export class LeaseCalls {
   open(call: OpenCall): void {
     const stream = new KeepAliveStream(call, {
       renew: renewal => this.#queue.push(renewal),
-      ended: over => this.#streams.delete(over),
+      ended: closedStream => this.#streams.delete(closedStream),
     });
     call.handler = stream;
     this.#streams.add(stream);
   }
 
-  /** The leases that clients of this member keep alive. */
-  held(nowMs: number): bigint[] {
-    const held = new Set<bigint>();
-    for (const { isHeld, heldUntilMs } of this.#streams) {
-      for (const [leaseId, untilMs] of heldUntilMs) {
-        if (untilMs <= nowMs) heldUntilMs.delete(leaseId);
-        else if (isHeld) held.add(leaseId);
+  /** Returns the leases that clients of this member keep alive. */
+  keptAlive(nowMs: number): bigint[] {
+    const keptAlive = new Set<bigint>();
+    for (const { canRenew, keptAliveUntilMs } of this.#streams) {
+      for (const [leaseId, untilMs] of keptAliveUntilMs) {
+        if (untilMs <= nowMs) keptAliveUntilMs.delete(leaseId);
+        else if (canRenew) keptAlive.add(leaseId);
       }
     }
     // A first renewal may still wait for the leader.
     for (const renewal of [...this.#queue, ...(this.#round ?? [])]) {
-      if (isWanted(renewal) && renewal.stream.isHeld) held.add(renewal.leaseId);
+      if (isStreamOpen(renewal) && renewal.stream.canRenew) keptAlive.add(renewal.leaseId);
     }
-    return [...held];
+    return [...keptAlive];
   }
 
   /** Serves a LeaseTimeToLiveRequest. Throws ProtoError. */
   timeToLive(call: OpenCall, payload: Uint8Array, nowMs: number): void {
     decode('etcdserverpb.LeaseTimeToLiveRequest', payload);
-    this.#times.push({ call, payload: Buffer.from(payload), startedMs: nowMs, isAsked: false });
+    this.#ttlRequests.push({ call, payload: Buffer.from(payload), startedMs: nowMs, isInFlight: false });
   }
 
-  /** Serves another member, which takes this one for the leader. */
-  peerCall(question: Waiter, method: number, payload: Uint8Array): void {
+  /** Serves a request that another member has forwarded to this one as the presumed leader. */
+  peerCall(request: Waiter, method: number, payload: Uint8Array): void {
     const isKnown = method === Method.LeaseKeepAlive || method === Method.LeaseTimeToLive;
     if (!isKnown || !this.#context.open.raft.isLeader) {
-      question.end(EtcdErrorCode.NotLeader);
+      request.end(EtcdErrorCode.NotLeader);
       return;
     }
-    const fail = (error: EtcdErrorCode): void => question.end(error);
-    this.#answerAsLeader(method, Buffer.from(payload), answer => question.reply(answer), fail);
+    const fail = (error: EtcdErrorCode): void => request.end(error);
+    this.#respondAsLeader(method, Buffer.from(payload), response => request.reply(response), fail);
   }
 
   /** Sends the waiting requests if a leader is known. */
   offer(nowMs: number): void {
     this.#nowMs = nowMs;
-    if (this.#queue.length === 0 && this.#times.length === 0) return;
+    if (this.#queue.length === 0 && this.#ttlRequests.length === 0) return;
     if (this.#context.open.raft.leader === NO_MEMBER || nowMs < this.#notBeforeMs) return;
     if (this.#round === undefined) this.#startRound();
-    this.#times = this.#times.filter(({ call }) => !call.closed);
-    for (const question of this.#times) if (!question.isAsked) this.#askTime(question);
+    this.#ttlRequests = this.#ttlRequests.filter(({ call }) => !call.closed);
+    for (const request of this.#ttlRequests) if (!request.isInFlight) this.#sendTtlRequest(request);
   }
 
   /** Called each tick. Ends the calls that have waited for `timeoutMs`, with or without a leader. */
   tick(nowMs: number, timeoutMs: number): void {
     const error = this.#context.open.raft.leader === NO_MEMBER ? EtcdErrorCode.NoLeader : EtcdErrorCode.Timeout;
-    const isLate = ({ startedMs }: { readonly startedMs: number }): boolean => nowMs - startedMs >= timeoutMs;
-    for (const { call } of this.#times.filter(isLate)) call.end(error);
-    for (const { stream } of [...this.#queue, ...(this.#round ?? [])].filter(isLate)) stream.call.end(error);
-    this.#times = this.#times.filter(({ call }) => !call.closed);
-    this.#queue = this.#queue.filter(isWanted);
+    const isTimedOut = ({ startedMs }: { readonly startedMs: number }): boolean => nowMs - startedMs >= timeoutMs;
+    for (const { call } of this.#ttlRequests.filter(isTimedOut)) call.end(error);
+    for (const { stream } of [...this.#queue, ...(this.#round ?? [])].filter(isTimedOut)) stream.call.end(error);
+    this.#ttlRequests = this.#ttlRequests.filter(({ call }) => !call.closed);
+    this.#queue = this.#queue.filter(isStreamOpen);
   }
 
   #startRound(): void {
     const { calls, open, reads } = this.#context;
     const { isLeader, leader } = open.raft;
-    const queue = this.#queue.filter(isWanted);
+    const queue = this.#queue.filter(isStreamOpen);
     const isDue = ({ stream }: Renewal): boolean => stream.notBeforeMs <= this.#nowMs;
     // The leader does not know the principals of this member's clients, so their permission is checked here.
     const round = queue.filter(isDue).filter(renewal => isLeader || this.#mayRenew(renewal));
     this.#queue = queue.filter(renewal => !isDue(renewal));
     if (round.length === 0) return;
     this.#round = round;
-    const lost = (): void => this.#roundLost();
+    const onLost = (): void => this.#requeueRound();
     if (isLeader) {
-      if (this.#mayRenewAtOnce(round)) this.#renewOwn();
-      else reads.add({ closed: false, confirmed: () => this.#renewOwn(), failed: lost });
+      if (this.#canSkipConfirmation(round)) this.#renewLocal();
+      else reads.add({ closed: false, confirmed: () => this.#renewLocal(), failed: onLost });
       return;
     }
     const ids = new DataView(new ArrayBuffer(round.length * 8));
     round.forEach(({ leaseId }, at) => {
       ids.setBigInt64(at * 8, leaseId, true);
     });
-    const answered = (payload: Uint8Array): void => {
+    const onResponse = (payload: Uint8Array): void => {
       const ttls = viewOf(payload);
-      if (payload.length !== round.length * 8) lost();
-      else this.#roundAnswered((_renewal, at) => ttls.getBigInt64(at * 8, true));
+      if (payload.length !== round.length * 8) onLost();
+      else this.#completeRound((_renewal, at) => ttls.getBigInt64(at * 8, true));
     };
-    const caller = { onResponse: answered, onError: () => this.#refused(lost), onLost: lost };
+    const caller = { onResponse, onError: () => this.#onNotLeader(onLost), onLost };
     calls.call(leader, Method.LeaseKeepAlive, new Uint8Array(ids.buffer), caller, this.#nowMs);
   }
 
-  #mayRenewAtOnce(round: readonly Renewal[]): boolean {
+  #canSkipConfirmation(round: readonly Renewal[]): boolean {
     const { open, reads } = this.#context;
     const { lessor } = open.state.applier;
     const isRecent = this.#nowMs - reads.leaderConfirmedMs < open.boot.settings.electionTimeoutMs / 2;
     return isRecent && lessor.isPrimary && round.every(({ leaseId }) => lessor.has(leaseId));
   }
 
-  /** The member answered that it does not lead. Its requests are lost, and no more are sent for a moment. */
-  #refused(lost: () => void): void {
-    this.#notBeforeMs = this.#nowMs + askAgainMs;
-    lost();
+  /** Handles a NotLeader response: treats the request as lost and backs off briefly. */
+  #onNotLeader(onLost: () => void): void {
+    this.#notBeforeMs = this.#nowMs + RETRY_DELAY_MS;
+    onLost();
   }
 
-  #askTime(question: TimeQuestion): void {
+  #sendTtlRequest(request: TimeToLiveRequest): void {
     const { calls, open } = this.#context;
-    question.isAsked = true;
-    const answered = (answer: Uint8Array): void => this.#timeAnswered(question.call, answer);
-    const lost = (): void => {
-      question.isAsked = false;
+    request.isInFlight = true;
+    const onResponse = (response: Uint8Array): void => this.#onTtlResponse(request.call, response);
+    const onLost = (): void => {
+      request.isInFlight = false;
     };
     if (open.raft.isLeader) {
-      this.#answerAsLeader(Method.LeaseTimeToLive, question.payload, answered, lost);
+      this.#respondAsLeader(Method.LeaseTimeToLive, request.payload, onResponse, onLost);
       return;
     }
-    const caller = { onResponse: answered, onError: () => this.#refused(lost), onLost: lost };
-    calls.call(open.raft.leader, Method.LeaseTimeToLive, question.payload, caller, this.#nowMs);
+    const caller = { onResponse, onError: () => this.#onNotLeader(onLost), onLost };
+    calls.call(open.raft.leader, Method.LeaseTimeToLive, request.payload, caller, this.#nowMs);
   }
 
-  /** Answers after it is confirmed that this member led when the request had already arrived. */
-  #answerAsLeader(
+  /** Responds once a ReadIndex confirms that this member was the leader after the request arrived. */
+  #respondAsLeader(
     method: number,
     payload: Uint8Array,
-    answered: (answer: Uint8Array) => void,
+    onResponse: (response: Uint8Array) => void,
     failed: (error: EtcdErrorCode) => void,
   ): void {
     const confirmed = (): void => {
       if (!this.#context.open.state.applier.lessor.isPrimary) failed(EtcdErrorCode.NotLeader);
-      else answered(method === Method.LeaseKeepAlive ? this.#renewAll(viewOf(payload)) : this.#timeToLiveBody(payload));
+      else
+        onResponse(method === Method.LeaseKeepAlive ? this.#renewAll(viewOf(payload)) : this.#timeToLiveBody(payload));
     };
     this.#context.reads.add({ closed: false, confirmed, failed });
   }
 
-  /** Renews the leases of this member's own clients: this member led after their requests had arrived. */
-  #renewOwn(): void {
+  /** Renews the leases of local clients. The caller has verified this member's leadership. */
+  #renewLocal(): void {
     if (!this.#context.open.state.applier.lessor.isPrimary) {
-      this.#roundLost();
+      this.#requeueRound();
       return;
     }
     this.#round = (this.#round ?? []).filter(renewal => this.#mayRenew(renewal));
-    this.#roundAnswered(({ leaseId }) => this.#renew(leaseId));
+    this.#completeRound(({ leaseId }) => this.#renew(leaseId));
   }
 
   #renewAll(ids: DataView): Uint8Array {
@@ -289,52 +290,52 @@ export class LeaseCalls {
 
   #renew(leaseId: bigint): bigint {
     const renewed = this.#context.open.state.applier.lessor.renew(leaseId);
-    if (renewed === 'unknown') return unknownLease;
-    if (renewed === 'expired') return askAgain;
+    if (renewed === 'unknown') return UNKNOWN_LEASE;
+    if (renewed === 'expired') return RETRY_LATER;
     this.#context.open.cells.add(Scalar.leasesRenewed);
     if (!renewed.clearsCheckpoint) return BigInt(renewed.ttlSeconds);
     this.#context.clearCheckpoint(leaseId);
-    return askAgain;
+    return RETRY_LATER;
   }
 
-  /** Checks the client's permission with auth on. Without it, the stream ends with the error. */
+  /** Checks the client's permission if auth is enabled, and fails the stream if it is denied. */
   #mayRenew({ stream, leaseId }: Renewal): boolean {
     const { principals } = this.#context;
     if (!principals.enabled || stream.call.closed) return !stream.call.closed;
-    const error = principals.refuse(stream.call.principal, (_auth, rights, identity) =>
-      identity.authRevision === 0 ? EtcdErrorCode.UserEmpty : rights.checkLease(identity, leaseId),
+    const error = principals.authorize(stream.call.principal, (_auth, permissions, identity) =>
+      identity.authRevision === 0 ? EtcdErrorCode.UserEmpty : permissions.checkLease(identity, leaseId),
     );
     if (error !== undefined) stream.call.end(error);
     return error === undefined;
   }
 
-  #roundAnswered(answer: (renewal: Renewal, position: number) => bigint): void {
+  #completeRound(getTtl: (renewal: Renewal, position: number) => bigint): void {
     const round = this.#round ?? [];
     this.#round = undefined;
-    const again: Renewal[] = [];
+    const retries: Renewal[] = [];
     round.forEach((renewal, at) => {
       const { stream, leaseId } = renewal;
-      const ttlSeconds = answer(renewal, at);
+      const ttlSeconds = getTtl(renewal, at);
       if (stream.call.closed) return;
-      if (ttlSeconds === askAgain) stream.notBeforeMs = this.#nowMs + askAgainMs;
+      if (ttlSeconds === RETRY_LATER) stream.notBeforeMs = this.#nowMs + RETRY_DELAY_MS;
       if (stream.notBeforeMs > this.#nowMs) {
-        again.push(renewal);
+        retries.push(renewal);
         return;
       }
-      if (ttlSeconds === unknownLease) stream.heldUntilMs.delete(leaseId);
-      else stream.heldUntilMs.set(leaseId, this.#nowMs + Number(ttlSeconds) * 1_000);
-      stream.answer(this.#keepAliveResponse(leaseId, ttlSeconds));
+      if (ttlSeconds === UNKNOWN_LEASE) stream.keptAliveUntilMs.delete(leaseId);
+      else stream.keptAliveUntilMs.set(leaseId, this.#nowMs + Number(ttlSeconds) * 1_000);
+      stream.respond(this.#keepAliveResponse(leaseId, ttlSeconds));
     });
-    this.#queue = [...again, ...this.#queue];
+    this.#queue = [...retries, ...this.#queue];
   }
 
-  #roundLost(): void {
+  #requeueRound(): void {
     this.#queue = [...(this.#round ?? []), ...this.#queue];
     this.#round = undefined;
   }
 
-  #timeAnswered(call: OpenCall, body: Uint8Array): void {
-    const error = this.#refuseKeys(call, body);
+  #onTtlResponse(call: OpenCall, body: Uint8Array): void {
+    const error = this.#checkReadKeys(call, body);
     if (error !== undefined) {
       call.end(error);
       return;
@@ -346,14 +347,14 @@ export class LeaseCalls {
   }
 
   /**
-   * Checks whether the client may see the keys in the answer. It checks those keys, and not the lease's keys in this
-   * member's state.
+   * Checks whether the client may read the keys in the leader's response, which may differ from the lease's keys in
+   * this member's state.
    */
-  #refuseKeys({ principal }: OpenCall, body: Uint8Array): EtcdErrorCode | undefined {
+  #checkReadKeys({ principal }: OpenCall, body: Uint8Array): EtcdErrorCode | undefined {
     if (!this.#context.principals.enabled) return undefined;
     const { keys } = decode('etcdserverpb.LeaseTimeToLiveResponse', body);
-    return this.#context.principals.refuse(principal, (_auth, rights, identity) =>
-      rights.checkReadKeys(identity, keys),
+    return this.#context.principals.authorize(principal, (_auth, permissions, identity) =>
+      permissions.checkReadKeys(identity, keys),
     );
   }
 
@@ -384,7 +385,7 @@ export class LeaseCalls {
   }
 }
 
-function isWanted({ stream }: Renewal): boolean {
+function isStreamOpen({ stream }: Renewal): boolean {
   return !stream.call.closed;
 }
 

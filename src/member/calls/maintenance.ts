@@ -1,9 +1,9 @@
 /**
  * The Maintenance service, except for Alarm, which is a proposal like a put, and Snapshot, which is a stream.
  *
- *     Status         from the state as it is
- *     MoveLeader     at the leader only: hands over, answers when the target is seen leading
- *     Hash, HashKV   computed in slices, between the turns' other work
+ *     Status         from the local state
+ *     MoveLeader     on the leader only: starts a transfer, responds once the target is the leader
+ *     Hash, HashKV   computed incrementally, between the other work of the turns
  *     Downgrade      confirmed read -> checks -> DowngradeInfoSet entry (not for VALIDATE)
  *     Defragment     upkeep/defragmentation.ts
  */
@@ -45,43 +45,45 @@ interface Transfer {
   readonly startedMs: number;
 }
 
-/**
- * Starts to compute a hash; `done` receives the response in a later turn. Returns the error, if it is known at once.
- */
+/** Starts computing a hash; `done` receives the response in a later turn. Returns an error if it fails immediately. */
 type BeginHash = (applier: Applier, done: (response: Uint8Array) => void) => EtcdErrorCode | undefined;
 
-interface Hashing {
+interface HashRequest {
   readonly call: OpenCall;
-  readonly took: HistogramPlace;
+  readonly histogram: HistogramPlace;
   readonly begin: BeginHash;
 }
 
 export class Maintenance {
   readonly #context: MaintenanceContext;
   #transfers: Transfer[] = [];
-  readonly #hashes = new Set<Hashing>();
+  readonly #hashes = new Set<HashRequest>();
   #nowMs = 0;
 
   constructor(context: MaintenanceContext) {
     this.#context = context;
   }
 
-  /** Serves a client's request. Returns the error, if it is known at once. Throws ProtoError. */
+  /** Serves a client's request. Returns an error if it fails immediately. Throws ProtoError. */
   open(method: number, call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
     this.#nowMs = nowMs;
     switch (method) {
       case Method.Status:
-        this.#answerStatus(call);
+        this.#respondStatus(call);
         return undefined;
       case Method.MoveLeader:
         return this.#moveLeader(call, decode('etcdserverpb.MoveLeaderRequest', payload).targetID);
       case Method.Hash:
         decode('etcdserverpb.HashRequest', payload);
-        return this.#hash({ call, took: Histogram.hash, begin: (applier, done) => this.#hashBackend(applier, done) });
+        return this.#hash({
+          call,
+          histogram: Histogram.hash,
+          begin: (applier, done) => this.#hashBackend(applier, done),
+        });
       case Method.HashKv: {
         const { revision } = decode('etcdserverpb.HashKVRequest', payload);
         const begin: BeginHash = (applier, done) => this.#hashKv(applier, revision, done);
-        return this.#hash({ call, took: Histogram.hashRevision, begin });
+        return this.#hash({ call, histogram: Histogram.hashRevision, begin });
       }
       case Method.Downgrade:
         return this.#downgrade(call, payload);
@@ -94,7 +96,7 @@ export class Maintenance {
     }
   }
 
-  /** Called each turn. Answers the MoveLeader calls whose target leads now. */
+  /** Responds to the MoveLeader calls whose target is now the leader. Called each turn. */
   turn(nowMs: number): void {
     this.#nowMs = nowMs;
     if (this.#transfers.length === 0) return;
@@ -106,13 +108,13 @@ export class Maintenance {
     this.#transfers = this.#transfers.filter(({ call }) => !call.closed);
   }
 
-  /** A snapshot has replaced the state: hashes start again on the new one. */
+  /** Restarts the hashes in progress after a snapshot has replaced the state. */
   stateReplaced(): void {
     const hashes = [...this.#hashes].filter(({ call }) => !call.closed);
     this.#hashes.clear();
-    for (const hashing of hashes) {
-      const error = this.#hash({ ...hashing });
-      if (error !== undefined) hashing.call.end(error);
+    for (const request of hashes) {
+      const error = this.#hash({ ...request });
+      if (error !== undefined) request.call.end(error);
     }
   }
 
@@ -130,17 +132,17 @@ export class Maintenance {
     return undefined;
   }
 
-  #hash(hashing: Hashing): EtcdErrorCode | undefined {
+  #hash(request: HashRequest): EtcdErrorCode | undefined {
     const { cells, state } = this.#context.open;
     const beganMs = performance.now();
-    this.#hashes.add(hashing);
-    const error = hashing.begin(state.applier, response => {
-      // If the state was replaced meanwhile, this hash is void and another one was started.
-      if (!this.#hashes.delete(hashing) || hashing.call.closed) return;
-      cells.observe(hashing.took, (performance.now() - beganMs) / 1_000);
-      hashing.call.reply(response);
+    this.#hashes.add(request);
+    const error = request.begin(state.applier, response => {
+      // If the state was replaced in the meantime, this hash is obsolete and another one was started.
+      if (!this.#hashes.delete(request) || request.call.closed) return;
+      cells.observe(request.histogram, (performance.now() - beganMs) / 1_000);
+      request.call.reply(response);
     });
-    if (error !== undefined) this.#hashes.delete(hashing);
+    if (error !== undefined) this.#hashes.delete(request);
     return error;
   }
 
@@ -155,7 +157,7 @@ export class Maintenance {
     return applier.hashKv(
       Number(revision),
       () => raft.term,
-      response => done(isTooLow ? named(response, revision) : response),
+      response => done(isTooLow ? withHashRevision(response, revision) : response),
     );
   }
 
@@ -166,14 +168,14 @@ export class Maintenance {
       return EtcdErrorCode.WrongDowngradeVersionFormat;
     }
     const confirmed = (): void => {
-      const error = this.#answerDowngrade(call, action, version);
+      const error = this.#handleDowngrade(call, action, version);
       if (error !== undefined) call.end(error);
     };
     this.#context.reads.add(new CallRead(call, confirmed));
     return undefined;
   }
 
-  #answerDowngrade(call: OpenCall, action: number, version: string): EtcdErrorCode | undefined {
+  #handleDowngrade(call: OpenCall, action: number, version: string): EtcdErrorCode | undefined {
     const { open } = this.#context;
     const { clusterVersion, downgrade } = open.state.members;
     if (action === DowngradeAction.Cancel) {
@@ -198,7 +200,7 @@ export class Maintenance {
     proposals.add(counter, data, this.#nowMs, call);
   }
 
-  #answerStatus(call: OpenCall): void {
+  #respondStatus(call: OpenCall): void {
     const { boot, identity, raft, state } = this.#context.open;
     const { quotaBackendBytes } = boot.settings;
     const revision = BigInt(state.applier.currentRevision);
@@ -222,14 +224,14 @@ export class Maintenance {
 }
 
 /** Puts the requested revision back into a HashKVResponse if it is below the range of safe integers. */
-function named(response: Uint8Array, revision: bigint): Uint8Array {
+function withHashRevision(response: Uint8Array, revision: bigint): Uint8Array {
   const decoded = decode('etcdserverpb.HashKVResponse', response);
   return encode('etcdserverpb.HashKVResponse', { ...decoded, hash_revision: revision });
 }
 
 /**
- * StatusResponse.errors in etcd's words, including the blank at the end of an alarm. etcd has no text for a full disk,
- * because it stops then.
+ * Builds StatusResponse.errors with etcd's texts, including the trailing space of an alarm. etcd has no text for a full
+ * disk, because it exits in that case.
  */
 function statusErrors(leaderless: boolean, alarms: readonly AlarmMember[], shortage: string | undefined): string[] {
   const errors = leaderless ? ['etcdserver: no leader'] : [];

@@ -1,13 +1,13 @@
 /**
- * Adds, removes, updates and promotes members. Each request is checked, proposed as a configuration change, and
- * answered when the change is applied.
+ * Adds, removes, updates and promotes members. Each request is validated and proposed as a configuration change, and
+ * gets its response when the change is applied.
  *
- *     add, remove, update:  strict check here ─> proposal ──> applied ─> answer with the members as they are then
- *     promote:              the leader checks that the learner is in sync; another member asks it by PeerCall
+ *     add, remove, update:  strict check here ─> proposal ──> applied ─> respond with the resulting member list
+ *     promote:              the leader checks that the learner is in sync; other members forward it by PeerCall
  *
  * A leader accepts one configuration change at a time and silently turns a second one into an empty entry (I11). This
- * member therefore sends its changes one after the other. A change that is lost on its way to the leader is not sent
- * again, because a second copy could be a second change: as in etcd, its call waits until the client gives up.
+ * member therefore sends its changes one after the other. A change that is lost on its way to the leader is not
+ * retried, because a second copy could be a second change. As in etcd, its call waits until the client cancels it.
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
@@ -26,11 +26,11 @@ import type { Proposals } from '../pending/proposals.js';
 import { encodeConfChange } from '../raft/conf-change-codec.js';
 import { ConfChangeType, EntryType, type MemberId, NO_MEMBER } from '../raft/types.js';
 
-/** A learner may be promoted when it has this share of the leader's log. */
-const inSyncRatio = 0.9;
+/** Fraction of the leader's log that a learner must have to be promoted. */
+const IN_SYNC_RATIO = 0.9;
 
-/** The delay before the next request to a member that has answered that it does not lead. */
-const askAgainMs = 100;
+/** Delay before retrying after a NotLeader response. */
+const RETRY_DELAY_MS = 100;
 
 interface MembershipContext {
   readonly peers: PeerLinks;
@@ -43,7 +43,7 @@ interface MembershipContext {
 }
 
 interface Change {
-  /** A client of this member, or another member that asks for its client. */
+  /** A client of this member, or another member that has forwarded its client's request. */
   readonly waiter: Waiter;
   readonly method: number;
   readonly data: Uint8Array;
@@ -55,7 +55,7 @@ interface Promotion {
   readonly call: OpenCall;
   readonly id: bigint;
   readonly startedMs: number;
-  isAsked: boolean;
+  isInFlight: boolean;
 }
 
 export class MembershipCalls {
@@ -70,7 +70,7 @@ export class MembershipCalls {
     this.#context = context;
   }
 
-  /** Serves a client's request. Returns the error, if it is known at once. Throws ProtoError. */
+  /** Serves a client's request. Returns an error if it fails immediately. Throws ProtoError. */
   open(method: number, call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
     this.#nowMs = nowMs;
     switch (method) {
@@ -82,36 +82,36 @@ export class MembershipCalls {
         return this.#update(call, payload);
       default: {
         const { ID: id } = decode('etcdserverpb.MemberPromoteRequest', payload);
-        this.#promotions.add({ call, id, startedMs: nowMs, isAsked: false });
+        this.#promotions.add({ call, id, startedMs: nowMs, isInFlight: false });
         return undefined;
       }
     }
   }
 
-  /** Another member asks for a promotion and takes this one for the leader. */
-  peerCall(question: PeerRequest, payload: Uint8Array): void {
+  /** Serves a promotion that another member has forwarded to this one as the presumed leader. */
+  peerCall(request: PeerRequest, payload: Uint8Array): void {
     const { ID: id } = decode('etcdserverpb.MemberPromoteRequest', payload);
-    const error = this.#promote(question, id);
-    if (error !== undefined) question.end(error);
+    const error = this.#promote(request, id);
+    if (error !== undefined) request.end(error);
   }
 
   /** Proposes the next change, if Raft can accept one, and sends promotions to the leader. */
   offer(nowMs: number): void {
     this.#nowMs = nowMs;
     const { raft } = this.#context.open;
-    this.#forget();
+    this.#dropClosed();
     if (this.#promotions.size > 0 && raft.leader !== NO_MEMBER && nowMs >= this.#notBeforeMs) {
-      for (const promotion of this.#promotions) if (!promotion.isAsked) this.#ask(promotion);
+      for (const promotion of this.#promotions) if (!promotion.isInFlight) this.#sendPromotion(promotion);
     }
     if (this.#changes.size === 0) return;
     const changes = [...this.#changes.values()];
     const next = changes.find(({ sentMs }) => sentMs === undefined);
-    if (next === undefined || changes.some(change => this.#isUnderWay(change))) return;
+    if (next === undefined || changes.some(change => this.#isInFlight(change))) return;
     if (raft.isLeader && raft.confChangePending) return;
     if (raft.propose([{ type: EntryType.ConfChange, data: next.data }]) !== 'dropped') next.sentMs = nowMs;
   }
 
-  /** A configuration change was applied. If it was requested here, its call is answered. */
+  /** Responds to the call, if there is one on this member, whose configuration change was applied. */
   applied({ requestId, nodeId, error }: AppliedConfChange): void {
     if (requestId >> 48n !== BigInt(this.#context.idMember)) return;
     const counter = Number(requestId & 0xffff_ffff_ffffn);
@@ -119,24 +119,24 @@ export class MembershipCalls {
     if (change === undefined) return;
     this.#changes.delete(counter);
     if (error !== undefined) change.waiter.end(error);
-    else this.#answer(change, nodeId);
+    else this.#respond(change, nodeId);
   }
 
   /**
-   * Called each tick. Ends the promotions that found no leader for `timeoutMs`. The changes of clients have no timeout.
-   * Those that another member requested are forgotten, because that member has asked again or given up.
+   * Fails the promotions that have been pending for `timeoutMs`. Called each tick. The changes of local clients have no
+   * timeout. Timed-out changes from another member are dropped, because that member has retried or given up.
    */
   tick(nowMs: number, timeoutMs: number): void {
     const error = this.#context.open.raft.leader === NO_MEMBER ? EtcdErrorCode.NoLeader : EtcdErrorCode.Timeout;
     for (const { call, startedMs } of this.#promotions) if (nowMs - startedMs >= timeoutMs) call.end(error);
     for (const [counter, { waiter, sentMs }] of this.#changes) {
-      const isLate = sentMs !== undefined && nowMs - sentMs >= timeoutMs;
-      if (isLate && waiter instanceof PeerRequest) this.#changes.delete(counter);
+      const isTimedOut = sentMs !== undefined && nowMs - sentMs >= timeoutMs;
+      if (isTimedOut && waiter instanceof PeerRequest) this.#changes.delete(counter);
     }
   }
 
-  /** Drops what belongs to calls that are over. A change that Raft has not accepted is then never made. */
-  #forget(): void {
+  /** Drops the requests of closed calls. A change that Raft has not accepted yet is then never proposed. */
+  #dropClosed(): void {
     for (const promotion of this.#promotions) if (promotion.call.closed) this.#promotions.delete(promotion);
     for (const [counter, { waiter }] of this.#changes) if (waiter.closed) this.#changes.delete(counter);
   }
@@ -145,7 +145,7 @@ export class MembershipCalls {
     const { peerURLs, isLearner } = decode('etcdserverpb.MemberAddRequest', payload);
     const peerUrls = canonicalPeerUrls(peerURLs);
     if (peerUrls === undefined) return EtcdErrorCode.MemberBadUrls;
-    const error = this.#strict(view => checkAddition(view, isLearner));
+    const error = this.#strictCheck(view => checkAddition(view, isLearner));
     if (error !== undefined) return error;
     const id = addedMemberId(peerUrls, this.#context.unixSeconds());
     const type = isLearner ? ConfChangeType.AddLearnerNode : ConfChangeType.AddNode;
@@ -160,14 +160,14 @@ export class MembershipCalls {
   }
 
   #remove(waiter: Waiter, id: bigint): EtcdErrorCode | undefined {
-    const error = this.#strict(view => checkRemoval(view, id));
+    const error = this.#strictCheck(view => checkRemoval(view, id));
     if (error === undefined) this.#propose(waiter, Method.MemberRemove, ConfChangeType.RemoveNode, id, EMPTY_BYTES);
     return error;
   }
 
   /**
-   * etcd accepts any text as a URL here and crashes when it connects to a bad one. kvorum refuses what MemberAdd
-   * refuses.
+   * Proposes an update. etcd accepts any text as a URL here and crashes when it connects to an invalid one. kvorum
+   * validates the URLs as for MemberAdd.
    */
   #update(waiter: Waiter, payload: Uint8Array): EtcdErrorCode | undefined {
     const { ID: id, peerURLs: peerUrls } = decode('etcdserverpb.MemberUpdateRequest', payload);
@@ -177,40 +177,34 @@ export class MembershipCalls {
     return undefined;
   }
 
-  #ask(promotion: Promotion): void {
+  #sendPromotion(promotion: Promotion): void {
     const { calls, open } = this.#context;
     const { call, id } = promotion;
-    promotion.isAsked = true;
+    promotion.isInFlight = true;
     if (open.raft.isLeader) {
       this.#promotions.delete(promotion);
       const error = this.#promote(call, id);
       if (error !== undefined) call.end(error);
       return;
     }
-    const lost = (): void => {
-      promotion.isAsked = false;
+    const onLost = (): void => {
+      promotion.isInFlight = false;
     };
-    const refused = (error: EtcdErrorCode): void => {
+    const onError = (error: EtcdErrorCode): void => {
       if (error === EtcdErrorCode.NotLeader) {
-        this.#notBeforeMs = this.#nowMs + askAgainMs;
-        lost();
+        this.#notBeforeMs = this.#nowMs + RETRY_DELAY_MS;
+        onLost();
       } else call.end(error);
     };
-    const answered = (payload: Uint8Array): void => {
+    const onResponse = (payload: Uint8Array): void => {
       const { members } = decode('etcdserverpb.MemberPromoteResponse', payload);
       call.reply(encode('etcdserverpb.MemberPromoteResponse', { header: this.#header(), members }));
     };
     const request = encode('etcdserverpb.MemberPromoteRequest', { ID: id });
-    calls.call(
-      open.raft.leader,
-      Method.MemberPromote,
-      request,
-      { onResponse: answered, onError: refused, onLost: lost },
-      this.#nowMs,
-    );
+    calls.call(open.raft.leader, Method.MemberPromote, request, { onResponse, onError, onLost }, this.#nowMs);
   }
 
-  /** Only the leader knows how much of the log a learner has. */
+  /** Validates and proposes a promotion. Only the leader knows how much of the log a learner has. */
   #promote(waiter: Waiter, id: MemberId): EtcdErrorCode | undefined {
     const { raft } = this.#context.open;
     if (!raft.isLeader) return EtcdErrorCode.NotLeader;
@@ -218,14 +212,14 @@ export class MembershipCalls {
     const learner = progress.find(other => other.id === id);
     if (learner === undefined) return EtcdErrorCode.MemberNotFound;
     const leader = progress.find(other => other.id === raft.id);
-    if (learner.match < (leader?.match ?? 0) * inSyncRatio) return EtcdErrorCode.LearnerNotReady;
-    const error = this.#strict(checkPromotion);
+    if (learner.match < (leader?.match ?? 0) * IN_SYNC_RATIO) return EtcdErrorCode.LearnerNotReady;
+    const error = this.#strictCheck(checkPromotion);
     if (error === undefined)
       this.#propose(waiter, Method.MemberPromote, ConfChangeType.AddNode, id, encodePromotion(id));
     return error;
   }
 
-  #strict(check: (view: ClusterView) => EtcdErrorCode | undefined): EtcdErrorCode | undefined {
+  #strictCheck(check: (view: ClusterView) => EtcdErrorCode | undefined): EtcdErrorCode | undefined {
     const { open, peers } = this.#context;
     if (!open.boot.settings.strictReconfigCheck) return undefined;
     return check({
@@ -246,12 +240,12 @@ export class MembershipCalls {
     this.#changes.set(counter, { waiter, method, data, sentMs: undefined });
   }
 
-  /** A change that was not applied within an election timeout may be lost, so the next one may be sent. */
-  #isUnderWay({ sentMs }: Change): boolean {
+  /** Returns whether a change is in flight. After an election timeout it may be lost, so the next one may be sent. */
+  #isInFlight({ sentMs }: Change): boolean {
     return sentMs !== undefined && this.#nowMs - sentMs < this.#context.open.boot.settings.electionTimeoutMs;
   }
 
-  #answer({ waiter, method }: Change, nodeId: MemberId): void {
+  #respond({ waiter, method }: Change, nodeId: MemberId): void {
     const { members } = this.#context.open.state;
     const response = { header: this.#header(), members: members.list().map(memberMessage) };
     if (method === Method.MemberAdd) {
@@ -267,7 +261,7 @@ export class MembershipCalls {
     }
   }
 
-  /** As in etcd, the header of membership responses has no revision. */
+  /** Returns the response header. As in etcd, membership responses have no revision. */
   #header() {
     const { boot, identity, raft } = this.#context.open;
     return { cluster_id: boot.clusterId, member_id: identity.id, raft_term: BigInt(raft.term) };

@@ -1,19 +1,18 @@
 /**
- * Authenticates and authorizes the calls of clients. The member that receives a call decides before it proposes or
- * reads.
+ * Authenticates and authorizes client calls. The member that receives a call checks it before it proposes or reads.
  *
  *     principal ─┬─ token ───────> the user who logged in, at the current auth revision; unknown: InvalidAuthToken
  *                ├─ claims ──────> the user and the revision that were signed
  *                ├─ commonName ──> the user of that name, at the current auth revision
- *                ├─ none ────────> no user: refused where a right is needed (UserEmpty)
+ *                ├─ none ────────> no user: rejected where a permission is needed (UserEmpty)
  *                └─ the server ──> root
  *
- *     who may call    anybody     KV, Watch, leases: the keys decide, when they are read or the entry applied (KeyPermissions)
+ *     required role   none        KV, Watch, leases: checked per key when read or applied (KeyPermissions)
  *                     any user    LeaseGrant, LeaseRevoke, LeaseTimeToLive, MemberList, Status, Alarm GET
- *                     root        Compact, the rest of Maintenance, changes of the membership
+ *                     root        Compact, the rest of Maintenance, membership changes
  *
  * A log entry carries the identity of its client. Every member authorizes the entry when it applies it, so all members
- * decide alike. With auth off, no call is checked.
+ * reach the same decision. With auth disabled, no call is checked.
  */
 import type { Principal } from '../../transport/principal.js';
 import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
@@ -26,10 +25,10 @@ import type { Applier } from '../apply/applier.js';
 import { type AuthStore, ROOT } from '../auth/auth-store.js';
 import type { KeyPermissions } from '../auth/key-permissions.js';
 
-const NOBODY: RequestIdentity = { username: '', authRevision: 0 };
+const ANONYMOUS: RequestIdentity = { username: '', authRevision: 0 };
 
-/** Calls that only root may make, whatever their request says. */
-const FOR_ROOT: ReadonlySet<number> = new Set<number>([
+/** Methods that only root may call, regardless of the request. */
+const ROOT_METHODS: ReadonlySet<number> = new Set<number>([
   Method.KvCompact,
   Method.MemberAdd,
   Method.MemberRemove,
@@ -43,8 +42,8 @@ const FOR_ROOT: ReadonlySet<number> = new Set<number>([
   Method.Downgrade,
 ]);
 
-/** Calls that any user may make. */
-const FOR_USERS: ReadonlySet<number> = new Set<number>([
+/** Methods that any authenticated user may call. */
+const USER_METHODS: ReadonlySet<number> = new Set<number>([
   Method.LeaseGrant,
   Method.LeaseRevoke,
   Method.LeaseTimeToLive,
@@ -52,7 +51,7 @@ const FOR_USERS: ReadonlySet<number> = new Set<number>([
   Method.Status,
 ]);
 
-type Refusal = EtcdErrorCode | undefined;
+type CheckResult = EtcdErrorCode | undefined;
 
 export class Principals {
   readonly #applier: () => Pick<Applier, 'auth' | 'rights'>;
@@ -68,7 +67,9 @@ export class Principals {
     return this.#auth.enabled;
   }
 
-  /** Whether a user may have lost permissions since the last call: auth is on, and users or roles have changed. */
+  /**
+   * Returns whether a user may have lost permissions since the last call: auth is enabled, and users or roles changed.
+   */
   changed(): boolean {
     const { enabled, revision } = this.#auth;
     const seen = this.#seenRevision;
@@ -76,54 +77,54 @@ export class Principals {
     return this.#seenRevision !== 0 && this.#seenRevision !== seen;
   }
 
-  /** The identity for the header of an entry; undefined with auth off or for an anonymous client. */
+  /** Returns the identity for the header of an entry; undefined if auth is disabled or the client is anonymous. */
   identityOf(principal: Principal | undefined): RequestIdentity | EtcdErrorCode | undefined {
     if (!this.#auth.enabled || principal === undefined) return undefined;
     return this.#identify(principal);
   }
 
-  /** The error if the principal may not call this method; undefined if it may. Throws ProtoError. */
-  refuseCall(method: number, payload: Uint8Array, principal: Principal | undefined): Refusal {
+  /** Returns an error if the principal may not call this method. Throws ProtoError. */
+  checkCall(method: number, payload: Uint8Array, principal: Principal | undefined): CheckResult {
     if (!this.#auth.enabled) return undefined;
-    // As in etcd, bad URLs are refused before the caller is identified.
+    // As in etcd, invalid URLs are rejected before the caller is identified.
     if (method === Method.MemberAdd && !hasPeerUrls(payload)) return EtcdErrorCode.MemberBadUrls;
-    if (FOR_ROOT.has(method)) return this.#refuseAdmin(principal);
-    if (FOR_USERS.has(method)) return this.#refuseNobody(principal);
+    if (ROOT_METHODS.has(method)) return this.#checkAdmin(principal);
+    if (USER_METHODS.has(method)) return this.#checkAuthenticated(principal);
     if (method !== Method.Alarm) return undefined;
     const { action } = decode('etcdserverpb.AlarmRequest', payload);
-    return action === AlarmAction.Get ? this.#refuseNobody(principal) : this.#refuseAdmin(principal);
+    return action === AlarmAction.Get ? this.#checkAuthenticated(principal) : this.#checkAdmin(principal);
   }
 
   /**
-   * Returns what `decide` says about a request for keys. With auth off, and for the server itself, everything is
-   * allowed and `decide` is not called.
+   * Identifies the principal and returns the result of `check` for a key request. With auth disabled, and for the
+   * server itself, everything is allowed and `check` is not called.
    */
-  refuse(
+  authorize(
     principal: Principal | undefined,
-    decide: (auth: AuthStore, rights: KeyPermissions, identity: RequestIdentity) => Refusal,
-  ): Refusal {
+    check: (auth: AuthStore, permissions: KeyPermissions, identity: RequestIdentity) => CheckResult,
+  ): CheckResult {
     if (!this.#auth.enabled || principal?.kind === 'server') return undefined;
     const identity = this.#identify(principal);
-    return typeof identity === 'number' ? identity : decide(this.#auth, this.#applier().rights, identity);
+    return typeof identity === 'number' ? identity : check(this.#auth, this.#applier().rights, identity);
   }
 
   get #auth(): AuthStore {
     return this.#applier().auth;
   }
 
-  #refuseAdmin(principal: Principal | undefined): Refusal {
+  #checkAdmin(principal: Principal | undefined): CheckResult {
     const identity = this.#identify(principal);
     return typeof identity === 'number' ? identity : this.#auth.checkAdmin(identity);
   }
 
-  #refuseNobody(principal: Principal | undefined): Refusal {
+  #checkAuthenticated(principal: Principal | undefined): CheckResult {
     const identity = this.#identify(principal);
     if (typeof identity === 'number') return identity;
-    return identity === NOBODY ? EtcdErrorCode.UserEmpty : undefined;
+    return identity === ANONYMOUS ? EtcdErrorCode.UserEmpty : undefined;
   }
 
   #identify(principal: Principal | undefined): RequestIdentity | EtcdErrorCode {
-    if (principal === undefined) return NOBODY;
+    if (principal === undefined) return ANONYMOUS;
     const { revision } = this.#auth;
     switch (principal.kind) {
       case 'token': {
@@ -144,8 +145,8 @@ function hasPeerUrls(addition: Uint8Array): boolean {
   return canonicalPeerUrls(decode('etcdserverpb.MemberAddRequest', addition).peerURLs) !== undefined;
 }
 
-/** An error in the form in which Go prints a status. Refused watchers get it as their cancel_reason. */
-export function statusText(error: EtcdErrorCode): string {
+/** Formats an error as Go prints a gRPC status. Used as the cancel_reason of rejected watchers. */
+export function formatGrpcStatus(error: EtcdErrorCode): string {
   const { grpcCode, message } = etcdError(error);
   const [name] = Object.entries(GrpcCode).find(([, code]) => code === grpcCode) as [string, GrpcCode];
   return `rpc error: code = ${name} desc = ${message}`;

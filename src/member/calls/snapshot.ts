@@ -1,11 +1,11 @@
 /**
- * Sends the state of this member to clients that ask for a snapshot. The member streams frames to the host, where a
- * task thread turns them into a snapshot file.
+ * Serves snapshot requests. The member streams its state in frames to the host, where a task thread turns them into a
+ * snapshot file.
  *
- *     open: commit, hold a view, send the head  ->  a frame at a time while there is credit  ->  end
+ *     open: commit, open a view, send the header  ->  one frame at a time while there is credit  ->  end
  *
- * A view shows one moment while the store is written on. It stays open as long as the encoder takes to read it, never
- * as long as a slow client does. A frame takes about a millisecond, so a turn makes only a few.
+ * A view is a point-in-time image of the store, which can still be written. It stays open only while the encoder reads
+ * it, regardless of how slow the client is. A frame takes about a millisecond, so a turn sends only a few.
  *
  * Invariant: every view is released when the snapshot is complete, when its stream ends, or before its store is closed.
  */
@@ -18,13 +18,13 @@ import { exportState, type OpenMember } from '../open.js';
 import type { CallHandler, OpenCall } from '../pending/open-calls.js';
 import type { StateExporter } from '../transfer/exporter.js';
 
-const framesPerTurn = 2;
+const FRAMES_PER_TURN = 2;
 
-/** The storage version that snapshot files name. etcd 3.6 refuses files of 3.7, although the format is the same. */
-const storageVersion = '3.6.0';
+/** The storage version in snapshot files. etcd 3.6 rejects files of 3.7, although the format is the same. */
+const STORAGE_VERSION = '3.6.0';
 
 /** A Snapshot stream with its view of the store. */
-class Outgoing implements CallHandler {
+class OutgoingSnapshot implements CallHandler {
   readonly call: OpenCall;
   readonly exporter: StateExporter;
   readonly startedMs = performance.now();
@@ -51,7 +51,7 @@ export class SnapshotStreams {
   readonly #host: Pick<HostLink, 'log'>;
   readonly #open: OpenMember;
   /** The next stream to be served comes first. */
-  readonly #outgoing = new Set<Outgoing>();
+  readonly #outgoing = new Set<OutgoingSnapshot>();
 
   constructor(host: Pick<HostLink, 'log'>, open: OpenMember) {
     this.#host = host;
@@ -64,18 +64,18 @@ export class SnapshotStreams {
       return;
     }
     const { exporter, metadata } = exportState(this.#open);
-    const outgoing = new Outgoing(this, call, exporter);
+    const outgoing = new OutgoingSnapshot(this, call, exporter);
     call.handler = outgoing;
     this.#outgoing.add(outgoing);
     const { voters, learners } = metadata.confState;
     const { appliedIndex, appliedTerm } = exporter;
     this.#host.log('info', 'sending database snapshot to client', { 'snapshot-index': appliedIndex });
-    call.message(encodeStateHead({ appliedIndex, appliedTerm, voters, learners, storageVersion }));
+    call.message(encodeStateHead({ appliedIndex, appliedTerm, voters, learners, storageVersion: STORAGE_VERSION }));
   }
 
-  /** Sends a few frames. Returns whether more can be sent at once. */
+  /** Sends a few frames. Returns whether more can be sent immediately. */
   pump(): boolean {
-    for (let frame = 0; frame < framesPerTurn; frame += 1) {
+    for (let frame = 0; frame < FRAMES_PER_TURN; frame += 1) {
       const next = this.#next();
       if (next === undefined) return false;
       this.#send(next);
@@ -83,22 +83,22 @@ export class SnapshotStreams {
     return this.#next() !== undefined;
   }
 
-  /** The store is about to be closed or replaced: the streams under way end with an error. */
-  abandon(): void {
+  /** Fails all streams in progress, because the store is about to be closed or replaced. */
+  abortAll(): void {
     for (const { call } of this.#outgoing) call.end(EtcdErrorCode.Stopped);
   }
 
-  /** Removes a stream that is over. Only Outgoing uses it. */
-  remove(outgoing: Outgoing): void {
+  /** Removes a closed stream. Used only by OutgoingSnapshot. */
+  remove(outgoing: OutgoingSnapshot): void {
     this.#outgoing.delete(outgoing);
   }
 
-  #next(): Outgoing | undefined {
+  #next(): OutgoingSnapshot | undefined {
     for (const outgoing of this.#outgoing) if (outgoing.creditBytes > 0) return outgoing;
     return undefined;
   }
 
-  #send(outgoing: Outgoing): void {
+  #send(outgoing: OutgoingSnapshot): void {
     const frame = outgoing.exporter.next();
     if (frame === undefined) {
       this.#open.cells.observe(Histogram.backendSnapshot, (performance.now() - outgoing.startedMs) / 1_000);

@@ -1,10 +1,10 @@
 /**
- * The streams of a member's clients. This file decides who serves them and what a watch may see, and ends those that
- * require a leader when there is none.
+ * Dispatches the streaming calls of a member's clients, authorizes watches, and fails the streams that require a leader
+ * when there is none.
  *
- *     Watch           ─> WatchHub      half-close means nothing: the client may still be listening
- *     LeaseKeepAlive  ─> LeaseCalls    half-close ends the stream once everything is answered
- *     Snapshot        ─> SnapshotStreams   the state for the host's encoder; the request says nothing
+ *     Watch           ─> WatchHub          half-close is ignored: the client may still be receiving
+ *     LeaseKeepAlive  ─> LeaseCalls        half-close ends the stream once all responses are sent
+ *     Snapshot        ─> SnapshotStreams   sends the state to the host's encoder; the request is empty
  *
  * A stream opened with the metadata `hasleader` ends with "no leader" when three checks in a row find none. The checks
  * are an election timeout apart (etcd: monitorLeader, W14).
@@ -18,11 +18,11 @@ import type { OpenMember } from '../open.js';
 import type { CallHandler, OpenCall, OpenCalls } from '../pending/open-calls.js';
 import type { WatchHub } from '../watch/watch-hub.js';
 import type { LeaseCalls } from './lease.js';
-import { type Principals, statusText } from './principals.js';
+import { formatGrpcStatus, type Principals } from './principals.js';
 import { SnapshotStreams } from './snapshot.js';
 
-/** After this many checks in a row without a leader, the streams that require one end. */
-const leaderlessChecksMax = 3;
+/** Number of consecutive checks without a leader after which the streams that require one fail. */
+const LEADERLESS_CHECKS_MAX = 3;
 
 interface StreamsContext {
   readonly host: HostLink;
@@ -74,21 +74,21 @@ export class Streams {
     this.#checkEveryMs = context.open.boot.settings.electionTimeoutMs;
   }
 
-  /** Sends a bounded part of the snapshots under way. Returns whether more can be sent at once. */
+  /** Sends a bounded part of the snapshots in progress. Returns whether more can be sent immediately. */
   pump(): boolean {
     return this.#snapshots.pump();
   }
 
-  /** The store is about to be closed or replaced, so the snapshots that are read from it end. */
-  stateLeaves(): void {
-    this.#snapshots.abandon();
+  /** Fails the snapshot streams. Must be called before the store is closed or replaced. */
+  abortSnapshots(): void {
+    this.#snapshots.abortAll();
   }
 
   open(method: number, call: OpenCall, requiresLeader: boolean): void {
     const { principals, leases, watches } = this.#context;
-    const refusal = principals.refuseCall(method, EMPTY_BYTES, call.principal);
+    const authError = principals.checkCall(method, EMPTY_BYTES, call.principal);
     call.requiresLeader = requiresLeader;
-    if (refusal !== undefined) call.end(refusal);
+    if (authError !== undefined) call.end(authError);
     else if (method === Method.Watch) call.handler = new WatchStream(watches, call);
     else if (method === Method.LeaseKeepAlive) leases.open(call);
     else if (method === Method.Snapshot) this.#snapshots.open(call);
@@ -102,24 +102,21 @@ export class Streams {
     this.#checkedMs = nowMs;
     if (hasLeader) return;
     this.#leaderlessChecks += 1;
-    if (this.#leaderlessChecks < leaderlessChecksMax) return;
+    if (this.#leaderlessChecks < LEADERLESS_CHECKS_MAX) return;
     this.#leaderlessChecks = 0;
     this.#context.openCalls.endAll(EtcdErrorCode.NoLeader, ({ requiresLeader }) => requiresLeader);
   }
 
-  /**
-   * Checks whether a stream's client may watch a range. Returns the cancel_reason for the answer, or undefined if it
-   * may.
-   */
+  /** Checks whether a stream's client may watch a range. Returns the cancel_reason, or undefined if it is allowed. */
   checkWatch(streamId: number, key: Uint8Array, rangeEnd: Uint8Array): string | undefined {
     const { principals } = this.#context;
     if (!principals.enabled) return undefined;
     const stream = this.#watchStream(streamId);
-    const error = principals.refuse(stream?.principal, (auth, _rights, identity) => {
+    const error = principals.authorize(stream?.principal, (auth, _permissions, identity) => {
       if (stream !== undefined && identity.username !== '') stream.userName = identity.username;
       return auth.checkRead(identity, key, rangeEnd);
     });
-    return error === undefined ? undefined : statusText(error);
+    return error === undefined ? undefined : formatGrpcStatus(error);
   }
 
   /**
@@ -130,10 +127,10 @@ export class Streams {
     const stream = this.#watchStream(streamId);
     if (stream?.userName === undefined) return this.checkWatch(streamId, key, rangeEnd);
     const { userName } = stream;
-    const error = this.#context.principals.refuse(stream.principal, auth =>
+    const error = this.#context.principals.authorize(stream.principal, auth =>
       auth.checkUserRead(userName, key, rangeEnd),
     );
-    return error === undefined ? undefined : statusText(error);
+    return error === undefined ? undefined : formatGrpcStatus(error);
   }
 
   #watchStream(streamId: number): WatchStream | undefined {

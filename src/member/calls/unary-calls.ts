@@ -1,6 +1,6 @@
 /**
- * Unary calls. A request is checked first. A write is then proposed, a linearizable read waits for its ReadIndex, and
- * everything else is answered from the local state. Responses are encoded here, in the member's thread.
+ * Unary calls. A request is validated first. A write is then proposed, a linearizable read waits for its ReadIndex, and
+ * everything else is served from the local state. Responses are encoded here, in the member's thread.
  *
  *     write:  check -> quota -> size -> proposal --applied--> reply
  *     read:   check -> serializable? local : wait for read index -> reply
@@ -39,8 +39,8 @@ import type { OpenCall } from '../pending/open-calls.js';
 import type { Proposals } from '../pending/proposals.js';
 import { CallRead, type Reads } from '../pending/reads.js';
 import { CompactionPace } from '../upkeep/compaction-pace.js';
-import { authProposal, loginReply, passwordFacts } from './auth.js';
-import { answer, KeyReads } from './key-reads.js';
+import { createAuthProposal, encodePasswordResponse, loginReply } from './auth.js';
+import { KeyReads, respond } from './key-reads.js';
 import type { LabCalls } from './lab.js';
 import type { LeaseCalls } from './lease.js';
 import type { Maintenance } from './maintenance.js';
@@ -77,28 +77,28 @@ export class UnaryCalls {
     this.#ids = { cluster_id: boot.clusterId, member_id: identity.id };
   }
 
-  /** Serves a client's request. `payload` is a view and only valid during the call. */
+  /** Serves a client's request. `payload` is a view that is valid only until this method returns. */
   open(method: number, call: OpenCall, payload: Uint8Array, nowMs: number): void {
     try {
-      const refusal = this.#context.principals.refuseCall(method, payload, call.principal);
-      const error = refusal ?? this.#dispatch(method, call, payload, nowMs);
+      const authError = this.#context.principals.checkCall(method, payload, call.principal);
+      const error = authError ?? this.#dispatch(method, call, payload, nowMs);
       if (error !== undefined) call.end(error);
     } catch (error) {
       call.endUndecodable(error);
     }
   }
 
-  /** The entry that was proposed for the call is applied. `authRevision` is only for a login (pending/proposals.ts). */
+  /** Completes a call whose entry was applied. `authRevision` is only for a login (pending/proposals.ts). */
   applied(call: OpenCall, authRevision: number | undefined, reply: Reply | undefined): void {
     if (reply === undefined) return;
     if ('afterCompaction' in reply) this.#compactions.push({ call, revision: reply.afterCompaction });
-    else if (authRevision === undefined) answer(call, reply);
-    else answer(call, loginReply(reply, authRevision, this.#context.open.state.applier.auth));
+    else if (authRevision === undefined) respond(call, reply);
+    else respond(call, loginReply(reply, authRevision, this.#context.open.state.applier.auth));
   }
 
   /**
-   * Does a slice of the compactions and hashes under way, up to `recordsMax` records, and answers the compactions that
-   * are done. With `compacts` false, compactions make no progress. Returns whether there is more to do at once.
+   * Runs one step of the compactions and hashes in progress, up to `recordsMax` records, and responds to the
+   * compactions that are done. With `compacts` false, compactions make no progress. Returns whether more work is ready.
    */
   background(recordsMax: number, compacts: boolean): boolean {
     const { state, raft } = this.#context.open;
@@ -108,13 +108,13 @@ export class UnaryCalls {
     this.#compactions = this.#compactions.filter(({ call }) => !call.closed);
     const done = this.#compactions.filter(({ revision }) => state.applier.compacted(revision));
     if (done.length === 0) return more;
-    // A physical compaction is answered once it is on disk (etcd: after a backend commit).
+    // Respond to a physical compaction only once it is on disk (etcd: after a backend commit).
     if (!state.store.commitIfRoom()) return false;
     for (const { call } of done) call.reply(state.applier.compactionReply(raft.term));
     return more;
   }
 
-  /** Returns the error, if it is known at once. */
+  /** Routes a request by method. Returns an error if it fails immediately. */
   #dispatch(method: number, call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
     switch (method) {
       case Method.KvRange:
@@ -142,14 +142,14 @@ export class UnaryCalls {
         this.#context.leases.timeToLive(call, payload, nowMs);
         return undefined;
       case Method.LeaseLeases:
-        return this.#answerLeases(call);
+        return this.#listLeases(call);
       case Method.Alarm:
         decode('etcdserverpb.AlarmRequest', payload);
         return this.#propose(InternalField.Alarm, call, payload, nowMs);
       case Method.MemberList: {
         const { linearizable } = decode('etcdserverpb.MemberListRequest', payload);
-        if (linearizable) this.#context.reads.add(new CallRead(call, () => this.#answerMemberList(call)));
-        else this.#answerMemberList(call);
+        if (linearizable) this.#context.reads.add(new CallRead(call, () => this.#listMembers(call)));
+        else this.#listMembers(call);
         return undefined;
       }
       case Method.MemberAdd:
@@ -185,7 +185,7 @@ export class UnaryCalls {
   }
 
   #txn(call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
-    // The request is copied as for ranges: only decoding tells whether the transaction just reads.
+    // The request is copied as for ranges: only decoding shows whether the transaction is read-only.
     const request = decodeTxnRequest(Buffer.from(payload));
     const error = checkTxn(request, this.#context.settings.maxTxnOps);
     if (error !== undefined) return error;
@@ -196,8 +196,8 @@ export class UnaryCalls {
   }
 
   /**
-   * If the request has no id, the member generates one from a request id, as etcd does: it is unique, and positive as
-   * an i64.
+   * Proposes a grant. If the request has no id, the member derives one from a request id, as etcd does; it is unique,
+   * and positive as an i64.
    */
   #leaseGrant(call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
     const { idMember, open, proposals } = this.#context;
@@ -209,21 +209,23 @@ export class UnaryCalls {
     return this.#propose(InternalField.LeaseGrant, call, body, nowMs);
   }
 
-  /** As in etcd, a user who may not read the keys of every lease gets an error instead of a part of the list. */
-  #answerLeases(call: OpenCall): EtcdErrorCode | undefined {
+  /**
+   * Lists the leases. As in etcd, a user who may not read the keys of every lease gets an error, not a partial list.
+   */
+  #listLeases(call: OpenCall): EtcdErrorCode | undefined {
     const { principals, open } = this.#context;
     const { raft, state } = open;
     const { lessor, mvcc } = state.applier;
     const ids = lessor.list();
-    const refusal = principals.refuse(call.principal, (_auth, rights, identity) => {
+    const authError = principals.authorize(call.principal, (_auth, permissions, identity) => {
       if (identity.username === '') return EtcdErrorCode.UserEmpty;
       const slots = ids.flatMap(id => lessor.slotsOf(id));
-      return rights.checkReadKeys(
+      return permissions.checkReadKeys(
         identity,
         slots.map(slot => mvcc.index.table.key(slot)),
       );
     });
-    if (refusal !== undefined) return refusal;
+    if (authError !== undefined) return authError;
     const revision = BigInt(state.applier.currentRevision);
     const header = { ...this.#ids, revision, raft_term: BigInt(raft.term) };
     const leases = ids.map(ID => ({ ID }));
@@ -237,10 +239,10 @@ export class UnaryCalls {
     if (method === Method.AuthPassword) {
       if (call.principal !== SERVER_PRINCIPAL) return EtcdErrorCode.UnknownMethod;
       const userName = Buffer.from(payload).toString('utf8');
-      reads.add(new CallRead(call, () => call.reply(passwordFacts(userName, open.state.applier.auth))));
+      reads.add(new CallRead(call, () => call.reply(encodePasswordResponse(userName, open.state.applier.auth))));
       return undefined;
     }
-    const proposal = authProposal(method, payload, call.principal);
+    const proposal = createAuthProposal(method, payload, call.principal);
     if (typeof proposal === 'number') return proposal;
     const { field, body, authRevision } = proposal;
     return this.#propose(field, call, body, nowMs, authRevision);
@@ -248,17 +250,21 @@ export class UnaryCalls {
 
   #labRequest(call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
     const request = decode('kvorumpb.LabRequest', Buffer.from(payload));
-    const { pass, list_held: listsHeld, fork, keep } = request;
-    if (pass !== undefined) this.#context.lab.pass(call, pass);
-    else if (listsHeld !== undefined) this.#context.lab.listHeld(call);
+    const { pass, list_held: listKeptAlive, fork, keep } = request;
+    if (pass !== undefined) this.#context.lab.advanceTime(call, pass);
+    else if (listKeptAlive !== undefined) this.#context.lab.listKeptAlive(call);
     else if (fork !== undefined) this.#context.lab.fork(call, fork);
     else if (keep === undefined) return this.#propose(InternalField.Lab, call, payload, nowMs);
-    else return this.#keep(call, request, nowMs);
+    else return this.#proposeCheckpoint(call, request, nowMs);
     return undefined;
   }
 
-  /** The leader adds the remaining time of the leases, which only it knows. */
-  #keep(call: OpenCall, request: Message<'kvorumpb.LabRequest'>, nowMs: number): EtcdErrorCode | undefined {
+  /** Proposes a lab checkpoint together with the remaining times of the leases, which only the leader knows. */
+  #proposeCheckpoint(
+    call: OpenCall,
+    request: Message<'kvorumpb.LabRequest'>,
+    nowMs: number,
+  ): EtcdErrorCode | undefined {
     const { lessor } = this.#context.open.state.applier;
     if (!lessor.isPrimary) return EtcdErrorCode.NotLeader;
     const left = [...lessor.timesLeft()];
@@ -266,7 +272,7 @@ export class UnaryCalls {
     return this.#propose(InternalField.Lab, call, encode('kvorumpb.LabRequest', { ...request, lease_times }), nowMs);
   }
 
-  /** `authRevision` is only for a login. */
+  /** Proposes a request. `authRevision` is only for a login. */
   #propose(
     field: InternalField,
     call: OpenCall,
@@ -281,13 +287,13 @@ export class UnaryCalls {
     if (typeof identity === 'number') return identity;
     const counter = proposals.nextCounter();
     const data = encodeInternalRequest(field, payload, idMember, counter, identity);
-    const isClients = field !== InternalField.Lab;
-    if (isClients && data.length > settings.maxRequestBytes) return EtcdErrorCode.RequestTooLarge;
+    const isClientRequest = field !== InternalField.Lab;
+    if (isClientRequest && data.length > settings.maxRequestBytes) return EtcdErrorCode.RequestTooLarge;
     proposals.add(counter, data, nowMs, call, authRevision);
     return undefined;
   }
 
-  #answerMemberList(call: OpenCall): void {
+  #listMembers(call: OpenCall): void {
     const { raft, state } = this.#context.open;
     const header = { ...this.#ids, raft_term: BigInt(raft.term) };
     const members = state.members.list().map(memberMessage);
@@ -295,8 +301,10 @@ export class UnaryCalls {
   }
 }
 
-/** Whether a learner serves the call: only what needs no leader. `payload` is undefined for a stream. */
-export function servedByLearner(method: number, payload: Uint8Array | undefined): boolean {
+/**
+ * Returns whether a learner serves the call, which it does if no leader is needed. `payload` is undefined for a stream.
+ */
+export function isServedByLearner(method: number, payload: Uint8Array | undefined): boolean {
   if (method === Method.Status || method === Method.Snapshot) return true;
   if (method !== Method.KvRange || payload === undefined) return false;
   try {

@@ -3,202 +3,202 @@ import { test } from 'node:test';
 import {
   type FairRead,
   FairReads,
-  pausedBytesMax,
-  pausedShareBytes,
-  turnBytesMax,
+  PAUSED_BYTES_MAX,
+  PAUSED_SHARE_BYTES,
+  TURN_BYTES_MAX,
 } from '../../../src/member/calls/fair-reads.js';
 
-const mib = 1024 * 1024;
+const MIB = 1024 * 1024;
 
-/** Reads by number. What is made in a turn, and what each brings, the test says. */
-class Stage {
+/** Queues numbered reads and records the order in which they run. The test chooses the size of each response. */
+class Fixture {
   readonly reads = new FairReads();
   readonly #byId = new Map<number, FairRead>();
-  #made: number[] = [];
+  #ran: number[] = [];
   #bytesOf: (id: number) => number = () => 0;
 
   add(id: number, source: number, requestBytes = 0): boolean {
-    const make = (): number => {
-      this.#made.push(id);
+    const run = (): number => {
+      this.#ran.push(id);
       return this.#bytesOf(id);
     };
-    const read = { source, requestBytes, make };
+    const read = { source, requestBytes, run };
     this.#byId.set(id, read);
     return this.reads.add(read);
   }
 
-  /** The client gives a read up. */
+  /** Cancels a read. */
   remove(id: number): void {
-    this.reads.remove(this.#byId.get(id) ?? { source: 1, requestBytes: 0, make: () => 0 });
+    this.reads.remove(this.#byId.get(id) ?? { source: 1, requestBytes: 0, run: () => 0 });
   }
 
-  /** One turn: the reads that are made in it, each bringing `bytesOf` its number. */
+  /** Runs one turn, in which each read returns `bytesOf(id)` bytes. Returns the ids of the reads that ran. */
   turn(bytesOf: (id: number) => number, backlogBytes = 0): number[] {
-    this.#made = [];
+    this.#ran = [];
     this.#bytesOf = bytesOf;
     this.reads.begin(backlogBytes);
     this.reads.serve();
-    return this.#made;
+    return this.#ran;
   }
 }
 
-test('reads are made at once until the turn has brought its share', () => {
+test('reads run immediately until the byte limit of the turn is reached', () => {
   const reads = new FairReads();
   reads.begin(0);
   assert.ok(reads.mayServe(1));
-  reads.spend(turnBytesMax / 2);
+  reads.spend(TURN_BYTES_MAX / 2);
   assert.ok(reads.mayServe(1));
-  reads.spend(turnBytesMax / 2);
+  reads.spend(TURN_BYTES_MAX / 2);
   assert.ok(!reads.mayServe(1));
   reads.begin(0);
   assert.ok(reads.mayServe(1));
 });
 
-test('nothing overtakes what waits', () => {
-  const stage = new Stage();
-  const { reads } = stage;
+test('a new read does not overtake queued reads', () => {
+  const fixture = new Fixture();
+  const { reads } = fixture;
   reads.begin(0);
-  stage.add(1, 1);
+  fixture.add(1, 1);
   assert.ok(!reads.mayServe(1));
   assert.deepEqual(
-    stage.turn(() => 100),
+    fixture.turn(() => 100),
     [1],
   );
   assert.ok(reads.mayServe(1));
 });
 
-test('a source that asks for much does not hold up the others, and is served itself', () => {
-  const stage = new Stage();
-  const { reads } = stage;
-  for (let id = 1; id <= 4; id += 1) stage.add(id, 7);
-  for (let id = 11; id <= 13; id += 1) stage.add(id, 8);
-  const bytesOf = (id: number): number => (id < 10 ? mib : 200);
+test('a source with large reads does not delay other sources and is not starved', () => {
+  const fixture = new Fixture();
+  const { reads } = fixture;
+  for (let id = 1; id <= 4; id += 1) fixture.add(id, 7);
+  for (let id = 11; id <= 13; id += 1) fixture.add(id, 8);
+  const bytesOf = (id: number): number => (id < 10 ? MIB : 200);
   const turns = [];
-  while (reads.size > 0) turns.push(stage.turn(bytesOf));
+  while (reads.size > 0) turns.push(fixture.turn(bytesOf));
   assert.deepEqual(turns, [[1], [11, 12, 13, 2], [3], [4]]);
 });
 
-test('two sources that ask for the same share what there is', () => {
-  const stage = new Stage();
+test('two sources with equal reads are served alternately', () => {
+  const fixture = new Fixture();
   for (let id = 0; id < 10; id += 1) {
-    stage.add(100 + id, 1);
-    stage.add(200 + id, 2);
+    fixture.add(100 + id, 1);
+    fixture.add(200 + id, 2);
   }
   const sourceOf = (id: number): number => Math.floor(id / 100);
-  const made = stage.turn(() => 64 * 1024).map(sourceOf);
-  assert.deepEqual(made, [1, 2, 1, 2, 1, 2, 1, 2]);
+  const ran = fixture.turn(() => 64 * 1024).map(sourceOf);
+  assert.deepEqual(ran, [1, 2, 1, 2, 1, 2, 1, 2]);
 });
 
-test('answers that wait for room count: nothing is read into a full ring', () => {
-  const stage = new Stage();
-  stage.add(1, 1);
+test('responses that the host has not consumed count toward the limit of the turn', () => {
+  const fixture = new Fixture();
+  fixture.add(1, 1);
   assert.deepEqual(
-    stage.turn(() => 100, turnBytesMax),
+    fixture.turn(() => 100, TURN_BYTES_MAX),
     [],
   );
   assert.deepEqual(
-    stage.turn(() => 100, turnBytesMax - 1),
+    fixture.turn(() => 100, TURN_BYTES_MAX - 1),
     [1],
   );
 });
 
-test('what was given up is not made', () => {
-  const stage = new Stage();
-  const { reads } = stage;
-  for (const id of [1, 2, 3]) stage.add(id, 1);
-  stage.add(4, 2);
-  stage.remove(2);
-  stage.remove(4);
-  stage.remove(5);
+test('a canceled read does not run', () => {
+  const fixture = new Fixture();
+  const { reads } = fixture;
+  for (const id of [1, 2, 3]) fixture.add(id, 1);
+  fixture.add(4, 2);
+  fixture.remove(2);
+  fixture.remove(4);
+  fixture.remove(5);
   assert.equal(reads.size, 2);
   assert.deepEqual(
-    stage.turn(() => 100),
+    fixture.turn(() => 100),
     [1, 3],
   );
   assert.deepEqual(
-    stage.turn(() => 100),
+    fixture.turn(() => 100),
     [],
   );
 });
 
 const small = (): number => 100;
 
-test('a paused source only waits until it is resumed, and other sources do not wait for it', () => {
-  const stage = new Stage();
-  const { reads } = stage;
-  for (const id of [1, 2]) stage.add(id, 7);
-  stage.add(3, 8);
+test('a paused source waits until it is resumed and does not block other sources', () => {
+  const fixture = new Fixture();
+  const { reads } = fixture;
+  for (const id of [1, 2]) fixture.add(id, 7);
+  fixture.add(3, 8);
   reads.pause(7);
   reads.pause(7);
-  stage.add(4, 7);
-  assert.deepEqual([reads.size, reads.pausedSize], [1, 3], 'what is paused calls for no turn');
-  assert.deepEqual(stage.turn(small), [3]);
+  fixture.add(4, 7);
+  assert.deepEqual([reads.size, reads.pausedSize], [1, 3], 'paused reads must not count toward size');
+  assert.deepEqual(fixture.turn(small), [3]);
   assert.deepEqual([reads.mayServe(7), reads.mayServe(8)], [false, true]);
-  assert.deepEqual(stage.turn(small), []);
+  assert.deepEqual(fixture.turn(small), []);
   reads.resume(7);
   reads.resume(7);
   assert.deepEqual([reads.size, reads.pausedSize], [3, 0]);
   assert.deepEqual([reads.mayServe(7), reads.mayServe(8)], [false, false]);
-  assert.deepEqual(stage.turn(small), [1, 2, 4]);
+  assert.deepEqual(fixture.turn(small), [1, 2, 4]);
   assert.deepEqual([reads.mayServe(7), reads.mayServe(8)], [true, true]);
 });
 
-test('a source that is paused without reads, or before its first, pauses the next one', () => {
-  const stage = new Stage();
-  const { reads } = stage;
+test('pausing a source without reads also pauses its next read', () => {
+  const fixture = new Fixture();
+  const { reads } = fixture;
   reads.resume(7);
   reads.pause(7);
   reads.begin(0);
   assert.deepEqual([reads.mayServe(7), reads.mayServe(8)], [false, true]);
-  stage.add(1, 7);
-  assert.deepEqual(stage.turn(small), []);
-  stage.remove(1);
+  fixture.add(1, 7);
+  assert.deepEqual(fixture.turn(small), []);
+  fixture.remove(1);
   reads.resume(7);
   assert.equal(reads.size, 0);
-  assert.deepEqual(stage.turn(small), []);
-  stage.add(2, 7);
-  assert.deepEqual(stage.turn(small), [2]);
+  assert.deepEqual(fixture.turn(small), []);
+  fixture.add(2, 7);
+  assert.deepEqual(fixture.turn(small), [2]);
 });
 
-test('a source comes back from a pause with its debt and behind the others', () => {
-  const stage = new Stage();
-  const { reads } = stage;
-  for (const id of [1, 2]) stage.add(id, 7);
-  for (let id = 11; id <= 14; id += 1) stage.add(id, 8);
-  const bytesOf = (id: number): number => (id < 10 ? mib : 120 * 1024);
-  assert.deepEqual(stage.turn(bytesOf), [1]);
+test('a resumed source keeps its deficit and is queued after the others', () => {
+  const fixture = new Fixture();
+  const { reads } = fixture;
+  for (const id of [1, 2]) fixture.add(id, 7);
+  for (let id = 11; id <= 14; id += 1) fixture.add(id, 8);
+  const bytesOf = (id: number): number => (id < 10 ? MIB : 120 * 1024);
+  assert.deepEqual(fixture.turn(bytesOf), [1]);
   reads.pause(7);
   reads.resume(7);
-  assert.deepEqual(stage.turn(bytesOf), [11, 12, 13, 14, 2]);
+  assert.deepEqual(fixture.turn(bytesOf), [11, 12, 13, 14, 2]);
 });
 
-test('what is paused is given up like all others', () => {
-  const stage = new Stage();
-  const { reads } = stage;
-  for (const id of [1, 2, 3]) stage.add(id, 7);
-  stage.add(4, 8);
+test('a paused read can be canceled', () => {
+  const fixture = new Fixture();
+  const { reads } = fixture;
+  for (const id of [1, 2, 3]) fixture.add(id, 7);
+  fixture.add(4, 8);
   reads.pause(7);
-  stage.remove(2);
+  fixture.remove(2);
   assert.deepEqual([reads.size, reads.pausedSize], [1, 2]);
-  assert.deepEqual(stage.turn(small), [4]);
+  assert.deepEqual(fixture.turn(small), [4]);
   reads.resume(7);
-  assert.deepEqual(stage.turn(small), [1, 3]);
+  assert.deepEqual(fixture.turn(small), [1, 3]);
 });
 
-test('what is paused is bounded; a source with little of it, or not paused, may always wait', () => {
-  const stage = new Stage();
-  const { reads } = stage;
+test('the memory of paused reads is bounded, except for sources below their share or not paused', () => {
+  const fixture = new Fixture();
+  const { reads } = fixture;
   for (const source of [7, 8]) reads.pause(source);
   let added = 0;
-  while (stage.add(added, 7, mib)) added += 1;
-  assert.equal(added, pausedBytesMax / mib);
+  while (fixture.add(added, 7, MIB)) added += 1;
+  assert.equal(added, PAUSED_BYTES_MAX / MIB);
   let few = 0;
-  while (stage.add(1_000 + few, 8)) few += 1;
-  assert.equal(few, pausedShareBytes / 512 + 1);
-  assert.ok(stage.add(9_000, 9, mib));
-  stage.remove(0);
-  assert.ok(stage.add(9_001, 7, mib), 'one that was given up makes room');
-  assert.ok(!stage.add(9_002, 7, mib));
+  while (fixture.add(1_000 + few, 8)) few += 1;
+  assert.equal(few, PAUSED_SHARE_BYTES / 512 + 1);
+  assert.ok(fixture.add(9_000, 9, MIB));
+  fixture.remove(0);
+  assert.ok(fixture.add(9_001, 7, MIB), 'canceling a read must free memory');
+  assert.ok(!fixture.add(9_002, 7, MIB));
   reads.resume(7);
-  assert.ok(stage.add(9_003, 8, mib), 'as does a source that is resumed');
+  assert.ok(fixture.add(9_003, 8, MIB), 'resuming a source must free memory');
 });

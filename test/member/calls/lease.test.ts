@@ -1,6 +1,6 @@
 /**
- * Renewals and questions for the time left, without a cluster: the member's neighbours are played by the test, which
- * decides who leads, which read is confirmed and which call is answered, refused or lost.
+ * Tests for lease renewals and TimeToLive without a cluster. The test fakes the other components and decides which
+ * member is the leader, which read is confirmed, and which peer call succeeds, fails or is lost.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -24,7 +24,7 @@ import { ToldCalls } from '../../support/open-calls.js';
 const callTimeoutMs = 1_000;
 const requestTimeoutMs = 7_000;
 const electionTimeoutMs = 1_000;
-const [nobody, me, other] = [0n, 1n, 2n];
+const [NO_LEADER, SELF, OTHER] = [0n, 1n, 2n];
 
 interface SentCall {
   readonly to: bigint;
@@ -33,9 +33,9 @@ interface SentCall {
   readonly payload: Uint8Array;
 }
 
-class Stage {
+class Fixture {
   readonly lessor = new Lessor({ storage: new MemoryStateStore(), minimumTtlSeconds: 2, checkpointPersist: true });
-  readonly raft = { leader: nobody, isLeader: false, term: 3 };
+  readonly raft = { leader: NO_LEADER, isLeader: false, term: 3 };
   readonly reads: Read[] = [];
   readonly sent: SentCall[] = [];
   readonly replied: string[] = [];
@@ -67,7 +67,7 @@ class Stage {
         raft: this.raft,
         state: { applier: { lessor: this.lessor, currentRevision: 1 } },
       } as unknown as OpenMember,
-      header: new ResponseHeaderTemplate(9n, me),
+      header: new ResponseHeaderTemplate(9n, SELF),
       principals: new Principals(() => ({ auth: this.auth, rights: this.rights })),
       clearCheckpoint: id => this.cleared.push(id),
     });
@@ -78,15 +78,15 @@ class Stage {
     add: (read: Read) => void this.reads.push(read),
   };
 
-  lead(leader: bigint): void {
+  setLeader(leader: bigint): void {
     this.raft.leader = leader;
-    this.raft.isLeader = leader === me;
+    this.raft.isLeader = leader === SELF;
     if (this.raft.isLeader && !this.lessor.isPrimary) this.lessor.promote(0);
     else if (!this.raft.isLeader && this.lessor.isPrimary) this.lessor.demote();
     this.calls.leaderChanged(leader);
   }
 
-  /** A turn at `nowMs`. */
+  /** Runs a turn at `nowMs`. */
   turn(nowMs: number): void {
     this.nowMs = nowMs;
     this.lessor.advance(nowMs);
@@ -95,13 +95,13 @@ class Stage {
     this.leases.offer(nowMs);
   }
 
-  /** A turn in which every read that waits is confirmed. */
+  /** Runs a turn and confirms all pending reads. */
   confirmed(nowMs: number): void {
     this.turn(nowMs);
     for (const read of this.reads.splice(0)) read.confirmed();
   }
 
-  /** A client opens a LeaseKeepAlive stream. */
+  /** Opens a LeaseKeepAlive stream. */
   open(streamId: number): void {
     this.leases.open(this.clients.make(streamId));
   }
@@ -115,25 +115,25 @@ class Stage {
     this.leases.timeToLive(this.clients.make(requestId), encodeMessage('LeaseTimeToLiveRequest', { ID }), this.nowMs);
   }
 
-  /** Another member asks this one. */
+  /** Delivers a request from another member. */
   peerCall(callId: number, method: number, payload: Uint8Array): void {
-    this.leases.peerCall(new PeerRequest(this.#peers, other, callId), method, payload);
+    this.leases.peerCall(new PeerRequest(this.#peers, OTHER, callId), method, payload);
   }
 
-  /** The leader's answer to the newest call. */
-  answer(...ttls: bigint[]): void {
-    const { id, to } = this.sent.at(-1) ?? assert.fail('something was asked');
+  /** Delivers the leader's response to the latest peer call. */
+  respond(...ttls: bigint[]): void {
+    const { id, to } = this.sent.at(-1) ?? assert.fail('no peer call was sent');
     const payload = new BigInt64Array(ttls);
     this.calls.reply(to, id, 0, new Uint8Array(payload.buffer));
   }
 
-  refuse(): void {
-    const { id, to } = this.sent.at(-1) ?? assert.fail('something was asked');
+  respondNotLeader(): void {
+    const { id, to } = this.sent.at(-1) ?? assert.fail('no peer call was sent');
     this.calls.reply(to, id, EtcdErrorCode.NotLeader, new Uint8Array(0));
   }
 
-  /** What clients were told since the last time. */
-  heard(): string[] {
+  /** Returns the responses that clients received since the last call. */
+  takeResponses(): string[] {
     return this.clients.told();
   }
 
@@ -143,124 +143,124 @@ class Stage {
   }
 }
 
-function askedIds({ payload }: SentCall): bigint[] {
+function requestedIds({ payload }: SentCall): bigint[] {
   return [...new BigInt64Array(payload.slice().buffer)];
 }
 
-test('a stream’s answers keep the order of its questions while one waits for a revocation; other streams go on', () => {
-  const stage = new Stage();
-  stage.lead(me);
-  stage.lessor.grant(5n, 2n);
-  stage.lessor.grant(6n, 60n);
-  for (const id of [1, 2]) stage.open(id);
-  stage.nowMs = 3_000;
-  stage.keepAlive(1, 5n, 6n);
-  stage.keepAlive(2, 6n);
-  stage.confirmed(3_000);
-  assert.deepEqual(stage.heard(), ['2: 6=60']);
-  stage.keepAlive(1, 99n);
-  stage.confirmed(3_050);
-  assert.deepEqual(stage.heard(), [], 'the newest does not overtake');
-  stage.confirmed(3_150);
-  assert.deepEqual(stage.heard(), []);
-  stage.lessor.remove(5n);
-  stage.confirmed(3_260);
-  assert.deepEqual(stage.heard(), ['1: 5=0', '1: 6=60', '1: 99=0']);
+test('keep-alive responses keep their order while one waits for a revocation, and other streams continue', () => {
+  const fixture = new Fixture();
+  fixture.setLeader(SELF);
+  fixture.lessor.grant(5n, 2n);
+  fixture.lessor.grant(6n, 60n);
+  for (const id of [1, 2]) fixture.open(id);
+  fixture.nowMs = 3_000;
+  fixture.keepAlive(1, 5n, 6n);
+  fixture.keepAlive(2, 6n);
+  fixture.confirmed(3_000);
+  assert.deepEqual(fixture.takeResponses(), ['2: 6=60']);
+  fixture.keepAlive(1, 99n);
+  fixture.confirmed(3_050);
+  assert.deepEqual(fixture.takeResponses(), [], 'a later renewal must not overtake');
+  fixture.confirmed(3_150);
+  assert.deepEqual(fixture.takeResponses(), []);
+  fixture.lessor.remove(5n);
+  fixture.confirmed(3_260);
+  assert.deepEqual(fixture.takeResponses(), ['1: 5=0', '1: 6=60', '1: 99=0']);
 });
 
-test('a leader that was confirmed a moment ago renews what it knows at once', () => {
-  const stage = new Stage();
-  stage.lead(me);
-  stage.lessor.grant(5n, 60n);
-  stage.open(1);
-  stage.confirmations.leaderConfirmedMs = 1_000;
-  stage.nowMs = 1_499;
-  stage.keepAlive(1, 5n);
-  stage.turn(1_499);
-  assert.deepEqual([stage.heard(), stage.reads.length], [['1: 5=60'], 0]);
-  stage.keepAlive(1, 5n, 6n);
-  stage.turn(1_499);
-  assert.deepEqual([stage.heard(), stage.reads.length], [[], 1], 'the grant of 6 may be on its way');
-  stage.confirmed(1_499);
-  assert.deepEqual(stage.heard(), ['1: 5=60', '1: 6=0']);
-  stage.keepAlive(1, 5n);
-  stage.turn(1_500);
-  assert.deepEqual([stage.heard(), stage.reads.length], [[], 1], 'there may be another leader');
+test('a recently confirmed leader renews known leases without a ReadIndex', () => {
+  const fixture = new Fixture();
+  fixture.setLeader(SELF);
+  fixture.lessor.grant(5n, 60n);
+  fixture.open(1);
+  fixture.confirmations.leaderConfirmedMs = 1_000;
+  fixture.nowMs = 1_499;
+  fixture.keepAlive(1, 5n);
+  fixture.turn(1_499);
+  assert.deepEqual([fixture.takeResponses(), fixture.reads.length], [['1: 5=60'], 0]);
+  fixture.keepAlive(1, 5n, 6n);
+  fixture.turn(1_499);
+  assert.deepEqual([fixture.takeResponses(), fixture.reads.length], [[], 1], 'the grant of 6 may be in flight');
+  fixture.confirmed(1_499);
+  assert.deepEqual(fixture.takeResponses(), ['1: 5=60', '1: 6=0']);
+  fixture.keepAlive(1, 5n);
+  fixture.turn(1_500);
+  assert.deepEqual([fixture.takeResponses(), fixture.reads.length], [[], 1], 'there may be another leader');
 });
 
-test('through a follower: a lost round is asked again, in order and before what came later', () => {
-  const stage = new Stage();
-  stage.lead(other);
-  stage.open(1);
-  stage.keepAlive(1, 5n, 6n);
-  stage.turn(0);
-  stage.keepAlive(1, 7n);
-  stage.turn(10);
-  assert.deepEqual(stage.sent.map(askedIds), [[5n, 6n]], 'one round at a time');
-  stage.turn(callTimeoutMs);
-  assert.deepEqual(stage.sent.map(askedIds).at(-1), [5n, 6n, 7n]);
-  const [lost] = stage.sent as [SentCall];
-  stage.calls.reply(lost.to, lost.id, 0, new Uint8Array(16));
-  assert.deepEqual(stage.heard(), [], 'an answer that comes too late is nobody’s');
-  stage.answer(60n, 0n, 30n);
-  assert.deepEqual(stage.heard(), ['1: 5=60', '1: 6=0', '1: 7=30']);
-  stage.clients.get(1)?.handler?.halfClose?.();
-  assert.deepEqual(stage.heard(), ['1: end']);
+test('a follower retries a lost renewal round in order, before later renewals', () => {
+  const fixture = new Fixture();
+  fixture.setLeader(OTHER);
+  fixture.open(1);
+  fixture.keepAlive(1, 5n, 6n);
+  fixture.turn(0);
+  fixture.keepAlive(1, 7n);
+  fixture.turn(10);
+  assert.deepEqual(fixture.sent.map(requestedIds), [[5n, 6n]], 'one round at a time');
+  fixture.turn(callTimeoutMs);
+  assert.deepEqual(fixture.sent.map(requestedIds).at(-1), [5n, 6n, 7n]);
+  const [lost] = fixture.sent as [SentCall];
+  fixture.calls.reply(lost.to, lost.id, 0, new Uint8Array(16));
+  assert.deepEqual(fixture.takeResponses(), [], 'a response after the timeout must be ignored');
+  fixture.respond(60n, 0n, 30n);
+  assert.deepEqual(fixture.takeResponses(), ['1: 5=60', '1: 6=0', '1: 7=30']);
+  fixture.clients.get(1)?.handler?.halfClose?.();
+  assert.deepEqual(fixture.takeResponses(), ['1: end']);
 });
 
-test('a member that says it does not lead is not asked again at once', () => {
-  const stage = new Stage();
-  stage.lead(other);
-  stage.open(1);
-  stage.keepAlive(1, 5n);
-  stage.timeToLive(2, 5n);
-  stage.turn(0);
-  assert.equal(stage.sent.length, 2);
-  stage.refuse();
-  for (const nowMs of [1, 50, 99]) stage.turn(nowMs);
-  assert.equal(stage.sent.length, 2);
-  stage.turn(100);
-  assert.equal(stage.sent.length, 3);
-  stage.lead(me);
-  stage.lessor.grant(5n, 60n);
-  stage.confirmed(101);
-  assert.deepEqual(stage.heard().sort(), ['1: 5=60', '2: 5 60/60']);
+test('lease requests are retried only after a delay when the peer responds NotLeader', () => {
+  const fixture = new Fixture();
+  fixture.setLeader(OTHER);
+  fixture.open(1);
+  fixture.keepAlive(1, 5n);
+  fixture.timeToLive(2, 5n);
+  fixture.turn(0);
+  assert.equal(fixture.sent.length, 2);
+  fixture.respondNotLeader();
+  for (const nowMs of [1, 50, 99]) fixture.turn(nowMs);
+  assert.equal(fixture.sent.length, 2);
+  fixture.turn(100);
+  assert.equal(fixture.sent.length, 3);
+  fixture.setLeader(SELF);
+  fixture.lessor.grant(5n, 60n);
+  fixture.confirmed(101);
+  assert.deepEqual(fixture.takeResponses().sort(), ['1: 5=60', '2: 5 60/60']);
 });
 
-test('a read that is confirmed after the leadership was lost renews nothing, and is asked of the next leader', () => {
-  const stage = new Stage();
-  stage.lessor.grant(5n, 60n);
-  stage.lead(me);
-  stage.open(1);
-  stage.keepAlive(1, 5n);
-  stage.timeToLive(2, 5n);
-  stage.turn(0);
-  stage.lead(other);
-  for (const read of stage.reads.splice(0)) read.confirmed();
-  assert.deepEqual(stage.heard(), []);
-  stage.turn(10);
+test('a renewal confirmed after leadership was lost has no effect and is forwarded to the next leader', () => {
+  const fixture = new Fixture();
+  fixture.lessor.grant(5n, 60n);
+  fixture.setLeader(SELF);
+  fixture.open(1);
+  fixture.keepAlive(1, 5n);
+  fixture.timeToLive(2, 5n);
+  fixture.turn(0);
+  fixture.setLeader(OTHER);
+  for (const read of fixture.reads.splice(0)) read.confirmed();
+  assert.deepEqual(fixture.takeResponses(), []);
+  fixture.turn(10);
   assert.deepEqual(
-    stage.sent.map(({ to, method }) => [to, method]),
+    fixture.sent.map(({ to, method }) => [to, method]),
     [
-      [other, Method.LeaseKeepAlive],
-      [other, Method.LeaseTimeToLive],
+      [OTHER, Method.LeaseKeepAlive],
+      [OTHER, Method.LeaseTimeToLive],
     ],
   );
 });
 
-test('a peer is told when this member does not lead, at once or when its read is confirmed', () => {
-  const stage = new Stage();
-  stage.lessor.grant(5n, 60n);
+test('a forwarded lease request gets NotLeader if this member is not the leader on arrival or confirmation', () => {
+  const fixture = new Fixture();
+  fixture.lessor.grant(5n, 60n);
   const ids = new Uint8Array(new BigInt64Array([5n, 6n]).buffer);
-  stage.peerCall(7, Method.LeaseKeepAlive, ids);
-  stage.lead(me);
-  stage.peerCall(8, Method.KvPut, ids);
-  stage.peerCall(9, Method.LeaseKeepAlive, ids);
-  stage.confirmed(0);
-  stage.peerCall(10, Method.LeaseKeepAlive, ids);
-  stage.lead(other);
-  stage.confirmed(1);
-  assert.deepEqual(stage.replied, [
+  fixture.peerCall(7, Method.LeaseKeepAlive, ids);
+  fixture.setLeader(SELF);
+  fixture.peerCall(8, Method.KvPut, ids);
+  fixture.peerCall(9, Method.LeaseKeepAlive, ids);
+  fixture.confirmed(0);
+  fixture.peerCall(10, Method.LeaseKeepAlive, ids);
+  fixture.setLeader(OTHER);
+  fixture.confirmed(1);
+  assert.deepEqual(fixture.replied, [
     '2 #7 NotLeader',
     '2 #8 NotLeader',
     '2 #9 3c000000000000000000000000000000',
@@ -268,62 +268,62 @@ test('a peer is told when this member does not lead, at once or when its read is
   ]);
 });
 
-test('a renewal of a lease with a checkpoint is answered when the checkpoint is forgotten', () => {
-  const stage = new Stage();
-  stage.lead(me);
-  stage.lessor.grant(5n, 600n);
-  stage.lessor.checkpoint(5n, 400);
-  stage.open(1);
-  stage.keepAlive(1, 5n);
-  stage.confirmed(0);
-  assert.deepEqual([stage.cleared, stage.heard()], [[5n], []]);
-  stage.lessor.checkpoint(5n, 0);
-  stage.confirmed(100);
-  assert.deepEqual(stage.heard(), ['1: 5=600']);
+test('a renewal of a lease with a checkpoint gets its response once the checkpoint is cleared', () => {
+  const fixture = new Fixture();
+  fixture.setLeader(SELF);
+  fixture.lessor.grant(5n, 600n);
+  fixture.lessor.checkpoint(5n, 400);
+  fixture.open(1);
+  fixture.keepAlive(1, 5n);
+  fixture.confirmed(0);
+  assert.deepEqual([fixture.cleared, fixture.takeResponses()], [[5n], []]);
+  fixture.lessor.checkpoint(5n, 0);
+  fixture.confirmed(100);
+  assert.deepEqual(fixture.takeResponses(), ['1: 5=600']);
 });
 
-test('renewals that wait too long end once with etcd’s errors, in the queue or in an unconfirmed round', () => {
+test("lease requests time out once with etcd's errors, whether queued or in an unconfirmed round", () => {
   for (const [leader, name] of [
-    [nobody, 'NoLeader'],
-    [me, 'Timeout'],
+    [NO_LEADER, 'NoLeader'],
+    [SELF, 'Timeout'],
   ] as const) {
-    const stage = new Stage();
-    stage.lead(leader);
-    stage.open(1);
-    stage.keepAlive(1, 5n, 6n);
-    stage.timeToLive(2, 5n);
-    stage.turn(0);
-    stage.turn(requestTimeoutMs - 1);
-    assert.deepEqual(stage.heard(), []);
-    stage.turn(requestTimeoutMs);
-    assert.deepEqual(stage.heard(), [`2: ${name}`, `1: ${name}`]);
-    stage.lead(me);
-    stage.confirmed(requestTimeoutMs + 1);
-    stage.turn(2 * requestTimeoutMs);
-    assert.deepEqual(stage.heard(), []);
+    const fixture = new Fixture();
+    fixture.setLeader(leader);
+    fixture.open(1);
+    fixture.keepAlive(1, 5n, 6n);
+    fixture.timeToLive(2, 5n);
+    fixture.turn(0);
+    fixture.turn(requestTimeoutMs - 1);
+    assert.deepEqual(fixture.takeResponses(), []);
+    fixture.turn(requestTimeoutMs);
+    assert.deepEqual(fixture.takeResponses(), [`2: ${name}`, `1: ${name}`]);
+    fixture.setLeader(SELF);
+    fixture.confirmed(requestTimeoutMs + 1);
+    fixture.turn(2 * requestTimeoutMs);
+    assert.deepEqual(fixture.takeResponses(), []);
   }
 });
 
-test('cancelled streams and requests leave nothing behind that is asked, answered or ended', () => {
-  const stage = new Stage();
-  stage.open(1);
-  stage.keepAlive(1, 5n);
-  stage.timeToLive(2, 5n);
-  stage.clients.cancel(1);
-  stage.clients.cancel(2);
-  stage.lead(other);
-  stage.turn(0);
-  assert.deepEqual(stage.sent, []);
-  stage.open(3);
-  stage.keepAlive(3, 5n);
-  stage.timeToLive(4, 5n);
-  stage.turn(1);
-  stage.clients.cancel(3);
-  stage.clients.cancel(4);
-  stage.turn(1 + callTimeoutMs);
-  stage.turn(2 * requestTimeoutMs);
-  stage.clients.endAll(EtcdErrorCode.Stopped);
-  stage.keepAlive(3, 5n);
-  assert.equal(stage.sent.length, 2);
-  assert.deepEqual(stage.heard(), []);
+test('canceled lease streams and requests are not sent, retried or responded to', () => {
+  const fixture = new Fixture();
+  fixture.open(1);
+  fixture.keepAlive(1, 5n);
+  fixture.timeToLive(2, 5n);
+  fixture.clients.cancel(1);
+  fixture.clients.cancel(2);
+  fixture.setLeader(OTHER);
+  fixture.turn(0);
+  assert.deepEqual(fixture.sent, []);
+  fixture.open(3);
+  fixture.keepAlive(3, 5n);
+  fixture.timeToLive(4, 5n);
+  fixture.turn(1);
+  fixture.clients.cancel(3);
+  fixture.clients.cancel(4);
+  fixture.turn(1 + callTimeoutMs);
+  fixture.turn(2 * requestTimeoutMs);
+  fixture.clients.endAll(EtcdErrorCode.Stopped);
+  fixture.keepAlive(3, 5n);
+  assert.equal(fixture.sent.length, 2);
+  assert.deepEqual(fixture.takeResponses(), []);
 });

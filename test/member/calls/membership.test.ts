@@ -1,6 +1,6 @@
 /**
- * Membership calls without a cluster: the test plays Raft, the host and the other members, and reads the entries that
- * are proposed as etcd would.
+ * Tests for membership calls without a cluster. The test fakes Raft, the host and the other members, and decodes the
+ * proposed entries as etcd would.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -18,24 +18,24 @@ import { Method } from '../../../src/wire/methods.js';
 import { decode, encode } from '../../../src/wire/schema.js';
 import { ToldCalls } from '../../support/open-calls.js';
 
-const [me, other] = [0x1234_5678_9abc_0001n, 2n];
+const [SELF, OTHER] = [0x1234_5678_9abc_0001n, 2n];
 const unixSeconds = 1_700_000_000;
 const electionTimeoutMs = 1_000;
 const url = 'http://127.0.0.1:1';
 const newId = addedMemberId([url], unixSeconds);
 
-/** The table keeps itself in memory; nothing is read back here. */
+/** A store that retains nothing, which suffices because the member table is cached in memory. */
 const emptyStore: MembershipStore = { get: () => undefined, put() {}, delete() {}, list: () => [] };
 
-class Stage {
+class Fixture {
   readonly members = new Members(emptyStore, 1);
   readonly raft = {
-    id: me,
-    leader: me,
+    id: SELF,
+    leader: SELF,
     isLeader: true,
     term: 3,
     confChangePending: false,
-    status: { progress: [{ id: me, match: 100 }] },
+    status: { progress: [{ id: SELF, match: 100 }] },
     propose: (entries: readonly Proposal[]) => {
       if (this.raft.leader === 0n) return 'dropped';
       for (const { data } of entries) this.proposed.push(data);
@@ -60,10 +60,10 @@ class Stage {
     } as unknown as PeerLinks;
     this.#peers = peers;
     const boot = { clusterId: 9n, settings: { strictReconfigCheck: true, electionTimeoutMs } };
-    const open = { boot, identity: { id: me }, raft: this.raft, state: { members: this.members } };
+    const open = { boot, identity: { id: SELF }, raft: this.raft, state: { members: this.members } };
     this.peerCalls = new PeerCalls(peers, 1, electionTimeoutMs);
-    const [founding] = bootstrapLog([{ id: me, name: 'm1', peerUrls: ['http://127.0.0.1:99'] }]).entries;
-    this.members.applyConfChange(founding?.data as Uint8Array);
+    const [bootstrapEntry] = bootstrapLog([{ id: SELF, name: 'm1', peerUrls: ['http://127.0.0.1:99'] }]).entries;
+    this.members.applyConfChange(bootstrapEntry?.data as Uint8Array);
     this.calls = new MembershipCalls({
       peers,
       calls: this.peerCalls,
@@ -89,24 +89,24 @@ class Stage {
     this.open(Method.MemberPromote, id, encode('etcdserverpb.MemberPromoteRequest', { ID }), nowMs);
   }
 
-  /** Applies what was proposed. */
+  /** Applies all proposed entries. */
   apply(): void {
     for (const data of this.proposed.splice(0)) this.calls.applied(this.members.applyConfChange(data));
   }
 
-  /** What the last proposed entry says. */
+  /** Decodes the last proposed entry. */
   lastChange() {
     const { id, type, node_id, context } = decode('raftpb.ConfChange', this.proposed.at(-1) as Uint8Array);
     return { idMember: id >> 48n, type, node_id, context: Buffer.from(context ?? []).toString() };
   }
 
-  /** Another member asks for a promotion. */
+  /** Delivers a promotion request from another member. */
   peerCall(callId: number, ID: bigint): void {
     const payload = encode('etcdserverpb.MemberPromoteRequest', { ID });
-    this.calls.peerCall(new PeerRequest(this.#peers, other, callId), payload);
+    this.calls.peerCall(new PeerRequest(this.#peers, OTHER, callId), payload);
   }
 
-  heard(): string[] {
+  takeResponses(): string[] {
     return this.clients.told();
   }
 
@@ -117,161 +117,161 @@ class Stage {
   }
 }
 
-test('a voter, a learner, a removal, an update and a promotion are etcd’s entries', () => {
-  const stage = new Stage();
-  stage.add(1, ` ${url}`);
-  stage.calls.offer(0);
+test('adding a voter or learner, removing, updating and promoting propose the same entries as etcd', () => {
+  const fixture = new Fixture();
+  fixture.add(1, ` ${url}`);
+  fixture.calls.offer(0);
   const context = `{"id":${newId},"peerURLs":["${url}"]}`;
-  assert.deepEqual(stage.lastChange(), { idMember: 1n, type: 0, node_id: newId, context });
-  stage.apply();
-  assert.deepEqual(stage.heard(), ['1: done, 2 members']);
+  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 0, node_id: newId, context });
+  fixture.apply();
+  assert.deepEqual(fixture.takeResponses(), ['1: done, 2 members']);
 
-  stage.open(
+  fixture.open(
     Method.MemberUpdate,
     2,
     encode('etcdserverpb.MemberUpdateRequest', { ID: newId, peerURLs: ['http://b:1'] }),
   );
-  stage.calls.offer(0);
+  fixture.calls.offer(0);
   const updated = `{"id":${newId},"peerURLs":["http://b:1"]}`;
-  assert.deepEqual(stage.lastChange(), { idMember: 1n, type: 2, node_id: newId, context: updated });
-  stage.apply();
+  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 2, node_id: newId, context: updated });
+  fixture.apply();
 
-  stage.open(Method.MemberRemove, 3, encode('etcdserverpb.MemberRemoveRequest', { ID: newId }));
-  stage.calls.offer(0);
-  assert.deepEqual(stage.lastChange(), { idMember: 1n, type: 1, node_id: newId, context: '' });
-  stage.apply();
-  assert.deepEqual(stage.heard(), ['2: done, 2 members', '3: done, 1 members']);
+  fixture.open(Method.MemberRemove, 3, encode('etcdserverpb.MemberRemoveRequest', { ID: newId }));
+  fixture.calls.offer(0);
+  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 1, node_id: newId, context: '' });
+  fixture.apply();
+  assert.deepEqual(fixture.takeResponses(), ['2: done, 2 members', '3: done, 1 members']);
 
-  stage.add(4, 'http://127.0.0.1:2', true);
-  stage.calls.offer(0);
+  fixture.add(4, 'http://127.0.0.1:2', true);
+  fixture.calls.offer(0);
   const learner = addedMemberId(['http://127.0.0.1:2'], unixSeconds);
-  const learns = `{"id":${learner},"peerURLs":["http://127.0.0.1:2"],"isLearner":true}`;
-  assert.deepEqual(stage.lastChange(), { idMember: 1n, type: 3, node_id: learner, context: learns });
-  stage.apply();
-  stage.raft.status.progress.push({ id: learner, match: 90 });
-  stage.promote(5, learner);
-  stage.calls.offer(0);
-  const promotes = `{"id":${learner},"peerURLs":null,"isPromote":true}`;
-  assert.deepEqual(stage.lastChange(), { idMember: 1n, type: 0, node_id: learner, context: promotes });
-  stage.apply();
-  assert.deepEqual(stage.heard(), ['4: done, 2 members', '5: done, 2 members']);
+  const learnerContext = `{"id":${learner},"peerURLs":["http://127.0.0.1:2"],"isLearner":true}`;
+  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 3, node_id: learner, context: learnerContext });
+  fixture.apply();
+  fixture.raft.status.progress.push({ id: learner, match: 90 });
+  fixture.promote(5, learner);
+  fixture.calls.offer(0);
+  const promotionContext = `{"id":${learner},"peerURLs":null,"isPromote":true}`;
+  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 0, node_id: learner, context: promotionContext });
+  fixture.apply();
+  assert.deepEqual(fixture.takeResponses(), ['4: done, 2 members', '5: done, 2 members']);
 });
 
-test('an id that was removed does not come back, not within the second either', () => {
-  const stage = new Stage();
-  stage.add(1, url);
-  stage.calls.offer(0);
-  stage.apply();
-  stage.open(Method.MemberRemove, 2, encode('etcdserverpb.MemberRemoveRequest', { ID: newId }));
-  stage.calls.offer(0);
-  stage.apply();
-  stage.add(3, url);
-  stage.calls.offer(0);
-  stage.apply();
-  assert.deepEqual(stage.heard().at(-1), '3: MemberNotFound');
+test('MemberAdd fails if it derives the id of a member that was removed in the same second', () => {
+  const fixture = new Fixture();
+  fixture.add(1, url);
+  fixture.calls.offer(0);
+  fixture.apply();
+  fixture.open(Method.MemberRemove, 2, encode('etcdserverpb.MemberRemoveRequest', { ID: newId }));
+  fixture.calls.offer(0);
+  fixture.apply();
+  fixture.add(3, url);
+  fixture.calls.offer(0);
+  fixture.apply();
+  assert.deepEqual(fixture.takeResponses().at(-1), '3: MemberNotFound');
 });
 
-test('the leader is handed one change at a time, and none while one is under way', () => {
-  const stage = new Stage();
-  stage.raft.confChangePending = true;
-  stage.add(1, url, true);
-  stage.open(Method.MemberRemove, 2, encode('etcdserverpb.MemberRemoveRequest', { ID: newId }));
-  stage.calls.offer(0);
-  assert.equal(stage.proposed.length, 0);
-  stage.raft.confChangePending = false;
-  stage.calls.offer(0);
-  stage.calls.offer(1);
-  assert.equal(stage.proposed.length, 1);
-  stage.apply();
-  stage.calls.offer(2);
-  stage.apply();
-  assert.deepEqual(stage.heard(), ['1: done, 2 members', '2: done, 1 members']);
+test('membership changes are proposed one at a time, and not while another is pending', () => {
+  const fixture = new Fixture();
+  fixture.raft.confChangePending = true;
+  fixture.add(1, url, true);
+  fixture.open(Method.MemberRemove, 2, encode('etcdserverpb.MemberRemoveRequest', { ID: newId }));
+  fixture.calls.offer(0);
+  assert.equal(fixture.proposed.length, 0);
+  fixture.raft.confChangePending = false;
+  fixture.calls.offer(0);
+  fixture.calls.offer(1);
+  assert.equal(fixture.proposed.length, 1);
+  fixture.apply();
+  fixture.calls.offer(2);
+  fixture.apply();
+  assert.deepEqual(fixture.takeResponses(), ['1: done, 2 members', '2: done, 1 members']);
 });
 
-test('what was forwarded and lost holds the next one up for an election timeout only', () => {
-  const stage = new Stage();
-  Object.assign(stage.raft, { leader: other, isLeader: false });
-  stage.add(1, url, true);
-  stage.open(Method.MemberRemove, 2, encode('etcdserverpb.MemberRemoveRequest', { ID: newId }));
-  stage.calls.offer(0);
-  stage.calls.offer(electionTimeoutMs - 1);
-  assert.equal(stage.proposed.length, 1);
-  stage.calls.offer(electionTimeoutMs);
-  assert.equal(stage.proposed.length, 2);
+test('a lost forwarded change delays the next one by only an election timeout', () => {
+  const fixture = new Fixture();
+  Object.assign(fixture.raft, { leader: OTHER, isLeader: false });
+  fixture.add(1, url, true);
+  fixture.open(Method.MemberRemove, 2, encode('etcdserverpb.MemberRemoveRequest', { ID: newId }));
+  fixture.calls.offer(0);
+  fixture.calls.offer(electionTimeoutMs - 1);
+  assert.equal(fixture.proposed.length, 1);
+  fixture.calls.offer(electionTimeoutMs);
+  assert.equal(fixture.proposed.length, 2);
 });
 
-test('a client that gave up withdraws what Raft has not taken', () => {
-  const stage = new Stage();
-  stage.raft.leader = 0n;
-  stage.add(1, url);
-  stage.calls.offer(0);
-  stage.clients.cancel(1);
-  stage.raft.leader = me;
-  stage.calls.offer(1);
-  assert.equal(stage.proposed.length, 0);
+test('a canceled change that Raft has not accepted is never proposed', () => {
+  const fixture = new Fixture();
+  fixture.raft.leader = 0n;
+  fixture.add(1, url);
+  fixture.calls.offer(0);
+  fixture.clients.cancel(1);
+  fixture.raft.leader = SELF;
+  fixture.calls.offer(1);
+  assert.equal(fixture.proposed.length, 0);
 });
 
-test('the leader judges a promotion: unknown, behind, in sync', () => {
-  const stage = new Stage();
-  stage.promote(1, 77n);
-  stage.raft.status.progress.push({ id: 78n, match: 89 });
-  stage.promote(2, 78n);
-  stage.calls.offer(0);
-  assert.deepEqual(stage.heard(), ['1: MemberNotFound', '2: LearnerNotReady']);
-  stage.peerCall(9, 78n);
-  assert.deepEqual(stage.replied, ['2 #9 LearnerNotReady']);
-  stage.raft.isLeader = false;
-  stage.peerCall(10, 78n);
-  assert.deepEqual(stage.replied.at(-1), '2 #10 NotLeader');
+test('the leader rejects the promotion of an unknown or lagging learner, and a non-leader rejects any', () => {
+  const fixture = new Fixture();
+  fixture.promote(1, 77n);
+  fixture.raft.status.progress.push({ id: 78n, match: 89 });
+  fixture.promote(2, 78n);
+  fixture.calls.offer(0);
+  assert.deepEqual(fixture.takeResponses(), ['1: MemberNotFound', '2: LearnerNotReady']);
+  fixture.peerCall(9, 78n);
+  assert.deepEqual(fixture.replied, ['2 #9 LearnerNotReady']);
+  fixture.raft.isLeader = false;
+  fixture.peerCall(10, 78n);
+  assert.deepEqual(fixture.replied.at(-1), '2 #10 NotLeader');
 });
 
-test('another member asks the leader, again when it is lost, and passes its answer on', () => {
-  const stage = new Stage();
-  Object.assign(stage.raft, { leader: other, isLeader: false });
-  stage.promote(1, 78n);
-  stage.calls.offer(0);
-  stage.calls.offer(1);
-  assert.deepEqual(stage.sent.length, 1);
-  stage.peerCalls.tick(electionTimeoutMs);
-  stage.calls.offer(electionTimeoutMs);
-  const [, second] = stage.sent as [unknown, { id: number }];
-  stage.peerCalls.reply(other, second.id, EtcdErrorCode.NotLeader, new Uint8Array(0));
-  stage.calls.offer(electionTimeoutMs + 50);
-  assert.equal(stage.sent.length, 2, 'not at once');
-  stage.calls.offer(electionTimeoutMs + 100);
-  const third = stage.sent[2] as { id: number };
-  stage.peerCalls.reply(other, third.id, EtcdErrorCode.LearnerNotReady, new Uint8Array(0));
-  assert.deepEqual(stage.heard(), ['1: LearnerNotReady']);
+test('a follower forwards a promotion, retries when it is lost, and relays the response', () => {
+  const fixture = new Fixture();
+  Object.assign(fixture.raft, { leader: OTHER, isLeader: false });
+  fixture.promote(1, 78n);
+  fixture.calls.offer(0);
+  fixture.calls.offer(1);
+  assert.deepEqual(fixture.sent.length, 1);
+  fixture.peerCalls.tick(electionTimeoutMs);
+  fixture.calls.offer(electionTimeoutMs);
+  const [, second] = fixture.sent as [unknown, { id: number }];
+  fixture.peerCalls.reply(OTHER, second.id, EtcdErrorCode.NotLeader, new Uint8Array(0));
+  fixture.calls.offer(electionTimeoutMs + 50);
+  assert.equal(fixture.sent.length, 2, 'the retry must be delayed');
+  fixture.calls.offer(electionTimeoutMs + 100);
+  const third = fixture.sent[2] as { id: number };
+  fixture.peerCalls.reply(OTHER, third.id, EtcdErrorCode.LearnerNotReady, new Uint8Array(0));
+  assert.deepEqual(fixture.takeResponses(), ['1: LearnerNotReady']);
 });
 
-test('a promotion that another member asked for and that was lost is forgotten in time', () => {
-  const stage = new Stage();
-  stage.add(1, url, true);
-  stage.calls.offer(0);
-  stage.apply();
-  stage.raft.status.progress.push({ id: newId, match: 100 });
-  stage.peerCall(9, newId);
-  stage.calls.offer(0);
-  assert.equal(stage.proposed.length, 1);
-  stage.calls.tick(6_999, 7_000);
-  stage.calls.tick(7_000, 7_000);
-  stage.apply();
-  assert.deepEqual(stage.replied, [], 'who asked has given up by now');
+test('a forwarded promotion that is not applied in time is dropped', () => {
+  const fixture = new Fixture();
+  fixture.add(1, url, true);
+  fixture.calls.offer(0);
+  fixture.apply();
+  fixture.raft.status.progress.push({ id: newId, match: 100 });
+  fixture.peerCall(9, newId);
+  fixture.calls.offer(0);
+  assert.equal(fixture.proposed.length, 1);
+  fixture.calls.tick(6_999, 7_000);
+  fixture.calls.tick(7_000, 7_000);
+  fixture.apply();
+  assert.deepEqual(fixture.replied, [], 'the requester has already timed out');
 });
 
-test('a promotion without a leader ends in time; every call ends when the member stops', () => {
-  const stage = new Stage();
-  stage.raft.leader = 0n;
-  stage.promote(1, 78n, 0);
-  stage.calls.tick(6_999, 7_000);
-  assert.deepEqual(stage.heard(), []);
-  stage.calls.tick(7_000, 7_000);
-  assert.deepEqual(stage.heard(), ['1: NoLeader']);
-  stage.add(2, url);
-  stage.promote(3, 78n);
-  stage.clients.endAll(EtcdErrorCode.Stopped);
-  assert.deepEqual(stage.heard(), ['2: Stopped', '3: Stopped']);
-  stage.raft.leader = me;
-  stage.calls.offer(7_001);
-  assert.equal(stage.proposed.length, 0);
+test('a promotion without a leader times out, and all membership calls fail when the member stops', () => {
+  const fixture = new Fixture();
+  fixture.raft.leader = 0n;
+  fixture.promote(1, 78n, 0);
+  fixture.calls.tick(6_999, 7_000);
+  assert.deepEqual(fixture.takeResponses(), []);
+  fixture.calls.tick(7_000, 7_000);
+  assert.deepEqual(fixture.takeResponses(), ['1: NoLeader']);
+  fixture.add(2, url);
+  fixture.promote(3, 78n);
+  fixture.clients.endAll(EtcdErrorCode.Stopped);
+  assert.deepEqual(fixture.takeResponses(), ['2: Stopped', '3: Stopped']);
+  fixture.raft.leader = SELF;
+  fixture.calls.offer(7_001);
+  assert.equal(fixture.proposed.length, 0);
 });

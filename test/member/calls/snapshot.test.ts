@@ -1,6 +1,4 @@
-/**
- * A member's state on its way to the host: credit, turns, ends.
- */
+/** Tests for streaming a member's state to the host: flow control, fairness and termination. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -18,24 +16,25 @@ import { decodeStateHead } from '../../../src/transport/tasks.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import { STAMP, temporaryDirectory } from '../log/support.js';
 
-const records = 3_000;
-const frameBytes = FRAME_BYTES_MAX + messageOverheadBytes;
+const RECORD_COUNT = 3_000;
+const FRAME_BYTES = FRAME_BYTES_MAX + messageOverheadBytes;
 
-async function stage(t: Parameters<typeof temporaryDirectory>[0]) {
+async function createFixture(t: Parameters<typeof temporaryDirectory>[0]) {
   const directory = join(await temporaryDirectory(t), 'state');
   const store = StateStore.open({ directory, stamp: STAMP, mapSizeBytes: 1 << 30, disk: lmdbDiskUnsynced });
   t.after(() => store.close());
-  for (let main = 2; main < records + 2; main += 1) store.putRecord(main, 0, false, new Uint8Array(1_000).fill(main));
+  for (let main = 2; main < RECORD_COUNT + 2; main += 1)
+    store.putRecord(main, 0, false, new Uint8Array(1_000).fill(main));
   store.put('cluster', new Uint8Array([1]), new Uint8Array([2]));
-  store.setApplied(records, 3);
+  store.setApplied(RECORD_COUNT, 3);
   const sent = new Map<number, Uint8Array[]>();
   const ends: [number, EtcdErrorCode | undefined][] = [];
   const host = {
     message: (id: number, bytes: Uint8Array) => void sent.set(id, [...(sent.get(id) ?? []), bytes]),
     end: (id: number, error: EtcdErrorCode) => void ends.push([id, error]),
     endStream: (id: number) => void ends.push([id, undefined]),
-    reply: () => assert.fail('a stream has no one answer'),
-    part: () => assert.fail('a stream has no one answer'),
+    reply: () => assert.fail('unexpected unary response'),
+    part: () => assert.fail('unexpected unary response'),
   } satisfies ResponseLink;
   const calls = new OpenCalls(host);
   const open = {
@@ -51,13 +50,13 @@ async function stage(t: Parameters<typeof temporaryDirectory>[0]) {
     credit: (id: number, bytes: number) => calls.get(id)?.handler?.credit?.(bytes),
     close: (id: number) => calls.cancel(id),
     pump: () => snapshots.pump(),
-    abandon: () => snapshots.abandon(),
+    abortAll: () => snapshots.abortAll(),
   };
   const framesOf = (id: number) => (sent.get(id) ?? []).slice(1);
   return { store, streams, sent, ends, framesOf };
 }
 
-/** The revisions in a stream's frames. */
+/** Returns the revisions in a stream's frames. */
 function revisionsIn(frames: readonly Uint8Array[]): number[] {
   const found: number[] = [];
   const tuples = new TupleStream((key, value) =>
@@ -68,43 +67,43 @@ function revisionsIn(frames: readonly Uint8Array[]): number[] {
   return found;
 }
 
-test('no more is sent than there is credit for, and the state is that of the beginning', async t => {
-  const { store, streams, sent, ends, framesOf } = await stage(t);
+test('a snapshot stream respects its credit and sends the state as of its start', async t => {
+  const { store, streams, sent, ends, framesOf } = await createFixture(t);
   streams.open(4);
   assert.deepEqual(decodeStateHead(sent.get(4)?.[0] as Uint8Array), {
-    appliedIndex: records,
+    appliedIndex: RECORD_COUNT,
     appliedTerm: 3,
     voters: [2n ** 63n, 7n],
     learners: [9n],
     storageVersion: '3.6.0',
   });
-  assert.equal(streams.pump(), false, 'the credit of the beginning is one frame');
+  assert.equal(streams.pump(), false, 'the initial credit covers one frame');
   assert.equal(framesOf(4).length, 1);
   assert.equal(streams.pump(), false);
   assert.equal(framesOf(4).length, 1, 'nothing without credit');
-  store.putRecord(records + 2, 0, false, new Uint8Array(9));
-  store.setApplied(records + 1, 3);
+  store.putRecord(RECORD_COUNT + 2, 0, false, new Uint8Array(9));
+  store.setApplied(RECORD_COUNT + 1, 3);
   store.commit();
-  streams.credit(4, 3 * frameBytes);
-  assert.equal(streams.pump(), true, 'a turn sends few, and says that there is more');
+  streams.credit(4, 3 * FRAME_BYTES);
+  assert.equal(streams.pump(), true, 'a turn must send few frames and report more work');
   assert.equal(framesOf(4).length, 3);
   for (let turn = 0; ends.length === 0; turn += 1) {
-    assert.ok(turn < 100, 'it ends');
-    streams.credit(4, frameBytes);
+    assert.ok(turn < 100, 'the stream must end');
+    streams.credit(4, FRAME_BYTES);
     streams.pump();
   }
   assert.deepEqual(ends, [[4, undefined]]);
   assert.deepEqual(
     revisionsIn(framesOf(4)),
-    Array.from({ length: records }, (_, at) => at + 2),
+    Array.from({ length: RECORD_COUNT }, (_, at) => at + 2),
   );
 });
 
-test('two streams take turns; a closed one sends nothing more', async t => {
-  const { streams, framesOf, ends } = await stage(t);
+test('two snapshot streams alternate, and a closed one sends nothing more', async t => {
+  const { streams, framesOf, ends } = await createFixture(t);
   for (const id of [1, 2]) {
     streams.open(id);
-    streams.credit(id, 100 * frameBytes);
+    streams.credit(id, 100 * FRAME_BYTES);
   }
   streams.pump();
   streams.pump();
@@ -113,19 +112,19 @@ test('two streams take turns; a closed one sends nothing more', async t => {
   while (streams.pump());
   assert.equal(framesOf(1).length, 2);
   assert.deepEqual(ends, [[2, undefined]]);
-  streams.credit(1, frameBytes);
+  streams.credit(1, FRAME_BYTES);
   assert.equal(streams.pump(), false);
 });
 
-test('where the store goes away every stream ends with an error', async t => {
-  const { streams, ends } = await stage(t);
+test('SnapshotStreams.abortAll fails every stream with Stopped', async t => {
+  const { streams, ends } = await createFixture(t);
   streams.open(1);
   streams.open(2);
-  streams.abandon();
+  streams.abortAll();
   assert.deepEqual(ends, [
     [1, EtcdErrorCode.Stopped],
     [2, EtcdErrorCode.Stopped],
   ]);
-  streams.credit(1, frameBytes);
+  streams.credit(1, FRAME_BYTES);
   assert.equal(streams.pump(), false);
 });
