@@ -6,7 +6,7 @@ import { type ConnectOptions, connect } from '../client/connect.js';
 import { checkSnapshotPath } from '../host/output/snapshot-path.js';
 import { invalidOption, StartError } from '../host/start-error.js';
 import { SnapshotError } from '../snapshot/buckets.js';
-import { NewFile, SnapshotFile } from '../snapshot/file.js';
+import { AtomicFile, SnapshotFile } from '../snapshot/file.js';
 import { megabytes, oneFile, type Printer, ProgressLine, readArgs } from './arguments.js';
 import { serverFlags, serverOf } from './server.js';
 
@@ -58,7 +58,7 @@ export async function saveSnapshot(
     }
     checkWhole(file.partPath);
     check?.(file.partPath);
-    file.keep();
+    file.commit();
     return version;
   } catch (error) {
     file.abandon();
@@ -79,9 +79,9 @@ function checkWhole(path: string): void {
   }
 }
 
-function newFile(path: string): NewFile {
+function newFile(path: string): AtomicFile {
   try {
-    return new NewFile(path);
+    return new AtomicFile(path);
   } catch (error) {
     throw new StartError('KVORUM_FILE_ACCESS', `cannot write ${path}: ${(error as NodeJS.ErrnoException).code}`);
   }

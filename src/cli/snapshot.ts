@@ -10,7 +10,7 @@ import { invalidOption, StartError } from '../host/start-error.js';
 import { BboltError } from '../snapshot/bbolt/format.js';
 import { SnapshotError } from '../snapshot/buckets.js';
 import { SnapshotFile } from '../snapshot/file.js';
-import { formatStatus, type StatusFormat, snapshotStatus, statusFormats } from '../snapshot/snapshot-status.js';
+import { formatStatus, STATUS_FORMATS, type StatusFormat, snapshotStatus } from '../snapshot/snapshot-status.js';
 import { oneFile, oneOf, type Printer, readArgs } from './arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';
 import { accessFlags, endpointsFlag } from './server.js';
@@ -65,9 +65,9 @@ export async function snapshotCommand(args: readonly string[], print: Printer): 
 }
 
 function formatOf(wanted = 'simple'): StatusFormat {
-  const format = statusFormats.find(name => name === wanted);
+  const format = STATUS_FORMATS.find(name => name === wanted);
   if (format !== undefined) return format;
-  throw invalidOption(`${wanted} is not an output format of snapshot status; use one of ${statusFormats.join(', ')}`);
+  throw invalidOption(`${wanted} is not an output format of snapshot status; use one of ${STATUS_FORMATS.join(', ')}`);
 }
 
 function check(path: string, print: Printer): number {

@@ -1,10 +1,10 @@
 /**
- * What etcd keeps in its database: the names of its buckets, the keys of its records, the form of every value.
+ * The schema of etcd's database: bucket names, record keys and value formats.
  *
- *   key               revision -> KeyValue        main u64 '_' sub u64, and 't' for a tombstone; most significant first
- *   meta              consistent_index, term      u64, most significant first
+ *   key               revision -> KeyValue        main u64 '_' sub u64, and 't' for a tombstone; big-endian
+ *   meta              consistent_index, term      u64, big-endian
  *                     scheduledCompactRev, finishedCompactRev   a revision; storageVersion: text; confState: JSON
- *   lease             id u64 -> Lease             auth, authUsers, authRoles, alarm: as etcd's own messages
+ *   lease             id u64 -> Lease             auth, authUsers, authRoles, alarm: etcd's protobuf messages
  *   members           id in hex -> JSON           members_removed: id in hex; cluster: clusterVersion, downgrade
  */
 import { readBigUint64BE, readUint64BE, utf8Decode, writeUint64BE } from '../base/bytes.js';
@@ -12,13 +12,13 @@ import { decodeKeyValue } from '../wire/kv.js';
 import { ProtoError, ProtoReader } from '../wire/proto.js';
 import { decode } from '../wire/schema.js';
 
-/** A snapshot, or the content of one, is not what it should be; the message is one line. */
+/** A snapshot file or its content is invalid. The message is one line. */
 export class SnapshotError extends Error {
   override readonly name = 'SnapshotError';
 }
 
-/** etcd's buckets in the order of a file. */
-export const bucketNames = [
+/** etcd's buckets, in file order. */
+export const BUCKET_NAMES = [
   'alarm',
   'auth',
   'authRoles',
@@ -30,9 +30,9 @@ export const bucketNames = [
   'members_removed',
   'meta',
 ] as const;
-export type BucketName = (typeof bucketNames)[number];
+export type BucketName = (typeof BUCKET_NAMES)[number];
 
-/** The tables of a member's state, all but its records. */
+/** The tables of a member's state, except for the MVCC records. */
 export type StateTable =
   | 'meta'
   | 'members'
@@ -44,8 +44,8 @@ export type StateTable =
   | 'authUsers'
   | 'authRoles';
 
-/** Where a table's entries go in a file. They are the same byte for byte. */
-export const bucketOfTable: Readonly<Record<StateTable, BucketName>> = {
+/** The bucket that stores each table. The entries are identical byte for byte. */
+export const BUCKET_BY_TABLE: Readonly<Record<StateTable, BucketName>> = {
   meta: 'meta',
   members: 'members',
   membersRemoved: 'members_removed',
@@ -69,7 +69,7 @@ export const MetaKey = {
 const RECORD_KEY_BYTES = 17;
 const UNDERSCORE = 0x5f;
 const TOMBSTONE = 0x74;
-/** Revisions have 52 bits: numbers are exact up to 53, which leaves room for the revisions to come. */
+/** Limits revisions to 52 bits. Numbers are exact up to 53 bits, which leaves headroom for future revisions. */
 const SECOND_BYTE_END = 0x10;
 
 export interface RecordRevision {
@@ -78,15 +78,15 @@ export interface RecordRevision {
   readonly tombstone: boolean;
 }
 
-/** The revision that a key of bucket `key` names; undefined when it is none, or beyond 2^52. */
+/** Decodes a key of the bucket `key`. Returns undefined if it is not a revision or does not fit in 52 bits. */
 export function decodeRecordKey(key: Uint8Array): RecordRevision | undefined {
   const tombstone = key.length === RECORD_KEY_BYTES + 1 && key[RECORD_KEY_BYTES] === TOMBSTONE;
   if (key[8] !== UNDERSCORE || (key.length !== RECORD_KEY_BYTES && !tombstone)) return undefined;
-  if (!isSafe(key, 0) || !isSafe(key, 9)) return undefined;
+  if (!fitsIn52Bits(key, 0) || !fitsIn52Bits(key, 9)) return undefined;
   return { main: readUint64BE(key, 0), sub: readUint64BE(key, 9), tombstone };
 }
 
-/** The key of a record; without a tombstone's mark also the form of the compaction revisions in `meta`. */
+/** Encodes a record key. Without the tombstone mark, this is also the format of the compaction revisions in `meta`. */
 export function encodeRecordKey({ main, sub, tombstone }: RecordRevision): Uint8Array {
   const key = new Uint8Array(tombstone ? RECORD_KEY_BYTES + 1 : RECORD_KEY_BYTES);
   writeUint64BE(key, 0, main);
@@ -96,27 +96,27 @@ export function encodeRecordKey({ main, sub, tombstone }: RecordRevision): Uint8
   return key;
 }
 
-/** For messages: `6_0`, or the bytes' number when it is no revision. */
+/** Formats a record key for messages: `6_0`, or its length if it is not a revision. */
 export function describeRecordKey(key: Uint8Array): string {
   const revision = decodeRecordKey(key);
   return revision === undefined ? `a key of ${key.length} bytes` : `${revision.main}_${revision.sub}`;
 }
 
-/** What is wrong with a record of a bucket; undefined when it is as etcd writes it, or in a bucket of nobody's. */
-export function recordProblem(bucket: string, key: Uint8Array, value: Uint8Array): string | undefined {
-  const check = (checks as Record<string, RecordCheck | undefined>)[bucket];
+/** Returns the problem with a record, or undefined if it is valid or belongs to an unknown bucket. */
+export function checkRecord(bucket: string, key: Uint8Array, value: Uint8Array): string | undefined {
+  const check = (RECORD_CHECKS as Record<string, RecordCheck | undefined>)[bucket];
   if (check === undefined) return undefined;
   try {
     return check(key, value);
   } catch (error) {
-    if (error instanceof ProtoError) return `its value does not decode: ${error.message}`;
+    if (error instanceof ProtoError) return `cannot decode its value: ${error.message}`;
     throw error;
   }
 }
 
 type RecordCheck = (key: Uint8Array, value: Uint8Array) => string | undefined;
 
-const checks: Record<BucketName, RecordCheck> = {
+const RECORD_CHECKS: Record<BucketName, RecordCheck> = {
   key: checkKeyRecord,
   meta: checkMetaRecord,
   lease: checkLease,
@@ -129,7 +129,7 @@ const checks: Record<BucketName, RecordCheck> = {
     if (name === 'authEnabled' && value.length !== 1) return 'its value is not one byte';
     if (name !== 'authRevision') return undefined;
     if (value.length !== 8) return 'its value is not 8 bytes';
-    return isSafe(value, 0) ? undefined : 'its revision is too large';
+    return fitsIn52Bits(value, 0) ? undefined : 'its revision is too large';
   },
   authUsers: (_key, value) => {
     decode('authpb.User', value);
@@ -147,16 +147,16 @@ const checks: Record<BucketName, RecordCheck> = {
   cluster: () => undefined,
 };
 
-/** A record of no bytes is what a restore with a bumped revision leaves. */
+/** Accepts an empty value, which a restore with a bumped revision writes. */
 function checkKeyRecord(key: Uint8Array, value: Uint8Array): string | undefined {
   const revision = decodeRecordKey(key);
   if (revision === undefined) return 'its key is not a revision';
   if (value.length === 0) return undefined;
   const { modRevision, createRevision, version } = decodeKeyValue(value);
   if (revision.tombstone) return undefined;
-  if (modRevision !== revision.main) return `its value says revision ${modRevision}`;
-  const possible = createRevision >= 1 && createRevision <= modRevision && version >= 1;
-  return possible ? undefined : `created at ${createRevision} as version ${version}`;
+  if (modRevision !== revision.main) return `its value has mod revision ${modRevision}`;
+  const isValid = createRevision >= 1 && createRevision <= modRevision && version >= 1;
+  return isValid ? undefined : `invalid create revision ${createRevision} or version ${version}`;
 }
 
 function checkMetaRecord(key: Uint8Array, value: Uint8Array): string | undefined {
@@ -177,7 +177,7 @@ function checkLease(key: Uint8Array, value: Uint8Array): string | undefined {
     if (tag === 0x08) id = reader.bigint64();
     else reader.skipUnknown(tag, LEASE_FIELDS);
   }
-  return BigInt.asUintN(64, id) === readBigUint64BE(key, 0) ? undefined : 'its value says another id';
+  return BigInt.asUintN(64, id) === readBigUint64BE(key, 0) ? undefined : 'its value has a different lease id';
 }
 
 const LEASE_FIELDS = ['', 'ID'];
@@ -197,6 +197,6 @@ function isJson(value: Uint8Array): boolean {
   }
 }
 
-function isSafe(bytes: Uint8Array, at: number): boolean {
+function fitsIn52Bits(bytes: Uint8Array, at: number): boolean {
   return bytes[at] === 0 && bytes[at + 1]! < SECOND_BYTE_END;
 }

@@ -1,32 +1,29 @@
-/**
- * Everything that can be said of a snapshot's content without its cluster: the database's own rules and those of what
- * etcd keeps in it, in one pass.
- */
+/** Validates a snapshot offline, in one pass: the bbolt structure and etcd's records. */
 import { utf8Decode } from '../base/bytes.js';
 import { type CheckVisitor, checkDatabase } from './bbolt/checker.js';
-import { printable } from './bbolt/database.js';
+import { escapeName } from './bbolt/database.js';
 import type { ByteSource } from './bbolt/format.js';
 import type { Leaf } from './bbolt/tree.js';
-import { decodeRecordKey, describeRecordKey, recordProblem } from './buckets.js';
+import { checkRecord, decodeRecordKey, describeRecordKey } from './buckets.js';
 
 export interface SnapshotCheck {
-  /** One line each; empty when the file is whole. */
+  /** One line per problem. Empty if the file is valid. */
   readonly problems: readonly string[];
   readonly pages: number;
   readonly records: number;
-  /** Main of the last record. */
+  /** The main revision of the last record. */
   readonly revision: number;
 }
 
-/** Of the content's problems as many are told; those of the database come first. */
+/** Maximum number of record problems to report. They follow the problems of the database structure. */
 const CONTENT_PROBLEMS_MAX = 100;
 
-/** Checks a database file of etcd, without its digest. Problems are returned, not thrown. */
+/** Checks an etcd database, excluding its digest. Problems are returned, not thrown. */
 export function checkSnapshot(source: ByteSource): SnapshotCheck {
   const content = new ContentCheck();
   const { meta, problems } = checkDatabase(source, content);
   if (meta !== undefined && problems.length === 0 && !content.hasKeys) {
-    content.problems.push('no database of etcd: it has no bucket "key"');
+    content.problems.push('not an etcd database: it has no bucket "key"');
   }
   const { records, revision } = content;
   return { problems: [...problems, ...content.problems], pages: meta?.highWater ?? 0, records, revision };
@@ -48,9 +45,9 @@ class ContentCheck implements CheckVisitor {
     this.records += leaf.count;
     for (let at = 0; at < leaf.count && this.problems.length < CONTENT_PROBLEMS_MAX; at += 1) {
       const key = leaf.key(at);
-      const problem = leaf.isBucket(at) ? 'it is a bucket' : recordProblem(this.#bucket, key, leaf.value(at));
+      const problem = leaf.isBucket(at) ? 'it is a bucket' : checkRecord(this.#bucket, key, leaf.value(at));
       if (problem === undefined) continue;
-      const name = this.#bucket === 'key' ? describeRecordKey(key) : printable(key);
+      const name = this.#bucket === 'key' ? describeRecordKey(key) : escapeName(key);
       this.problems.push(`bucket ${this.#bucket}, ${name}: ${problem}`);
     }
     if (this.#bucket === 'key' && leaf.count > 0) {

@@ -1,11 +1,11 @@
 /**
- * Snapshot files on disk: the rim around the pure parts of this folder.
+ * Reads and writes snapshot files. This is the only module of the folder that performs I/O.
  *
- *   <database image, a multiple of 512 bytes> <SHA-256 of the image, 32 bytes>
+ *   <database, a multiple of 512 bytes> <SHA-256 of the database, 32 bytes>
  *
- * A length of 32 modulo 512 says that there is a digest; a database that was copied out of a data directory has none.
- * Reading goes through a few windows of the file, each read whole, so that memory does not depend on the file's length
- * but on its largest value. A file appears under its name complete and synced, or not at all.
+ * A length of 32 modulo 512 indicates a digest; a database that was copied from a data directory has none. Reads go
+ * through a small cache of fixed-size windows, so memory use depends on the largest value and not on the file size.
+ * Files are written atomically: they appear under their final name only when they are complete and fsynced.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import {
@@ -31,20 +31,20 @@ const SECTOR_BYTES = 512;
 const WINDOW_BYTES = 64 << 10;
 const WINDOWS_MAX = 64;
 const COPY_BYTES = 1 << 20;
-/** One read of the system is shorter than this. */
+/** Maximum size of one read system call. */
 const READ_BYTES_MAX = 1 << 30;
-/** The suffix of a `NewFile` that is being written. */
+/** The suffix of an `AtomicFile` that is being written. */
 const PART_SUFFIX = /\.kvorum-[0-9a-f]{12}\.part$/;
 /** A temporary file that has not been written to for this long belongs to a process that was killed. */
 const PART_STALE_MS = 3_600_000;
 
-/** An open snapshot file: its database as a source of bytes, without the digest. */
+/** An open snapshot file. As a ByteSource, it exposes the database without the digest. */
 export class SnapshotFile implements ByteSource {
-  /** Of the database. */
+  /** The length of the database in bytes. */
   readonly length: number;
   readonly hasDigest: boolean;
   readonly #descriptor: number;
-  /** Oldest use first. */
+  /** An LRU cache of windows by offset, least recently used first. */
   readonly #windows = new Map<number, Uint8Array>();
 
   private constructor(descriptor: number, length: number, hasDigest: boolean) {
@@ -53,19 +53,19 @@ export class SnapshotFile implements ByteSource {
     this.hasDigest = hasDigest;
   }
 
-  /** Throws SnapshotError when the file cannot be opened or its length is none of a snapshot. */
+  /** Opens a file. Throws SnapshotError if that fails or if the size is invalid for a snapshot. */
   static open(path: string): SnapshotFile {
-    const descriptor = opened(path);
+    const descriptor = openForReading(path);
     const stat = fstatSync(descriptor);
     const hasDigest = stat.size % SECTOR_BYTES === DIGEST_BYTES;
-    const fits = hasDigest || (stat.size > 0 && stat.size % SECTOR_BYTES === 0);
-    if (stat.isFile() && fits) {
+    const isValidSize = hasDigest || (stat.size > 0 && stat.size % SECTOR_BYTES === 0);
+    if (stat.isFile() && isValidSize) {
       return new SnapshotFile(descriptor, hasDigest ? stat.size - DIGEST_BYTES : stat.size, hasDigest);
     }
     closeSync(descriptor);
     if (!stat.isFile()) throw new SnapshotError(`${path} is not a file`);
     throw new SnapshotError(
-      `${path} is not a snapshot, or is cut short: of ${stat.size} bytes, which is neither whole pages nor pages and a digest`,
+      `${path} is not a snapshot, or is truncated: ${stat.size} bytes is not a whole number of pages plus an optional digest`,
     );
   }
 
@@ -83,13 +83,15 @@ export class SnapshotFile implements ByteSource {
     return window.subarray(offset - start, offset - start + length);
   }
 
-  /** Reads the whole file. Throws SnapshotError when the digest is not that of the content; without one it is false. */
+  /**
+   * Verifies the digest by reading the entire file. Returns false if there is none; throws SnapshotError on a mismatch.
+   */
   verifyDigest(): boolean {
     if (!this.hasDigest) return false;
-    const digest = new Uint8Array(digestOf(this.#descriptor, this.length));
+    const digest = new Uint8Array(computeDigest(this.#descriptor, this.length));
     const stored = this.#readAt(this.length, DIGEST_BYTES);
     if (!equalBytes(digest, stored)) {
-      throw new SnapshotError('the digest at its end is not that of its content: the file was damaged or changed');
+      throw new SnapshotError('SHA-256 digest mismatch: the file is corrupted or was modified');
     }
     return true;
   }
@@ -102,7 +104,7 @@ export class SnapshotFile implements ByteSource {
     const bytes = new Uint8Array(length);
     for (let done = 0; done < length; ) {
       const count = readSync(this.#descriptor, bytes, done, Math.min(length - done, READ_BYTES_MAX), offset + done);
-      if (count === 0) throw new BboltError('the file became shorter while it was read');
+      if (count === 0) throw new BboltError('the file was truncated while it was being read');
       done += count;
     }
     return bytes;
@@ -110,8 +112,8 @@ export class SnapshotFile implements ByteSource {
 }
 
 /**
- * A snapshot file in the making, on an empty file that is open for reading and writing: the writer gets every bucket and
- * entry, in as many steps as it takes, then finish() completes the file.
+ * Writes a snapshot to an empty file that is open for reading and writing. Add the buckets and entries to `writer`, in
+ * any number of steps, and then call `finish`.
  */
 export class SnapshotFileWriter {
   readonly writer: DatabaseWriter;
@@ -127,7 +129,7 @@ export class SnapshotFileWriter {
     }, options);
   }
 
-  /** The metas, known last, go to the front. Returns the length of the database; its digest is lacking yet. */
+  /** Writes the meta pages at the start of the file. Returns the length of the database, which has no digest yet. */
   finish(): number {
     const { head, lengthBytes } = this.writer.finish();
     writeFully(this.#descriptor, head, 0);
@@ -135,28 +137,28 @@ export class SnapshotFileWriter {
     return lengthBytes;
   }
 
-  /** Behind finish(): a second look at the whole file, whose front was written last. */
+  /** Appends the digest. Call it after `finish`. It reads the file again, because the start was written last. */
   appendDigest(): void {
-    writeFully(this.#descriptor, digestOf(this.#descriptor, this.#position), this.#position);
+    writeFully(this.#descriptor, computeDigest(this.#descriptor, this.#position), this.#position);
   }
 }
 
 /**
- * Writes a snapshot file with its digest: `fill` gives the writer every bucket and entry. Returns the file's length. On
- * any failure nothing is left, and a file that had the name before is untouched.
+ * Writes a snapshot file with its digest and returns its length. `fill` adds the buckets and entries. On failure, no
+ * partial file remains, and an existing file at `path` is unchanged.
  */
 export function writeSnapshotFile(
   path: string,
   fill: (writer: DatabaseWriter) => void,
   options?: WriterOptions,
 ): number {
-  const file = new NewFile(path);
+  const file = new AtomicFile(path);
   try {
     const snapshot = new SnapshotFileWriter(file.descriptor, options);
     fill(snapshot.writer);
     const length = snapshot.finish();
     snapshot.appendDigest();
-    file.keep();
+    file.commit();
     return length + DIGEST_BYTES;
   } catch (error) {
     file.abandon();
@@ -165,17 +167,17 @@ export function writeSnapshotFile(
 }
 
 /**
- * A file that appears under its name complete and synced, or not at all. Until then it has a random temporary name, so
- * that it replaces neither a file of the user nor that of a concurrent save.
+ * A file that is renamed to its final path only when it is complete and fsynced. Its temporary name is random, so
+ * that it cannot overwrite a file of the user or of a concurrent save.
  */
-export class NewFile {
+export class AtomicFile {
   /** Open for reading and writing. */
   readonly descriptor: number;
   readonly partPath: string;
   readonly #path: string;
-  #open = true;
+  #isOpen = true;
 
-  /** Also removes the temporary files that killed processes left for `path`. Throws the system's error. */
+  /** Also removes the temporary files that killed processes left for `path`. Throws the system error. */
   constructor(path: string) {
     this.#path = path;
     this.partPath = `${path}.kvorum-${randomBytes(6).toString('hex')}.part`;
@@ -187,23 +189,23 @@ export class NewFile {
     writeFully(this.descriptor, bytes, position);
   }
 
-  /** Everything is written: on return it is on disk under its name. */
-  keep(): void {
+  /** Fsyncs the file and renames it. The file is durable under its final name when this method returns. */
+  commit(): void {
     fsyncSync(this.descriptor);
     this.#close();
     renameSync(this.partPath, this.#path);
     syncDirectory(dirname(this.#path));
   }
 
-  /** Nothing is left of it. Idempotent. */
+  /** Closes and deletes the partial file. Idempotent. */
   abandon(): void {
     this.#close();
     rmSync(this.partPath, { force: true });
   }
 
   #close(): void {
-    if (this.#open) closeSync(this.descriptor);
-    this.#open = false;
+    if (this.#isOpen) closeSync(this.descriptor);
+    this.#isOpen = false;
   }
 }
 
@@ -225,12 +227,12 @@ function writeFully(descriptor: number, bytes: Uint8Array, position: number): vo
   }
 }
 
-function digestOf(descriptor: number, length: number): Buffer {
+function computeDigest(descriptor: number, length: number): Buffer {
   const hash = createHash('sha256');
   const chunk = new Uint8Array(COPY_BYTES);
   for (let position = 0; position < length; ) {
     const count = readSync(descriptor, chunk, 0, Math.min(chunk.length, length - position), position);
-    if (count === 0) throw new SnapshotError('the file became shorter while it was read');
+    if (count === 0) throw new SnapshotError('the file was truncated while it was being read');
     hash.update(chunk.subarray(0, count));
     position += count;
   }
@@ -246,7 +248,7 @@ function syncDirectory(path: string): void {
   }
 }
 
-function opened(path: string): number {
+function openForReading(path: string): number {
   try {
     return openSync(path, 'r');
   } catch (error) {

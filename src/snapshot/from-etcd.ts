@@ -1,84 +1,85 @@
 /**
- * The content of a file of etcd becomes a member's state: records, leases, users, roles and the compaction's place.
+ * Imports an etcd database into a member's state: records, leases, users, roles and the compaction revision.
  *
- * What belongs to the cluster that made the file stays behind: its members, its versions, index, term and
- * configuration, and (unless wanted) its alarms, which name its members. Buckets and meta keys that nobody knows are
- * passed over. Every record is checked before it is handed on; what etcd could not have written is a SnapshotError.
+ * Data that is specific to the source cluster is not imported: its members, versions, index, term and configuration,
+ * and by default its alarms, which refer to its members. Unknown buckets and meta keys are skipped. Every record is
+ * validated first, and one that etcd could not have written causes a SnapshotError.
  *
- * A restore may move the revisions ahead, so that clients which saw later ones than the file's never see time go back:
- * an empty record at the last revision + `bumpRevision`, and all before it marked as compacted.
+ * A restore can bump the revision, so that clients that have seen later revisions than the snapshot's never see it
+ * decrease. This adds an empty record at the last revision + `bumpRevision` and marks everything before it as
+ * compacted.
  */
 import { utf8Decode, utf8Encode } from '../base/bytes.js';
-import { type Bucket, type Database, printable } from './bbolt/database.js';
+import { type Bucket, type Database, escapeName } from './bbolt/database.js';
 import {
+  BUCKET_BY_TABLE,
+  BUCKET_NAMES,
   type BucketName,
-  bucketNames,
-  bucketOfTable,
+  checkRecord,
   decodeRecordKey,
   describeRecordKey,
   encodeRecordKey,
   MetaKey,
-  recordProblem,
   SnapshotError,
   type StateTable,
 } from './buckets.js';
 
-/** Takes the state; keys and values are valid during the call. */
+/** Receives the imported state. Keys and values are valid only during the call. */
 export interface StateSink {
   put(table: StateTable, key: Uint8Array, value: Uint8Array): void;
-  /** Revisions ascend. */
+  /** Called in ascending order of revision. */
   putRecord(main: number, sub: number, tombstone: boolean, value: Uint8Array): void;
 }
 
 export interface FromEtcdOptions {
   readonly keepAlarms?: boolean;
-  /** Zero: the revisions stay as they are. */
+  /** The amount to add to the revision. 0 leaves it unchanged. */
   readonly bumpRevision?: number;
-  /** Called now and then with the bytes that were read since, padding and branches not counted. */
+  /** Called periodically with the number of bytes read since the previous call, excluding padding and branch pages. */
   readonly progress?: (bytes: number) => void;
 }
 
-export interface TakenState {
+export interface ImportResult {
   readonly records: number;
-  /** The current revision: of the last record, or of a compaction behind it. */
+  /** The current revision: that of the last record, or of a later compaction. */
   readonly revision: number;
 }
 
 const TABLES: ReadonlyMap<BucketName, StateTable> = new Map(
-  Object.entries(bucketOfTable).map(([table, bucket]) => [bucket, table as StateTable]),
+  Object.entries(BUCKET_BY_TABLE).map(([table, bucket]) => [bucket, table as StateTable]),
 );
-const STAYING_BEHIND: ReadonlySet<BucketName> = new Set(['members', 'members_removed', 'cluster']);
-const KEPT_META: ReadonlySet<string> = new Set([MetaKey.ScheduledCompact, MetaKey.FinishedCompact]);
+const SKIPPED_BUCKETS: ReadonlySet<BucketName> = new Set(['members', 'members_removed', 'cluster']);
+const IMPORTED_META_KEYS: ReadonlySet<string> = new Set([MetaKey.ScheduledCompact, MetaKey.FinishedCompact]);
 const REVISION_MAX = 2 ** 52;
-const KEPT_AUTH: ReadonlySet<string> = new Set(['authEnabled', 'authRevision']);
+const IMPORTED_AUTH_KEYS: ReadonlySet<string> = new Set(['authEnabled', 'authRevision']);
 
 /**
- * Hands a file's content to `sink`, leaf by leaf: between two steps of the generator the caller may commit or let
- * others run. Returns what was taken. Throws BboltError and SnapshotError; then what the sink got is to be thrown away.
+ * Passes the content of a database to `sink`. Yields after each leaf, so that the caller can commit or do other work.
+ * Throws BboltError or SnapshotError, in which case the caller must discard what the sink has received.
  */
-export function* takeFromEtcd(
+export function* importFromEtcd(
   database: Database,
   sink: StateSink,
   options: FromEtcdOptions = {},
-): Generator<undefined, TakenState> {
-  const taking = new Taking(sink, options);
+): Generator<undefined, ImportResult> {
+  const importer = new Importer(sink, options);
   for (const bucket of database.buckets()) {
     const name = utf8Decode(bucket.name);
-    const known = bucketNames.find(candidate => candidate === name);
-    if (known === 'key') yield* taking.records(bucket);
+    const known = BUCKET_NAMES.find(candidate => candidate === name);
+    if (known === 'key') yield* importer.records(bucket);
     else if (known !== undefined && (known !== 'alarm' || options.keepAlarms === true))
-      yield* taking.table(known, bucket);
+      yield* importer.table(known, bucket);
   }
-  return taking.finish();
+  return importer.finish();
 }
 
-class Taking {
+class Importer {
   readonly #sink: StateSink;
   readonly #options: FromEtcdOptions;
   #records = 0;
   #last = { main: 0, sub: -1 };
   #compactRevision = 0;
-  #sawKeys = false;
+  #hasKeyBucket = false;
 
   constructor(sink: StateSink, options: FromEtcdOptions) {
     this.#sink = sink;
@@ -86,15 +87,17 @@ class Taking {
   }
 
   *records(bucket: Bucket): Generator<undefined> {
-    this.#sawKeys = true;
+    this.#hasKeyBucket = true;
     for (const leaf of bucket.leaves()) {
       for (let at = 0; at < leaf.count; at += 1) {
         const key = leaf.key(at);
         const value = leaf.value(at);
-        check('key', key, value, leaf.isBucket(at));
+        validateRecord('key', key, value, leaf.isBucket(at));
         const { main, sub, tombstone } = decodeRecordKey(key)!;
         if (main === this.#last.main && sub === this.#last.sub) {
-          throw new SnapshotError(`bucket key, ${describeRecordKey(key)}: a put and a deletion of one revision`);
+          throw new SnapshotError(
+            `bucket key, ${describeRecordKey(key)}: a put and a tombstone have the same revision`,
+          );
         }
         this.#last = { main, sub };
         this.#records += 1;
@@ -106,7 +109,7 @@ class Taking {
     const { bumpRevision = 0 } = this.#options;
     if (bumpRevision === 0) return;
     this.#last = { main: this.#last.main + bumpRevision, sub: 0 };
-    if (this.#last.main > REVISION_MAX) throw new SnapshotError(`revisions cannot be moved ahead by ${bumpRevision}`);
+    if (this.#last.main > REVISION_MAX) throw new SnapshotError(`cannot bump the revision by ${bumpRevision}`);
     this.#sink.putRecord(this.#last.main, 0, false, new Uint8Array(0));
     this.#records += 1;
   }
@@ -116,16 +119,16 @@ class Taking {
       for (let at = 0; at < leaf.count; at += 1) {
         const key = leaf.key(at);
         const value = leaf.value(at);
-        check(name, key, value, leaf.isBucket(at));
-        if (!STAYING_BEHIND.has(name)) this.#take(name, key, value);
+        validateRecord(name, key, value, leaf.isBucket(at));
+        if (!SKIPPED_BUCKETS.has(name)) this.#importEntry(name, key, value);
       }
       this.#options.progress?.(leaf.bytes.length);
       yield;
     }
   }
 
-  finish(): TakenState {
-    if (!this.#sawKeys) throw new SnapshotError('no database of etcd: it has no bucket "key"');
+  finish(): ImportResult {
+    if (!this.#hasKeyBucket) throw new SnapshotError('not an etcd database: it has no bucket "key"');
     const { bumpRevision = 0 } = this.#options;
     if (bumpRevision > 0) {
       const { main } = this.#last;
@@ -134,12 +137,12 @@ class Taking {
     return { records: this.#records, revision: Math.max(this.#last.main, this.#compactRevision, 1) };
   }
 
-  #take(name: BucketName, key: Uint8Array, value: Uint8Array): void {
+  #importEntry(name: BucketName, key: Uint8Array, value: Uint8Array): void {
     const text = utf8Decode(key) ?? '';
-    if (name === 'auth' && !KEPT_AUTH.has(text)) return;
+    if (name === 'auth' && !IMPORTED_AUTH_KEYS.has(text)) return;
     if (name === 'meta') {
-      if (!KEPT_META.has(text)) return;
-      // The file's own compaction lies behind the one that marks the bumped revision.
+      if (!IMPORTED_META_KEYS.has(text)) return;
+      // The compaction at the bumped revision supersedes the one in the file.
       if (text === MetaKey.ScheduledCompact && (this.#options.bumpRevision ?? 0) > 0) return;
       this.#compactRevision = Math.max(this.#compactRevision, decodeRecordKey(value)!.main);
     }
@@ -147,8 +150,8 @@ class Taking {
   }
 }
 
-function check(name: BucketName, key: Uint8Array, value: Uint8Array, isBucket: boolean): void {
-  const problem = isBucket ? 'it is a bucket' : recordProblem(name, key, value);
+function validateRecord(name: BucketName, key: Uint8Array, value: Uint8Array, isBucket: boolean): void {
+  const problem = isBucket ? 'it is a bucket' : checkRecord(name, key, value);
   if (problem === undefined) return;
-  throw new SnapshotError(`bucket ${name}, ${name === 'key' ? describeRecordKey(key) : printable(key)}: ${problem}`);
+  throw new SnapshotError(`bucket ${name}, ${name === 'key' ? describeRecordKey(key) : escapeName(key)}: ${problem}`);
 }

@@ -1,12 +1,12 @@
 /**
- * What a snapshot's status says: hash, revision, keys and size, as the release of etcd that wrote the file counts them.
+ * Computes the status of a snapshot in the same way as the etcd version that wrote it.
  *
- *   hash       CRC-32C over every bucket's name, then each of its keys and values, in the order of the file
- *   revision   main of the last record in `key`
- *   keys       a file with a storage version (3.6): keys that are there; an older one: records in all buckets together
- *   size       pages in use
+ *   hash       CRC-32C of each bucket's name followed by its keys and values, in file order
+ *   revision   the main revision of the last record in `key`
+ *   keys       with a storage version (3.6): the live keys; otherwise: the records of all buckets
+ *   size       the pages in use
  *
- * The file is checked while it is read; a file with a problem has no status.
+ * The file is validated while it is read. An invalid file has no status.
  */
 import { utf8Decode } from '../base/bytes.js';
 import { crc32c } from '../base/crc32c.js';
@@ -22,18 +22,18 @@ export interface SnapshotStatus {
   readonly revision: number;
   readonly totalKeys: number;
   readonly totalSizeBytes: number;
-  /** Undefined: none in the file, which then is from before 3.6. */
+  /** Undefined for a file from before etcd 3.6. */
   readonly storageVersion: string | undefined;
 }
 
-/** Throws BboltError with the file's first problem, SnapshotError when it is a database but not etcd's. */
+/** Returns the status. Throws BboltError with the first problem, or SnapshotError if the database is not etcd's. */
 export function snapshotStatus(source: ByteSource): SnapshotStatus {
   const summary = new Summary();
   const totalSizeBytes = visitAll(source, summary);
-  if (!summary.hasKeys) throw new SnapshotError('no database of etcd: it has no bucket "key"');
+  if (!summary.hasKeys) throw new SnapshotError('not an etcd database: it has no bucket "key"');
   let totalKeys = summary.records;
   if (summary.storageVersion !== undefined) {
-    // Known only at the end of the file, and not counted on the way: that takes memory for every key.
+    // The storage version is at the end of the file. Counting live keys takes memory per key, so it is a second pass.
     const live = new LiveKeys();
     visitAll(source, live);
     totalKeys = live.count;
@@ -45,7 +45,7 @@ export function snapshotStatus(source: ByteSource): SnapshotStatus {
 function visitAll(source: ByteSource, visitor: CheckVisitor): number {
   const { meta, problems } = checkDatabase(source, visitor);
   const problem = problems[0];
-  if (meta === undefined || problem !== undefined) throw new BboltError(problem ?? 'no database');
+  if (meta === undefined || problem !== undefined) throw new BboltError(problem ?? 'not a bbolt database');
   return meta.highWater * meta.pageSize;
 }
 
@@ -79,7 +79,9 @@ class Summary implements CheckVisitor {
   }
 }
 
-/** Keys whose last record is no tombstone. Sets are split: one holds 2^24 at most. */
+/**
+ * Counts the keys whose last record is not a tombstone. The set is sharded, because a Set holds at most 2^24 entries.
+ */
 class LiveKeys implements CheckVisitor {
   readonly #keys = Array.from({ length: 64 }, () => new Set<string>());
   #inKeys = false;
@@ -98,7 +100,7 @@ class LiveKeys implements CheckVisitor {
       const value = leaf.value(at);
       const revision = decodeRecordKey(leaf.key(at));
       if (revision === undefined || value.length === 0) continue;
-      const key = keyOf(value);
+      const key = decodeUserKey(value);
       const part = this.#keys[crc32c(key) % 64]!;
       const name = latin1(key);
       if (revision.tombstone) part.delete(name);
@@ -107,23 +109,23 @@ class LiveKeys implements CheckVisitor {
   }
 }
 
-function keyOf(value: Uint8Array): Uint8Array {
+function decodeUserKey(value: Uint8Array): Uint8Array {
   try {
     return decodeKeyValue(value).key;
   } catch (error) {
-    if (error instanceof ProtoError) throw new SnapshotError(`a record does not decode: ${error.message}`);
+    if (error instanceof ProtoError) throw new SnapshotError(`cannot decode a record: ${error.message}`);
     throw error;
   }
 }
 
-/** One character a byte. */
+/** Decodes each byte as one character. */
 function latin1(bytes: Uint8Array): string {
   let text = '';
   for (let at = 0; at < bytes.length; at += 1) text += String.fromCharCode(bytes[at]!);
   return text;
 }
 
-/** A size as etcdctl prints it: `3.6 MB`. */
+/** Formats a size as etcdctl does: `3.6 MB`. */
 export function humanSize(bytes: number): string {
   if (bytes < 10) return `${bytes} B`;
   const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB', 'EB'];
@@ -132,16 +134,16 @@ export function humanSize(bytes: number): string {
   return `${scaled < 10 ? scaled.toFixed(1) : roundHalfToEven(scaled)} ${units[exponent]}`;
 }
 
-/** As Go prints without decimals; toFixed rounds a half up. */
+/** Rounds as Go's `%.0f` does. `toFixed` would round halves up. */
 function roundHalfToEven(value: number): number {
   const floor = Math.floor(value);
   return value - floor === 0.5 && floor % 2 === 0 ? floor : Math.round(value);
 }
 
-export const statusFormats = ['simple', 'json', 'fields', 'table'] as const;
-export type StatusFormat = (typeof statusFormats)[number];
+export const STATUS_FORMATS = ['simple', 'json', 'fields', 'table'] as const;
+export type StatusFormat = (typeof STATUS_FORMATS)[number];
 
-/** The text that etcdctl (before 3.6) or etcdutl (from 3.6 on) prints for this status. */
+/** Formats a status as etcdctl (before 3.6) or etcdutl (3.6 and later) prints it. */
 export function formatStatus(status: SnapshotStatus, format: StatusFormat): string {
   const { hash, revision, totalKeys, totalSizeBytes, storageVersion } = status;
   const cells: [head: string, cell: string][] = [
@@ -163,7 +165,7 @@ export function formatStatus(status: SnapshotStatus, format: StatusFormat): stri
   return `${lines.join('\n')}\n`;
 }
 
-/** A table of one row, drawn as etcdctl draws it: heads centred, cells to the right. */
+/** Draws a table of one row as etcdctl does, with centered headers and right-aligned cells. */
 function table(cells: readonly (readonly [head: string, cell: string])[]): string {
   const widths = cells.map(([head, cell]) => Math.max(head.length, cell.length));
   const rule = `+${widths.map(width => '-'.repeat(width + 2)).join('+')}+`;

@@ -1,12 +1,12 @@
 /**
- * A member's state becomes the content of a file that etcd restores.
+ * Exports a member's state as a database that etcd can restore.
  *
- *   small(table, key, value)*   record(…)*   finish()      ──>   the ten buckets of etcd, in the order of a file
+ *   putEntry(table, key, value)*   record(…)*   finish()      ──>   etcd's ten buckets, in file order
  *
- * The small tables come first, their entries in any order, and are held in memory; records come in the order of their
- * revisions and pass through. Tables and records are etcd's byte for byte; only `meta` gets what a member keeps
- * elsewhere (index, term and configuration), and the cluster version is left out: the cluster that is restored sets its
- * own, and a server older than what stands there would refuse to start.
+ * The entries of the small tables come first, in any order, and are buffered in memory. Records come in revision order
+ * and are streamed. Both have etcd's format byte for byte. `meta` additionally gets the index, term and configuration,
+ * which a member stores elsewhere. The cluster version is omitted: the restored cluster sets its own, and a server
+ * older than the stored version would not start.
  */
 
 import { assert } from '../base/assert.js';
@@ -15,9 +15,9 @@ import { encodeConfState } from '../wire/conf-state.js';
 import { KEY_BYTES_MAX } from './bbolt/format.js';
 import type { DatabaseWriter } from './bbolt/writer.js';
 import {
+  BUCKET_BY_TABLE,
+  BUCKET_NAMES,
   type BucketName,
-  bucketNames,
-  bucketOfTable,
   encodeRecordKey,
   MetaKey,
   SnapshotError,
@@ -25,67 +25,71 @@ import {
 } from './buckets.js';
 
 export interface StatePosition {
-  /** The entry that the state is as of. */
+  /** The index of the last log entry that the state includes. */
   readonly appliedIndex: number;
   readonly appliedTerm: number;
   readonly voters: readonly bigint[];
   readonly learners: readonly bigint[];
-  /** The release whose form the file has, e.g. `3.6.0`. */
+  /** The etcd version of the file's storage format, such as `3.6.0`. */
   readonly storageVersion: string;
 }
 
 type Entry = readonly [key: Uint8Array, value: Uint8Array];
 
-export class ToEtcd {
+export class EtcdExporter {
   readonly #writer: DatabaseWriter;
-  readonly #small = new Map<BucketName, Entry[]>(bucketNames.map(name => [name, []]));
+  readonly #entries = new Map<BucketName, Entry[]>(BUCKET_NAMES.map(name => [name, []]));
   #inRecords = false;
 
   constructor(writer: DatabaseWriter, position: StatePosition) {
     this.#writer = writer;
-    this.#meta(MetaKey.ConsistentIndex, uint64(position.appliedIndex));
-    this.#meta(MetaKey.Term, uint64(position.appliedTerm));
-    this.#meta(MetaKey.ConfState, encodeConfState(position));
-    this.#meta(MetaKey.StorageVersion, utf8Encode(position.storageVersion));
+    this.#putMeta(MetaKey.ConsistentIndex, uint64(position.appliedIndex));
+    this.#putMeta(MetaKey.Term, uint64(position.appliedTerm));
+    this.#putMeta(MetaKey.ConfState, encodeConfState(position));
+    this.#putMeta(MetaKey.StorageVersion, utf8Encode(position.storageVersion));
   }
 
-  /** An entry of a table; both are kept as they are, the caller changes them no more. Throws SnapshotError. */
-  small(table: StateTable, key: Uint8Array, value: Uint8Array): void {
-    assert(!this.#inRecords, 'snapshot: a table entry behind the first record');
+  /**
+   * Adds a table entry without copying it, so the caller must not modify it. Throws SnapshotError for an invalid key.
+   */
+  putEntry(table: StateTable, key: Uint8Array, value: Uint8Array): void {
+    assert(!this.#inRecords, 'snapshot: table entries must precede the first record');
     if (key.length === 0 || key.length > KEY_BYTES_MAX) {
-      throw new SnapshotError(`a key of ${key.length} bytes in ${table} does not fit into a file of etcd`);
+      throw new SnapshotError(
+        `cannot export a key of ${key.length} bytes in ${table}: the limit is 1 to ${KEY_BYTES_MAX} bytes`,
+      );
     }
-    if (table !== 'cluster') this.#small.get(bucketOfTable[table])!.push([key, value]);
+    if (table !== 'cluster') this.#entries.get(BUCKET_BY_TABLE[table])!.push([key, value]);
   }
 
-  /** A record; revisions ascend. The value is copied. */
+  /** Adds a record. Revisions must ascend. The value is copied. */
   record(main: number, sub: number, tombstone: boolean, value: Uint8Array): void {
     if (!this.#inRecords) this.#beginRecords();
     this.#writer.put(encodeRecordKey({ main, sub, tombstone }), value);
   }
 
-  /** Everything was told; the writer still is to be finished. */
+  /** Writes the remaining buckets. The caller must still finish the database writer. */
   finish(): void {
     if (!this.#inRecords) this.#beginRecords();
-    for (const name of bucketNames.slice(bucketNames.indexOf('key') + 1)) this.#writeBucket(name);
+    for (const name of BUCKET_NAMES.slice(BUCKET_NAMES.indexOf('key') + 1)) this.#writeBucket(name);
   }
 
   #beginRecords(): void {
-    for (const name of bucketNames.slice(0, bucketNames.indexOf('key'))) this.#writeBucket(name);
+    for (const name of BUCKET_NAMES.slice(0, BUCKET_NAMES.indexOf('key'))) this.#writeBucket(name);
     this.#writer.bucket(utf8Encode('key'));
     this.#inRecords = true;
   }
 
   #writeBucket(name: BucketName): void {
     this.#writer.bucket(utf8Encode(name));
-    const entries = this.#small.get(name) as Entry[];
+    const entries = this.#entries.get(name) as Entry[];
     for (const [key, value] of entries.sort(([left], [right]) => compareBytes(left, right))) {
       this.#writer.put(key, value);
     }
   }
 
-  #meta(key: string, value: Uint8Array): void {
-    this.#small.get('meta')!.push([utf8Encode(key), value]);
+  #putMeta(key: string, value: Uint8Array): void {
+    this.#entries.get('meta')!.push([utf8Encode(key), value]);
   }
 }
 

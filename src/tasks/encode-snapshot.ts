@@ -9,8 +9,8 @@ import type { MessagePort } from 'node:worker_threads';
 import { visitTuple } from '../member/transfer/content.js';
 import { TupleStream } from '../member/transfer/tuples.js';
 import { checkSnapshot } from '../snapshot/check.js';
-import { DIGEST_BYTES, NewFile, SnapshotFile, SnapshotFileWriter } from '../snapshot/file.js';
-import { ToEtcd } from '../snapshot/to-etcd.js';
+import { AtomicFile, DIGEST_BYTES, SnapshotFile, SnapshotFileWriter } from '../snapshot/file.js';
+import { EtcdExporter } from '../snapshot/to-etcd.js';
 import {
   decodeStateHead,
   type EncodedSnapshot,
@@ -22,16 +22,16 @@ import { messageOf } from './problems.js';
 
 /** Resolves at the feed's end. The disk's and the state's failures are problems. */
 export async function encodeSnapshot({ target, port }: EncodeTask): Promise<TaskOutcome<EncodedSnapshot>> {
-  let file: NewFile | undefined;
+  let file: AtomicFile | undefined;
   try {
-    if ('path' in target) file = new NewFile(target.path);
+    if ('path' in target) file = new AtomicFile(target.path);
     const encoded = await encode(file?.descriptor ?? (target as { descriptor: number }).descriptor, port);
     if (encoded === undefined) return { problem: 'given up' };
     if (file !== undefined) {
       fdatasyncSync(file.descriptor);
       const problem = problemOf(file.partPath);
       if (problem !== undefined) return { problem: `the file that was written is not whole: ${problem}` };
-      file.keep();
+      file.commit();
       file = undefined;
     }
     return { value: encoded };
@@ -51,7 +51,7 @@ async function encode(descriptor: number, port: MessagePort): Promise<EncodedSna
   const stream = new TupleStream((key, value) => visitTuple(key, value, content as Content));
   const take = (bytes: Uint8Array): void => {
     if (content !== undefined) stream.write(bytes);
-    else content = new Content(new ToEtcd(file.writer, decodeStateHead(bytes)));
+    else content = new Content(new EtcdExporter(file.writer, decodeStateHead(bytes)));
   };
   if (!(await fed(port, take)) || content === undefined) return undefined;
   stream.finish();
@@ -79,13 +79,14 @@ function problemOf(path: string): string | undefined {
 class Content {
   records = 0;
   revision = 0;
-  readonly #converter: ToEtcd;
+  readonly #converter: EtcdExporter;
 
-  constructor(converter: ToEtcd) {
+  constructor(converter: EtcdExporter) {
     this.#converter = converter;
   }
 
-  readonly entry: ToEtcd['small'] = (table, key, value) => this.#converter.small(table, key.slice(), value.slice());
+  readonly entry: EtcdExporter['putEntry'] = (table, key, value) =>
+    this.#converter.putEntry(table, key.slice(), value.slice());
 
   record(main: number, sub: number, tombstone: boolean, value: Uint8Array): void {
     this.records += 1;

@@ -25,7 +25,7 @@ import { StateStore } from '../member/store/state-store.js';
 import { Database } from '../snapshot/bbolt/database.js';
 import { SnapshotError } from '../snapshot/buckets.js';
 import { SnapshotFile } from '../snapshot/file.js';
-import { type TakenState, takeFromEtcd } from '../snapshot/from-etcd.js';
+import { type ImportResult, importFromEtcd } from '../snapshot/from-etcd.js';
 import type { RestoredSnapshot, RestoreProgress, RestoreTask, TaskOutcome } from '../transport/tasks.js';
 import { messageOf } from './problems.js';
 
@@ -56,10 +56,10 @@ function checkDigest(file: SnapshotFile, { skipHashCheck }: RestoreTask): void {
   file.verifyDigest();
 }
 
-async function restoreMembers(file: SnapshotFile, task: RestoreTask): Promise<TakenState> {
+async function restoreMembers(file: SnapshotFile, task: RestoreTask): Promise<ImportResult> {
   const founding = bootstrapLog(task.members);
   const sizes = { mapSizeBytes: mapSizeBytes(file, task), durable: task.durable };
-  let first: { directory: string; taken: TakenState } | undefined;
+  let first: { directory: string; taken: ImportResult } | undefined;
   for (const { id, directory } of task.stores) {
     const stamp = { clusterId: task.clusterId, memberId: id, formatVersion: FORMAT_VERSION };
     const log = RaftLog.open({ disk: diskOf(task), directory, stamp });
@@ -76,7 +76,7 @@ async function restoreMembers(file: SnapshotFile, task: RestoreTask): Promise<Ta
       await log.close();
     }
   }
-  return (first as { taken: TakenState }).taken;
+  return (first as { taken: ImportResult }).taken;
 }
 
 async function makeState(
@@ -85,7 +85,7 @@ async function makeState(
   founding: BootstrapLog,
   directory: string,
   stamp: Stamp,
-): Promise<TakenState> {
+): Promise<ImportResult> {
   const store = StateStore.open({ disk: diskOf(task), directory, stamp, mapSizeBytes: mapSizeBytes(file, task) });
   try {
     const taken = takeInto(store, file, task);
@@ -99,7 +99,7 @@ async function makeState(
   }
 }
 
-function takeInto(store: StateStore, file: SnapshotFile, { bumpRevision, port }: RestoreTask): TakenState {
+function takeInto(store: StateStore, file: SnapshotFile, { bumpRevision, port }: RestoreTask): ImportResult {
   let doneBytes = 0;
   let toldBytes = 0;
   const progress = (bytes: number): void => {
@@ -108,7 +108,7 @@ function takeInto(store: StateStore, file: SnapshotFile, { bumpRevision, port }:
     toldBytes = doneBytes;
     port.postMessage({ doneBytes, totalBytes: file.length } satisfies RestoreProgress);
   };
-  const taking = takeFromEtcd(Database.open(file), store, { keepAlarms: true, bumpRevision, progress });
+  const taking = importFromEtcd(Database.open(file), store, { keepAlarms: true, bumpRevision, progress });
   for (;;) {
     const step = taking.next();
     if (step.done === true) return step.value;

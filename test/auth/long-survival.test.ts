@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { startCluster } from 'kvorum';
-import { control, restored } from '../snapshot/etcd-stage.js';
+import { restoreAndServe, runEtcdctl } from '../snapshot/etcd-fixture.js';
 import { ask, type CallName } from '../support/calls.js';
 import { comparable } from '../support/comparable.js';
 import type { Family, Outcome } from '../support/differential.js';
@@ -86,7 +86,7 @@ for (const release of ['3.4', '3.5'] as const) {
     await prepare(origin);
     const expected = await described(origin);
     const there = join(directory.path, 'there.db');
-    await control(binaries, ['--endpoints', origin, ...asRoot, 'snapshot', 'save', there]);
+    await runEtcdctl(binaries, ['--endpoints', origin, ...asRoot, 'snapshot', 'save', there]);
 
     await using cluster = await startCluster({
       ...{ dataDir: join(directory.path, 'data'), fromSnapshot: there },
@@ -96,8 +96,8 @@ for (const release of ['3.4', '3.5'] as const) {
     for (const endpoint of endpoints) assert.deepEqual(await described(endpoint), expected);
 
     const back = join(directory.path, 'back.db');
-    await control(binaries, ['--endpoints', endpoints[1]!, ...asRoot, 'snapshot', 'save', back]);
-    const server = await restored(t, { binaries, directory: directory.path }, back);
+    await runEtcdctl(binaries, ['--endpoints', endpoints[1]!, ...asRoot, 'snapshot', 'save', back]);
+    const server = await restoreAndServe(t, { binaries, directory: directory.path }, back);
     assert.deepEqual(await described(server.endpoint), expected);
   });
 }

@@ -11,7 +11,7 @@ import { connect, startCluster } from 'kvorum';
 import { checkSnapshot } from '../../src/snapshot/check.js';
 import { SnapshotFile } from '../../src/snapshot/file.js';
 import { formatStatus, snapshotStatus } from '../../src/snapshot/snapshot-status.js';
-import { control, served, stage } from '../snapshot/etcd-stage.js';
+import { createSnapshotFixture, restoreAndRead, runEtcdctl } from '../snapshot/etcd-fixture.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { ownDirectory } from '../support/server-process.js';
 import { goAround } from './round-trip-steps.js';
@@ -21,17 +21,17 @@ const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.u
 
 for (const release of ['3.4', '3.5'] as const) {
   test(`etcd ${release} -> kvorum -> etcd ${release}: keys, revisions, leases, users and roles; HashKV equal`, async t => {
-    const made = await stage(t, release);
+    const made = await createSnapshotFixture(t, release);
     if (made === undefined) return;
     const dataDir = join(made.directory, 'kvorum.data');
     const cluster = await startCluster({ dataDir, fromSnapshot: made.snapshot });
     t.after(() => cluster.close());
     const [endpoint] = cluster.endpoints as [string];
-    const etcdctl = (...args: string[]) => control(made.binaries, ['--endpoints', endpoint, ...args]);
+    const etcdctl = (...args: string[]) => runEtcdctl(made.binaries, ['--endpoints', endpoint, ...args]);
 
     // Every member by itself: HashKV is of the member that is asked.
     for (const each of cluster.endpoints) {
-      const answer = await control(made.binaries, ['--endpoints', each, 'endpoint', 'hashkv', '-w', 'json']);
+      const answer = await runEtcdctl(made.binaries, ['--endpoints', each, 'endpoint', 'hashkv', '-w', 'json']);
       const [{ HashKV }] = JSON.parse(answer.replace(/:(\d{16,})/g, ':"$1"'));
       assert.equal(JSON.stringify([HashKV.hash, HashKV.compact_revision, HashKV.header.revision]), made.hashKv);
     }
@@ -47,13 +47,13 @@ for (const release of ['3.4', '3.5'] as const) {
     t.after(() => snapshot.close());
     assert.deepEqual(checkSnapshot(snapshot).problems, []);
     assert.equal(snapshot.verifyDigest(), true);
-    const status = await control(made.binaries, ['snapshot', 'status', file, '-w', 'json']);
+    const status = await runEtcdctl(made.binaries, ['snapshot', 'status', file, '-w', 'json']);
     const ours = snapshotStatus(snapshot);
     assert.equal(JSON.parse(status).hash, ours.hash);
     assert.equal(JSON.parse(status).revision, ours.revision);
     assert.match(formatStatus(ours, 'table'), /3\.6\.0/);
 
-    const server = await served(t, made, file);
+    const server = await restoreAndRead(t, made, file);
     assert.equal(server.hashKv, made.hashKv);
     assert.equal(server.values, made.values);
     await server.end();

@@ -1,6 +1,4 @@
-/**
- * A member's state to etcd's file and back: of random histories. (etcdctl.test.ts has a real etcd at either end.)
- */
+/** Round trips of random histories between a member's state and an etcd database. etcdctl.test.ts uses a real etcd. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Encode } from '../../src/base/bytes.js';
@@ -10,18 +8,18 @@ import { BboltError, KEY_BYTES_MAX } from '../../src/snapshot/bbolt/format.js';
 import { encodeRecordKey, SnapshotError, type StateTable } from '../../src/snapshot/buckets.js';
 import { checkSnapshot } from '../../src/snapshot/check.js';
 import { snapshotStatus } from '../../src/snapshot/snapshot-status.js';
-import { ToEtcd } from '../../src/snapshot/to-etcd.js';
+import { EtcdExporter } from '../../src/snapshot/to-etcd.js';
 import { KvSubject } from '../support/kv-subject.js';
 import { MemoryStateStore } from '../support/memory-state-store.js';
 import { generateProgram } from '../support/programs.js';
-import { contentOf, MemorySource, writtenBy, writtenOf } from './bbolt/support.js';
-import { exported, imported, kept, position } from './conversion.js';
+import { buildDatabase, encodeDatabase, MemorySource, readContent } from './bbolt/support.js';
+import { exportStore, IMPORTED_TABLES, importStore, POSITION } from './conversion.js';
 
-function databaseOf(bytes: Uint8Array): Database {
+function openDatabase(bytes: Uint8Array): Database {
   return Database.open(new MemorySource(bytes));
 }
 
-function stateOf(store: MemoryStateStore, tables: readonly StateTable[] = kept): unknown {
+function stateOf(store: MemoryStateStore, tables: readonly StateTable[] = IMPORTED_TABLES): unknown {
   const records: unknown[] = [];
   store.scanRecords({ main: 0, sub: 0 }, (main, sub, tombstone, value) => {
     records.push([main, sub, tombstone, Buffer.from(value).toString('hex')]);
@@ -33,7 +31,7 @@ function stateOf(store: MemoryStateStore, tables: readonly StateTable[] = kept):
   return { records, entries };
 }
 
-/** A store after a random program of puts, deletions, transactions and compactions, and what else a member keeps. */
+/** Returns a store after random puts, deletes, transactions and compactions, with entries in all other tables. */
 function randomStore(seed: number): MemoryStateStore {
   const store = new MemoryStateStore();
   const subject = new KvSubject(store);
@@ -65,15 +63,15 @@ function bytesOf(text: string | Uint8Array): Uint8Array {
   return typeof text === 'string' ? utf8Encode(text) : text;
 }
 
-test('random states come back as they were, and hash as they did', () => {
+test('export and import preserve random states and their hashes', () => {
   for (let seed = 1; seed <= 40; seed += 1) {
     const store = randomStore(seed);
-    const file = writtenBy(writer => exported(store, writer));
+    const file = buildDatabase(writer => exportStore(store, writer));
     assert.deepEqual(checkSnapshot(new MemorySource(file)).problems, [], `seed ${seed}`);
-    const { store: copy, taken } = imported(databaseOf(file));
+    const { store: copy, result } = importStore(openDatabase(file));
     assert.deepEqual(stateOf(copy), stateOf(store), `seed ${seed}`);
     const [ours, theirs] = [new KvSubject(copy), new KvSubject(store)];
-    const { revision } = taken;
+    const { revision } = result;
     assert.ok(theirs.hash(revision) !== undefined && theirs.hash(revision + 1) === undefined, 'the current revision');
     assert.deepEqual(ours.hash(revision), theirs.hash(revision), `seed ${seed}`);
     assert.deepEqual(stateOf(copy, ['members', 'membersRemoved', 'cluster', 'alarm']), {
@@ -83,10 +81,10 @@ test('random states come back as they were, and hash as they did', () => {
   }
 });
 
-test('the file has every bucket, and in meta what a member keeps elsewhere', () => {
-  const file = writtenBy(writer => exported(randomStore(3), writer));
+test('an export has every bucket, and the index, term and configuration in meta', () => {
+  const file = buildDatabase(writer => exportStore(randomStore(3), writer));
   const buckets = new Map(
-    contentOf(file).map(([name, entries]) => [
+    readContent(file).map(([name, entries]) => [
       Buffer.from(name, 'hex').toString(),
       new Map(entries.map(([key, value]) => [Buffer.from(key, 'hex').toString(), value])),
     ]),
@@ -108,23 +106,23 @@ test('the file has every bucket, and in meta what a member keeps elsewhere', () 
   assert.equal(snapshotStatus(new MemorySource(file)).storageVersion, '3.6.0');
 });
 
-test('an empty state makes a file too', () => {
-  const file = writtenBy(writer => new ToEtcd(writer, position).finish());
+test('an empty state exports to a valid database', () => {
+  const file = buildDatabase(writer => new EtcdExporter(writer, POSITION).finish());
   assert.deepEqual(checkSnapshot(new MemorySource(file)).problems, []);
-  const { taken } = imported(databaseOf(file));
-  assert.deepEqual(taken, { records: 0, revision: 1 });
+  const { result } = importStore(openDatabase(file));
+  assert.deepEqual(result, { records: 0, revision: 1 });
 });
 
-test('alarms come along when wanted', () => {
-  const file = writtenBy(writer => exported(randomStore(3), writer));
-  assert.equal(imported(databaseOf(file), { keepAlarms: true }).store.list('alarm').length, 1);
+test('import keeps alarms when keepAlarms is set', () => {
+  const file = buildDatabase(writer => exportStore(randomStore(3), writer));
+  assert.equal(importStore(openDatabase(file), { keepAlarms: true }).store.list('alarm').length, 1);
 });
 
-test('a bumped revision: an empty record, and all before it marked as compacted', () => {
+test('bumpRevision adds an empty record and marks earlier revisions as compacted', () => {
   const store = randomStore(5);
-  const file = writtenBy(writer => exported(store, writer));
-  const { revision } = imported(databaseOf(file)).taken;
-  const { store: bumped, taken } = imported(databaseOf(file), { bumpRevision: 1000 });
+  const file = buildDatabase(writer => exportStore(store, writer));
+  const { revision } = importStore(openDatabase(file)).result;
+  const { store: bumped, result } = importStore(openDatabase(file), { bumpRevision: 1000 });
   let last: unknown;
   bumped.scanRecords({ main: 0, sub: 0 }, (main, sub, tombstone, value) => {
     last = [main, sub, tombstone, value.length];
@@ -134,44 +132,44 @@ test('a bumped revision: an empty record, and all before it marked as compacted'
   const lastMain = records.at(-1)?.[0] as number;
   assert.ok(revision >= lastMain);
   assert.deepEqual(last, [lastMain + 1000, 0, false, 0]);
-  assert.equal(taken.revision, lastMain + 1000);
-  assert.equal(taken.records, records.length + 1);
+  assert.equal(result.revision, lastMain + 1000);
+  assert.equal(result.records, records.length + 1);
   assert.deepEqual(
     bumped.get('meta', utf8Encode('scheduledCompactRev')),
     encodeRecordKey({ main: lastMain + 1000, sub: 0, tombstone: false }),
   );
 });
 
-test('what etcd could not have written is refused', () => {
+test('import and export reject records that etcd could not have written', () => {
   const record = encodeRecordKey({ main: 6, sub: 0, tombstone: false });
   const deletion = encodeRecordKey({ main: 6, sub: 0, tombstone: true });
-  const withLease = writtenBy(writer => {
+  const withLease = buildDatabase(writer => {
     writer.bucket(utf8Encode('key'));
     writer.bucket(utf8Encode('lease'));
     writer.put(utf8Encode('id'), new Uint8Array(0));
   });
-  const aheadOf = (main: number): Uint8Array =>
-    writtenBy(writer => {
+  const withRevision = (main: number): Uint8Array =>
+    buildDatabase(writer => {
       writer.bucket(utf8Encode('key'));
       writer.put(encodeRecordKey({ main, sub: 0, tombstone: false }), new Uint8Array(0));
     });
   const files: [file: Uint8Array, message: RegExp][] = [
-    [writtenOf([['meta', []]]), /no bucket "key"/],
+    [encodeDatabase([['meta', []]]), /no bucket "key"/],
     [
-      writtenBy(writer => {
+      buildDatabase(writer => {
         writer.bucket(utf8Encode('key'));
         writer.put(record, new Uint8Array(0));
         writer.put(deletion, new Uint8Array([0x0a, 1, 0x61]));
       }),
-      /6_0: a put and a deletion of one revision/,
+      /6_0: a put and a tombstone have the same revision/,
     ],
-    [writtenOf([['key', [['short', '']]]]), /bucket key, a key of 5 bytes: its key is not a revision/],
+    [encodeDatabase([['key', [['short', '']]]]), /bucket key, a key of 5 bytes: its key is not a revision/],
     [withLease, /bucket lease, id: its key is not 8 bytes/],
-    [aheadOf(2 ** 52), /its key is not a revision/],
+    [withRevision(2 ** 52), /its key is not a revision/],
   ];
   for (const [file, message] of files) {
     assert.throws(
-      () => imported(databaseOf(file)),
+      () => importStore(openDatabase(file)),
       (error: unknown) => {
         assert.ok(error instanceof SnapshotError);
         assert.match(error.message, message);
@@ -180,23 +178,26 @@ test('what etcd could not have written is refused', () => {
     );
   }
   const last = 2 ** 52 - 1;
-  assert.equal(imported(databaseOf(aheadOf(last))).taken.revision, last);
-  assert.throws(() => imported(databaseOf(aheadOf(last)), { bumpRevision: 2 }), /cannot be moved ahead by 2/);
+  assert.equal(importStore(openDatabase(withRevision(last))).result.revision, last);
+  assert.throws(
+    () => importStore(openDatabase(withRevision(last)), { bumpRevision: 2 }),
+    /cannot bump the revision by 2/,
+  );
   const long = new Uint8Array(KEY_BYTES_MAX + 1);
-  const tooLong = () => writtenBy(writer => new ToEtcd(writer, position).small('authUsers', long, long));
-  assert.throws(tooLong, /a key of 32769 bytes in authUsers does not fit/);
+  const tooLong = () => buildDatabase(writer => new EtcdExporter(writer, POSITION).putEntry('authUsers', long, long));
+  assert.throws(tooLong, /cannot export a key of 32769 bytes in authUsers/);
 });
 
-test('random damage anywhere: an error that is meant, or a state that a member can open', () => {
-  const sound = writtenBy(writer => exported(randomStore(6), writer));
-  const meant = (error: unknown): void =>
+test('importing a randomly corrupted database gives a format error or a state that a member can open', () => {
+  const intact = buildDatabase(writer => exportStore(randomStore(6), writer));
+  const assertFormatError = (error: unknown): void =>
     assert.ok(error instanceof BboltError || error instanceof SnapshotError, String((error as Error).stack));
   const prng = new Prng(7);
   let opened = 0;
   for (let round = 0; round < 800; round += 1) {
-    const damaged = sound.slice();
+    const damaged = intact.slice();
     for (let flips = 1 + prng.nextBelow(3); flips > 0; flips -= 1) {
-      // From the third page on: damaged metas are another test's.
+      // Skip the first three pages. Another test covers corrupted meta pages.
       const at = 3 * 4096 + prng.nextBelow(damaged.length - 3 * 4096);
       damaged[at] = damaged[at]! ^ (1 << prng.nextBelow(8));
     }
@@ -204,14 +205,14 @@ test('random damage anywhere: an error that is meant, or a state that a member c
     try {
       snapshotStatus(new MemorySource(damaged));
     } catch (error) {
-      meant(error);
+      assertFormatError(error);
       assert.ok(problems.length > 0);
     }
     let store: MemoryStateStore;
     try {
-      store = imported(databaseOf(damaged)).store;
+      store = importStore(openDatabase(damaged)).store;
     } catch (error) {
-      meant(error);
+      assertFormatError(error);
       assert.ok(problems.length > 0);
       continue;
     }

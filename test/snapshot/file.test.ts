@@ -1,6 +1,4 @@
-/**
- * Snapshot files on disk: lengths, digests, how one appears; what the command says of good and bad ones.
- */
+/** Snapshot files on disk: sizes, digests, atomic writes, and the output of `kvorum snapshot check` and `status`. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -16,7 +14,7 @@ import { checkSnapshot } from '../../src/snapshot/check.js';
 import { SnapshotFile, writeSnapshotFile } from '../../src/snapshot/file.js';
 import { formatStatus, humanSize, snapshotStatus } from '../../src/snapshot/snapshot-status.js';
 import { encodeKeyValue } from '../../src/wire/kv.js';
-import { MemorySource, writtenBy, writtenOf } from './bbolt/support.js';
+import { buildDatabase, encodeDatabase, MemorySource } from './bbolt/support.js';
 
 const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
 
@@ -29,11 +27,11 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }));
 interface Change {
   readonly main: number;
   readonly key: string;
-  /** Undefined: deleted. */
+  /** Undefined for a deletion. */
   readonly version: number | undefined;
 }
 
-/** A database of etcd with these changes, all values of 400 bytes. */
+/** Returns a function that writes an etcd database with these changes and values of 400 bytes. */
 function fillWith(changes: readonly Change[], storageVersion?: string): (writer: DatabaseWriter) => void {
   return writer => {
     writer.bucket(utf8Encode('key'));
@@ -64,20 +62,20 @@ function kvorum(...args: string[]) {
   return { status, stdout: stdout.replaceAll(directory, 'DIR'), stderr: stderr.replaceAll(directory, 'DIR') };
 }
 
-test('a file is the database and the digest of it', () => {
+test('writeSnapshotFile writes the database followed by its digest', () => {
   const path = join(directory, 'made.db');
   const length = writeSnapshotFile(path, fillWith(changes));
   const bytes = readFileSync(path);
   assert.equal(bytes.length, length);
   assert.equal(bytes.length % 4096, 32);
-  const image = bytes.subarray(0, -32);
-  assert.deepEqual(bytes.subarray(-32), createHash('sha256').update(image).digest());
-  assert.deepEqual(new Uint8Array(image), writtenBy(fillWith(changes)));
+  const database = bytes.subarray(0, -32);
+  assert.deepEqual(bytes.subarray(-32), createHash('sha256').update(database).digest());
+  assert.deepEqual(new Uint8Array(database), buildDatabase(fillWith(changes)));
   assert.equal(statSync(path).mode & 0o777, 0o600);
   assert.deepEqual(readdirSync(directory), ['made.db']);
 });
 
-test('a file that cannot be finished leaves nothing, and the one before as it was', () => {
+test('a failed writeSnapshotFile leaves no partial file and keeps an existing one', () => {
   const path = join(directory, 'made.db');
   writeSnapshotFile(path, fillWith(changes));
   const before = readFileSync(path);
@@ -91,12 +89,12 @@ test('a file that cannot be finished leaves nothing, and the one before as it wa
   assert.deepEqual(readdirSync(directory), ['made.db']);
 });
 
-test('any flipped bit breaks the digest', () => {
+test('verifyDigest detects a flipped bit at any position', () => {
   const path = join(directory, 'made.db');
   writeSnapshotFile(path, fillWith(changes));
-  const sound = readFileSync(path);
-  for (let at = 0; at < sound.length; at += 97) {
-    const damaged = Buffer.from(sound);
+  const intact = readFileSync(path);
+  for (let at = 0; at < intact.length; at += 97) {
+    const damaged = Buffer.from(intact);
     damaged[at] = damaged[at]! ^ (1 << (at % 8));
     writeFileSync(path, damaged);
     const file = SnapshotFile.open(path);
@@ -105,18 +103,18 @@ test('any flipped bit breaks the digest', () => {
   }
 });
 
-test('every length but that of whole sectors, with or without a digest, is refused', () => {
+test('SnapshotFile.open rejects a size that is not whole sectors plus an optional digest', () => {
   const path = join(directory, 'cut.db');
-  const sound = writtenBy(fillWith(changes));
-  for (const length of [0, 1, 31, 33, 511, 513, 4096 + 31, sound.length - 1]) {
-    writeFileSync(path, sound.subarray(0, length));
-    assert.throws(() => SnapshotFile.open(path), new RegExp(`is not a snapshot, or is cut short: of ${length} bytes`));
+  const intact = buildDatabase(fillWith(changes));
+  for (const length of [0, 1, 31, 33, 511, 513, 4096 + 31, intact.length - 1]) {
+    writeFileSync(path, intact.subarray(0, length));
+    assert.throws(() => SnapshotFile.open(path), new RegExp(`is not a snapshot, or is truncated: ${length} bytes`));
   }
   assert.throws(() => SnapshotFile.open(join(directory, 'none')), /none: no such file or directory$/);
   assert.throws(() => SnapshotFile.open(directory), /is not a file$/);
 });
 
-test('reads across and behind the windows of a file', () => {
+test('SnapshotFile.read returns the right bytes across cache windows and rejects a read past the end', () => {
   const path = join(directory, 'long.db');
   const bytes = new Uint8Array(5 << 20).map((_, at) => (at * 7 + (at >> 9)) & 0xff);
   writeFileSync(path, bytes);
@@ -131,9 +129,9 @@ test('reads across and behind the windows of a file', () => {
 });
 
 test('status counts records in a file from before 3.6, and keys in one from 3.6', () => {
-  const old = snapshotStatus(new MemorySource(writtenBy(fillWith(changes))));
+  const old = snapshotStatus(new MemorySource(buildDatabase(fillWith(changes))));
   assert.deepEqual([old.revision, old.totalKeys, old.storageVersion], [7, 6, undefined]);
-  const recent = snapshotStatus(new MemorySource(writtenBy(fillWith(changes, '3.6.0'))));
+  const recent = snapshotStatus(new MemorySource(buildDatabase(fillWith(changes, '3.6.0'))));
   assert.deepEqual([recent.revision, recent.totalKeys, recent.storageVersion], [7, 2, '3.6.0']);
   const status = { ...recent, hash: 0xbb392e0a, revision: 60, totalKeys: 136, totalSizeBytes: 3_645_440 };
   assert.equal(formatStatus(status, 'simple'), 'bb392e0a, 60, 136, 3.6 MB, 3.6.0\n');
@@ -147,7 +145,7 @@ test('status counts records in a file from before 3.6, and keys in one from 3.6'
   );
 });
 
-test('sizes for people', () => {
+test('humanSize formats sizes as etcdctl does', () => {
   const sizes = [
     0,
     9,
@@ -180,9 +178,9 @@ test('sizes for people', () => {
   ]);
 });
 
-test('records that are not etcd’s are told by bucket and key', () => {
+test('checkSnapshot reports invalid records with their bucket and key', () => {
   const entries = (bucket: string, key: string | Uint8Array, value: string | Uint8Array) =>
-    writtenBy(writer => {
+    buildDatabase(writer => {
       for (const name of ['key', 'lease', 'members', 'meta']) {
         writer.bucket(utf8Encode(name));
         if (name !== bucket) continue;
@@ -192,27 +190,37 @@ test('records that are not etcd’s are told by bucket and key', () => {
         );
       }
     });
-  const told = (file: Uint8Array): readonly string[] => checkSnapshot(new MemorySource(file)).problems;
+  const findProblems = (file: Uint8Array): readonly string[] => checkSnapshot(new MemorySource(file)).problems;
   const record = encodeRecordKey({ main: 6, sub: 1, tombstone: false });
-  assert.deepEqual(told(entries('key', record, '')), [], 'what a restore with a bumped revision leaves');
-  assert.deepEqual(told(entries('key', 'odd', '')), ['bucket key, a key of 3 bytes: its key is not a revision']);
-  assert.deepEqual(told(entries('key', record, 'x')), ['bucket key, 6_1: its value does not decode: unexpected EOF']);
+  assert.deepEqual(
+    findProblems(entries('key', record, '')),
+    [],
+    'a restore with a bumped revision writes an empty record',
+  );
+  assert.deepEqual(findProblems(entries('key', 'odd', '')), [
+    'bucket key, a key of 3 bytes: its key is not a revision',
+  ]);
+  assert.deepEqual(findProblems(entries('key', record, 'x')), [
+    'bucket key, 6_1: cannot decode its value: unexpected EOF',
+  ]);
   const kv = { key: record, createRevision: 7, modRevision: 6, version: 1, value: record, lease: 0n };
-  assert.deepEqual(told(entries('key', record, encodeKeyValue(kv))), ['bucket key, 6_1: created at 7 as version 1']);
-  assert.deepEqual(told(entries('key', record, encodeKeyValue({ ...kv, modRevision: 5 }))), [
-    'bucket key, 6_1: its value says revision 5',
+  assert.deepEqual(findProblems(entries('key', record, encodeKeyValue(kv))), [
+    'bucket key, 6_1: invalid create revision 7 or version 1',
   ]);
-  assert.deepEqual(told(entries('lease', '12345678', new Uint8Array([8, 1]))), [
-    'bucket lease, 12345678: its value says another id',
+  assert.deepEqual(findProblems(entries('key', record, encodeKeyValue({ ...kv, modRevision: 5 }))), [
+    'bucket key, 6_1: its value has mod revision 5',
   ]);
-  assert.deepEqual(told(entries('meta', 'finishedCompactRev', '8')), [
+  assert.deepEqual(findProblems(entries('lease', '12345678', new Uint8Array([8, 1]))), [
+    'bucket lease, 12345678: its value has a different lease id',
+  ]);
+  assert.deepEqual(findProblems(entries('meta', 'finishedCompactRev', '8')), [
     'bucket meta, finishedCompactRev: its value is not a revision',
   ]);
-  assert.deepEqual(told(entries('members', 'xyz', '{}')), ['bucket members, xyz: its key is not a member id']);
-  assert.deepEqual(told(writtenOf([['other', []]])), ['no database of etcd: it has no bucket "key"']);
+  assert.deepEqual(findProblems(entries('members', 'xyz', '{}')), ['bucket members, xyz: its key is not a member id']);
+  assert.deepEqual(findProblems(encodeDatabase([['other', []]])), ['not an etcd database: it has no bucket "key"']);
 });
 
-test('the command: check and status of a good file', () => {
+test('snapshot check and snapshot status succeed for a valid file', () => {
   const path = join(directory, 'good.db');
   writeSnapshotFile(path, fillWith(changes));
   assert.deepEqual(kvorum('check', path), {
@@ -228,14 +236,14 @@ test('the command: check and status of a good file', () => {
   );
 });
 
-test('the command: one line and exit code 1 for everything else', () => {
+test('the snapshot command prints one line and exits with 1 for an invalid file or argument', () => {
   const path = join(directory, 'bad.db');
-  const damaged = writtenBy(fillWith(changes));
+  const damaged = buildDatabase(fillWith(changes));
   damaged[3 * 4096 + 16 + 8] = 99;
   writeFileSync(path, damaged);
   const fails: [args: string[], stderr: string][] = [
-    [['check', path], 'DIR/bad.db: page 3: element 1 does not begin where the one before ends\n'],
-    [['status', path], 'kvorum: DIR/bad.db: page 3: element 1 does not begin where the one before ends\n'],
+    [['check', path], 'DIR/bad.db: page 3: element 1 is not contiguous with the previous one\n'],
+    [['status', path], 'kvorum: DIR/bad.db: page 3: element 1 is not contiguous with the previous one\n'],
     [['status', join(directory, 'none.db')], 'kvorum: DIR/none.db: no such file or directory\n'],
     [['status'], 'kvorum: snapshot status takes one file\n'],
     [

@@ -1,9 +1,10 @@
 /**
- * The whole database, checked in one pass: metas, every page, every key's place, and that each page below the
- * high-water mark is exactly one of meta, freelist, reachable once, or free.
+ * Checks an entire database in one pass: the meta pages, every page, the position of every key, and that each page
+ * below the high-water mark is exactly one of meta, freelist, reachable once, or free.
  *
- * A visitor may read the same pass: everything it is told has been checked, but for what only the end can tell (pages
- * that are free and reachable). Memory: one bit a page, one path of pages, one freelist slice.
+ * A visitor can read the data in the same pass. Everything it receives has been checked, except for pages that are both
+ * free and reachable, which are detected only at the end. Memory use: one bit per page, one path of pages, and one
+ * slice of the freelist.
  */
 import { type Bucket, bucketAt, Database, type Pass, rootBuckets } from './database.js';
 import {
@@ -18,53 +19,53 @@ import {
 } from './format.js';
 import { type Leaf, Problems } from './tree.js';
 
-/** Buckets within buckets; etcd has none. */
+/** Maximum depth of nested buckets. etcd does not nest them. */
 const NESTING_MAX = 16;
 const FREELIST_SLICE_BYTES = 64 << 10;
 const PROBLEMS_MAX = 100;
 
 export interface CheckVisitor {
-  /** The leaves that follow are of this bucket of the root; undefined: of a bucket within a bucket. */
+  /** Called at the start of each top-level bucket. The leaves that follow belong to it. */
   bucket(name: Uint8Array): void;
-  /** A leaf of the last bucket; valid during the call. */
+  /** Called for each leaf of the current bucket. The leaf is valid only during the call. */
   leaf(leaf: Leaf): void;
 }
 
 export interface CheckResult {
-  /** Undefined when the file is no database at all. */
+  /** Undefined if the file is not a bbolt database. */
   readonly meta: Meta | undefined;
-  /** One line each, at most 100; empty when everything holds. */
+  /** One line per problem, at most 100. Empty if the database is valid. */
   readonly problems: readonly string[];
 }
 
-/** Checks a database. Problems are returned, not thrown; what the visitor throws is thrown. */
+/** Checks a database. Problems are returned, not thrown. Other errors from the visitor propagate. */
 export function checkDatabase(source: ByteSource, visitor?: CheckVisitor): CheckResult {
   const problems = new Problems(PROBLEMS_MAX);
   let database: Database;
   try {
     database = Database.open(source);
   } catch (error) {
-    problems.note(error);
+    problems.addError(error);
     return { meta: undefined, problems: problems.lines };
   }
   if (database.otherMetaProblem !== undefined) problems.add(database.otherMetaProblem);
   const pass = database.pass(problems);
   for (const bucket of rootBuckets(pass)) {
     visitor?.bucket(bucket.name);
-    noting(problems, () => checkBucket(pass, bucket, 1, visitor));
+    collectProblems(problems, () => checkBucket(pass, bucket, 1, visitor));
     if (problems.full) break;
   }
-  // Behind a page that cannot be read lie pages that nothing else reaches: the first problem says it all.
+  // An unreadable page makes its descendants unreachable. Reporting those as well would add nothing.
   const complete = problems.lines.length === (database.otherMetaProblem === undefined ? 0 : 1);
-  noting(problems, () => checkFreelist(pass, complete));
+  collectProblems(problems, () => checkFreelist(pass, complete));
   return { meta: database.meta, problems: problems.lines };
 }
 
-function noting(problems: Problems, check: () => void): void {
+function collectProblems(problems: Problems, check: () => void): void {
   try {
     check();
   } catch (error) {
-    problems.note(error);
+    problems.addError(error);
   }
 }
 
@@ -80,26 +81,26 @@ function checkBucket(pass: Pass, bucket: Bucket, nesting: number, visitor: Check
   }
 }
 
-/** Claims the freelist and what it lists; then, when the whole tree was walked, nothing may be left. */
+/** Claims the freelist and the free pages. If the tree walk was `complete`, no page may remain unclaimed. */
 function checkFreelist(pass: Pass, complete: boolean): void {
   const { pages, claims } = pass;
   const { freelist, highWater } = pages.meta;
   if (freelist === undefined) return;
   let last = 1;
   for (const page of freePages(pass, freelist)) {
-    if (page <= last) throw new BboltError(`page ${freelist}: the free pages ${last} and ${page} do not ascend`);
+    if (page <= last) throw new BboltError(`page ${freelist}: the free pages ${last} and ${page} are out of order`);
     if (page >= highWater) throw new BboltError(`page ${freelist}: the free page ${page} is beyond ${highWater} pages`);
     if (!claims.claim(page)) throw new BboltError(`page ${page} is free and in use`);
     last = page;
   }
   const { count, first } = claims.unclaimed();
   if (count > 0 && complete) {
-    const others = count === 1 ? '' : `, and so are ${count - 1} others`;
+    const others = count === 1 ? '' : ` (and ${count - 1} more)`;
     throw new BboltError(`page ${first} is neither free nor reachable${others}`);
   }
 }
 
-/** The ids in the freelist, in slices: it may be as long as the file. */
+/** Yields the page ids in the freelist. It is read in slices, because it may be as large as the file. */
 function* freePages({ pages, claims }: Pass, page: number): Generator<number> {
   const header = pages.claimBlock(page, claims);
   if (header.flags !== PageKind.Freelist) {

@@ -1,9 +1,9 @@
 /**
- * A bbolt database, read in passes: its buckets in the order of their names, each bucket's leaves in the order of keys.
+ * Reads a bbolt database in passes: buckets in name order, and each bucket's leaves in key order.
  *
- * Buckets lie in the tree of the root page: an element whose value is {root u64, sequence u64} and, when root is 0, the
- * bucket's only leaf itself. In one pass every page may be reached once, over all buckets together; a bucket is read
- * once in a pass. What a pass hands out has been checked (tree.ts); it holds no more in memory than one path of pages.
+ * Buckets are elements of the root page's tree. Their value is {root u64, sequence u64}, followed by the bucket's only
+ * leaf if root is 0. A pass may reach each page only once across all buckets, so it can read each bucket only once.
+ * Everything that a pass yields has been checked (tree.ts), and it holds at most one path of pages in memory.
  */
 import {
   BboltError,
@@ -15,12 +15,12 @@ import {
   readMetas,
   viewOf,
 } from './format.js';
-import { Claims, Pages } from './pages.js';
+import { PageClaims, Pages } from './pages.js';
 import { inlineLeaf, type Leaf, type Problems, treeLeaves } from './tree.js';
 
 export class Database {
   readonly meta: Meta;
-  /** What is wrong with the meta page that does not count. */
+  /** The problem with the inactive meta page, if any. */
   readonly otherMetaProblem: string | undefined;
   readonly #pages: Pages;
 
@@ -30,30 +30,30 @@ export class Database {
     this.#pages = new Pages(source, current);
   }
 
-  /** Throws BboltError when this is no database, or one that is cut short. */
+  /** Opens a database. Throws BboltError if it is invalid or truncated. */
   static open(source: ByteSource): Database {
     return new Database(source, readMetas(source));
   }
 
-  /** Bytes of the pages in use: what the size of a snapshot is. */
+  /** The size of the pages in use, which etcd reports as the size of a snapshot. */
   get sizeBytes(): number {
     return this.meta.highWater * this.meta.pageSize;
   }
 
-  /** One pass. Throws BboltError. */
+  /** Yields the buckets in a new pass. Throws BboltError. */
   buckets(): Generator<Bucket> {
     return rootBuckets(this.pass());
   }
 
-  /** A pass of which the caller sees what it claimed. With `problems` these are noted and stepped over. */
+  /** Starts a pass whose claimed pages the caller can inspect. With `problems`, errors are collected and skipped. */
   pass(problems?: Problems): Pass {
-    return { pages: this.#pages, claims: new Claims(this.meta.highWater), problems };
+    return { pages: this.#pages, claims: new PageClaims(this.meta.highWater), problems };
   }
 }
 
 export interface Pass {
   readonly pages: Pages;
-  readonly claims: Claims;
+  readonly claims: PageClaims;
   readonly problems: Problems | undefined;
 }
 
@@ -70,7 +70,7 @@ export class Bucket {
     this.#value = value;
   }
 
-  /** To be called once. Throws BboltError, unless the pass collects problems. */
+  /** Yields the leaves. Call it only once. Throws BboltError unless the pass collects problems. */
   *leaves(): Generator<Leaf> {
     const { pages, claims, problems } = this.#pass;
     const root = getUint64(viewOf(this.#value), 0);
@@ -80,15 +80,15 @@ export class Bucket {
     }
     let leaf: Leaf | undefined;
     try {
-      leaf = inlineLeaf(this.#value.subarray(BUCKET_HEADER_BYTES), `bucket ${printable(this.name)}`);
+      leaf = inlineLeaf(this.#value.subarray(BUCKET_HEADER_BYTES), `bucket ${escapeName(this.name)}`);
     } catch (error) {
       if (problems === undefined) throw error;
-      problems.note(error);
+      problems.addError(error);
     }
     if (leaf !== undefined) yield leaf;
   }
 
-  /** Keys and values as views; that of a bucket in this bucket has an empty value. To be called once. */
+  /** Yields views of the keys and values. A nested bucket has an empty value. Call it only once. */
   *entries(): Generator<[key: Uint8Array, value: Uint8Array]> {
     for (const leaf of this.leaves()) {
       for (let at = 0; at < leaf.count; at += 1) {
@@ -98,32 +98,32 @@ export class Bucket {
   }
 }
 
-/** The buckets of the root's tree, which holds nothing else. */
+/** Yields the top-level buckets. The root's tree must contain nothing else. */
 export function* rootBuckets(pass: Pass): Generator<Bucket> {
   for (const leaf of treeLeaves(pass.pages, pass.pages.meta.root, pass.claims, pass.problems)) {
     for (let at = 0; at < leaf.count; at += 1) {
       try {
-        if (!leaf.isBucket(at)) throw new BboltError(`${leaf.where}: ${printable(leaf.key(at))} is not a bucket`);
+        if (!leaf.isBucket(at)) throw new BboltError(`${leaf.where}: ${escapeName(leaf.key(at))} is not a bucket`);
         yield bucketAt(pass, leaf, at);
       } catch (error) {
         if (pass.problems === undefined) throw error;
-        pass.problems.note(error);
+        pass.problems.addError(error);
       }
     }
   }
 }
 
-/** The bucket in a leaf's element. Throws BboltError when its value is too short. */
+/** Returns the bucket in a leaf element. Throws BboltError if its value is too short. */
 export function bucketAt(pass: Pass, leaf: Leaf, at: number): Bucket {
   const value = leaf.value(at);
   if (value.length < BUCKET_HEADER_BYTES) {
-    throw new BboltError(`${leaf.where}: the bucket ${printable(leaf.key(at))} has a header of ${value.length} bytes`);
+    throw new BboltError(`${leaf.where}: the bucket ${escapeName(leaf.key(at))} has a header of ${value.length} bytes`);
   }
   return new Bucket(pass, leaf.key(at), value);
 }
 
-/** A name for messages: one short line whatever the bytes are. */
-export function printable(name: Uint8Array): string {
+/** Escapes and truncates arbitrary bytes for use in a one-line message. */
+export function escapeName(name: Uint8Array): string {
   let text = '';
   for (const byte of name.subarray(0, 40)) {
     const plain = byte > 0x20 && byte < 0x7f && byte !== 0x5c;

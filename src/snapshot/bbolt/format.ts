@@ -1,31 +1,30 @@
 /**
  * The bbolt file format, version 2: page headers, meta pages and their checksum.
  *
- * A file is an array of pages. Pages 0 and 1 are meta pages: each names the root page, the freelist and the high-water
- * mark (the first page never used); of the valid ones that with the greater transaction id counts. All integers are
+ * A file is an array of pages. Pages 0 and 1 are meta pages. Each contains the root page, the freelist page and the
+ * high-water mark (the first page never used). The valid one with the higher transaction id is active. All integers are
  * little-endian.
  *
- *   page header   id u64, flags u16, count u16, overflow u32; overflow more pages directly behind belong to it
+ *   page header   id u64, flags u16, count u16, overflow u32 (the number of following pages that belong to it)
  *   meta          magic u32, version u32, pageSize u32, flags u32, root u64, sequence u64, freelist u64, high water u64,
- *                 txid u64, FNV-1a 64 of all before
+ *                 txid u64, FNV-1a 64 of the preceding fields
  *
- * Invariant: what is read here comes from a file that anybody may have made. A number that does not fit is an error of
- * one line (BboltError), never a wrong read. Page ids are numbers: one beyond 2^53 is imprecise, but also beyond every
- * high-water mark, and refused for that.
+ * Invariant: the file is untrusted input. An out-of-range number causes a one-line BboltError, never an invalid read.
+ * Page ids are numbers. One above 2^53 is imprecise, but it also exceeds every high-water mark and is rejected.
  */
 
-/** The file breaks a rule of the format. The message is one line. */
+/** The file violates the bbolt format. The message is one line. */
 export class BboltError extends Error {
   override readonly name = 'BboltError';
 }
 
 export const PAGE_HEADER_BYTES = 16;
-/** Of an element in a leaf or in a branch. */
+/** The size of a leaf or branch element. */
 export const ELEMENT_BYTES = 16;
-/** In front of an inline bucket's page, and all of a bucket element's value otherwise: root u64, sequence u64. */
+/** The size of a bucket header (root u64, sequence u64). An inline bucket's page follows it in the element's value. */
 export const BUCKET_HEADER_BYTES = 16;
 export const PAGE_SIZE_DEFAULT = 4096;
-/** Elements of a page are counted in 16 bits. */
+/** A page's element count has 16 bits. */
 export const COUNT_MAX = 0xffff;
 export const KEY_BYTES_MAX = 32_768;
 export const VALUE_BYTES_MAX = 2 ** 31 - 2;
@@ -40,13 +39,13 @@ const META_BYTES = 64;
 const CHECKED_BYTES = 56;
 const PAGE_SIZE_MIN = 512;
 const PAGE_SIZE_MAX = 1024 << 14;
-const HALF = 0x1_0000_0000;
+const TWO_POW_32 = 0x1_0000_0000;
 const LITTLE_ENDIAN = true;
 
-/** What a database is read from: a file without what may be appended to it. */
+/** The bytes of a database, excluding anything that is appended to it in the file. */
 export interface ByteSource {
   readonly length: number;
-  /** Exactly these bytes, which the caller has checked to exist; they stay as they are for as long as they are held. */
+  /** Returns exactly these bytes. The caller must check the bounds. The returned bytes are never modified later. */
   read(offset: number, length: number): Uint8Array;
 }
 
@@ -60,9 +59,9 @@ export interface PageHeader {
 export interface Meta {
   readonly pageSize: number;
   readonly root: number;
-  /** Undefined: not stored; the pages that nothing reaches are the free ones. */
+  /** The freelist page. Undefined if no freelist is stored, in which case all unreachable pages are free. */
   readonly freelist: number | undefined;
-  /** Pages in use, with the free ones among them: the first page id never used. */
+  /** The number of allocated pages, including free ones. It equals the first page id that was never used. */
   readonly highWater: number;
   readonly txid: bigint;
 }
@@ -72,12 +71,12 @@ export function viewOf(bytes: Uint8Array): DataView {
 }
 
 export function getUint64(view: DataView, at: number): number {
-  return view.getUint32(at + 4, LITTLE_ENDIAN) * HALF + view.getUint32(at, LITTLE_ENDIAN);
+  return view.getUint32(at + 4, LITTLE_ENDIAN) * TWO_POW_32 + view.getUint32(at, LITTLE_ENDIAN);
 }
 
 export function setUint64(view: DataView, at: number, value: number): void {
   view.setUint32(at, value >>> 0, LITTLE_ENDIAN);
-  view.setUint32(at + 4, (value / HALF) >>> 0, LITTLE_ENDIAN);
+  view.setUint32(at + 4, (value / TWO_POW_32) >>> 0, LITTLE_ENDIAN);
 }
 
 export function readPageHeader(view: DataView, at: number): PageHeader {
@@ -96,7 +95,7 @@ export function writePageHeader(view: DataView, at: number, header: PageHeader):
   view.setUint32(at + 12, header.overflow, LITTLE_ENDIAN);
 }
 
-/** One whole meta page. */
+/** Encodes a complete meta page. */
 export function encodeMetaPage(id: number, meta: Meta): Uint8Array {
   const page = new Uint8Array(meta.pageSize);
   const view = viewOf(page);
@@ -114,16 +113,16 @@ export function encodeMetaPage(id: number, meta: Meta): Uint8Array {
   return page;
 }
 
-/** Both meta pages of a file, and the one that counts. */
+/** The result of reading both meta pages. */
 export interface Metas {
   readonly current: Meta;
-  /** What is wrong with the other page; undefined when it is valid. */
+  /** The problem with the inactive meta page, or undefined if it is valid. */
   readonly otherProblem: string | undefined;
 }
 
 /**
- * Reads the meta pages as the library does: the first page tells the page size, or a valid second page where some page
- * size puts it. Throws BboltError when neither is valid or the one that counts contradicts the file.
+ * Reads the meta pages as bbolt does. The page size comes from the first page. If that is invalid, the second page is
+ * searched at every possible page size. Throws BboltError if neither is valid or the active one contradicts the file.
  */
 export function readMetas(source: ByteSource): Metas {
   const first = readMetaAt(source, 0, 0);
@@ -135,11 +134,12 @@ export function readMetas(source: ByteSource): Metas {
   }
   if (typeof first === 'string') {
     if (typeof second === 'string') throw new BboltError(`not a bbolt database: ${first}, and no second meta page`);
-    return { current: checkedMeta(second, source), otherProblem: first };
+    return { current: validateMeta(second, source), otherProblem: first };
   }
-  if (typeof second === 'string') return { current: checkedMeta(first, source), otherProblem: second };
-  const otherProblem = second.pageSize === first.pageSize ? undefined : 'page 1: another page size than in page 0';
-  return { current: checkedMeta(second.txid > first.txid ? second : first, source), otherProblem };
+  if (typeof second === 'string') return { current: validateMeta(first, source), otherProblem: second };
+  const otherProblem =
+    second.pageSize === first.pageSize ? undefined : 'page 1: the page size differs from that of page 0';
+  return { current: validateMeta(second.txid > first.txid ? second : first, source), otherProblem };
 }
 
 function readMetaAt(source: ByteSource, offset: number, id: number): Meta | string {
@@ -149,41 +149,41 @@ function readMetaAt(source: ByteSource, offset: number, id: number): Meta | stri
   const at = PAGE_HEADER_BYTES;
   if (view.getUint32(at, LITTLE_ENDIAN) !== MAGIC) return `page ${id}: no bbolt magic number`;
   const version = view.getUint32(at + 4, LITTLE_ENDIAN);
-  if (version !== VERSION) return `page ${id}: format version ${version}, known is ${VERSION}`;
+  if (version !== VERSION) return `page ${id}: unsupported format version ${version}, expected ${VERSION}`;
   if (view.getBigUint64(at + 56, LITTLE_ENDIAN) !== fnv1a64(bytes, at, at + CHECKED_BYTES)) {
-    return `page ${id}: the checksum of the meta page does not hold`;
+    return `page ${id}: meta page checksum mismatch`;
   }
   const header = readPageHeader(view, 0);
-  if (header.id !== id || header.flags !== PageKind.Meta) return `page ${id}: its header is not that of a meta page`;
+  if (header.id !== id || header.flags !== PageKind.Meta) return `page ${id}: invalid meta page header`;
   const pageSize = view.getUint32(at + 8, LITTLE_ENDIAN);
   const powerOfTwo = (pageSize & (pageSize - 1)) === 0;
   if (!powerOfTwo || pageSize < PAGE_SIZE_MIN || pageSize > PAGE_SIZE_MAX) {
-    return `page ${id}: a page size of ${pageSize} bytes`;
+    return `page ${id}: invalid page size of ${pageSize} bytes`;
   }
-  const none = view.getBigUint64(at + 32, LITTLE_ENDIAN) === 2n ** 64n - 1n;
+  const hasNoFreelist = view.getBigUint64(at + 32, LITTLE_ENDIAN) === 2n ** 64n - 1n;
   return {
     pageSize,
     root: getUint64(view, at + 16),
-    freelist: none ? undefined : getUint64(view, at + 32),
+    freelist: hasNoFreelist ? undefined : getUint64(view, at + 32),
     highWater: getUint64(view, at + 40),
     txid: view.getBigUint64(at + 48, LITTLE_ENDIAN),
   };
 }
 
-function checkedMeta(meta: Meta, source: ByteSource): Meta {
+function validateMeta(meta: Meta, source: ByteSource): Meta {
   const { pageSize, root, freelist, highWater } = meta;
   if (highWater > Math.floor(source.length / pageSize)) {
-    const wanted = `${highWater} pages of ${pageSize} bytes`;
-    throw new BboltError(`the file is cut short: the database has ${wanted}, the file ${source.length} bytes`);
+    const expected = `${highWater} pages of ${pageSize} bytes`;
+    throw new BboltError(`the file is truncated: expected ${expected}, found ${source.length} bytes`);
   }
-  if (root < 2 || root >= highWater) throw new BboltError(`the root page ${root} is not one of ${highWater} pages`);
+  if (root < 2 || root >= highWater) throw new BboltError(`the root page ${root} is out of range (${highWater} pages)`);
   if (freelist !== undefined && (freelist < 2 || freelist >= highWater)) {
-    throw new BboltError(`the freelist page ${freelist} is not one of ${highWater} pages`);
+    throw new BboltError(`the freelist page ${freelist} is out of range (${highWater} pages)`);
   }
   return meta;
 }
 
-/** FNV-1a, 64 bits, of bytes[start, end). */
+/** Returns the 64-bit FNV-1a hash of bytes[start, end). */
 function fnv1a64(bytes: Uint8Array, start: number, end: number): bigint {
   let hash = 0xcbf29ce484222325n;
   for (let i = start; i < end; i += 1) {

@@ -1,13 +1,13 @@
 /**
- * Blocks of a database: a page and its overflow pages, read whole, each at most once in a walk.
+ * Reads the blocks of a database. A block is a page with its overflow pages, and a walk reads it at most once.
  *
- * A walk claims every page it comes to. Since no page is claimed twice, a walk of a hostile file ends: cycles, shared
- * children and overlapping blocks are errors, and the work is bounded by the length of the file.
+ * A walk claims every page that it visits, and no page can be claimed twice. The walk of a malicious file therefore
+ * terminates: cycles, shared children and overlapping blocks are errors, and the work is bounded by the file size.
  */
 import { BboltError, type ByteSource, type Meta, PAGE_HEADER_BYTES, readPageHeader, viewOf } from './format.js';
 
-/** Pages that something has laid hands on, one bit each. */
-export class Claims {
+/** A bitmap of the pages that a walk has visited. */
+export class PageClaims {
   readonly #bits: Uint8Array;
   readonly #highWater: number;
 
@@ -18,7 +18,7 @@ export class Claims {
     this.claim(1);
   }
 
-  /** False when the page was claimed before. The page is below the high-water mark. */
+  /** Marks a page, which must be below the high-water mark. Returns false if it was already claimed. */
   claim(page: number): boolean {
     const index = Math.floor(page / 8);
     const bit = 1 << (page % 8);
@@ -27,7 +27,7 @@ export class Claims {
     return true;
   }
 
-  /** The number of pages that nobody claimed, and the first of them. */
+  /** Returns the number of unclaimed pages and the first of them. */
   unclaimed(): { count: number; first: number | undefined } {
     let count = 0;
     let first: number | undefined;
@@ -43,13 +43,13 @@ export class Claims {
   }
 }
 
-/** A page with its overflow, or the page image of an inline bucket. */
+/** A page with its overflow pages, or the embedded page of an inline bucket. */
 export interface Block {
-  /** For messages: `page 7`. */
+  /** The location for error messages, such as `page 7`. */
   readonly where: string;
   readonly kind: number;
   readonly count: number;
-  /** From the page header on. */
+  /** The content, starting with the page header. */
   readonly bytes: Uint8Array;
   readonly view: DataView;
 }
@@ -64,19 +64,19 @@ export class Pages {
   }
 
   /** Reads the block that begins at a page and claims its pages. Throws BboltError. */
-  take(page: number, claims: Claims): Block {
+  readBlock(page: number, claims: PageClaims): Block {
     const { pageSize } = this.meta;
     const { count, flags, overflow } = this.claimBlock(page, claims);
     const bytes = this.#source.read(page * pageSize, (overflow + 1) * pageSize);
     return { where: `page ${page}`, kind: flags, count, bytes, view: viewOf(bytes) };
   }
 
-  /** Claims the pages of the block that begins at a page, and reads no more than its header. */
-  claimBlock(page: number, claims: Claims): { count: number; flags: number; overflow: number } {
+  /** Claims the pages of the block that begins at `page`, and reads only its header. */
+  claimBlock(page: number, claims: PageClaims): { count: number; flags: number; overflow: number } {
     const { pageSize, highWater } = this.meta;
-    if (page < 2 || page >= highWater) throw new BboltError(`page ${page} is not one of the ${highWater} pages`);
+    if (page < 2 || page >= highWater) throw new BboltError(`page ${page} is out of range (${highWater} pages)`);
     const header = readPageHeader(viewOf(this.#source.read(page * pageSize, PAGE_HEADER_BYTES)), 0);
-    if (header.id !== page) throw new BboltError(`page ${page}: its header says page ${header.id}`);
+    if (header.id !== page) throw new BboltError(`page ${page}: its header has the page id ${header.id}`);
     if (page + header.overflow >= highWater) {
       throw new BboltError(`page ${page}: ${header.overflow} overflow pages reach beyond the ${highWater} pages`);
     }
@@ -86,7 +86,7 @@ export class Pages {
     return header;
   }
 
-  /** Bytes of a block that is claimed already. */
+  /** Reads part of a block that has already been claimed. */
   readWithin(page: number, offset: number, length: number): Uint8Array {
     return this.#source.read(page * this.meta.pageSize + offset, length);
   }

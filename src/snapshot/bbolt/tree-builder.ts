@@ -1,10 +1,10 @@
 /**
- * A tree of pages built from the bottom while its entries come in order: memory for one unfinished page a level.
+ * Builds a B+tree bottom-up from sorted entries. It buffers one unfinished page per level.
  *
- *   put() ──> leaf ──full──> written; its first key and page id ──> branch above ──full──> written ──> …
+ *   put() ──> leaf ──full──> written; its first key and page id ──> parent branch ──full──> written ──> …
  *
- * Pages are filled to the brim: the file is not going to grow in the middle. An entry that is longer than a page gets
- * one with overflow. Every branch has two children at least, as the library wants it.
+ * Pages are filled completely, because nothing is inserted later. An entry that is larger than a page gets overflow
+ * pages. Every branch has at least two children, as bbolt requires.
  */
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
@@ -22,12 +22,12 @@ import {
   writePageHeader,
 } from './format.js';
 
-/** Where finished pages go. */
+/** The destination of finished pages. */
 export interface PageSink {
   readonly pageSize: number;
   /** The id of the block that is written next. */
   readonly nextPage: number;
-  /** Zeroed room for a block of so many pages; to be filled before the next call. */
+  /** Returns a zeroed buffer for a block of `pages` pages. It must be filled before the next call. */
   allocate(pages: number): Uint8Array;
 }
 
@@ -36,7 +36,7 @@ const LITTLE_ENDIAN = true;
 export class TreeBuilder {
   readonly #sink: PageSink;
   readonly #branches: BranchLevel;
-  /** Keys and values of the unfinished leaf, one behind the other. */
+  /** The concatenated keys and values of the unfinished leaf. */
   #data: Uint8Array;
   #dataLength = 0;
   #keyLengths: number[] = [];
@@ -52,14 +52,14 @@ export class TreeBuilder {
     this.#data = new Uint8Array(sink.pageSize);
   }
 
-  /** Adds an entry; keys ascend. Key and value are copied. */
+  /** Adds an entry. Keys must ascend. The key and value are copied. */
   put(key: Uint8Array, value: Uint8Array, flags = 0): void {
     assert(key.length > 0 && key.length <= KEY_BYTES_MAX, 'bbolt: the key is too long or empty', { bytes: key.length });
     assert(value.length <= VALUE_BYTES_MAX, 'bbolt: the value is too long', { bytes: value.length });
     assert(!this.#started || compareBytes(this.#last(), key) < 0, 'bbolt: keys must ascend');
     const count = this.#keyLengths.length;
-    const wanted = this.#leafBytes() + ELEMENT_BYTES + key.length + value.length;
-    if (count > 0 && (wanted > this.#sink.pageSize || count === COUNT_MAX - 1)) this.#writeLeaf();
+    const neededBytes = this.#leafBytes() + ELEMENT_BYTES + key.length + value.length;
+    if (count > 0 && (neededBytes > this.#sink.pageSize || count === COUNT_MAX - 1)) this.#writeLeaf();
     this.#reserve(key.length + value.length);
     this.#data.set(key, this.#dataLength);
     this.#data.set(value, this.#dataLength + key.length);
@@ -71,7 +71,7 @@ export class TreeBuilder {
     this.#started = true;
   }
 
-  /** Finishes the tree as the value of a bucket element: a small one becomes an inline bucket, without a page. */
+  /** Finishes the tree and returns the value of its bucket element. A small tree becomes an inline bucket. */
   finishBucket(): Uint8Array {
     const bytes = this.#leafBytes();
     const inline =
@@ -100,9 +100,9 @@ export class TreeBuilder {
 
   #reserve(bytes: number): void {
     if (this.#dataLength + bytes <= this.#data.length) return;
-    const larger = new Uint8Array(this.#dataLength + bytes);
-    larger.set(this.#data.subarray(0, this.#dataLength));
-    this.#data = larger;
+    const grown = new Uint8Array(this.#dataLength + bytes);
+    grown.set(this.#data.subarray(0, this.#dataLength));
+    this.#data = grown;
   }
 
   #writeLeaf(): void {
@@ -115,7 +115,7 @@ export class TreeBuilder {
     this.#keyLengths = [];
     this.#valueLengths = [];
     this.#flags = [];
-    // Room for one long value is not kept for all the short ones behind it.
+    // Do not retain a buffer that was enlarged for one large value.
     if (this.#data.length > this.#sink.pageSize) this.#data = new Uint8Array(this.#sink.pageSize);
   }
 
@@ -144,12 +144,12 @@ interface Child {
   readonly page: number;
 }
 
-/** The branches above the leaves, or above another level of branches. */
+/** One level of branch pages. */
 class BranchLevel {
   readonly #sink: PageSink;
   #children: Child[] = [];
   #bytes = PAGE_HEADER_BYTES;
-  #above: BranchLevel | undefined;
+  #parent: BranchLevel | undefined;
 
   constructor(sink: PageSink) {
     this.#sink = sink;
@@ -162,7 +162,7 @@ class BranchLevel {
   add(key: Uint8Array, page: number): void {
     const bytes = ELEMENT_BYTES + key.length;
     const full = this.#bytes + bytes > this.#sink.pageSize || this.#children.length === COUNT_MAX - 1;
-    // One child stays behind for the next branch, which thereby never has only one.
+    // Move the last child to the next branch, so that it never has only one.
     if (full && this.#children.length > 2) {
       const last = this.#children.pop() as Child;
       this.#write();
@@ -171,11 +171,11 @@ class BranchLevel {
     this.#push({ key, page });
   }
 
-  /** Writes what is left, all levels up; returns the root. */
+  /** Writes the remaining children on this level and all higher ones. Returns the root page. */
   finish(): number {
-    if (this.#above === undefined && this.#children.length === 1) return this.#children[0]!.page;
+    if (this.#parent === undefined && this.#children.length === 1) return this.#children[0]!.page;
     this.#write();
-    return (this.#above as BranchLevel).finish();
+    return (this.#parent as BranchLevel).finish();
   }
 
   #push(child: Child): void {
@@ -200,8 +200,8 @@ class BranchLevel {
       block.set(key, data);
       data += key.length;
     });
-    this.#above ??= new BranchLevel(this.#sink);
-    this.#above.add(this.#children[0]!.key, page);
+    this.#parent ??= new BranchLevel(this.#sink);
+    this.#parent.add(this.#children[0]!.key, page);
     this.#children = [];
     this.#bytes = PAGE_HEADER_BYTES;
   }

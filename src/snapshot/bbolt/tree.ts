@@ -1,13 +1,15 @@
 /**
- * One tree of pages, leaf by leaf in the order of the keys; every rule about it is checked on the way.
+ * Walks one B+tree, leaf by leaf in key order, and validates it on the way.
  *
- *   branch element   pos u32, ksize u32, child u64                   the key is the least of the child's subtree
- *   leaf element     flags u32, pos u32, ksize u32, vsize u32        pos counts from the element to the key
+ *   branch element   pos u32, ksize u32, child u64                   the key is the lowest of the child's subtree
+ *   leaf element     flags u32, pos u32, ksize u32, vsize u32        pos is the offset from the element to the key
  *
- * Checked before a leaf is handed out: the page is claimed and of the right kind, every element lies in its block and
- * right behind the one before, as the library writes it (so that a changed length shows, and a page cannot name the
- * same bytes many times), keys ascend and lie between those of the parents. A problem is thrown; with `problems` given
- * it is noted instead and the walk goes on behind the subtree.
+ * Before a leaf is yielded, these conditions are checked:
+ *   - The page is claimed and has the right kind.
+ *   - Every element lies within its block and directly follows the previous one, as bbolt writes it. A corrupted length
+ *     is thereby detected, and a page cannot refer to the same bytes many times.
+ *   - The keys ascend and lie within the bounds that the parents set.
+ * A violation is thrown. If `problems` is given, it is collected instead and the walk skips the subtree.
  */
 import {
   BboltError,
@@ -20,13 +22,13 @@ import {
   readPageHeader,
   viewOf,
 } from './format.js';
-import type { Block, Claims, Pages } from './pages.js';
+import type { Block, PageClaims, Pages } from './pages.js';
 
-/** A tree that branches at least in two at every level is never this deep. */
+/** A tree with at least two children per branch never reaches this depth. */
 const DEPTH_MAX = 64;
 const LITTLE_ENDIAN = true;
 
-/** Collects what is wrong, up to a number of problems; then the walk that reports to it stops. */
+/** Collects format errors up to a limit. A walk stops when the limit is reached. */
 export class Problems {
   readonly lines: string[] = [];
   readonly #max: number;
@@ -43,8 +45,8 @@ export class Problems {
     if (!this.full) this.lines.push(line);
   }
 
-  /** Notes a problem of the format; everything else is thrown on. */
-  note(error: unknown): void {
+  /** Records a BboltError. Rethrows any other error. */
+  addError(error: unknown): void {
     if (!(error instanceof BboltError)) throw error;
     this.add(error.message);
   }
@@ -78,7 +80,7 @@ export class Leaf {
     return this.bytes.subarray(start, start + this.#view.getUint32(elementAt(at) + 12, LITTLE_ENDIAN));
   }
 
-  /** Key and value, which stand behind each other. */
+  /** Returns the key and the value, which are adjacent, as one view. */
   keyAndValue(at: number): Uint8Array {
     const start = this.keyStart(at);
     const valueLength = this.#view.getUint32(elementAt(at) + 12, LITTLE_ENDIAN);
@@ -95,22 +97,22 @@ export class Leaf {
   }
 }
 
-/** The keys that a page may hold: from `least` on, below `end`. */
+/** The range of keys that a page may contain: from `lower` (inclusive) to `end` (exclusive). */
 interface Bounds {
-  readonly least: Uint8Array | undefined;
+  readonly lower: Uint8Array | undefined;
   readonly end: Uint8Array | undefined;
 }
 
-const UNBOUNDED: Bounds = { least: undefined, end: undefined };
+const UNBOUNDED: Bounds = { lower: undefined, end: undefined };
 
-/** The leaves of the tree with this root page. Claims its pages. Throws BboltError, unless problems are collected. */
-export function* treeLeaves(pages: Pages, root: number, claims: Claims, problems?: Problems): Generator<Leaf> {
+/** Yields the leaves of the tree at `root` and claims its pages. Throws BboltError unless problems are collected. */
+export function* treeLeaves(pages: Pages, root: number, claims: PageClaims, problems?: Problems): Generator<Leaf> {
   yield* subtreeLeaves({ pages, claims, problems }, root, UNBOUNDED, 0);
 }
 
 interface Walk {
   readonly pages: Pages;
-  readonly claims: Claims;
+  readonly claims: PageClaims;
   readonly problems: Problems | undefined;
 }
 
@@ -119,11 +121,11 @@ function* subtreeLeaves(walk: Walk, page: number, bounds: Bounds, depth: number)
   let branch: BranchElement[] | undefined;
   try {
     if (depth > DEPTH_MAX) throw new BboltError(`page ${page}: the tree is deeper than ${DEPTH_MAX} pages`);
-    block = walk.pages.take(page, walk.claims);
+    block = walk.pages.readBlock(page, walk.claims);
     branch = checkPage(block, bounds, depth);
   } catch (error) {
     if (walk.problems === undefined) throw error;
-    walk.problems.note(error);
+    walk.problems.addError(error);
     return;
   }
   if (branch === undefined) {
@@ -132,11 +134,11 @@ function* subtreeLeaves(walk: Walk, page: number, bounds: Bounds, depth: number)
   }
   for (let at = 0; at < branch.length && walk.problems?.full !== true; at += 1) {
     const { key, child } = branch[at]!;
-    yield* subtreeLeaves(walk, child, { least: key, end: branch[at + 1]?.key ?? bounds.end }, depth + 1);
+    yield* subtreeLeaves(walk, child, { lower: key, end: branch[at + 1]?.key ?? bounds.end }, depth + 1);
   }
 }
 
-/** The elements of a branch, undefined for a leaf. */
+/** Validates a page. Returns the elements of a branch, or undefined for a leaf. */
 function checkPage(block: Block, bounds: Bounds, depth: number): BranchElement[] | undefined {
   if (block.kind === PageKind.Branch) return checkBranch(block, bounds);
   if (block.kind !== PageKind.Leaf) {
@@ -155,34 +157,34 @@ interface BranchElement {
 function checkBranch(block: Block, bounds: Bounds): BranchElement[] {
   const { view, bytes, count, where } = block;
   if (count === 0) throw new BboltError(`${where}: a branch without children`);
-  const order = new ElementOrder(block, bounds);
+  const checker = new ElementChecker(block, bounds);
   const elements: BranchElement[] = [];
   for (let at = 0; at < count; at += 1) {
     const element = elementAt(at);
     const start = element + view.getUint32(element, LITTLE_ENDIAN);
     const length = view.getUint32(element + 4, LITTLE_ENDIAN);
-    order.check(at, start, length, 0);
+    checker.check(at, start, length, 0);
     elements.push({ key: bytes.subarray(start, start + length), child: getUint64(view, element + 8) });
   }
-  order.end();
+  checker.end();
   return elements;
 }
 
 function checkLeaf(block: Block, bounds: Bounds): void {
   const { view, count, where } = block;
-  const order = new ElementOrder(block, bounds);
+  const checker = new ElementChecker(block, bounds);
   for (let at = 0; at < count; at += 1) {
     const element = elementAt(at);
     const flags = view.getUint32(element, LITTLE_ENDIAN);
     if (flags !== 0 && flags !== BUCKET_ELEMENT) throw new BboltError(`${where}: element ${at} has flags ${flags}`);
     const start = element + view.getUint32(element + 4, LITTLE_ENDIAN);
-    order.check(at, start, view.getUint32(element + 8, LITTLE_ENDIAN), view.getUint32(element + 12, LITTLE_ENDIAN));
+    checker.check(at, start, view.getUint32(element + 8, LITTLE_ENDIAN), view.getUint32(element + 12, LITTLE_ENDIAN));
   }
-  order.end();
+  checker.end();
 }
 
-/** Checks elements one after the other: place in the block, and the order of the keys. */
-class ElementOrder {
+/** Checks the position and the key order of a page's elements, one at a time. */
+class ElementChecker {
   readonly #block: Block;
   readonly #bounds: Bounds;
   #dataEnd: number;
@@ -206,41 +208,42 @@ class ElementOrder {
     const end = start + keyLength + valueLength;
     if (end > bytes.length) throw new BboltError(`${where}: element ${at} ends beyond its page`);
     if (start !== this.#dataEnd)
-      throw new BboltError(`${where}: element ${at} does not begin where the one before ends`);
+      throw new BboltError(`${where}: element ${at} is not contiguous with the previous one`);
     this.#dataEnd = end;
     const keyEnd = start + keyLength;
     if (at === 0) {
-      const { least } = this.#bounds;
-      if (least !== undefined && compareRanges(least, 0, least.length, bytes, start, keyEnd) > 0) {
+      const { lower } = this.#bounds;
+      if (lower !== undefined && compareRanges(lower, 0, lower.length, bytes, start, keyEnd) > 0) {
         throw new BboltError(`${where}: its first key is less than the parent's`);
       }
     } else if (compareRanges(bytes, this.#lastStart, this.#lastEnd, bytes, start, keyEnd) >= 0) {
-      throw new BboltError(`${where}: the keys of elements ${at - 1} and ${at} do not ascend`);
+      throw new BboltError(`${where}: the keys of elements ${at - 1} and ${at} are out of order`);
     }
     this.#lastStart = start;
     this.#lastEnd = keyEnd;
   }
 
-  /** The last key is the greatest: only it can reach into the next page's range. */
+  /** Checks the upper bound. The last key is the greatest, so only it can overlap the next page's range. */
   end(): void {
     const { bytes, count, where } = this.#block;
     const { end } = this.#bounds;
     if (count === 0 || end === undefined) return;
     if (compareRanges(bytes, this.#lastStart, this.#lastEnd, end, 0, end.length) >= 0) {
-      throw new BboltError(`${where}: its last key belongs behind the next page's first`);
+      throw new BboltError(`${where}: its last key is not below the next page's first key`);
     }
   }
 }
 
-/** The leaf of an inline bucket: a page image inside a leaf's value, without a page id of its own. Throws BboltError. */
-export function inlineLeaf(image: Uint8Array, where: string): Leaf {
-  if (image.length < PAGE_HEADER_BYTES) throw new BboltError(`${where}: an inline bucket of ${image.length} bytes`);
-  const view = viewOf(image);
+/** Returns the leaf of an inline bucket, which is embedded in a value and has no page id. Throws BboltError. */
+export function inlineLeaf(pageBytes: Uint8Array, where: string): Leaf {
+  if (pageBytes.length < PAGE_HEADER_BYTES)
+    throw new BboltError(`${where}: an inline bucket of ${pageBytes.length} bytes`);
+  const view = viewOf(pageBytes);
   const { id, flags, count, overflow } = readPageHeader(view, 0);
   if (id !== 0 || flags !== PageKind.Leaf || overflow !== 0) {
     throw new BboltError(`${where}: the page of an inline bucket is page ${id}, flags ${flags}, overflow ${overflow}`);
   }
-  const block: Block = { where, kind: flags, count, bytes: image, view };
+  const block: Block = { where, kind: flags, count, bytes: pageBytes, view };
   checkLeaf(block, UNBOUNDED);
   return new Leaf(block);
 }
@@ -249,7 +252,7 @@ function elementAt(index: number): number {
   return PAGE_HEADER_BYTES + index * ELEMENT_BYTES;
 }
 
-/** Order of left[leftStart, leftEnd) and right[rightStart, rightEnd), byte by byte. */
+/** Compares left[leftStart, leftEnd) with right[rightStart, rightEnd) lexicographically. */
 function compareRanges(
   left: Uint8Array,
   leftStart: number,

@@ -1,13 +1,13 @@
 /**
- * Writes a bbolt database in one go: buckets in the order of their names, entries in the order of their keys.
+ * Writes a bbolt database in one pass: buckets in name order, entries in key order.
  *
- *   pages 0, 1   metas, made last (finish)
- *   page 2       empty freelist: every page is used
- *   page 3…      leaves and branches as they become full
+ *   pages 0, 1   meta pages, created last by `finish`
+ *   page 2       an empty freelist, because every page is used
+ *   page 3…      leaves and branches, as they fill up
  *
- * Everything behind the metas goes to `write` in order, in chunks; whoever has a file writes the metas in front of it
- * at the end, and whoever must send them first runs the same entries twice, the first time for the metas alone: the
- * same entries give the same bytes. Memory: one chunk, one unfinished page for each level of a tree.
+ * Everything after the meta pages is passed to `write` in order, in chunks. A caller that writes a file fills in the
+ * meta pages at the end. A caller that must send them first can write the same entries twice, because the output is
+ * deterministic. Memory use: one chunk, and one unfinished page per tree level.
  */
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
@@ -27,9 +27,9 @@ const FREELIST_PAGE = 2;
 const TXID = 1n;
 
 export interface FinishedDatabase {
-  /** Both meta pages: the first bytes of the file, in front of everything that was written. */
+  /** Both meta pages. They belong at the start of the file, before everything that was written. */
   readonly head: Uint8Array;
-  /** Of the whole file. */
+  /** The length of the entire database. */
   readonly lengthBytes: number;
 }
 
@@ -44,7 +44,7 @@ export class DatabaseWriter {
   #bucket: TreeBuilder | undefined;
   #name: Uint8Array | undefined;
 
-  /** `write` gets the file from its third page on; a chunk is valid during the call only. */
+  /** `write` receives the file from its third page on. A chunk is valid only during the call. */
   constructor(write: (chunk: Uint8Array) => void, { pageSize = PAGE_SIZE_DEFAULT }: WriterOptions = {}) {
     this.#sink = new ChunkedSink(pageSize, write);
     this.#root = new TreeBuilder(this.#sink);
@@ -52,7 +52,7 @@ export class DatabaseWriter {
     writePageHeader(freelist, 0, { id: FREELIST_PAGE, flags: PageKind.Freelist, count: 0, overflow: 0 });
   }
 
-  /** Ends the bucket before and begins the next; names ascend. */
+  /** Finishes the previous bucket and starts a new one. Names must ascend. */
   bucket(name: Uint8Array): void {
     assert(this.#name === undefined || compareBytes(this.#name, name) < 0, 'bbolt: bucket names must ascend');
     this.#endBucket();
@@ -60,13 +60,13 @@ export class DatabaseWriter {
     this.#bucket = new TreeBuilder(this.#sink);
   }
 
-  /** An entry of the bucket; keys ascend. Key and value are copied. */
+  /** Adds an entry to the current bucket. Keys must ascend. The key and value are copied. */
   put(key: Uint8Array, value: Uint8Array): void {
     assert(this.#bucket !== undefined, 'bbolt: an entry before the first bucket');
     this.#bucket.put(key, value);
   }
 
-  /** Ends the file. */
+  /** Writes the remaining pages and returns the meta pages. */
   finish(): FinishedDatabase {
     this.#endBucket();
     const root = this.#root.finish();
@@ -75,7 +75,7 @@ export class DatabaseWriter {
     const meta: Meta = { pageSize, root, freelist: FREELIST_PAGE, highWater: nextPage, txid: TXID };
     const head = new Uint8Array(2 * pageSize);
     head.set(encodeMetaPage(0, meta));
-    // As in a snapshot that the library streams: the same database, one transaction older.
+    // As in a snapshot that bbolt streams, the second meta page is the same, but one transaction older.
     head.set(encodeMetaPage(1, { ...meta, txid: TXID - 1n }), pageSize);
     return { head, lengthBytes: nextPage * pageSize };
   }
@@ -93,8 +93,8 @@ class ChunkedSink implements PageSink {
   readonly #chunk: Uint8Array;
   #used = 0;
   #nextPage = FREELIST_PAGE;
-  /** A block that is longer than a chunk, not written yet. */
-  #long: Uint8Array | undefined;
+  /** A pending block that is larger than a chunk. */
+  #oversizedBlock: Uint8Array | undefined;
 
   constructor(pageSize: number, write: (chunk: Uint8Array) => void) {
     this.pageSize = pageSize;
@@ -108,11 +108,11 @@ class ChunkedSink implements PageSink {
 
   allocate(pages: number): Uint8Array {
     const bytes = pages * this.pageSize;
-    if (this.#long !== undefined || this.#used + bytes > this.#chunk.length) this.flush();
+    if (this.#oversizedBlock !== undefined || this.#used + bytes > this.#chunk.length) this.flush();
     this.#nextPage += pages;
     if (bytes > this.#chunk.length) {
-      this.#long = new Uint8Array(bytes);
-      return this.#long;
+      this.#oversizedBlock = new Uint8Array(bytes);
+      return this.#oversizedBlock;
     }
     this.#used += bytes;
     return this.#chunk.subarray(this.#used - bytes, this.#used).fill(0);
@@ -120,8 +120,8 @@ class ChunkedSink implements PageSink {
 
   flush(): void {
     if (this.#used > 0) this.#write(this.#chunk.subarray(0, this.#used));
-    if (this.#long !== undefined) this.#write(this.#long);
+    if (this.#oversizedBlock !== undefined) this.#write(this.#oversizedBlock);
     this.#used = 0;
-    this.#long = undefined;
+    this.#oversizedBlock = undefined;
   }
 }

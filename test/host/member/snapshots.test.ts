@@ -177,7 +177,7 @@ test('files that cannot be restored are refused with one line, and no data direc
   await source.snapshot(whole);
   const bytes = readFileSync(whole);
   const hostile: Record<string, [bytes: Uint8Array, refusal: RegExp]> = {
-    'cut.db': [bytes.subarray(0, 20_001), /cut short/],
+    'cut.db': [bytes.subarray(0, 20_001), /is truncated/],
     'pages.db': [bytes.subarray(0, 8_192), /snapshot missing hash/],
     'empty.db': [new Uint8Array(0), /is not a snapshot/],
     'text.db': [Buffer.from('hello'.repeat(500)), /is not a snapshot/],

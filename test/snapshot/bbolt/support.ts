@@ -1,12 +1,10 @@
-/**
- * Databases in memory for the tests: written by the writer, or made by hand to break one rule.
- */
+/** In-memory databases for tests, either produced by the writer or crafted to violate one rule. */
 import { checkDatabase } from '../../../src/snapshot/bbolt/checker.js';
 import { Database } from '../../../src/snapshot/bbolt/database.js';
 import { type ByteSource, encodeMetaPage, type Meta, PageKind } from '../../../src/snapshot/bbolt/format.js';
 import { DatabaseWriter, type WriterOptions } from '../../../src/snapshot/bbolt/writer.js';
 
-/** Bucket names and their entries, text as UTF-8. */
+/** Bucket names and their entries. Strings are encoded as UTF-8. */
 export type Content = readonly (readonly [
   name: string,
   entries: readonly (readonly [string, string | Uint8Array])[],
@@ -23,7 +21,7 @@ export function textOf(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }
 
-/** A source over an array that counts what is read, so that a test can bound the work. */
+/** An in-memory source that counts the bytes read, so that a test can bound the work. */
 export class MemorySource implements ByteSource {
   readonly bytes: Uint8Array;
   readBytes = 0;
@@ -45,8 +43,8 @@ export class MemorySource implements ByteSource {
   }
 }
 
-/** Writes a database; what `fill` puts is its content. */
-export function writtenBy(fill: (writer: DatabaseWriter) => void, options?: WriterOptions): Uint8Array {
+/** Returns a database with the content that `fill` writes. */
+export function buildDatabase(fill: (writer: DatabaseWriter) => void, options?: WriterOptions): Uint8Array {
   const parts: Uint8Array[] = [];
   const writer = new DatabaseWriter(chunk => parts.push(chunk.slice()), options);
   fill(writer);
@@ -56,8 +54,8 @@ export function writtenBy(fill: (writer: DatabaseWriter) => void, options?: Writ
   return new Uint8Array(whole);
 }
 
-export function writtenOf(content: Content, options?: WriterOptions): Uint8Array {
-  return writtenBy(writer => {
+export function encodeDatabase(content: Content, options?: WriterOptions): Uint8Array {
+  return buildDatabase(writer => {
     for (const [name, entries] of content) {
       writer.bucket(bytesOf(name));
       for (const [key, value] of entries) writer.put(bytesOf(key), bytesOf(value));
@@ -65,15 +63,15 @@ export function writtenOf(content: Content, options?: WriterOptions): Uint8Array
   }, options);
 }
 
-/** Everything in a database, as hex text. Throws BboltError. */
-export function contentOf(bytes: Uint8Array): [name: string, entries: [string, string][]][] {
+/** Returns the content of a database as hex strings. Throws BboltError. */
+export function readContent(bytes: Uint8Array): [name: string, entries: [string, string][]][] {
   return [...Database.open(new MemorySource(bytes)).buckets()].map(bucket => {
     const entries = [...bucket.entries()].map(([key, value]): [string, string] => [hex(key), hex(value)]);
     return [hex(bucket.name), entries];
   });
 }
 
-/** The same form for what was put into a database. */
+/** Converts the input of a database to the format of `readContent`. */
 export function hexContent(content: Content): [name: string, entries: [string, string][]][] {
   return content.map(([name, entries]) => [
     hex(bytesOf(name)),
@@ -81,7 +79,7 @@ export function hexContent(content: Content): [name: string, entries: [string, s
   ]);
 }
 
-export function problemsOf(bytes: Uint8Array): readonly string[] {
+export function findProblems(bytes: Uint8Array): readonly string[] {
   return checkDatabase(new MemorySource(bytes)).problems;
 }
 
@@ -89,34 +87,34 @@ function hex(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('hex');
 }
 
-export const handPageSize = 1024;
+export const CRAFTED_PAGE_SIZE = 1024;
 
-export interface HandElement {
+export interface CraftedElement {
   readonly key: string;
-  /** Of a leaf. */
+  /** For a leaf element. */
   readonly value?: string | Uint8Array;
   readonly flags?: number;
-  /** Of a branch. */
+  /** For a branch element. */
   readonly child?: number;
 }
 
-export interface HandPage {
+export interface CraftedPage {
   readonly kind: number;
-  readonly elements?: readonly HandElement[];
-  /** Ids of a freelist. */
+  readonly elements?: readonly CraftedElement[];
+  /** The page ids in a freelist. */
   readonly free?: readonly number[];
-  /** What the header says instead of the truth. */
+  /** Overrides the correct header fields. */
   readonly header?: { readonly id?: number; readonly count?: number; readonly overflow?: number };
 }
 
-/** A file of pages of 1024 bytes: two metas, then these pages from page 2 on; undefined is a page of zeros. */
-export function handMade(
-  pages: readonly (HandPage | undefined)[],
+/** Returns a file with 1024-byte pages: two meta pages followed by `pages`. An undefined page is all zeros. */
+export function craftDatabase(
+  pages: readonly (CraftedPage | undefined)[],
   meta: { readonly root: number; readonly freelist?: number } & Partial<Meta>,
 ): Uint8Array {
-  const file = new Uint8Array((pages.length + 2) * handPageSize);
+  const file = new Uint8Array((pages.length + 2) * CRAFTED_PAGE_SIZE);
   const whole: Meta = {
-    pageSize: handPageSize,
+    pageSize: CRAFTED_PAGE_SIZE,
     freelist: undefined,
     highWater: pages.length + 2,
     txid: 7n,
@@ -130,8 +128,8 @@ export function handMade(
   return file;
 }
 
-function writePage(file: Uint8Array, id: number, { kind, elements = [], free = [], header = {} }: HandPage): void {
-  const start = id * handPageSize;
+function writePage(file: Uint8Array, id: number, { kind, elements = [], free = [], header = {} }: CraftedPage): void {
+  const start = id * CRAFTED_PAGE_SIZE;
   const view = new DataView(file.buffer, start);
   const count = kind === PageKind.Freelist ? free.length : elements.length;
   view.setBigUint64(0, BigInt(header.id ?? id), true);
@@ -162,7 +160,7 @@ function writePage(file: Uint8Array, id: number, { kind, elements = [], free = [
   });
 }
 
-/** The value of a bucket element whose tree has this root page. */
+/** Returns the value of a bucket element whose tree has this root page. */
 export function bucketValue(root: number): Uint8Array {
   const value = new Uint8Array(16);
   new DataView(value.buffer).setBigUint64(0, BigInt(root), true);

@@ -1,25 +1,26 @@
-/**
- * The writer: its bytes for small databases, and that reader and checker find again what was put, whatever it is.
- */
+/** The bbolt writer: the exact bytes of small databases, and round trips through the reader and the checker. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
 import { DatabaseWriter } from '../../../src/snapshot/bbolt/writer.js';
-import { type Content, contentOf, hexContent, problemsOf, writtenOf } from './support.js';
+import { type Content, encodeDatabase, findProblems, hexContent, readContent } from './support.js';
 
-/** A page as words of 8 bytes in hex, zeros at the end left out. */
+/** Returns a page as 8-byte words in hex, without trailing zeros. */
 function words(file: Uint8Array, page: number): string[] {
   const hex = Buffer.from(file.subarray(page * 4096, (page + 1) * 4096)).toString('hex');
   return hex.replace(/(0{16})+$/, '').match(/.{1,16}/g) ?? [];
 }
 
 test('an empty database has four pages', () => {
-  const file = writtenOf([]);
+  const file = encodeDatabase([]);
   assert.equal(file.length, 4 * 4096);
   const meta = [
-    ...['edda0ced02000000', '0010000000000000'], // magic and version, page size and flags
-    ...['0300000000000000', '0000000000000000'], // root and its sequence
-    ...['0200000000000000', '0400000000000000'], // freelist, high-water mark
+    'edda0ced02000000', // magic and version
+    '0010000000000000', // page size and flags
+    '0300000000000000', // root
+    '0000000000000000', // sequence
+    '0200000000000000', // freelist
+    '0400000000000000', // high-water mark
   ];
   // Transaction ids 1 and 0, then the checksums.
   const first = ['0000000000000000', '0400000000000000', ...meta, '0100000000000000', '0f4879511a354c26'];
@@ -28,57 +29,64 @@ test('an empty database has four pages', () => {
   assert.deepEqual(words(file, 1), second);
   assert.deepEqual(words(file, 2), ['0200000000000000', '1000000000000000']);
   assert.deepEqual(words(file, 3), ['0300000000000000', '0200000000000000']);
-  assert.deepEqual(problemsOf(file), []);
-  assert.deepEqual(contentOf(file), []);
+  assert.deepEqual(findProblems(file), []);
+  assert.deepEqual(readContent(file), []);
 });
 
 test('a small bucket is inline, in the only leaf of the root', () => {
-  const file = writtenOf([['bucket77', [['key4key4', 'value888']]]]);
+  const file = encodeDatabase([['bucket77', [['key4key4', 'value888']]]]);
   assert.equal(file.length, 4 * 4096);
   assert.deepEqual(words(file, 3), [
-    ...['0300000000000000', '0200010000000000'], // page 3: a leaf of one element
-    ...['0100000010000000', '0800000040000000'], // a bucket, its name right behind; 8 bytes and 64
+    '0300000000000000', // page 3
+    '0200010000000000', // a leaf with one element
+    '0100000010000000', // a bucket whose name follows directly
+    '0800000040000000', // a name of 8 bytes and a value of 64
     Buffer.from('bucket77').toString('hex'),
-    ...['0000000000000000', '0000000000000000'], // root 0: inline; sequence
-    ...['0000000000000000', '0200010000000000'], // the image of a leaf
-    ...['0000000010000000', '0800000008000000'],
+    '0000000000000000', // root 0: inline
+    '0000000000000000', // sequence
+    '0000000000000000', // the embedded leaf
+    '0200010000000000',
+    '0000000010000000',
+    '0800000008000000',
     Buffer.from('key4key4value888').toString('hex').slice(0, 16),
     Buffer.from('key4key4value888').toString('hex').slice(16),
   ]);
-  assert.deepEqual(problemsOf(file), []);
+  assert.deepEqual(findProblems(file), []);
 });
 
-test('a bucket of more than a quarter page gets pages of its own', () => {
+test('a bucket larger than a quarter page is not inlined', () => {
   const value = 'x'.repeat(1024 - 16 - 16 - 1);
-  assert.equal(writtenOf([['b', [['k', value]]]]).length, 4 * 4096);
-  const larger = writtenOf([['b', [['k', `${value}x`]]]]);
+  assert.equal(encodeDatabase([['b', [['k', value]]]]).length, 4 * 4096);
+  const larger = encodeDatabase([['b', [['k', `${value}x`]]]]);
   assert.equal(larger.length, 5 * 4096);
   assert.deepEqual(words(larger, 3).slice(0, 4), [
-    ...['0300000000000000', '0200010000000000'],
-    ...['0000000010000000', '01000000e0030000'],
+    '0300000000000000',
+    '0200010000000000',
+    '0000000010000000',
+    '01000000e0030000',
   ]);
-  assert.deepEqual(problemsOf(larger), []);
+  assert.deepEqual(findProblems(larger), []);
 });
 
-test('a value longer than a page has overflow pages, and one longer than a chunk too', () => {
+test('a value larger than a page or a chunk is written with overflow pages', () => {
   for (const bytes of [4096, 8192, 300_000, 3_000_000]) {
     const value = new Uint8Array(bytes).fill(bytes % 251);
     const entries = [['a', 'small'] as const, ['k', value] as const, ['z', 'small'] as const];
     const content: Content = [['b', entries]];
-    const file = writtenOf(content);
-    assert.deepEqual(problemsOf(file), []);
-    assert.deepEqual(contentOf(file), hexContent(content));
+    const file = encodeDatabase(content);
+    assert.deepEqual(findProblems(file), []);
+    assert.deepEqual(readContent(file), hexContent(content));
   }
 });
 
-test('branches have two children at least, however the levels end', () => {
-  // Pages of 512 bytes and keys of 100: four children a branch, so that every remainder occurs on some level.
+test('every branch has at least two children, for any number of entries', () => {
+  // With 512-byte pages and 100-byte keys, a branch has four children, so every remainder occurs on some level.
   for (let count = 1; count < 400; count += 7) {
     const entries = Array.from({ length: count }, (_, at) => [String(at).padStart(100, '0'), 'v'.repeat(300)] as const);
     const content: Content = [['b', entries]];
-    const file = writtenOf(content, { pageSize: 512 });
-    assert.deepEqual(problemsOf(file), []);
-    assert.deepEqual(contentOf(file), hexContent(content));
+    const file = encodeDatabase(content, { pageSize: 512 });
+    assert.deepEqual(findProblems(file), []);
+    assert.deepEqual(readContent(file), hexContent(content));
     for (let page = 2; page < file.length / 512; page += 1) {
       const view = new DataView(file.buffer, file.byteOffset + page * 512);
       assert.ok(view.getUint16(8, true) !== 1 || view.getUint16(10, true) >= 2, `page ${page} of ${count} entries`);
@@ -86,26 +94,26 @@ test('branches have two children at least, however the levels end', () => {
   }
 });
 
-test('random content is read again as it was put', () => {
+test('random content survives a write and a read', () => {
   for (let seed = 1; seed <= 60; seed += 1) {
     const content = randomContent(new Prng(seed));
     const pageSize = [512, 1024, 4096, 65_536][seed % 4] as number;
-    const file = writtenOf(content, { pageSize });
-    assert.deepEqual(problemsOf(file), [], `seed ${seed}`);
-    assert.deepEqual(contentOf(file), hexContent(content), `seed ${seed}`);
-    assert.deepEqual(writtenOf(content, { pageSize }), file, 'the same entries give the same bytes');
+    const file = encodeDatabase(content, { pageSize });
+    assert.deepEqual(findProblems(file), [], `seed ${seed}`);
+    assert.deepEqual(readContent(file), hexContent(content), `seed ${seed}`);
+    assert.deepEqual(encodeDatabase(content, { pageSize }), file, 'the same entries give the same bytes');
   }
 });
 
-test('bytes behind the last page are not part of the database', () => {
+test('bytes after the last page are ignored', () => {
   const content: Content = [['b', [['k', 'v']]]];
-  const file = Buffer.concat([writtenOf(content), Buffer.alloc(4096 + 32, 0xee)]);
-  assert.deepEqual(problemsOf(file), []);
-  assert.deepEqual(contentOf(file), hexContent(content));
+  const file = Buffer.concat([encodeDatabase(content), Buffer.alloc(4096 + 32, 0xee)]);
+  assert.deepEqual(findProblems(file), []);
+  assert.deepEqual(readContent(file), hexContent(content));
 });
 
-test('keys and names that do not ascend are refused', () => {
-  const write = (...keys: string[]) => writtenOf([['b', keys.map(key => [key, ''] as const)]]);
+test('the writer rejects keys and bucket names that are out of order', () => {
+  const write = (...keys: string[]) => encodeDatabase([['b', keys.map(key => [key, ''] as const)]]);
   assert.throws(() => write('b', 'a'), /must ascend/);
   assert.throws(() => write('a', 'a'), /must ascend/);
   assert.throws(() => write(''), /too long or empty/);
@@ -113,15 +121,15 @@ test('keys and names that do not ascend are refused', () => {
     ['b', []],
     ['a', []],
   ];
-  assert.throws(() => writtenOf(backwards), /must ascend/);
-  // Also over the border of two pages.
+  assert.throws(() => encodeDatabase(backwards), /must ascend/);
+  // Also across a page boundary.
   const keys = Array.from({ length: 300 }, (_, at) => `1${String(at).padStart(10, '0')}`);
   for (let count = 100; count < 300; count += 1) {
     assert.throws(() => write(...keys.slice(0, count), '0'), /must ascend/, `after ${count}`);
   }
 });
 
-test('memory is one unfinished page a level, however many entries come', () => {
+test('the writer uses bounded memory for any number of entries', () => {
   let largest = 0;
   let writtenBytes = 0;
   const before = process.memoryUsage().arrayBuffers;
@@ -143,7 +151,7 @@ test('memory is one unfinished page a level, however many entries come', () => {
   assert.ok(grownBytes < 24 << 20, `${grownBytes} bytes of buffers are alive`);
 });
 
-/** Up to six buckets: none, few or many entries, of all lengths around the page size. */
+/** Returns up to six buckets with no, few or many entries, whose sizes range around the page size. */
 function randomContent(prng: Prng): Content {
   return Array.from({ length: prng.nextBelow(7) }, (_, bucket) => {
     const count = [0, 1, prng.nextBelow(10), prng.nextBelow(1000)][prng.nextBelow(4)] as number;
@@ -157,7 +165,7 @@ function randomContent(prng: Prng): Content {
   });
 }
 
-/** Letters only: the order of UTF-16 units is that of the bytes. */
+/** Returns ASCII letters, so that string order equals byte order. */
 function randomText(prng: Prng, length: number): string {
   const from = prng.nextBelow(26);
   let text = '';

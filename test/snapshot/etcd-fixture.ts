@@ -1,6 +1,4 @@
-/**
- * A real etcd for the tests of snapshot files: filled with history of all kinds, saved, and later restored from a file.
- */
+/** Fixtures with a real etcd: fill it with varied history, save a snapshot, and restore a server from a file. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
@@ -11,20 +9,20 @@ import { environmentWithout, ownDirectory, startServer } from '../support/server
 
 const run = promisify(execFile);
 
-/** Runs etcdctl; resolves with what it printed. */
-export async function control(binaries: EtcdBinaries, args: readonly string[], input?: string): Promise<string> {
+/** Runs etcdctl and resolves with its output. */
+export async function runEtcdctl(binaries: EtcdBinaries, args: readonly string[], input?: string): Promise<string> {
   const env = { ...environmentWithout('ETCDCTL_'), ETCDCTL_API: '3' };
   const child = run(binaries.control, [...controlPatience, ...args], { env, maxBuffer: 1 << 26 });
-  // A command that reads nothing may be gone before its input is closed.
+  // A command that reads no input may exit before its stdin is closed.
   child.child.stdin?.on('error', () => {});
   child.child.stdin?.end(input);
   return (await child).stdout;
 }
 
-/** History of all kinds: versions, deletions, a compaction, transactions, leases, users, roles, long values. */
+/** Writes versions, deletions, a compaction, transactions, leases, users, roles and large values. */
 async function fill(binaries: EtcdBinaries, endpoint: string): Promise<void> {
   const etcdctl = (args: readonly string[], input?: string) =>
-    control(binaries, ['--endpoints', endpoint, ...args], input);
+    runEtcdctl(binaries, ['--endpoints', endpoint, ...args], input);
   for (let part = 0; part < 12; part += 1) {
     const puts = Array.from(
       { length: 100 },
@@ -45,18 +43,23 @@ async function fill(binaries: EtcdBinaries, endpoint: string): Promise<void> {
   await etcdctl(['user', 'grant-role', 'someone', 'reader']);
 }
 
-export interface Stage {
+export interface SnapshotFixture {
   readonly binaries: EtcdBinaries;
   readonly directory: string;
-  /** The snapshot of a filled server, and what that server says of its data. */
+  /** The path of the filled server's snapshot. `hashKv` and `values` are what that server reported. */
   readonly snapshot: string;
   /** Hash, compact revision, revision. */
   readonly hashKv: string;
   readonly values: string;
 }
 
-/** Fills a server of this release and saves its snapshot; undefined (the test is skipped) when there is none. */
-export async function stage(t: TestContext, release: EtcdVersion): Promise<Stage | undefined> {
+/**
+ * Fills a server of this release and saves its snapshot. Skips the test and returns undefined if it is not installed.
+ */
+export async function createSnapshotFixture(
+  t: TestContext,
+  release: EtcdVersion,
+): Promise<SnapshotFixture | undefined> {
   const binaries = await requireEtcd(t, release);
   if (binaries === undefined) return undefined;
   const directory = await ownDirectory('kvorum-snapshot-');
@@ -66,41 +69,41 @@ export async function stage(t: TestContext, release: EtcdVersion): Promise<Stage
     const endpoint = cluster.endpoints[0] as string;
     await fill(binaries, endpoint);
     const snapshot = join(directory.path, 'snapshot.db');
-    await control(binaries, ['--endpoints', endpoint, 'snapshot', 'save', snapshot]);
-    return { binaries, directory: directory.path, snapshot, ...(await contentOf(binaries, endpoint)) };
+    await runEtcdctl(binaries, ['--endpoints', endpoint, 'snapshot', 'save', snapshot]);
+    return { binaries, directory: directory.path, snapshot, ...(await readContent(binaries, endpoint)) };
   } finally {
     await cluster.stop();
   }
 }
 
-async function contentOf(binaries: EtcdBinaries, endpoint: string): Promise<{ hashKv: string; values: string }> {
-  const ask = (...args: string[]) => control(binaries, ['--endpoints', endpoint, ...args]);
-  const hash = JSON.parse((await ask('endpoint', 'hashkv', '-w', 'json')).replace(/:(\d{16,})/g, ':"$1"'));
+async function readContent(binaries: EtcdBinaries, endpoint: string): Promise<{ hashKv: string; values: string }> {
+  const etcdctl = (...args: string[]) => runEtcdctl(binaries, ['--endpoints', endpoint, ...args]);
+  const hash = JSON.parse((await etcdctl('endpoint', 'hashkv', '-w', 'json')).replace(/:(\d{16,})/g, ':"$1"'));
   const { HashKV } = hash[0];
   const values = [
-    await ask('get', '--prefix', '', '-w', 'fields'),
-    await ask('lease', 'list'),
-    await ask('user', 'get', 'someone'),
-    await ask('role', 'get', 'reader'),
+    await etcdctl('get', '--prefix', '', '-w', 'fields'),
+    await etcdctl('lease', 'list'),
+    await etcdctl('user', 'get', 'someone'),
+    await etcdctl('role', 'get', 'reader'),
   ];
   const hashKv = JSON.stringify([HashKV.hash, HashKV.compact_revision, HashKV.header.revision]);
-  // Ids of the cluster and its raft term are those of a new cluster after a restore.
+  // A restore creates a new cluster, which has different ids and a different Raft term.
   return { hashKv, values: values.join('\n').replace(/^"(ClusterID|MemberID|RaftTerm)" : .*$/gm, '') };
 }
 
-/** Restores a file with etcd's own program, serves it and tells what the server says. */
-export async function served(t: TestContext, stage: Stage, file: string) {
-  const { endpoint, database, end } = await restored(t, stage, file);
-  const content = await contentOf(stage.binaries, endpoint);
-  await control(stage.binaries, ['--endpoints', endpoint, 'put', 'after', 'the restore']);
-  await control(stage.binaries, ['--endpoints', endpoint, 'defrag']);
+/** Restores a file with etcdctl, starts etcd on it, reads its content, and checks that it can write and defragment. */
+export async function restoreAndRead(t: TestContext, fixture: SnapshotFixture, file: string) {
+  const { endpoint, database, end } = await restoreAndServe(t, fixture, file);
+  const content = await readContent(fixture.binaries, endpoint);
+  await runEtcdctl(fixture.binaries, ['--endpoints', endpoint, 'put', 'after', 'the restore']);
+  await runEtcdctl(fixture.binaries, ['--endpoints', endpoint, 'defrag']);
   return { ...content, database, end };
 }
 
-/** Restores a file with etcd's own program and serves it. */
-export async function restored(
+/** Restores a file with etcdctl and starts etcd on it. */
+export async function restoreAndServe(
   t: TestContext,
-  { binaries, directory }: Pick<Stage, 'binaries' | 'directory'>,
+  { binaries, directory }: Pick<SnapshotFixture, 'binaries' | 'directory'>,
   file: string,
 ) {
   const data = join(directory, `restored-${Math.trunc(performance.now())}`);
@@ -108,7 +111,7 @@ export async function restored(
   const peer = `http://127.0.0.1:${peerPort}`;
   const client = `http://127.0.0.1:${clientPort}`;
   const names = ['--name', 'm1', '--initial-cluster', `m1=${peer}`, '--initial-advertise-peer-urls', peer];
-  await control(binaries, ['snapshot', 'restore', file, '--data-dir', data, ...names]);
+  await runEtcdctl(binaries, ['snapshot', 'restore', file, '--data-dir', data, ...names]);
   const urls = ['--listen-client-urls', client, '--advertise-client-urls', client, '--listen-peer-urls', peer];
   const flags = ['--data-dir', data, '--logger', 'zap', ...names, ...urls];
   const { server } = await startServer('etcd restored', binaries.server, flags, line =>
