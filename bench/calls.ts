@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { withTargets } from '../src/cli/bench/target.js';
 import { requestTemplate } from '../src/load/request-templates.js';
-import { keyChooser, runUnaryLoad } from '../src/load/unary-load.js';
+import { createKeyGenerator, runUnaryLoad } from '../src/load/unary-load.js';
 
 interface Coverage {
   readonly result: readonly {
@@ -46,7 +46,13 @@ async function callsOf(requests: number): Promise<Map<string, Calls>> {
   try {
     await withTargets(['embedded'], async ([target]) => {
       const templates = [requestTemplate('put', { keyBytes: 16, valueBytes: 256 })];
-      const load = { templates, nextKey: keyChooser('random', keySpace), outstanding: 1, seconds: 0, warmup: 0 };
+      const load = {
+        templates,
+        nextKey: createKeyGenerator('random', keySpace),
+        outstanding: 1,
+        seconds: 0,
+        warmup: 0,
+      };
       await runUnaryLoad({ ...load, endpoints: target?.endpoints ?? [], requests });
     });
     const threads = new Map<string, Calls>();

@@ -9,7 +9,7 @@
  * Watchers have a key each, on 100 streams over 30 connections to all members; what those cost is part of it.
  */
 import { grantLeases } from '../src/load/grants.js';
-import { type Resident, resident } from '../src/load/processes.js';
+import { type ResidentMemory, readResidentMemory } from '../src/load/processes.js';
 import { delay } from '../src/load/waiting.js';
 import { openWatchers } from '../src/load/watchers.js';
 import { putEach, type Running } from './scenarios.js';
@@ -77,10 +77,10 @@ async function createLeases(endpoints: readonly string[], leases: number): Promi
   return () => {};
 }
 
-async function settled(pids: readonly number[]): Promise<Resident> {
-  const readings: Resident[] = [];
+async function settled(pids: readonly number[]): Promise<ResidentMemory> {
+  const readings: ResidentMemory[] = [];
   for (;;) {
-    const reading = resident(pids);
+    const reading = readResidentMemory(pids);
     if (reading === undefined) throw new Error('this system does not tell how large a process is');
     readings.push(reading);
     const last = readings.slice(-settleSeconds - 1).map(({ bytes }) => bytes);

@@ -16,8 +16,8 @@
  * by its gRPC status and makes the exit code 1: a benchmark of errors is none.
  */
 import { parseArgs } from 'node:util';
-import { type OperationName, operations, requestTemplate } from '../../src/load/request-templates.js';
-import { keyChooser, runUnaryLoad, type UnaryResult } from '../../src/load/unary-load.js';
+import { OPERATIONS, type OperationName, requestTemplate } from '../../src/load/request-templates.js';
+import { createKeyGenerator, runUnaryLoad, type UnaryResult } from '../../src/load/unary-load.js';
 
 export interface LoadResult extends UnaryResult {
   readonly operation: OperationName;
@@ -41,7 +41,7 @@ async function main(): Promise<void> {
   const options = readOptions(process.argv.slice(2));
   const { operation, keys, keySpace, valueBytes, outstanding } = options;
   const templates = [requestTemplate(operation, { valueBytes })];
-  const measured = await runUnaryLoad({ ...options, templates, nextKey: keyChooser(keys, keySpace) });
+  const measured = await runUnaryLoad({ ...options, templates, nextKey: createKeyGenerator(keys, keySpace) });
   const result: LoadResult = { operation, keys, outstanding, ...measured };
   process.stdout.write(`${JSON.stringify(result)}\n`);
   process.exitCode = Object.keys(result.failed).length === 0 ? 0 : 1;
@@ -62,9 +62,9 @@ function readOptions(argv: string[]): LoadOptions {
       requests: { type: 'string' },
     },
   });
-  const operation = operations.find(name => name === values.operation);
+  const operation = OPERATIONS.find(name => name === values.operation);
   if (values.endpoints === undefined) throw new Error('--endpoints host:port,… is missing');
-  if (operation === undefined) throw new Error(`--operation is one of ${operations.join(', ')}`);
+  if (operation === undefined) throw new Error(`--operation is one of ${OPERATIONS.join(', ')}`);
   if (values.keys !== 'sequential' && values.keys !== 'random') throw new Error('--keys is sequential or random');
   return {
     endpoints: values.endpoints.split(','),

@@ -1,36 +1,35 @@
 /**
- * One HTTP/2 connection that keeps a fixed number of unary gRPC calls outstanding, as cheaply as possible.
+ * An HTTP/2 connection that keeps a fixed number of unary gRPC calls in flight at minimal CPU cost.
  *
- *   #fill        as many requests as there is room for are copied from a prepared one into one buffer: one write;
- *                those that do not fit into a frame go by `Uploads`
- *   onHeaders    of the answers only the header blocks are looked into, for grpc-status
+ *   #fill        copies prepared requests into one buffer for a single write; `Uploads` sends those larger than a frame
+ *   onHeaders    reads grpc-status from the header blocks; response bodies are ignored
  *
- * It checks nothing that does not bear on whether a call succeeded.
+ * It validates only what determines whether a call succeeded.
  *
- * The calls' start times sit in a ring by stream number. Two calls would share a place if one waited while `ringSize`
- * later ones passed it; the place is cleared when its call ends, so that would be seen and ends the run.
+ * Start times are stored in a ring indexed by stream id. Two calls would share a slot if one were overtaken by
+ * RING_SIZE later ones. A slot is cleared when its call ends, so such a collision is detected and fails the run.
  */
 import { FRAME_BYTES_DEFAULT, WINDOW_BYTES_DEFAULT, writeUint32 } from '../http2/frames.js';
-import { authorityOf, type FrameHandler, FrameSocket, readBufferBytes } from './frame-socket.js';
-import { firstRequest, laterRequest, type PreparedRequest, type RequestHead } from './frames.js';
+import { authorityOf, type FrameHandler, FrameSocket, READ_BUFFER_BYTES } from './frame-socket.js';
+import { firstRequest, type PreparedRequest, type RequestHead, subsequentRequest } from './frames.js';
 import type { RequestTemplate } from './request-templates.js';
 import { Uploads } from './uploads.js';
 
-const ringSize = 2 ** 20;
-const streamWindowBytes = 2 ** 24;
+const RING_SIZE = 2 ** 20;
+const STREAM_WINDOW_BYTES = 2 ** 24;
 
 export interface LoadConnectionOptions {
-  /** `host:port`, or with TLS `https://host:port`. */
+  /** `host:port`, or `https://host:port` for TLS. */
   readonly endpoint: string;
-  /** All of one path. */
+  /** The requests to send. All must have the same path. */
   readonly templates: readonly RequestTemplate[];
-  /** Which of several is called next. */
+  /** Returns the index of the next template, if there are several. */
   readonly chooseTemplate?: (() => number) | undefined;
-  /** Starts no more than so many calls, the one that opens the connection included, until `allow` allows more. */
+  /** Maximum number of calls, including the one that opens the connection. `allow` raises it. */
   readonly calls?: number;
-  /** Chooses the number (in most requests: of the key) that the template writes into the next call. */
+  /** Returns the number that the template writes into the next request, usually a key index. */
   readonly nextKey: () => number;
-  /** Called for every finished call; calls of a connection are counted from 0 in the order of their start. */
+  /** Called for every finished call. `call` is its zero-based index on this connection, in start order. */
   readonly finished: (grpcStatus: number, latencyMs: number, call: number) => void;
   /** Called once when the connection breaks. */
   readonly failed: (error: Error) => void;
@@ -39,13 +38,13 @@ export interface LoadConnectionOptions {
 export class LoadConnection implements FrameHandler {
   readonly #options: LoadConnectionOptions;
   readonly #socket: FrameSocket;
-  readonly #startedMs = new Float64Array(ringSize).fill(Number.NaN);
+  readonly #startedMs = new Float64Array(RING_SIZE).fill(Number.NaN);
   readonly #requests: readonly PreparedRequest[];
-  readonly #longestBytes: number;
-  /** Undefined: every request fits into a frame. */
+  readonly #maxRequestBytes: number;
+  /** Undefined if every request fits into one frame. */
   readonly #uploads: Uploads | undefined;
-  /** The template of the next call. */
-  #which = 0;
+  /** The index of the template for the next call. */
+  #templateIndex = 0;
   readonly #freeBuffers: Buffer[] = [];
   #nextStream = 3;
   #outstanding = 0;
@@ -56,16 +55,16 @@ export class LoadConnection implements FrameHandler {
 
   private constructor(options: LoadConnectionOptions) {
     this.#options = options;
-    this.#requests = options.templates.map(laterRequest);
-    this.#longestBytes = Math.max(...this.#requests.map(({ bytes }) => bytes.length));
+    this.#requests = options.templates.map(subsequentRequest);
+    this.#maxRequestBytes = Math.max(...this.#requests.map(({ bytes }) => bytes.length));
     this.#callsLeft = (options.calls ?? Number.POSITIVE_INFINITY) - 1;
-    this.#socket = new FrameSocket(options.endpoint, streamWindowBytes, this);
+    this.#socket = new FrameSocket(options.endpoint, STREAM_WINDOW_BYTES, this);
     if (options.templates.some(({ body }) => body.length > FRAME_BYTES_DEFAULT)) {
-      this.#uploads = new Uploads(this.#socket, headOf(options));
+      this.#uploads = new Uploads(this.#socket, requestHead(options));
     }
   }
 
-  /** Connects, exchanges settings and makes one call, which puts the header fields into the server's table. */
+  /** Connects, exchanges settings and makes one call, which adds the header fields to the server's HPACK table. */
   static async open(options: LoadConnectionOptions): Promise<LoadConnection> {
     const connection = new LoadConnection(options);
     await connection.#socket.ready();
@@ -76,24 +75,24 @@ export class LoadConnection implements FrameHandler {
     return connection;
   }
 
-  /** How many calls the server allows at once. */
+  /** The server's limit on concurrent calls. */
   get callsMax(): number {
     return this.#socket.streamsMax;
   }
 
-  /** Keeps `outstanding` calls in flight from now on, as far as the server allows them. */
+  /** Keeps `outstanding` calls in flight from now on, up to the server's limit. */
   run(outstanding: number): void {
     this.#target = Math.min(outstanding, this.callsMax);
     this.#fill(performance.now());
   }
 
-  /** Allows so many calls beyond `calls`. */
+  /** Raises the limit on the total number of calls. */
   allow(calls: number): void {
     this.#callsLeft += calls;
     this.#fill(performance.now());
   }
 
-  /** Starts no more calls and resolves when the last one has ended. */
+  /** Stops starting calls, and resolves when the last one has ended. */
   async drain(): Promise<void> {
     this.#target = 0;
     if (this.#outstanding === 0) return;
@@ -114,24 +113,24 @@ export class LoadConnection implements FrameHandler {
       this.#uploads.send();
       return;
     }
-    const { bytes, bodyAt, dataBytes } = firstRequest(headOf(this.#options), template);
+    const { bytes, bodyAt, dataBytes } = firstRequest(requestHead(this.#options), template);
     template.write(bytes, bodyAt, number);
     this.#sendWindow -= dataBytes;
     this.#socket.write(bytes);
   }
 
-  /** Starts calls until the target is reached, and sends of all that are open what the server takes. */
+  /** Starts calls up to the target, and sends as much of their bodies as flow control allows. */
   #upload(uploads: Uploads, nowMs: number): void {
     const { templates, chooseTemplate, nextKey } = this.#options;
     const target = Math.min(this.#target, this.#outstanding + this.#callsLeft);
     this.#socket.cork();
     while (this.#outstanding < target) {
-      uploads.begin(this.#nextStream, templates[this.#which]!, nextKey());
-      this.#startedMs[placeOf(this.#nextStream)] = nowMs;
+      uploads.begin(this.#nextStream, templates[this.#templateIndex]!, nextKey());
+      this.#startedMs[slotOf(this.#nextStream)] = nowMs;
       this.#nextStream += 2;
       this.#outstanding++;
       this.#callsLeft--;
-      if (chooseTemplate !== undefined) this.#which = chooseTemplate();
+      if (chooseTemplate !== undefined) this.#templateIndex = chooseTemplate();
     }
     uploads.send();
     this.#socket.uncork();
@@ -142,24 +141,24 @@ export class LoadConnection implements FrameHandler {
     if (this.#uploads !== undefined) return this.#upload(this.#uploads, nowMs);
     const { templates, chooseTemplate, nextKey } = this.#options;
     const target = Math.min(this.#target, this.#outstanding + this.#callsLeft);
-    while (this.#outstanding < target && this.#sendWindow >= this.#requests[this.#which]!.dataBytes) {
-      const buffer = this.#freeBuffers.pop() ?? Buffer.allocUnsafeSlow(readBufferBytes);
+    while (this.#outstanding < target && this.#sendWindow >= this.#requests[this.#templateIndex]!.dataBytes) {
+      const buffer = this.#freeBuffers.pop() ?? Buffer.allocUnsafeSlow(READ_BUFFER_BYTES);
       let end = 0;
-      const room = readBufferBytes - this.#longestBytes;
-      while (this.#outstanding < target && end <= room) {
-        const { bytes, bodyAt, secondIdAt, dataBytes } = this.#requests[this.#which]!;
+      const lastOffset = READ_BUFFER_BYTES - this.#maxRequestBytes;
+      while (this.#outstanding < target && end <= lastOffset) {
+        const { bytes, bodyAt, dataStreamIdAt, dataBytes } = this.#requests[this.#templateIndex]!;
         if (this.#sendWindow < dataBytes) break;
         buffer.set(bytes, end);
         writeUint32(buffer, end + 5, this.#nextStream);
-        writeUint32(buffer, end + secondIdAt, this.#nextStream);
-        templates[this.#which]!.write(buffer, end + bodyAt, nextKey());
+        writeUint32(buffer, end + dataStreamIdAt, this.#nextStream);
+        templates[this.#templateIndex]!.write(buffer, end + bodyAt, nextKey());
         end += bytes.length;
-        this.#startedMs[placeOf(this.#nextStream)] = nowMs;
+        this.#startedMs[slotOf(this.#nextStream)] = nowMs;
         this.#nextStream += 2;
         this.#outstanding++;
         this.#callsLeft--;
         this.#sendWindow -= dataBytes;
-        if (chooseTemplate !== undefined) this.#which = chooseTemplate();
+        if (chooseTemplate !== undefined) this.#templateIndex = chooseTemplate();
       }
       this.#socket.write(buffer.subarray(0, end), () => this.#freeBuffers.push(buffer));
     }
@@ -169,25 +168,25 @@ export class LoadConnection implements FrameHandler {
 
   onHeaders(stream: number, grpcStatus: number | undefined, ends: boolean): void {
     if (!ends) return;
-    const place = placeOf(stream);
-    const startedMs = this.#startedMs[place]!;
+    const slot = slotOf(stream);
+    const startedMs = this.#startedMs[slot]!;
     if (grpcStatus === undefined || Number.isNaN(startedMs)) {
       this.#socket.fail('a call ended without status, or twice');
       return;
     }
-    this.#startedMs[place] = Number.NaN;
+    this.#startedMs[slot] = Number.NaN;
     this.#outstanding--;
     this.#uploads?.end(stream);
     this.#options.finished(grpcStatus, this.#socket.nowMs - startedMs, stream >>> 1);
   }
 
   onReset(stream: number, code: number): void {
-    // After its answer a server may reset a stream whose end it had not seen yet (§8.1): that call is over anyway.
-    const ended = Number.isNaN(this.#startedMs[placeOf(stream)]!);
+    // A server may reset a stream after responding if it has not seen its end yet (RFC 9113 §8.1). That is harmless.
+    const ended = Number.isNaN(this.#startedMs[slotOf(stream)]!);
     if (!ended) this.#socket.fail(`stream ${stream} was reset with code ${code}`);
   }
 
-  /** A request that fits into a frame is smaller than the least window a stream can have: only the connection's counts. */
+  /** A single-frame request is smaller than the minimum stream window, so only the connection window matters for it. */
   onWindow(stream: number, bytes: number): void {
     if (this.#uploads !== undefined) this.#uploads.allow(stream, bytes);
     else if (stream === 0) this.#sendWindow += bytes;
@@ -210,11 +209,11 @@ export class LoadConnection implements FrameHandler {
   }
 }
 
-function headOf({ templates, endpoint }: LoadConnectionOptions): RequestHead {
+function requestHead({ templates, endpoint }: LoadConnectionOptions): RequestHead {
   return { path: templates[0]!.path, authority: authorityOf(endpoint) };
 }
 
-/** Client streams have odd numbers. */
-function placeOf(stream: number): number {
-  return (stream >>> 1) & (ringSize - 1);
+/** Returns the ring slot of a stream. Client stream ids are odd. */
+function slotOf(stream: number): number {
+  return (stream >>> 1) & (RING_SIZE - 1);
 }

@@ -1,10 +1,11 @@
 /**
- * The lowest layer of the load generators: one socket whose bytes are walked as HTTP/2 frames (RFC 9113).
+ * The lowest layer of the load generators: a socket whose bytes are parsed as HTTP/2 frames (RFC 9113).
  *
- * It answers what a connection has to answer (SETTINGS, PING, the connection's receive window) and hands the rest to a
- * handler as positions in the buffer that was read, valid during the call only. It takes everything the protocol allows
- * a server to send, except header blocks that need CONTINUATION; of header blocks it reads grpc-status and nothing else.
+ * It handles SETTINGS, PING and the connection's receive window. Other frames go to a handler as offsets into the read
+ * buffer, which are valid only during the call. It accepts everything that a server may send, except header blocks that
+ * need CONTINUATION. The only header that it reads is grpc-status.
  *
+ * `nowMs` is the time of the current socket read. The clock is read once for all frames in it.
  * `nowMs` is the time at which the bytes at hand were read: the clock is looked at once for all of them.
  */
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
@@ -12,26 +13,26 @@ import { connect as connectTls } from 'node:tls';
 import { Flag, FRAME_HEADER_BYTES, FrameType, readUint24, Setting, WINDOW_BYTES_DEFAULT } from '../http2/frames.js';
 import { frame, preface } from './frames.js';
 import { GrpcStatusReader } from './grpc-status.js';
-import { openPromise } from './waiting.js';
+import { createDeferred } from './waiting.js';
 
-/** The receive window, opened to its maximum at the start, is topped up whenever this much of it has been used. */
-const windowStep = 2 ** 29;
-export const readBufferBytes = 2 ** 18;
+/** The receive window starts at its maximum, and is replenished whenever this many bytes have been consumed. */
+const WINDOW_UPDATE_BYTES = 2 ** 29;
+export const READ_BUFFER_BYTES = 2 ** 18;
 
-/** What the connection does not deal with itself. */
+/** Receives the frames that FrameSocket does not handle itself. */
 export interface FrameHandler {
-  /** The payload bytes[start, end) of a DATA frame. */
+  /** Called with the payload bytes[start, end) of a DATA frame. */
   onData(stream: number, bytes: Buffer, start: number, end: number): void;
-  /** A header block: grpc-status when it has one, and whether it ends the stream. */
+  /** Called for a header block, with its grpc-status, if any, and its END_STREAM flag. */
   onHeaders(stream: number, grpcStatus: number | undefined, ends: boolean): void;
   onReset(stream: number, code: number): void;
-  /** The server lets this stream (0: the connection) send so many bytes more. */
+  /** Called when the send window of a stream (0: the connection) grows by `bytes`. */
   onWindow(stream: number, bytes: number): void;
-  /** The server lets every stream send so many bytes more, or less. */
+  /** Called when the send window of every stream changes by `bytes`, which may be negative. */
   onStreamWindows?(bytes: number): void;
-  /** Everything that was read has been handed out. */
+  /** Called after the last frame of a socket read. */
   onReadEnd(): void;
-  /** The connection is broken; called once. */
+  /** Called once if the connection fails. */
   onFailure(error: Error): void;
 }
 
@@ -40,17 +41,17 @@ export class FrameSocket {
   readonly #handler: FrameHandler;
   readonly #socket: Socket;
   readonly #statuses = new GrpcStatusReader();
-  /** Bytes of an incomplete frame, at the start of a buffer that has room for one more read behind them. */
-  readonly #carry = Buffer.alloc(2 * readBufferBytes);
+  /** Holds the bytes of an incomplete frame, with capacity for one more read after them. */
+  readonly #carry = Buffer.alloc(2 * READ_BUFFER_BYTES);
   #carried = 0;
   #received = 0;
-  readonly #settled = openPromise();
+  readonly #settingsReceived = createDeferred();
   #closed = false;
   #nowMs = 0;
   #streamSendWindow = WINDOW_BYTES_DEFAULT;
   #streamsMax = Number.POSITIVE_INFINITY;
 
-  /** Connects to `host:port`, or with TLS to `https://host:port`; a server may send `streamWindowBytes` ahead on a stream. */
+  /** Connects to `host:port`, or to `https://host:port` with TLS. `streamWindowBytes` is a stream's receive window. */
   constructor(endpoint: string, streamWindowBytes: number, handler: FrameHandler) {
     this.#endpoint = endpoint;
     this.#handler = handler;
@@ -62,26 +63,26 @@ export class FrameSocket {
     return this.#nowMs;
   }
 
-  /** What may be sent on a new stream before the server allows more: known once `ready()` has resolved. */
+  /** The initial send window of a stream. Valid once `ready()` has resolved. */
   get streamSendWindow(): number {
     return this.#streamSendWindow;
   }
 
-  /** How many streams the server allows at once, likewise. */
+  /** The server's limit on concurrent streams. Valid once `ready()` has resolved. */
   get streamsMax(): number {
     return this.#streamsMax;
   }
 
-  /** Resolves when the server's settings have come; rejects when the connection breaks before. */
+  /** Resolves when the server's settings have arrived. Rejects if the connection fails first. */
   ready(): Promise<void> {
-    return this.#settled.promise;
+    return this.#settingsReceived.promise;
   }
 
   write(bytes: Uint8Array, done?: () => void): void {
     this.#socket.write(bytes, done);
   }
 
-  /** Holds back what is written until `uncork`, which makes it one packet. */
+  /** Buffers writes until `uncork`, which sends them together. */
   cork(): void {
     this.#socket.cork();
   }
@@ -94,7 +95,7 @@ export class FrameSocket {
     if (this.#closed) return;
     this.close();
     const error = new Error(`${this.#endpoint}: ${reason}`);
-    this.#settled.reject(error);
+    this.#settingsReceived.reject(error);
     this.#handler.onFailure(error);
   }
 
@@ -110,7 +111,7 @@ export class FrameSocket {
       port: Number(port),
       noDelay: true,
       onread: {
-        buffer: Buffer.alloc(readBufferBytes),
+        buffer: Buffer.alloc(READ_BUFFER_BYTES),
         callback: (count, bytes) => {
           this.#onBytes(bytes as Buffer, count);
           return true;
@@ -118,7 +119,7 @@ export class FrameSocket {
       },
     };
     const isSecure = this.#endpoint.startsWith('https:');
-    // The load is what is measured, not whether the server is who it says.
+    // The load generator only measures throughput, so it does not verify the server's certificate.
     const secure = { rejectUnauthorized: false, ALPNProtocols: ['h2'] };
     const socket = isSecure ? connectTls({ ...options, ...secure }) : connect(options);
     socket.on('error', error => this.fail(error.message));
@@ -145,7 +146,7 @@ export class FrameSocket {
     }
     bytes.copy(this.#carry, 0, position, end);
     this.#carried = end - position;
-    if (this.#received > windowStep) this.#openWindow();
+    if (this.#received > WINDOW_UPDATE_BYTES) this.#replenishWindow();
     this.#handler.onReadEnd();
   }
 
@@ -174,7 +175,7 @@ export class FrameSocket {
     } else if (type === FrameType.RstStream) {
       this.#handler.onReset(stream, bytes.readUInt32BE(payload));
     } else if (type === FrameType.Goaway || type === FrameType.Continuation) {
-      this.fail(`frame of type ${type}: ${bytes.subarray(start, end).toString('hex')}`);
+      this.fail(`unexpected frame of type ${type}: ${bytes.subarray(start, end).toString('hex')}`);
     }
   }
 
@@ -182,30 +183,32 @@ export class FrameSocket {
     for (let position = start; position + 6 <= end; position += 6) {
       const id = bytes.readUInt16BE(position);
       const value = bytes.readUInt32BE(position + 2);
-      if (id === Setting.HeaderTableSize && value < 4096) this.fail('the server wants a small header table');
+      if (id === Setting.HeaderTableSize && value < 4096)
+        this.fail("the server's HPACK table must have at least 4096 bytes");
       if (id === Setting.MaxConcurrentStreams) this.#streamsMax = value;
       if (id === Setting.InitialWindowSize) {
         this.#handler.onStreamWindows?.(value - this.#streamSendWindow);
         this.#streamSendWindow = value;
       }
     }
-    if (this.#streamSendWindow < WINDOW_BYTES_DEFAULT) this.fail('the server has a small stream window');
+    if (this.#streamSendWindow < WINDOW_BYTES_DEFAULT)
+      this.fail("the server's initial stream window is below the HTTP/2 default");
     this.write(frame(FrameType.Settings, Flag.Ack, 0, Buffer.alloc(0)));
-    this.#settled.resolve();
+    this.#settingsReceived.resolve();
   }
 
-  #openWindow(): void {
+  #replenishWindow(): void {
     this.write(windowUpdate(0, this.#received));
     this.#received = 0;
   }
 }
 
-/** `host:port` of an endpoint. */
+/** Returns the `host:port` of an endpoint. */
 export function authorityOf(endpoint: string): string {
   return endpoint.replace('https://', '');
 }
 
-/** Allows the server so many bytes more on a stream (0: the connection). */
+/** Returns a WINDOW_UPDATE frame for a stream (0: the connection). */
 export function windowUpdate(stream: number, bytes: number): Buffer {
   const payload = Buffer.alloc(4);
   payload.writeUInt32BE(bytes, 0);

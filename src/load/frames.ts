@@ -1,8 +1,8 @@
 /**
- * The bytes a load connection sends: preface and requests, prepared once.
+ * Precomputes the bytes that a load connection sends: the preface and the requests.
  *
- * A request is one HEADERS and one DATA frame. The first one on a connection adds its header fields to the server's
- * HPACK table; in all later ones each field is one byte that refers to the table (RFC 7541 §6.1).
+ * A request is one HEADERS frame and one DATA frame. The first request on a connection adds its header fields to the
+ * server's HPACK table. In all later ones, each field is a one-byte reference to the table (RFC 7541 §6.1).
  */
 import {
   CLIENT_PREFACE,
@@ -21,11 +21,11 @@ import type { RequestTemplate } from './request-templates.js';
 
 export interface PreparedRequest {
   readonly bytes: Buffer;
-  /** Where the stream number of the DATA frame stands; that of the HEADERS frame is at 5. */
-  readonly secondIdAt: number;
-  /** Where the gRPC prefix and message start. */
+  /** The offset of the DATA frame's stream id. That of the HEADERS frame is at offset 5. */
+  readonly dataStreamIdAt: number;
+  /** The offset of the gRPC prefix and message. */
   readonly bodyAt: number;
-  /** What the request takes from the flow-control window. */
+  /** The number of bytes that count against the flow-control window. */
   readonly dataBytes: number;
 }
 
@@ -35,7 +35,7 @@ export interface RequestHead {
   readonly authority: string;
 }
 
-/** Connection preface, settings, and a window for the whole connection that stays out of the way. */
+/** Returns the connection preface, the settings, and an update that maximizes the connection's receive window. */
 export function preface(streamWindowBytes: number): Buffer {
   const settings = Buffer.alloc(6);
   writeUint16(settings, 0, Setting.InitialWindowSize);
@@ -49,22 +49,27 @@ export function preface(streamWindowBytes: number): Buffer {
   ]);
 }
 
-/** The request on stream 1: its header fields are literals that enter the table. */
+/** Prepares the request on stream 1, whose header fields are literals that are added to the table. */
 export function firstRequest(head: RequestHead, template: RequestTemplate): PreparedRequest {
   return prepare(1, headerBlocks(head).first, template);
 }
 
-/** A later request, for any stream. */
-export function laterRequest(template: RequestTemplate): PreparedRequest {
-  return prepare(0, laterBlock, template);
+/** Prepares a request for any later stream. */
+export function subsequentRequest(template: RequestTemplate): PreparedRequest {
+  return prepare(0, INDEXED_HEADER_BLOCK, template);
 }
 
-/** Opens a stream that stays open; stream 1 fills the table, all others refer to it. */
+/** Returns the HEADERS frame that opens a stream. Stream 1 fills the HPACK table, and the others refer to it. */
 export function streamHeaders(stream: number, head: RequestHead): Buffer {
-  return frame(FrameType.Headers, Flag.EndHeaders, stream, stream === 1 ? headerBlocks(head).first : laterBlock);
+  return frame(
+    FrameType.Headers,
+    Flag.EndHeaders,
+    stream,
+    stream === 1 ? headerBlocks(head).first : INDEXED_HEADER_BLOCK,
+  );
 }
 
-/** The header block that fills the server's table, and the one of every later request on the same connection. */
+/** Returns the header block that fills the server's table, and the block for all later requests on the connection. */
 function headerBlocks({ path, authority }: RequestHead): { readonly first: Uint8Array; readonly later: Uint8Array } {
   const encoder = new Encoder();
   const fields = new HeaderSet(
@@ -81,21 +86,21 @@ function headerBlocks({ path, authority }: RequestHead): { readonly first: Uint8
   return { first: encoder.block(fields).slice(), later: encoder.block(fields).slice() };
 }
 
-/** References to the table: the same bytes whatever the fields say. */
-const laterBlock = headerBlocks({ path: '/any', authority: 'any' }).later;
+/** Contains only table references, so it is the same for any path and authority. */
+const INDEXED_HEADER_BLOCK = headerBlocks({ path: '/any', authority: 'any' }).later;
 
 function prepare(stream: number, block: Uint8Array, template: RequestTemplate): PreparedRequest {
   const headers = frame(FrameType.Headers, Flag.EndHeaders, stream, block);
   const data = frame(FrameType.Data, Flag.EndStream, stream, template.body);
   return {
     bytes: Buffer.concat([headers, data]),
-    secondIdAt: headers.length + 5,
+    dataStreamIdAt: headers.length + 5,
     bodyAt: headers.length + data.length - template.body.length,
     dataBytes: template.body.length,
   };
 }
 
-/** One frame. */
+/** Encodes one frame. */
 export function frame(type: number, flags: number, stream: number, payload: Uint8Array): Buffer {
   const bytes = Buffer.alloc(FRAME_HEADER_BYTES + payload.length);
   bytes.set(payload, writeFrameHeader(bytes, 0, payload.length, type, flags, stream));

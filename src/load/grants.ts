@@ -1,13 +1,13 @@
-/** Grants leases 0 to `leases` - 1 (request-templates.ts has their ids), each exactly once; a connection per endpoint. */
+/** Grants `leases` leases, each exactly once, with one connection per endpoint. Their ids come from `leaseIdOf`. */
 import { LoadConnection } from './connection.js';
 import { grantTemplate } from './request-templates.js';
-import { openAll, openPromise } from './waiting.js';
+import { createDeferred, openAll } from './waiting.js';
 
-const outstanding = 500;
+const GRANTS_IN_FLIGHT = 500;
 
-/** Resolves with the grants a second when all are granted; rejects when one is not. */
+/** Grants all leases and resolves with the grants per second. Rejects if a grant fails. */
 export async function grantLeases(endpoints: readonly string[], leases: number, ttlSeconds: number): Promise<number> {
-  const done = openPromise();
+  const done = createDeferred();
   let started = 0;
   let ended = 0;
   const fromMs = performance.now();
@@ -25,7 +25,7 @@ export async function grantLeases(endpoints: readonly string[], leases: number, 
     }),
   );
   const connections = await openAll(open);
-  for (const connection of connections) connection.run(Math.ceil(outstanding / open.length));
+  for (const connection of connections) connection.run(Math.ceil(GRANTS_IN_FLIGHT / open.length));
   try {
     await done.promise;
   } finally {

@@ -1,5 +1,5 @@
 /**
- * grpc-status of header blocks: the load generator has to notice every call that failed, and needs no other header.
+ * Extracts grpc-status from header blocks. The load generator must notice every failed call, and needs no other header.
  */
 import { Decoder, type FieldSink } from '../http2/hpack/decoder.js';
 import { HEADER_TABLE_BYTES_DEFAULT } from '../http2/hpack/encoder.js';
@@ -10,8 +10,8 @@ export class GrpcStatusReader implements FieldSink {
   #status: number | undefined;
 
   /**
-   * Reads one whole header block, in the order in which the connection carries them. Returns the value of grpc-status,
-   * undefined when the block has none, or what is wrong with the block.
+   * Decodes a complete header block. Blocks must be passed in connection order. Returns the value of grpc-status,
+   * undefined if the block has none, or an error message if the block is invalid.
    */
   read(bytes: Uint8Array, start: number, end: number): number | string | undefined {
     this.#status = undefined;

@@ -1,13 +1,13 @@
 /**
- * Latencies in buckets whose width grows with the value: any latency is kept to about 1.6 %, recording is an array
- * increment. Values are microseconds; 64 linear buckets, then 64 per power of two.
+ * A log-linear latency histogram with a precision of about 1.6%. Recording a value is an array increment. Values are in
+ * microseconds: 64 linear buckets, followed by 64 buckets per power of two.
  */
-const linearBits = 6;
-const linear = 1 << linearBits;
-const buckets = linear * (32 - linearBits);
+const LINEAR_BITS = 6;
+const LINEAR_BUCKETS = 1 << LINEAR_BITS;
+const BUCKET_COUNT = LINEAR_BUCKETS * (32 - LINEAR_BITS);
 
 export class Histogram {
-  readonly #counts = new Uint32Array(buckets);
+  readonly #counts = new Uint32Array(BUCKET_COUNT);
   #count = 0;
   #sum = 0;
   #max = 0;
@@ -32,13 +32,13 @@ export class Histogram {
     return this.#count;
   }
 
-  /** The latency in milliseconds that the given share of the calls did not exceed; 0 when there were none. */
-  quantile(share: number): number {
-    const wanted = Math.ceil(share * this.#count);
-    let seen = 0;
-    for (let bucket = 0; bucket < buckets; bucket++) {
-      seen += this.#counts[bucket]!;
-      if (seen >= wanted && seen > 0) return Math.min(upperBoundOf(bucket), this.#max) / 1000;
+  /** Returns the latency quantile in milliseconds, such as p99 for 0.99. Returns 0 if the histogram is empty. */
+  quantile(fraction: number): number {
+    const rank = Math.ceil(fraction * this.#count);
+    let cumulative = 0;
+    for (let bucket = 0; bucket < BUCKET_COUNT; bucket++) {
+      cumulative += this.#counts[bucket]!;
+      if (cumulative >= rank && cumulative > 0) return Math.min(upperBoundOf(bucket), this.#max) / 1000;
     }
     return 0;
   }
@@ -55,7 +55,7 @@ export class Histogram {
   }
 }
 
-/** Milliseconds. */
+/** Latency statistics in milliseconds. */
 export interface LatencySummary {
   readonly mean: number;
   readonly p50: number;
@@ -66,13 +66,13 @@ export interface LatencySummary {
 }
 
 function bucketOf(micros: number): number {
-  if (micros < linear) return micros;
-  const shift = 31 - Math.clz32(micros) - linearBits;
-  return linear * (shift + 1) + ((micros >>> shift) - linear);
+  if (micros < LINEAR_BUCKETS) return micros;
+  const shift = 31 - Math.clz32(micros) - LINEAR_BITS;
+  return LINEAR_BUCKETS * (shift + 1) + ((micros >>> shift) - LINEAR_BUCKETS);
 }
 
 function upperBoundOf(bucket: number): number {
-  if (bucket < linear) return bucket;
-  const shift = Math.floor(bucket / linear) - 1;
-  return ((bucket % linear) + linear + 1) * 2 ** shift - 1;
+  if (bucket < LINEAR_BUCKETS) return bucket;
+  const shift = Math.floor(bucket / LINEAR_BUCKETS) - 1;
+  return ((bucket % LINEAR_BUCKETS) + LINEAR_BUCKETS + 1) * 2 ** shift - 1;
 }

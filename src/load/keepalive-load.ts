@@ -1,28 +1,28 @@
 /**
- * Keepalives: leases that exist (grants.ts) are renewed over long streams, as clients do it.
+ * Keep-alive load: renews existing leases (grants.ts) over long-lived streams, as clients do.
  *
- * A lease has at most one keepalive under way, so an answer is matched by its id, in whatever order answers come. An
- * answer without a TTL (the lease is gone) ends the run with an error.
+ * Each lease has at most one keep-alive in flight, so responses are matched by lease id and may arrive in any order. A
+ * response without a TTL means that the lease has expired, and fails the run.
  */
 import { Histogram, type LatencySummary } from './histogram.js';
 import { cpuMicros, elapsed } from './processes.js';
-import { leaseOf, writeVarint4 } from './request-templates.js';
+import { leaseIdOf, writeVarint4 } from './request-templates.js';
 import { StreamConnection } from './stream-connection.js';
 import type { LoadProgress } from './unary-load.js';
-import { delayUnless, openPromise } from './waiting.js';
+import { createDeferred, delayOrReject } from './waiting.js';
 
 export interface LeaseLoadResult {
   readonly leases: number;
   readonly connections: number;
   readonly streams: number;
   readonly outstanding: number;
-  /** Of the grants before the measurement, 0 when there were none: a second, all together. */
+  /** The total rate of the grants before the measurement, or 0 if there were none. */
   readonly grantsPerSecond: number;
   readonly seconds: number;
   readonly keepalives: number;
   readonly perSecond: number;
   readonly latencyMs: LatencySummary;
-  /** CPUs this program kept busy. */
+  /** The average number of CPUs that the load generator used. */
   readonly clientCpus: number;
   readonly serverCpus: number | undefined;
   readonly serverMicrosPerKeepalive: number | undefined;
@@ -37,15 +37,15 @@ export interface LeaseLoadOptions {
   readonly seconds: number;
   readonly warmup: number;
   readonly pids: readonly number[];
-  /** Called once, when the measured time begins. */
+  /** Called once when the measurement starts, after the warm-up. */
   readonly watch?: ((progress: LoadProgress) => void) | undefined;
 }
 
-/** LeaseKeepAliveRequest: field 1, the id, to be written over. */
-const keepAliveRequest = [0x08, 0, 0, 0, 0];
+/** A LeaseKeepAliveRequest whose id (field 1) is overwritten for each request. */
+const KEEP_ALIVE_REQUEST = [0x08, 0, 0, 0, 0];
 const Tag = { Header: 0x0a, Id: 0x10, Ttl: 0x18 } as const;
 
-/** The keepalives of one stream: its leases in turn, a fixed number of them under way. */
+/** The leases of one stream. They are renewed round-robin, with a fixed number of requests in flight. */
 interface Renewals {
   readonly first: number;
   readonly count: number;
@@ -53,25 +53,25 @@ interface Renewals {
   next: number;
 }
 
-/** Runs one measurement over leases that exist. Rejects when one is gone or a connection breaks; all are closed then. */
+/** Runs one measurement on existing leases. Rejects if one expires or a connection fails. Closes all connections. */
 export async function runKeepalives(options: LeaseLoadOptions, grantsPerSecond: number): Promise<LeaseLoadResult> {
   const open: StreamConnection[] = [];
   try {
-    return await renewOver(open, options, grantsPerSecond);
+    return await measureKeepalives(open, options, grantsPerSecond);
   } finally {
     for (const connection of open) connection.close();
   }
 }
 
-/** The measurement; the connections are in `open` as soon as they are. */
-async function renewOver(
+/** Runs the measurement. Adds each connection to `open` as soon as it is established, for the caller to close. */
+async function measureKeepalives(
   open: StreamConnection[],
   options: LeaseLoadOptions,
   grantsPerSecond: number,
 ): Promise<LeaseLoadResult> {
   const { endpoints, leases, connections, streams, outstanding } = options;
   const histogram = new Histogram();
-  const broken = openPromise();
+  const failure = createDeferred();
   const sentMs = new Float64Array(leases).fill(Number.NaN);
   const shares = Array.from({ length: streams }, (_, stream): Renewals => {
     const first = Math.floor((leases * stream) / streams);
@@ -79,71 +79,74 @@ async function renewOver(
     const share = Math.floor(outstanding / streams) + (stream < outstanding % streams ? 1 : 0);
     return { first, count, outstanding: Math.max(1, Math.min(share, count)), next: 0 };
   });
-  const request = Buffer.from(keepAliveRequest);
+  const request = Buffer.from(KEEP_ALIVE_REQUEST);
   let stopping = false;
-  let underWay = 0;
-  const idle = openPromise();
+  let inFlight = 0;
+  const idle = createDeferred();
   const renew = (stream: number) => {
     const renewals = shares[stream]!;
-    // Answers of a stream may overtake each other: a lease whose last keepalive is still under way is passed over.
+    // Responses may arrive out of order, so skip leases whose previous keep-alive is still in flight.
     let lease = renewals.first + renewals.next;
     while (!Number.isNaN(sentMs[lease]!)) lease = renewals.first + ((lease + 1 - renewals.first) % renewals.count);
     renewals.next = (lease + 1 - renewals.first) % renewals.count;
-    writeVarint4(request, 1, leaseOf(lease));
+    writeVarint4(request, 1, leaseIdOf(lease));
     sentMs[lease] = performance.now();
-    underWay++;
+    inFlight++;
     open[stream % connections]!.send(Math.floor(stream / connections), Buffer.from(request));
   };
   const onMessage = (stream: number, bytes: Buffer, start: number, end: number, nowMs: number) => {
-    const lease = readRenewed(bytes, start, end) - leaseOf(0);
+    const lease = readRenewedLeaseId(bytes, start, end) - leaseIdOf(0);
     const startedMs = sentMs[lease];
-    if (startedMs === undefined || Number.isNaN(startedMs)) throw new Error(`lease ${lease} was not to be renewed`);
+    if (startedMs === undefined || Number.isNaN(startedMs)) throw new Error(`unexpected response for lease ${lease}`);
     sentMs[lease] = Number.NaN;
     histogram.record(Math.max(nowMs - startedMs, 0));
-    underWay--;
+    inFlight--;
     if (!stopping) renew(stream);
-    else if (underWay === 0) idle.resolve();
+    else if (inFlight === 0) idle.resolve();
   };
   for (let position = 0; position < connections; position++) {
     const connection = await StreamConnection.open({
       endpoint: endpoints[position % endpoints.length]!,
       path: '/etcdserverpb.Lease/LeaseKeepAlive',
       onMessage: (stream, ...message) => onMessage(stream * connections + position, ...message),
-      failed: broken.reject,
+      failed: failure.reject,
     });
     open.push(connection);
   }
   for (let stream = 0; stream < streams; stream++) open[stream % connections]!.openStream();
   for (const [stream, share] of shares.entries()) for (let i = 0; i < share.outstanding; i++) renew(stream);
   for (const connection of open) connection.flush();
-  const measured = await measureFor(options, histogram, broken.promise);
+  const measured = await measureFor(options, histogram, failure.promise);
   stopping = true;
-  await Promise.race([broken.promise, idle.promise]);
+  await Promise.race([failure.promise, idle.promise]);
   return { leases, connections, streams, outstanding, grantsPerSecond, ...measured };
 }
 
-/** Warms up, measures, and says what it cost. */
-async function measureFor(options: LeaseLoadOptions, histogram: Histogram, broken: Promise<void>) {
-  await delayUnless(broken, options.warmup * 1000);
+/** Warms up, measures, and returns the throughput, latency and CPU usage. */
+async function measureFor(options: LeaseLoadOptions, histogram: Histogram, failure: Promise<void>) {
+  await delayOrReject(failure, options.warmup * 1000);
   histogram.reset();
   const [cpuBefore, serverBefore] = [process.cpuUsage(), cpuMicros(options.pids)];
   const fromMs = performance.now();
   options.watch?.({ histogram, failed: {}, fromMs });
-  await delayUnless(broken, options.seconds * 1000);
+  await delayOrReject(failure, options.seconds * 1000);
   const seconds = (performance.now() - fromMs) / 1000;
   const cpu = process.cpuUsage(cpuBefore);
   const serverMicros = elapsed(serverBefore, cpuMicros(options.pids));
   const keepalives = histogram.count;
   return {
-    ...{ seconds, keepalives, perSecond: keepalives / seconds, latencyMs: histogram.summary() },
+    seconds,
+    keepalives,
+    perSecond: keepalives / seconds,
+    latencyMs: histogram.summary(),
     clientCpus: (cpu.user + cpu.system) / 1e6 / seconds,
     serverCpus: serverMicros === undefined ? undefined : serverMicros / 1e6 / seconds,
     serverMicrosPerKeepalive: serverMicros === undefined ? undefined : serverMicros / Math.max(keepalives, 1),
   };
 }
 
-/** The lease that a LeaseKeepAliveResponse renewed. */
-function readRenewed(bytes: Buffer, start: number, end: number): number {
+/** Returns the lease id of a LeaseKeepAliveResponse. Throws if the lease no longer exists. */
+function readRenewedLeaseId(bytes: Buffer, start: number, end: number): number {
   let [position, lease, ttlSeconds] = [start, 0, 0];
   const varint = (): number => {
     let value = 0;
@@ -160,6 +163,6 @@ function readRenewed(bytes: Buffer, start: number, end: number): number {
     else if (tag === Tag.Id) lease = value;
     else if (tag === Tag.Ttl) ttlSeconds = value;
   }
-  if (ttlSeconds <= 0) throw new Error(`lease ${lease} is gone`);
+  if (ttlSeconds <= 0) throw new Error(`lease ${lease} has expired or was revoked`);
   return lease;
 }

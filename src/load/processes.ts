@@ -1,33 +1,33 @@
-/** What Linux's /proc tells about processes: CPU time and memory; undefined where there is none. */
+/** Reads the CPU time and memory of processes from Linux's /proc. The results are undefined where it is unavailable. */
 import { readFileSync } from 'node:fs';
 
-/** Microseconds of CPU so far, all processes together; the kernel's clock tick is 10 ms on every supported platform. */
+/** Returns the total CPU time of the processes in microseconds. A clock tick is 10 ms on every supported platform. */
 export function cpuMicros(pids: readonly number[]): number | undefined {
   let ticks = 0;
   for (const pid of pids) {
     const stat = read(`/proc/${pid}/stat`);
     if (stat === undefined) return undefined;
-    // Fields are counted from behind the program name, which may hold anything: utime and stime are 14 and 15.
+    // Count the fields after the program name, which may contain anything. utime and stime are fields 14 and 15.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
     ticks += Number(fields[11]) + Number(fields[12]);
   }
   return ticks * 10_000;
 }
 
-/** CPU time between two readings, when there were both. */
+/** Returns the CPU time between two readings, or undefined if one is missing. */
 export function elapsed(before: number | undefined, after: number | undefined): number | undefined {
   return before === undefined || after === undefined ? undefined : after - before;
 }
 
-export interface Resident {
-  /** VmRSS: what is in memory, files that are mapped included. */
+export interface ResidentMemory {
+  /** VmRSS: the resident set size, including mapped files. */
   readonly bytes: number;
-  /** Of it what no file backs: heaps and stacks. */
+  /** RssAnon: the part that no file backs, such as heaps and stacks. */
   readonly anonymousBytes: number;
 }
 
-/** Resident memory now, all processes together. */
-export function resident(pids: readonly number[]): Resident | undefined {
+/** Returns the total resident memory of the processes. */
+export function readResidentMemory(pids: readonly number[]): ResidentMemory | undefined {
   let [bytes, anonymousBytes] = [0, 0];
   for (const pid of pids) {
     const status = read(`/proc/${pid}/status`);

@@ -1,16 +1,16 @@
 /**
- * Unary calls at a steady number under way: the measurement behind `kvorum bench` and bench/load/main.
+ * Unary load with a constant number of calls in flight. Used by `kvorum bench` and bench/load/main.
  *
- *     connections --finished(status, latency)--> histogram of the measured time, failures by gRPC status
+ *     connections --finished(status, latency)--> latency histogram, failure counts by gRPC status
  *
- * One connection per endpoint unless told otherwise, the calls in flight spread evenly.
+ * By default there is one connection per endpoint. The calls in flight are distributed evenly.
  */
 import { LoadConnection, type LoadConnectionOptions } from './connection.js';
 import { Histogram, type LatencySummary } from './histogram.js';
 import type { RequestTemplate } from './request-templates.js';
-import { delayUnless, openAll, openPromise, tickAtRate } from './waiting.js';
+import { createDeferred, delayOrReject, openAll, tickAtRate } from './waiting.js';
 
-/** Where a measurement stands, for who looks on: the histogram counts from `fromMs`. */
+/** A live view of a running measurement. The histogram contains the calls since `fromMs`. */
 export interface LoadProgress {
   readonly histogram: Histogram;
   /** Calls that failed, by gRPC status, since the start. */
@@ -19,24 +19,24 @@ export interface LoadProgress {
 }
 
 export interface UnaryLoad {
-  /** `host:port` each; the connections go round them. */
+  /** The `host:port` addresses. Connections are assigned to them round-robin. */
   readonly endpoints: readonly string[];
-  /** What is called, all with one path; `chooseTemplate` says which one is next, when there are several. */
+  /** The requests to send, all with the same path. If there are several, `chooseTemplate` selects the next one. */
   readonly templates: readonly RequestTemplate[];
   readonly chooseTemplate?: () => number;
   readonly nextKey: () => number;
-  /** Calls under way over all connections. */
+  /** The total number of calls in flight. */
   readonly outstanding: number;
   /** Default: one for each endpoint. */
   readonly connections?: number;
   readonly seconds: number;
-  /** Seconds that do not count. */
+  /** The warm-up time in seconds, which is not measured. */
   readonly warmup: number;
-  /** Instead of a time: so many calls, all counted, no warm-up. */
+  /** Runs this many calls instead of for a fixed time, without a warm-up. */
   readonly requests?: number | undefined;
-  /** At most so many calls a second. */
+  /** Maximum number of calls per second. */
   readonly rate?: number | undefined;
-  /** Called once, when the measured time begins. */
+  /** Called once when the measurement starts, after the warm-up. */
   readonly watch?: ((progress: LoadProgress) => void) | undefined;
 }
 
@@ -47,55 +47,60 @@ export interface UnaryResult {
   readonly perSecond: number;
   readonly failed: Readonly<Record<string, number>>;
   readonly latencyMs: LatencySummary;
-  /** What the generator itself cost. */
+  /** The load generator's own CPU time per request. */
   readonly clientMicrosPerRequest: number;
 }
 
 /** Runs one measurement. Rejects when a connection breaks. */
 export async function runUnaryLoad(load: UnaryLoad): Promise<UnaryResult> {
-  const { templates, chooseTemplate, nextKey, outstanding, requests: wanted, rate } = load;
+  const { templates, chooseTemplate, nextKey, outstanding, requests: requestCount, rate } = load;
   const histogram = new Histogram();
   const failed: Record<string, number> = {};
-  const end = openPromise();
+  const end = createDeferred();
   const finished = (status: number, latencyMs: number) => {
     histogram.record(latencyMs);
     if (status !== 0) failed[status] = (failed[status] ?? 0) + 1;
-    if (histogram.count === wanted) end.resolve();
+    if (histogram.count === requestCount) end.resolve();
   };
   const options = { templates, chooseTemplate, nextKey, finished, failed: end.reject, ...(rate && { calls: 1 }) };
   const open = await openConnections(load, options);
   const count = open.length;
-  // One that breaks ends the run: the others must not keep the process alive.
+  // A failed connection ends the run. Close the others, so that they do not keep the process alive.
   end.promise.catch(() => {
     for (const connection of open) connection.close();
   });
   histogram.reset();
-  for (const [at, connection] of open.entries()) connection.run(shareOf(outstanding, count, at));
+  for (const [at, connection] of open.entries()) connection.run(callsPerConnection(outstanding, count, at));
   let next = 0;
   const allow = (calls: number): void => {
     for (let call = 0; call < calls; call += 1) open[next++ % count]?.allow(1);
   };
-  const ticking = rate === undefined ? undefined : tickAtRate(rate, allow);
-  if (wanted === undefined && load.warmup > 0) await delayUnless(end.promise, load.warmup * 1000);
-  if (wanted === undefined) histogram.reset();
+  const rateTimer = rate === undefined ? undefined : tickAtRate(rate, allow);
+  if (requestCount === undefined && load.warmup > 0) await delayOrReject(end.promise, load.warmup * 1000);
+  if (requestCount === undefined) histogram.reset();
   const cpu = process.cpuUsage();
   const fromMs = performance.now();
   load.watch?.({ histogram, failed, fromMs });
-  await (wanted === undefined ? delayUnless(end.promise, load.seconds * 1000) : end.promise);
+  await (requestCount === undefined ? delayOrReject(end.promise, load.seconds * 1000) : end.promise);
   const seconds = (performance.now() - fromMs) / 1000;
   const cpuUsed = process.cpuUsage(cpu);
   const requests = histogram.count;
   const latencyMs = histogram.summary();
-  clearInterval(ticking);
+  clearInterval(rateTimer);
   await Promise.all(open.map(connection => connection.drain()));
   for (const connection of open) connection.close();
   return {
-    ...{ connections: count, seconds, requests, perSecond: requests / seconds, failed, latencyMs },
+    connections: count,
+    seconds,
+    requests,
+    perSecond: requests / seconds,
+    failed,
+    latencyMs,
     clientMicrosPerRequest: (cpuUsed.user + cpuUsed.system) / Math.max(1, requests),
   };
 }
 
-/** As many connections as were asked for; if nobody asked, more where the server allows only so many calls on each. */
+/** Opens the requested number of connections. If none was given, adds more as the server's stream limit requires. */
 async function openConnections(
   { endpoints, outstanding, connections }: UnaryLoad,
   options: Omit<LoadConnectionOptions, 'endpoint'>,
@@ -106,7 +111,7 @@ async function openConnections(
         LoadConnection.open({ ...options, endpoint: endpoints[(from + at) % endpoints.length] as string }),
       ),
     );
-  // With fewer calls in flight than connections the first ones get them.
+  // Do not open more connections than there are calls in flight.
   const open = await openNext(Math.min(connections ?? endpoints.length, outstanding));
   const callsMax = Math.min(...open.map(connection => connection.callsMax));
   const needed = Math.ceil(outstanding / callsMax);
@@ -122,13 +127,13 @@ async function openConnections(
   }
 }
 
-/** The calls in flight of the connection at `position`: as even as whole numbers allow. */
-function shareOf(outstanding: number, connections: number, position: number): number {
+/** Returns the number of calls in flight for the connection at `position`, distributed as evenly as possible. */
+function callsPerConnection(outstanding: number, connections: number, position: number): number {
   return Math.floor(outstanding / connections) + (position < outstanding % connections ? 1 : 0);
 }
 
-/** Numbers below `keySpace`, one after the other or in no order. */
-export function keyChooser(order: 'sequential' | 'random', keySpace: number): () => number {
+/** Returns a generator of key indexes below `keySpace`, in sequential or pseudorandom order. */
+export function createKeyGenerator(order: 'sequential' | 'random', keySpace: number): () => number {
   let last = -1;
   if (order === 'sequential') {
     return () => {

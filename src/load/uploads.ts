@@ -1,9 +1,9 @@
 /**
- * Requests that may be larger than a frame, or than what a server takes at once: each is sent in frames as the windows of
- * its stream and of the connection allow it, those that began first first.
+ * Sends requests that may exceed the frame size or the flow-control window. They are split into frames as the stream
+ * and connection windows allow, oldest request first.
  *
- * A body is copied once, from its template into a buffer that later requests use again. The socket gets frame headers and
- * pieces of the body as they are, and writes them together.
+ * A body is copied once, from its template into a pooled buffer. Frame headers and body slices are passed to the socket
+ * separately, which writes them together.
  */
 
 import {
@@ -18,15 +18,15 @@ import type { FrameSocket } from './frame-socket.js';
 import { frame, type RequestHead, streamHeaders } from './frames.js';
 import type { RequestTemplate } from './request-templates.js';
 
-const cancelled = Buffer.from([0, 0, 0, 8]);
+const CANCEL_CODE = Buffer.from([0, 0, 0, 8]);
 
 interface Upload {
   readonly stream: number;
   readonly body: Buffer;
-  /** Where the body goes when all of it has been written. */
-  readonly free: Buffer[];
+  /** The pool that the body returns to when it has been written. */
+  readonly pool: Buffer[];
   sentBytes: number;
-  /** What may be sent before the server allows more. */
+  /** The stream's remaining send window. */
   windowBytes: number;
 }
 
@@ -34,7 +34,7 @@ export class Uploads {
   readonly #socket: FrameSocket;
   readonly #head: RequestHead;
   readonly #open = new Map<number, Upload>();
-  readonly #freeBodies = new Map<RequestTemplate, Buffer[]>();
+  readonly #bodyPools = new Map<RequestTemplate, Buffer[]>();
   #windowBytes = WINDOW_BYTES_DEFAULT;
 
   constructor(socket: FrameSocket, head: RequestHead) {
@@ -42,25 +42,25 @@ export class Uploads {
     this.#head = head;
   }
 
-  /** Begins a request on a new stream; `send` sends it. */
+  /** Starts a request on a new stream. `send` sends its body. */
   begin(stream: number, template: RequestTemplate, number: number): void {
-    const free = this.#freeBodies.get(template) ?? [];
-    this.#freeBodies.set(template, free);
-    const body = free.pop() ?? Buffer.from(template.body);
+    const pool = this.#bodyPools.get(template) ?? [];
+    this.#bodyPools.set(template, pool);
+    const body = pool.pop() ?? Buffer.from(template.body);
     template.write(body, 0, number);
     this.#socket.write(streamHeaders(stream, this.#head));
-    this.#open.set(stream, { stream, body, free, sentBytes: 0, windowBytes: this.#socket.streamSendWindow });
+    this.#open.set(stream, { stream, body, pool, sentBytes: 0, windowBytes: this.#socket.streamSendWindow });
   }
 
-  /** Sends what the windows allow. */
+  /** Sends as much data as flow control allows. */
   send(): void {
     for (const upload of this.#open.values()) {
       if (this.#windowBytes <= 0) break;
-      this.#sendOf(upload);
+      this.#sendUpload(upload);
     }
   }
 
-  /** The server takes so many bytes more on a stream, or with 0 on the connection. */
+  /** Grows the send window of a stream (0: the connection). */
   allow(stream: number, bytes: number): void {
     if (stream === 0) this.#windowBytes += bytes;
     const upload = this.#open.get(stream);
@@ -72,13 +72,13 @@ export class Uploads {
     for (const upload of this.#open.values()) upload.windowBytes += bytes;
   }
 
-  /** A request was answered. Of one that was refused early the rest is not sent. */
+  /** Ends a request that has received its response. If its body is still incomplete, the stream is reset. */
   end(stream: number): void {
-    if (this.#open.delete(stream)) this.#socket.write(frame(FrameType.RstStream, 0, stream, cancelled));
+    if (this.#open.delete(stream)) this.#socket.write(frame(FrameType.RstStream, 0, stream, CANCEL_CODE));
   }
 
-  #sendOf(upload: Upload): void {
-    const { stream, body, free } = upload;
+  #sendUpload(upload: Upload): void {
+    const { stream, body, pool } = upload;
     for (;;) {
       const from = upload.sentBytes;
       const length = Math.min(FRAME_BYTES_DEFAULT, body.length - from, upload.windowBytes, this.#windowBytes);
@@ -88,7 +88,7 @@ export class Uploads {
       const header = Buffer.allocUnsafe(FRAME_HEADER_BYTES);
       writeFrameHeader(header, 0, length, FrameType.Data, isLast ? Flag.EndStream : 0, stream);
       this.#socket.write(header);
-      this.#socket.write(body.subarray(from, end), isLast ? () => free.push(body) : undefined);
+      this.#socket.write(body.subarray(from, end), isLast ? () => pool.push(body) : undefined);
       upload.sentBytes = end;
       upload.windowBytes -= length;
       this.#windowBytes -= length;

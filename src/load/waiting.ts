@@ -1,6 +1,6 @@
-/** What the load programs wait with. */
+/** Promise and timer helpers of the load generators. */
 
-export interface OpenPromise {
+export interface Deferred {
   readonly promise: Promise<void>;
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
@@ -12,20 +12,20 @@ export function delay(ms: number): Promise<void> {
   });
 }
 
-/** Waits, but not longer than until `broken` rejects; then it rejects too and leaves no timer behind. */
-export async function delayUnless(broken: Promise<void>, ms: number): Promise<void> {
+/** Waits for `ms`. If `failure` rejects first, rejects too and clears the timer. */
+export async function delayOrReject(failure: Promise<void>, ms: number): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const time = new Promise<void>(resolve => {
     timer = setTimeout(resolve, ms);
   });
   try {
-    await Promise.race([broken, time]);
+    await Promise.race([failure, time]);
   } finally {
     clearTimeout(timer);
   }
 }
 
-/** All connections, once they are open. When one cannot be, the others are closed before this rejects. */
+/** Waits for all connections to open. If one fails, closes the others and rejects. */
 export async function openAll<C extends { close(): void }>(opening: readonly Promise<C>[]): Promise<C[]> {
   const settled = await Promise.allSettled(opening);
   const failure = settled.find(result => result.status === 'rejected');
@@ -35,26 +35,26 @@ export async function openAll<C extends { close(): void }>(opening: readonly Pro
   throw failure.reason;
 }
 
-export function openPromise(): OpenPromise {
+export function createDeferred(): Deferred {
   let resolve!: () => void;
   let reject!: (error: Error) => void;
-  const promise = new Promise<void>((yes, no) => {
-    resolve = yes;
-    reject = no;
+  const promise = new Promise<void>((onResolve, onReject) => {
+    resolve = onResolve;
+    reject = onReject;
   });
-  // It may fail while its owner still waits for something else: that alone must not end the process.
+  // The promise may reject before its owner awaits it, which must not be an unhandled rejection.
   promise.catch(() => undefined);
   return { promise, resolve, reject };
 }
 
-/** Allows calls as the clock says; the calls missed while this process was busy are made up for. */
+/** Calls `allow` to admit `rate` calls per second. Catches up on the calls missed while this process was busy. */
 export function tickAtRate(rate: number, allow: (more: number) => void): NodeJS.Timeout {
   const fromMs = performance.now();
-  let given = 0;
+  let allowed = 0;
   return setInterval(() => {
     const due = Math.floor(((performance.now() - fromMs) * rate) / 1000);
-    if (due === given) return;
-    allow(due - given);
-    given = due;
+    if (due === allowed) return;
+    allow(due - allowed);
+    allowed = due;
   }, 1).unref();
 }

@@ -1,15 +1,15 @@
 /**
- * Watch fan-out: puts on one connection, watchers on many, in one process, so that one clock times both.
+ * Watch fan-out load: puts on one connection and watchers on many. They run in one process, so one clock times both.
  *
- * Every event is counted by its put and checked: a watcher sees rising revisions, a put as many events as it has
- * watchers, all of them at the end. Anything amiss ends the run with an error.
+ * Every event is attributed to its put and verified: each watcher sees increasing revisions, and by the end each put
+ * has exactly one event per watcher. Any violation fails the run.
  */
 import { LoadConnection } from './connection.js';
 import { Histogram, type LatencySummary } from './histogram.js';
 import { cpuMicros, elapsed } from './processes.js';
 import { numberedPutTemplate } from './request-templates.js';
 import type { LoadProgress } from './unary-load.js';
-import { delayUnless, openPromise, tickAtRate } from './waiting.js';
+import { createDeferred, delayOrReject, tickAtRate } from './waiting.js';
 import { openWatchers, type WatchShape } from './watchers.js';
 
 export interface WatchLoadResult {
@@ -21,13 +21,13 @@ export interface WatchLoadResult {
   readonly events: number;
   readonly eventsPerSecond: number;
   readonly putsPerSecond: number;
-  /** From the put's sending to the event, over all events. */
+  /** The latency from sending a put to receiving its event, over all events. */
   readonly sinceSentMs: LatencySummary;
-  /** From the put's answer to the event; an event that comes before it counts as 0. */
+  /** The latency from a put's response to its event. An event that arrives first counts as 0. */
   readonly sinceAcknowledgedMs: LatencySummary;
-  /** From the put's sending to the last of its events. */
+  /** The latency from sending a put to receiving its last event. */
   readonly untilLastMs: LatencySummary;
-  /** CPUs this program kept busy. */
+  /** The average number of CPUs that the load generator used. */
   readonly clientCpus: number;
   readonly serverCpus: number | undefined;
   readonly serverMicrosPerEvent: number | undefined;
@@ -41,17 +41,17 @@ export interface WatchLoadOptions extends WatchShape {
   readonly seconds: number;
   readonly warmup: number;
   readonly pids: readonly number[];
-  /** Called once, when the measured time begins. */
+  /** Called once when the measurement starts, after the warm-up. */
   readonly watch?: ((progress: LoadProgress) => void) | undefined;
 }
 
-/** Puts that can be under way at once, a power of two. */
-const ringSize = 2 ** 16;
-const drainTimeoutMs = 20_000;
-const unset = Number.NaN;
+/** Maximum number of puts in flight. Must be a power of two. */
+const RING_SIZE = 2 ** 16;
+const DRAIN_TIMEOUT_MS = 20_000;
+const UNSET = Number.NaN;
 
-/** Which puts are under way, and what was measured of those that were delivered. */
-class Puts {
+/** Tracks the puts in flight and records the latencies of their events. */
+class PutTracker {
   readonly sinceSent = new Histogram();
   readonly sinceAcknowledged = new Histogram();
   readonly untilLast = new Histogram();
@@ -59,43 +59,43 @@ class Puts {
   delivered = 0;
   /** Acknowledged but not delivered. */
   lagging = 0;
-  readonly #watchersOfKey: number;
-  readonly #sentMs = new Float64Array(ringSize).fill(unset);
-  readonly #acknowledgedMs = new Float64Array(ringSize).fill(unset);
-  readonly #missing = new Int32Array(ringSize);
+  readonly #watchersPerKey: number;
+  readonly #sentMs = new Float64Array(RING_SIZE).fill(UNSET);
+  readonly #acknowledgedMs = new Float64Array(RING_SIZE).fill(UNSET);
+  readonly #missing = new Int32Array(RING_SIZE);
 
-  constructor(watchersOfKey: number) {
-    this.#watchersOfKey = watchersOfKey;
+  constructor(watchersPerKey: number) {
+    this.#watchersPerKey = watchersPerKey;
   }
 
   start(): number {
-    const place = this.started & (ringSize - 1);
-    if (this.#missing[place] !== 0) throw new Error('too many puts under way');
-    this.#sentMs[place] = performance.now();
-    this.#acknowledgedMs[place] = unset;
-    this.#missing[place] = this.#watchersOfKey;
+    const slot = this.started & (RING_SIZE - 1);
+    if (this.#missing[slot] !== 0) throw new Error('too many puts in flight');
+    this.#sentMs[slot] = performance.now();
+    this.#acknowledgedMs[slot] = UNSET;
+    this.#missing[slot] = this.#watchersPerKey;
     return this.started++;
   }
 
-  /** Returns whether every watcher has its event already. */
+  /** Records a put's response. Returns true if every watcher has already received its event. */
   acknowledge(number: number): boolean {
-    const place = number & (ringSize - 1);
-    this.#acknowledgedMs[place] = performance.now();
-    if (this.#missing[place] === 0) return true;
+    const slot = number & (RING_SIZE - 1);
+    this.#acknowledgedMs[slot] = performance.now();
+    if (this.#missing[slot] === 0) return true;
     this.lagging++;
     return false;
   }
 
-  /** An event of a put; returns whether it is the last one of a put that was acknowledged. */
+  /** Records an event. Returns true if it is the last event of an acknowledged put. */
   event(number: number, nowMs: number): boolean {
-    const place = number & (ringSize - 1);
-    if (number >= this.started || this.#missing[place]! <= 0) throw new Error(`one event too many of put ${number}`);
-    const took = nowMs - this.#sentMs[place]!;
-    const acknowledgedMs = this.#acknowledgedMs[place]!;
-    this.sinceSent.record(Math.max(took, 0));
+    const slot = number & (RING_SIZE - 1);
+    if (number >= this.started || this.#missing[slot]! <= 0) throw new Error(`unexpected event for put ${number}`);
+    const latencyMs = nowMs - this.#sentMs[slot]!;
+    const acknowledgedMs = this.#acknowledgedMs[slot]!;
+    this.sinceSent.record(Math.max(latencyMs, 0));
     this.sinceAcknowledged.record(acknowledgedMs < nowMs ? nowMs - acknowledgedMs : 0);
-    if (--this.#missing[place]! > 0) return false;
-    this.untilLast.record(took);
+    if (--this.#missing[slot]! > 0) return false;
+    this.untilLast.record(latencyMs);
     this.delivered++;
     if (Number.isNaN(acknowledgedMs)) return false;
     this.lagging--;
@@ -107,73 +107,73 @@ class Puts {
   }
 }
 
-/** Runs one measurement. Rejects when a put fails, an event is amiss or a connection breaks; all are closed then. */
+/** Runs one measurement. Rejects on a failed put, a wrong event or a failed connection. Closes all connections. */
 export async function runWatchLoad(options: WatchLoadOptions): Promise<WatchLoadResult> {
   const open: { close(): void }[] = [];
   try {
-    return await watchOver(open, options);
+    return await measureWatches(open, options);
   } finally {
     for (const connection of open) connection.close();
   }
 }
 
-/** The measurement; the connections are in `open` as soon as they are. */
-async function watchOver(open: { close(): void }[], options: WatchLoadOptions): Promise<WatchLoadResult> {
-  const puts = new Puts(options.watchers / options.keys);
-  const broken = openPromise();
-  const drained = openPromise();
+/** Runs the measurement. Adds each connection to `open` as soon as it is established, for the caller to close. */
+async function measureWatches(open: { close(): void }[], options: WatchLoadOptions): Promise<WatchLoadResult> {
+  const puts = new PutTracker(options.watchers / options.keys);
+  const failure = createDeferred();
+  const drained = createDeferred();
   let stopping = false;
   let allowed = 0;
-  let putter: LoadConnection | undefined;
+  let writer: LoadConnection | undefined;
   const allow = (more: number) => {
     allowed += more;
-    if (putter !== undefined && !stopping) putter.run(allowed);
+    if (writer !== undefined && !stopping) writer.run(allowed);
   };
   const onEvent = (number: number, nowMs: number) => {
-    const over = puts.event(number, nowMs);
-    if (over && options.rate === undefined) allow(1);
+    const isComplete = puts.event(number, nowMs);
+    if (isComplete && options.rate === undefined) allow(1);
     if (stopping && puts.delivered === puts.started) drained.resolve();
   };
-  open.push(...(await openWatchers(options.endpoints, options, onEvent, broken.reject)));
-  putter = await LoadConnection.open({
+  open.push(...(await openWatchers(options.endpoints, options, onEvent, failure.reject)));
+  writer = await LoadConnection.open({
     endpoint: options.endpoints[0]!,
     templates: [numberedPutTemplate(options.valueBytes, options.keys)],
     nextKey: () => puts.start(),
     finished: (status, _, call) => {
-      if (status !== 0) return broken.reject(new Error(`put ${call} failed with status ${status}`));
-      // By rate a call is allowed by the clock only; else its place is free when it is over, not when it is answered.
-      const over = puts.acknowledge(call);
-      if (options.rate !== undefined || !over) allow(-1);
+      if (status !== 0) return failure.reject(new Error(`put ${call} failed with status ${status}`));
+      // With a rate, only the timer admits calls. Otherwise a put occupies its slot until all its events have arrived.
+      const isComplete = puts.acknowledge(call);
+      if (options.rate !== undefined || !isComplete) allow(-1);
     },
-    failed: broken.reject,
+    failed: failure.reject,
   });
-  open.push(putter);
-  const ticking = options.rate === undefined ? undefined : tickAtRate(options.rate, allow);
+  open.push(writer);
+  const rateTimer = options.rate === undefined ? undefined : tickAtRate(options.rate, allow);
   allowed = options.rate === undefined ? options.outstanding - puts.lagging : 0;
   allow(0);
-  await delayUnless(broken.promise, options.warmup * 1000);
+  await delayOrReject(failure.promise, options.warmup * 1000);
   puts.reset();
   const [putsBefore, cpuBefore, serverBefore] = [puts.delivered, process.cpuUsage(), cpuMicros(options.pids)];
   const fromMs = performance.now();
   options.watch?.({ histogram: puts.sinceSent, failed: {}, fromMs });
-  await delayUnless(broken.promise, options.seconds * 1000);
+  await delayOrReject(failure.promise, options.seconds * 1000);
   const seconds = (performance.now() - fromMs) / 1000;
   const cpu = process.cpuUsage(cpuBefore);
   const serverAfter = cpuMicros(options.pids);
   const serverMicros = elapsed(serverBefore, serverAfter);
-  const result = summarise(options, puts, seconds, puts.delivered - putsBefore, cpu.user + cpu.system, serverMicros);
+  const result = summarize(options, puts, seconds, puts.delivered - putsBefore, cpu.user + cpu.system, serverMicros);
   stopping = true;
-  clearInterval(ticking);
-  await Promise.race([broken.promise, putter.drain()]);
+  clearInterval(rateTimer);
+  await Promise.race([failure.promise, writer.drain()]);
   if (puts.delivered < puts.started) {
-    await Promise.race([broken.promise, drained.promise, timeout(() => `${puts.started - puts.delivered} puts`)]);
+    await Promise.race([failure.promise, drained.promise, drainTimeout(() => `${puts.started - puts.delivered} puts`)]);
   }
   return result;
 }
 
-function summarise(
+function summarize(
   options: WatchLoadOptions,
-  puts: Puts,
+  puts: PutTracker,
   seconds: number,
   delivered: number,
   clientMicros: number,
@@ -198,10 +198,10 @@ function summarise(
   };
 }
 
-/** Rejects when the end took too long; by itself it does not keep this process alive. */
-function timeout(missing: () => string): Promise<never> {
+/** Rejects if draining takes too long. The timer does not keep the process alive. */
+function drainTimeout(missing: () => string): Promise<never> {
   return new Promise((_, reject) => {
-    const giveUp = () => reject(new Error(`${missing()} not delivered to every watcher in ${drainTimeoutMs} ms`));
-    setTimeout(giveUp, drainTimeoutMs).unref();
+    const onTimeout = () => reject(new Error(`${missing()} not delivered to every watcher in ${DRAIN_TIMEOUT_MS} ms`));
+    setTimeout(onTimeout, DRAIN_TIMEOUT_MS).unref();
   });
 }

@@ -1,14 +1,14 @@
 /**
- * Watchers over streams over connections over endpoints, and a check of everything they are sent.
+ * Opens watchers across streams, connections and endpoints, and verifies their responses.
  *
- * Watcher w is on stream w / watchers-per-stream and watches key w mod keys: with many keys the watchers of a key are on
- * different streams. Streams go round the connections, connections round the endpoints. A watcher must see rising
- * revisions; one that is cancelled ends the run.
+ * Watcher w is on stream w / watchers-per-stream and watches key w mod keys, so with many keys the watchers of one key
+ * are on different streams. Streams are assigned to connections round-robin, and connections to endpoints. A watcher
+ * must see increasing revisions. A canceled watcher fails the run.
  */
 import { encode } from '../wire/schema.js';
 import { keyOf } from './request-templates.js';
 import { StreamConnection } from './stream-connection.js';
-import { openAll, openPromise } from './waiting.js';
+import { createDeferred, openAll } from './waiting.js';
 import { WatchResponseReader } from './watch-response.js';
 
 export interface WatchShape {
@@ -29,16 +29,18 @@ export async function openWatchers(
   const perStream = watchers / streams;
   const lastRevision = new Float64Array(watchers).fill(-1);
   const response = new WatchResponseReader();
-  const created = openPromise();
+  const created = createDeferred();
   let confirmed = 0;
   const onMessage = (stream: number, bytes: Buffer, start: number, end: number, nowMs: number) => {
     response.read(bytes, start, end);
     const { watchId, events, revisions, numbers } = response;
     const watcher = stream * perStream + watchId;
-    if (response.cancelled || watchId >= perStream) throw new Error(`watcher ${watchId} of stream ${stream} is gone`);
+    if (response.canceled || watchId >= perStream)
+      throw new Error(`watcher ${watchId} of stream ${stream} was canceled`);
     if (response.created && ++confirmed === watchers) created.resolve();
     for (let i = 0; i < events; i++) {
-      if (revisions[i]! <= lastRevision[watcher]!) throw new Error(`revision ${revisions[i]} came late or twice`);
+      if (revisions[i]! <= lastRevision[watcher]!)
+        throw new Error(`revision ${revisions[i]} is out of order or duplicated`);
       lastRevision[watcher] = revisions[i]!;
       onEvent(numbers[i]!, nowMs);
     }

@@ -75,7 +75,7 @@ test('a watch response is read with its fields in either order', () => {
     assert.equal(reader.events, 2);
     assert.deepEqual(reader.revisions.slice(0, 2), [7, 8]);
     assert.deepEqual(reader.numbers.slice(0, 2), [0x107, 0x108]);
-    assert.equal(reader.created || reader.cancelled, false);
+    assert.equal(reader.created || reader.canceled, false);
   }
   const created = frameMessage(encode('etcdserverpb.WatchResponse', { header, created: true }));
   reader.read(created, 5, created.length);

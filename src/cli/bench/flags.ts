@@ -2,7 +2,7 @@
  * The flags of `kvorum bench`, and the plan they make.
  */
 import { invalidOption } from '../../host/start-error.js';
-import { keyBytesDefault } from '../../load/request-templates.js';
+import { DEFAULT_KEY_BYTES } from '../../load/request-templates.js';
 import { oneOf } from '../arguments.js';
 import { type FlagTable, type HelpText, helpFlags } from '../help.js';
 import { isStartedHere } from './target.js';
@@ -40,8 +40,8 @@ const loadFlags = {
 
 const requestFlags = {
   'key-size': {
-    ...{ type: 'string', placeholder: 'BYTES', default: String(keyBytesDefault) },
-    help: `size of a key (default ${keyBytesDefault}, the least)`,
+    ...{ type: 'string', placeholder: 'BYTES', default: String(DEFAULT_KEY_BYTES) },
+    help: `size of a key (default ${DEFAULT_KEY_BYTES}, the least)`,
   },
   'val-size': { type: 'string', placeholder: 'BYTES', default: '256', help: 'size of a value (default 256)' },
   'key-space-size': { type: 'string', placeholder: 'N', default: '100000', help: 'number of keys (default 100000)' },
@@ -158,7 +158,7 @@ export function planOf(values: Values, positionals: readonly string[]): BenchPla
     total: optional('total'),
     // Latency is that of an unhurried cluster: etcd's tool sends a hundred puts a second.
     ratePerSecond: optional('rate') ?? (isLatency ? 100 : undefined),
-    keyBytes: number('key-size', keyBytesDefault),
+    keyBytes: number('key-size', DEFAULT_KEY_BYTES),
     valueBytes: number('val-size', 1),
     keySpace: number('key-space-size', 1),
     keys: values['sequential-keys'] === true ? 'sequential' : 'random',

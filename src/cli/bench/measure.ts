@@ -11,7 +11,7 @@ import {
   requestTemplate,
   txnTemplate,
 } from '../../load/request-templates.js';
-import { keyChooser, type LoadProgress, runUnaryLoad } from '../../load/unary-load.js';
+import { createKeyGenerator, type LoadProgress, runUnaryLoad } from '../../load/unary-load.js';
 import { runWatchLoad } from '../../load/watch-load.js';
 import type { BenchPlan } from './flags.js';
 import type { Target } from './target.js';
@@ -57,7 +57,7 @@ export async function measure(plan: BenchPlan, target: Target, clients: number, 
     watch: begin,
     ...(connections === undefined ? {} : { connections }),
   };
-  const nextKey = keyChooser(plan.keys, plan.keySpace);
+  const nextKey = createKeyGenerator(plan.keys, plan.keySpace);
   const load = { endpoints: target.endpoints, nextKey, outstanding: clients, ...callsOf(plan), ...calls };
   const { clientMicrosPerRequest: _, ...result } = await runUnaryLoad(load);
   const serverMicros = elapsed(serverBefore, cpuMicros(target.pids));
@@ -99,7 +99,7 @@ function mixed(readsPerWrite: number): () => number {
 /** Reads are to find something: every key is put once. */
 async function fill(plan: BenchPlan, { endpoints }: Target): Promise<void> {
   const templates = [requestTemplate('put', plan)];
-  const nextKey = keyChooser('sequential', plan.keySpace);
+  const nextKey = createKeyGenerator('sequential', plan.keySpace);
   const outstanding = Math.min(fillOutstanding, plan.keySpace);
   await runUnaryLoad({ endpoints, templates, nextKey, outstanding, seconds: 0, warmup: 0, requests: plan.keySpace });
 }
