@@ -1,40 +1,41 @@
 /**
- * An alarm opens nothing that auth has closed. etcd's releases before 3.6 take the check of rights away with it (their
- * pull request 22386): who can fill the store can turn auth off. So what is expected stands here, not at a real etcd.
+ * An alarm must not disable permission checks. etcd before 3.6 skips them while an alarm is active (etcd pull request
+ * 22386), so a user who can fill the store can disable auth. The expected results are therefore listed here instead of
+ * being compared with a real etcd.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { CallName } from '../support/calls.js';
 import type { Message } from '../support/messages.js';
-import { Ensemble } from './ensemble.js';
+import { ServerGroup } from './server-group.js';
 
-const denied = '7 etcdserver: permission denied';
-const noSpace = '8 etcdserver: mvcc: database space exceeded';
-const corrupt = '15 etcdserver: corrupt cluster';
+const DENIED = '7 etcdserver: permission denied';
+const NO_SPACE = '8 etcdserver: mvcc: database space exceeded';
+const CORRUPT = '15 etcdserver: corrupt cluster';
 const secret = Buffer.from('secret');
 const lease = 0x7201n;
 
-/** What somebody without rights asks, and hears with no alarm, without space, and with a corrupt member. */
-const questions: readonly (readonly [CallName, Message, string, string, string])[] = [
-  ['AuthDisable', {}, denied, denied, denied],
-  ['UserAdd', { name: 'eve', password: 'eve' }, denied, denied, denied],
-  ['UserGrantRole', { user: 'ann', role: 'root' }, denied, denied, denied],
-  ['RoleGrantPermission', { name: 'one', perm: { permType: 2, key: secret } }, denied, denied, denied],
-  ['Range', { key: secret }, denied, denied, denied],
-  ['DeleteRange', { key: secret }, denied, denied, corrupt],
-  ['Put', { key: secret }, denied, noSpace, corrupt],
-  ['Txn', { success: [{ request_delete_range: { key: secret } }] }, denied, denied, corrupt],
-  ['LeaseRevoke', { ID: lease }, denied, denied, corrupt],
-  ['Compact', { revision: 2n }, denied, denied, denied],
+/** Calls by a user without permissions, and their results with no alarm, with NOSPACE and with CORRUPT. */
+const CASES: readonly (readonly [CallName, Message, string, string, string])[] = [
+  ['AuthDisable', {}, DENIED, DENIED, DENIED],
+  ['UserAdd', { name: 'eve', password: 'eve' }, DENIED, DENIED, DENIED],
+  ['UserGrantRole', { user: 'ann', role: 'root' }, DENIED, DENIED, DENIED],
+  ['RoleGrantPermission', { name: 'one', perm: { permType: 2, key: secret } }, DENIED, DENIED, DENIED],
+  ['Range', { key: secret }, DENIED, DENIED, DENIED],
+  ['DeleteRange', { key: secret }, DENIED, DENIED, CORRUPT],
+  ['Put', { key: secret }, DENIED, NO_SPACE, CORRUPT],
+  ['Txn', { success: [{ request_delete_range: { key: secret } }] }, DENIED, DENIED, CORRUPT],
+  ['LeaseRevoke', { ID: lease }, DENIED, DENIED, CORRUPT],
+  ['Compact', { revision: 2n }, DENIED, DENIED, DENIED],
 ];
 
-test('an alarm opens nothing that auth has closed', async () => {
-  await using ensemble = await Ensemble.start(['kvorum']);
-  const ask = async (bearer: string, call: CallName, request: Message) => {
-    const [outcome] = await ensemble.ask(bearer, call, request);
+test('permission checks stay in force while a NOSPACE or CORRUPT alarm is active', async () => {
+  await using servers = await ServerGroup.start(['kvorum']);
+  const send = async (identity: string, call: CallName, request: Message) => {
+    const [outcome] = await servers.send(identity, call, request);
     return `${outcome!.status} ${outcome!.text}`.trimEnd();
   };
-  const preparation: readonly (readonly [CallName, Message])[] = [
+  const setupCalls: readonly (readonly [CallName, Message])[] = [
     ...['root', 'ann'].map(name => ['UserAdd', { name, password: name }] as const),
     ['UserGrantRole', { user: 'root', role: 'root' }],
     ['RoleAdd', { name: 'one' }],
@@ -43,14 +44,14 @@ test('an alarm opens nothing that auth has closed', async () => {
     ['Put', { key: secret, lease }],
     ['AuthEnable', {}],
   ];
-  for (const [call, request] of preparation) assert.equal(await ask('', call, request), '0', call);
-  for (const name of ['root', 'ann']) await ensemble.login(name);
+  for (const [call, request] of setupCalls) assert.equal(await send('', call, request), '0', call);
+  for (const name of ['root', 'ann']) await servers.login(name);
   for (const alarm of [0, 1, 2]) {
-    if (alarm > 0) assert.equal(await ask('root', 'Alarm', { action: 1, alarm }), '0');
-    for (const [call, request, ...expected] of questions) {
-      assert.equal(await ask('ann', call, request), expected[alarm], `${call}, alarm ${alarm}`);
+    if (alarm > 0) assert.equal(await send('root', 'Alarm', { action: 1, alarm }), '0');
+    for (const [call, request, ...expected] of CASES) {
+      assert.equal(await send('ann', call, request), expected[alarm], `${call}, alarm ${alarm}`);
     }
   }
-  for (const alarm of [1, 2]) assert.equal(await ask('root', 'Alarm', { action: 2, alarm }), '0');
-  assert.equal(await ask('root', 'Range', { key: secret }), '0');
+  for (const alarm of [1, 2]) assert.equal(await send('root', 'Alarm', { action: 2, alarm }), '0');
+  assert.equal(await send('root', 'Range', { key: secret }), '0');
 });

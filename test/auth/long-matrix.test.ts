@@ -1,69 +1,80 @@
 /**
- * The permission matrix: users × ranges × every call (scene.ts), asked of real etcd and of kvorum side by side. Every
- * answer has to be the same, code and text, or a listed difference.
+ * The permission matrix: users × ranges × every call (matrix.ts), run against a real etcd and kvorum. Every response
+ * must have the same code and message, or be a known difference.
  *
- *   KVORUM_AUTH_FAMILIES   who is compared, the reference first (default etcd-3.5,kvorum)
+ *   KVORUM_AUTH_FAMILIES   the servers to compare, with the reference first (default etcd-3.5,kvorum)
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type CallName, calls } from '../support/calls.js';
 import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
-import { differences } from './differences.js';
-import { Ensemble, type Request } from './ensemble.js';
-import { actors, build, harmful, ofRoot, type Probe, probes, restore } from './scene.js';
+import { KNOWN_DIFFERENCES } from './differences.js';
+import {
+  ACTORS,
+  createUsersAndRoles,
+  DISRUPTIVE_PROBES,
+  type Probe,
+  probesFor,
+  ROOT_ONLY_PROBES,
+  resetData,
+} from './matrix.js';
+import { type Request, ServerGroup } from './server-group.js';
 
-const families = (process.env.KVORUM_AUTH_FAMILIES ?? 'etcd-3.5,kvorum').split(',') as Family[];
-const administrators = ['root', 'deputy'];
-/** More would not be read. */
-const shownMax = 40;
+const FAMILIES = (process.env.KVORUM_AUTH_FAMILIES ?? 'etcd-3.5,kvorum').split(',') as Family[];
+const ADMINISTRATORS = ['root', 'deputy'];
+const REPORTED_DIFFERENCES_MAX = 40;
 
-test('users, ranges and calls: who may do what', async t => {
+test('kvorum and etcd authorize every call in the same way for every user and range', async t => {
   if ((await requireEtcd(t, '3.5')) === undefined) return;
-  await using ensemble = await Ensemble.start(families);
-  await build(ensemble);
-  // With auth off nobody is asked for anything, whatever token comes along.
-  ensemble.hold('anybody', 'XXXXXXXXXXXXXXXX.7');
-  for (const [call, request] of probes('deleted', await restore(ensemble))) {
-    if (!isAboutRoot(request)) await ensemble.ask('anybody', call, request);
+  await using servers = await ServerGroup.start(FAMILIES);
+  await createUsersAndRoles(servers);
+  // With auth disabled, no call is checked, even with an invalid token.
+  servers.setTokens('anybody', 'XXXXXXXXXXXXXXXX.7');
+  for (const [call, request] of probesFor('deleted', await resetData(servers))) {
+    if (!isAboutRoot(request)) await servers.send('anybody', call, request);
   }
-  await enable(ensemble);
-  const asked = new Set<CallName>();
-  for (const [name, enter] of Object.entries(actors)) {
-    await ensemble.login('root');
-    const thrones = await restore(ensemble);
-    await enter(ensemble);
-    const own = administrators.includes(name) ? ofRoot : harmful;
+  await enableAuth(servers);
+  const covered = new Set<CallName>();
+  for (const [name, authenticate] of Object.entries(ACTORS)) {
+    await servers.login('root');
+    const leaderKeys = await resetData(servers);
+    await authenticate(servers);
+    const extraProbes = ADMINISTRATORS.includes(name) ? ROOT_ONLY_PROBES : DISRUPTIVE_PROBES;
     const last: Probe = ['AuthDisable', {}];
-    for (const [call, request] of [...probes(name, thrones), ...own, last]) {
-      asked.add(call);
-      await ensemble.ask(name, call, request);
+    for (const [call, request] of [...probesFor(name, leaderKeys), ...extraProbes, last]) {
+      covered.add(call);
+      await servers.send(name, call, request);
     }
-    await enable(ensemble);
+    await enableAuth(servers);
   }
-  t.diagnostic(`${ensemble.asked} calls`);
-  for (const [known, count] of ensemble.known) t.diagnostic(`known difference "${known}": ${count} times`);
-  const { length } = ensemble.differences;
-  assert.equal(length, 0, `${length} differences:\n${ensemble.differences.slice(0, shownMax).join('\n')}`);
+  t.diagnostic(`${servers.requestCount} calls`);
+  for (const [known, count] of servers.known) t.diagnostic(`known difference "${known}": ${count} times`);
+  const { length } = servers.differences;
+  assert.equal(
+    length,
+    0,
+    `${length} differences:\n${servers.differences.slice(0, REPORTED_DIFFERENCES_MAX).join('\n')}`,
+  );
   assert.deepEqual(
-    [...calls.keys()].filter(name => !asked.has(name)),
+    [...calls.keys()].filter(name => !covered.has(name)),
     [],
-    'every call is asked',
+    'the matrix covers every call',
   );
 });
 
-/** Auth is on afterwards, unless it was: then nobody may ask. */
-async function enable(ensemble: Ensemble): Promise<void> {
-  for (const { text } of await ensemble.ask('', 'AuthEnable', {})) {
+/** Enables auth. If it is already enabled, the unauthenticated request is rejected, which is fine. */
+async function enableAuth(servers: ServerGroup): Promise<void> {
+  for (const { text } of await servers.send('', 'AuthEnable', {})) {
     assert.ok(text === '' || text === 'etcdserver: user name is empty', text);
   }
 }
 
-/** With auth off root may be deleted, and then there is no way to turn it on. */
+/** With auth disabled, root can be deleted, and auth could then not be enabled again. */
 function isAboutRoot(request: Request): boolean {
   return typeof request !== 'function' && (request.name === 'root' || request.role === 'root');
 }
 
 test('every known difference has a reason', () => {
-  for (const { name, reason } of differences) assert.ok(reason.length > 10, `${name} has a reason`);
+  for (const { name, reason } of KNOWN_DIFFERENCES) assert.ok(reason.length > 10, `${name} has a reason`);
 });

@@ -1,6 +1,5 @@
 /**
- * Users, roles, passwords and tokens after what a server goes through: a member's restart, the whole cluster's, and a
- * snapshot file from kvorum to real etcd and back.
+ * Users, roles, passwords and tokens across a member restart, a cluster restart, and a snapshot round trip with etcd.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -17,11 +16,11 @@ import type { Message } from '../support/messages.js';
 import { ownDirectory } from '../support/server-process.js';
 import { signingKeys } from './signing-keys.js';
 
-const families: readonly Family[] = ['etcd-3.5', 'kvorum'];
-const asRoot = ['--user', 'root:root'];
+const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
+const AS_ROOT = ['--user', 'root:root'];
 
-/** Makes users of all kinds, a key for each right, and turns auth on. */
-const preparation: readonly (readonly [CallName, Message])[] = [
+/** Creates users of every kind and a key for each permission, and enables auth. */
+const SETUP_CALLS: readonly (readonly [CallName, Message])[] = [
   ['Put', { key: text('a/1'), value: text('of ann') }],
   ['Put', { key: text('b'), value: text('of ben') }],
   ['RoleAdd', { name: 'one' }],
@@ -39,43 +38,43 @@ const preparation: readonly (readonly [CallName, Message])[] = [
   ['AuthEnable', {}],
 ];
 
-/** What a server says of its users and to them, without what names it. */
-async function described(endpoint: string): Promise<unknown[]> {
+/** Returns a server's users, roles and authorization decisions, without server-specific fields. */
+async function readAuthState(endpoint: string): Promise<unknown[]> {
   const client = await GrpcClient.connect(endpoint);
-  const seen: unknown[] = [];
-  const look = async (call: CallName, request: Message, token?: string) => {
-    const { status, text: said, response } = await ask(client, call, request, token);
-    seen.push([call, status, said, response && comparable({ ...response, token: '' })]);
+  const results: unknown[] = [];
+  const record = async (call: CallName, request: Message, token?: string) => {
+    const { status, text: message, response } = await ask(client, call, request, token);
+    results.push([call, status, message, response && comparable({ ...response, token: '' })]);
     return response?.token as string | undefined;
   };
   const [root, ann, ben] = [
-    await look('Authenticate', { name: 'root', password: 'root' }),
-    await look('Authenticate', { name: 'ann', password: 'ann' }),
-    await look('Authenticate', { name: 'ben', password: 'other' }),
+    await record('Authenticate', { name: 'root', password: 'root' }),
+    await record('Authenticate', { name: 'ann', password: 'ann' }),
+    await record('Authenticate', { name: 'ben', password: 'other' }),
   ];
-  await look('Authenticate', { name: 'ben', password: 'ben' });
-  await look('Authenticate', { name: 'dan', password: '' });
-  for (const call of ['UserList', 'RoleList'] as const) await look(call, {}, root);
-  for (const name of ['root', 'ann', 'ben', 'dan']) await look('UserGet', { name }, root);
-  for (const role of ['one', 'two']) await look('RoleGet', { role }, root);
+  await record('Authenticate', { name: 'ben', password: 'ben' });
+  await record('Authenticate', { name: 'dan', password: '' });
+  for (const call of ['UserList', 'RoleList'] as const) await record(call, {}, root);
+  for (const name of ['root', 'ann', 'ben', 'dan']) await record('UserGet', { name }, root);
+  for (const role of ['one', 'two']) await record('RoleGet', { role }, root);
   for (const token of [root, ann, ben, undefined]) {
-    for (const key of ['a/1', 'b']) await look('Range', { key: text(key) }, token);
+    for (const key of ['a/1', 'b']) await record('Range', { key: text(key) }, token);
   }
   client.close();
-  return seen;
+  return results;
 }
 
 async function prepare(endpoint: string): Promise<void> {
   const client = await GrpcClient.connect(endpoint);
-  for (const [call, request] of preparation) {
-    const { status, text: said } = await ask(client, call, request);
-    assert.equal(status, 0, `${call}: ${said}`);
+  for (const [call, request] of SETUP_CALLS) {
+    const { status, text: message } = await ask(client, call, request);
+    assert.equal(status, 0, `${call}: ${message}`);
   }
   client.close();
 }
 
 for (const release of ['3.4', '3.5'] as const) {
-  test(`users and roles in a snapshot: etcd ${release} -> kvorum -> etcd ${release}`, async t => {
+  test(`users and roles survive a snapshot round trip from etcd ${release} to kvorum and back`, async t => {
     const binaries = await requireEtcd(t, release);
     if (binaries === undefined) return;
     const directory = await ownDirectory('kvorum-auth-');
@@ -84,25 +83,28 @@ for (const release of ['3.4', '3.5'] as const) {
     t.after(etcd.stop);
     const [origin] = etcd.endpoints as [string];
     await prepare(origin);
-    const expected = await described(origin);
-    const there = join(directory.path, 'there.db');
-    await runEtcdctl(binaries, ['--endpoints', origin, ...asRoot, 'snapshot', 'save', there]);
+    const expected = await readAuthState(origin);
+    const etcdSnapshot = join(directory.path, 'there.db');
+    await runEtcdctl(binaries, ['--endpoints', origin, ...AS_ROOT, 'snapshot', 'save', etcdSnapshot]);
 
     await using cluster = await startCluster({
-      ...{ dataDir: join(directory.path, 'data'), fromSnapshot: there },
-      ...{ members: 3, logLevel: 'silent', bcryptCost: 4 },
+      dataDir: join(directory.path, 'data'),
+      fromSnapshot: etcdSnapshot,
+      members: 3,
+      logLevel: 'silent',
+      bcryptCost: 4,
     });
     const endpoints = cluster.endpoints.map(url => url.replace('http://', ''));
-    for (const endpoint of endpoints) assert.deepEqual(await described(endpoint), expected);
+    for (const endpoint of endpoints) assert.deepEqual(await readAuthState(endpoint), expected);
 
-    const back = join(directory.path, 'back.db');
-    await runEtcdctl(binaries, ['--endpoints', endpoints[1]!, ...asRoot, 'snapshot', 'save', back]);
-    const server = await restoreAndServe(t, { binaries, directory: directory.path }, back);
-    assert.deepEqual(await described(server.endpoint), expected);
+    const kvorumSnapshot = join(directory.path, 'back.db');
+    await runEtcdctl(binaries, ['--endpoints', endpoints[1]!, ...AS_ROOT, 'snapshot', 'save', kvorumSnapshot]);
+    const server = await restoreAndServe(t, { binaries, directory: directory.path }, kvorumSnapshot);
+    assert.deepEqual(await readAuthState(server.endpoint), expected);
   });
 }
 
-test('users, roles and passwords are there after a restart, simple tokens are not', async t => {
+test('users, roles and passwords survive a cluster restart, and simple tokens do not', async t => {
   const directory = await ownDirectory('kvorum-auth-');
   t.after(directory.remove);
   const options = { dataDir: join(directory.path, 'data'), members: 3, logLevel: 'silent', bcryptCost: 4 } as const;
@@ -112,9 +114,9 @@ test('users, roles and passwords are there after a restart, simple tokens are no
     await using cluster = await startCluster(options);
     const endpoint = cluster.endpoints[0]!.replace('http://', '');
     await prepare(endpoint);
-    expected = await described(endpoint);
+    expected = await readAuthState(endpoint);
     token = await login(endpoint);
-    // A member that has not applied the login when it ends applies it later, and knows the token again.
+    // A member that stops before it has applied the login would apply it after the restart, and accept the token.
     for (const url of cluster.endpoints) {
       assert.equal((await readWith(token, url.replace('http://', ''))).status, 0);
     }
@@ -123,23 +125,23 @@ test('users, roles and passwords are there after a restart, simple tokens are no
   for (const url of cluster.endpoints) {
     const endpoint = url.replace('http://', '');
     assert.equal((await readWith(token, endpoint)).text, 'etcdserver: invalid auth token');
-    assert.deepEqual(await described(endpoint), expected);
+    assert.deepEqual(await readAuthState(endpoint), expected);
   }
 });
 
-test('tokens after one member has been killed and started again, as at real etcd', async t => {
+test('tokens behave as in etcd after a member is killed and restarted', async t => {
   if ((await requireEtcd(t, '3.5')) === undefined) return;
   const keys = await signingKeys();
   t.after(keys.remove);
   for (const authToken of ['simple', keys.authToken]) {
-    const [reference, ...others] = await Promise.all(families.map(family => afterRestart(t, family, authToken)));
+    const [reference, ...others] = await Promise.all(FAMILIES.map(family => afterRestart(t, family, authToken)));
     for (const one of others) assert.deepEqual(one, reference);
   }
 });
 
 /**
- * What tokens are told by another member and by the restarted one, before and after a change of rights. Whether the
- * restarted member knows a simple token from before is left open: it does if it has to apply the login once more.
+ * Returns the results of using tokens on the restarted member and another one, before and after a permission change.
+ * The restarted member may or may not accept an earlier simple token: it does if it replays the login from its log.
  */
 async function afterRestart(t: TestContext, family: Family, authToken: string): Promise<Partial<Outcome>[]> {
   const cluster = await startDisturbedCluster(family, { bcryptCost: 4, authToken });
@@ -149,30 +151,30 @@ async function afterRestart(t: TestContext, family: Family, authToken: string): 
   const token = await login(other);
   await cluster.kill(1);
   await cluster.restart(1);
-  const told = [await readWith(token, other)];
+  const outcomes = [await readWith(token, other)];
   const before = await readWith(token, restarted);
-  if (authToken !== 'simple') told.push(before);
+  if (authToken !== 'simple') outcomes.push(before);
   else assert.ok(before.status === 0 || before.text === 'etcdserver: invalid auth token', before.text);
   const fresh = await login(restarted);
-  told.push(await readWith(fresh, other), await readWith(fresh, restarted));
+  outcomes.push(await readWith(fresh, other), await readWith(fresh, restarted));
   const client = await GrpcClient.connect(restarted);
   const root = await ask(client, 'Authenticate', { name: 'root', password: 'root' });
   const revoke = { name: 'ann', role: 'one' };
-  told.push(await ask(client, 'UserRevokeRole', revoke, root.response?.token as string));
+  outcomes.push(await ask(client, 'UserRevokeRole', revoke, root.response?.token as string));
   client.close();
-  for (const endpoint of [other, restarted]) told.push(await readWith(fresh, endpoint));
-  return told.map(({ status, text: said, response }) => ({
+  for (const endpoint of [other, restarted]) outcomes.push(await readWith(fresh, endpoint));
+  return outcomes.map(({ status, text: message, response }) => ({
     status,
-    text: said,
+    text: message,
     ...(response && comparable(response)),
   }));
 }
 
 async function login(endpoint: string): Promise<string> {
   const client = await GrpcClient.connect(endpoint);
-  const { response, text: said } = await ask(client, 'Authenticate', { name: 'ann', password: 'ann' });
+  const { response, text: message } = await ask(client, 'Authenticate', { name: 'ann', password: 'ann' });
   client.close();
-  assert.ok(response !== undefined, said);
+  assert.ok(response !== undefined, message);
   return response.token as string;
 }
 

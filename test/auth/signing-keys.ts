@@ -1,4 +1,4 @@
-/** A pair of keys for signed tokens, as files, and the option that names them to a server. */
+/** Writes a key pair for JWT tokens to files, and returns the matching `--auth-token` value. */
 import { generateKeyPairSync } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,8 +11,8 @@ export async function signingKeys(): Promise<{ authToken: string; remove(): Prom
     publicKeyEncoding: { type: 'spki', format: 'pem' },
     privateKeyEncoding: { type: 'pkcs1', format: 'pem' },
   });
-  const [secret, open] = [join(directory.path, 'private.pem'), join(directory.path, 'public.pem')];
-  await Promise.all([writeFile(secret, privateKey), writeFile(open, publicKey)]);
-  const authToken = `jwt,pub-key=${open},priv-key=${secret},sign-method=RS256,ttl=10m`;
+  const [privateFile, publicFile] = [join(directory.path, 'private.pem'), join(directory.path, 'public.pem')];
+  await Promise.all([writeFile(privateFile, privateKey), writeFile(publicFile, publicKey)]);
+  const authToken = `jwt,pub-key=${publicFile},priv-key=${privateFile},sign-method=RS256,ttl=10m`;
   return { authToken, remove: directory.remove };
 }
