@@ -8,7 +8,7 @@
  *       watchers    next   next
  *
  * Streams with credit take turns, and so do the watchers of a stream. Watchers at the same revision thus stay together
- * and share windows. A watcher that has reached the current revision becomes synced at once, so that it neither misses
+ * and share windows. A watcher that has reached the current revision is synced immediately, so that it neither misses
  * an event nor gets one twice. A watcher that needs compacted revisions is canceled.
  *
  * Invariants: every visit increases a watcher's `next`. A response never contains a partial revision. Between steps,

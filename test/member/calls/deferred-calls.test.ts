@@ -8,7 +8,7 @@ import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import { ToldCalls } from '../../support/open-calls.js';
 
 const token = (text: string): Principal => ({ kind: 'token', text, revision: 0 });
-const timeoutMs = 7_000;
+const TIMEOUT_MS = 7_000;
 
 /** Deferred calls, with a log of the events that their handlers receive. */
 class Fixture {
@@ -31,7 +31,7 @@ class Fixture {
   }
 
   applied(index: number, nowMs: number): string[] {
-    this.deferred.applied(index, nowMs, timeoutMs);
+    this.deferred.applied(index, nowMs, TIMEOUT_MS);
     return this.#events.splice(0);
   }
 }

@@ -21,9 +21,9 @@ import { MemoryStateStore } from '../../support/memory-state-store.js';
 import { decodeMessage, encodeMessage } from '../../support/messages.js';
 import { ToldCalls } from '../../support/open-calls.js';
 
-const callTimeoutMs = 1_000;
-const requestTimeoutMs = 7_000;
-const electionTimeoutMs = 1_000;
+const CALL_TIMEOUT_MS = 1_000;
+const REQUEST_TIMEOUT_MS = 7_000;
+const ELECTION_TIMEOUT_MS = 1_000;
 const [NO_LEADER, SELF, OTHER] = [0n, 1n, 2n];
 
 interface SentCall {
@@ -57,12 +57,12 @@ class Fixture {
         this.replied.push(`${to} #${id} ${code === 0 ? Buffer.from(payload).toString('hex') : etcdErrorName(code)}`),
     } as unknown as PeerLinks;
     this.#peers = peers;
-    this.calls = new PeerCalls(peers, 1, callTimeoutMs);
+    this.calls = new PeerCalls(peers, 1, CALL_TIMEOUT_MS);
     this.leases = new LeaseCalls({
       calls: this.calls,
       reads: this.confirmations as unknown as Reads,
       open: {
-        boot: { settings: { electionTimeoutMs } },
+        boot: { settings: { electionTimeoutMs: ELECTION_TIMEOUT_MS } },
         cells: new MetricCells(),
         raft: this.raft,
         state: { applier: { lessor: this.lessor, currentRevision: 1 } },
@@ -91,7 +91,7 @@ class Fixture {
     this.nowMs = nowMs;
     this.lessor.advance(nowMs);
     this.calls.tick(nowMs);
-    this.leases.tick(nowMs, requestTimeoutMs);
+    this.leases.tick(nowMs, REQUEST_TIMEOUT_MS);
     this.leases.offer(nowMs);
   }
 
@@ -197,7 +197,7 @@ test('a follower retries a lost renewal round in order, before later renewals', 
   fixture.keepAlive(1, 7n);
   fixture.turn(10);
   assert.deepEqual(fixture.sent.map(requestedIds), [[5n, 6n]], 'one round at a time');
-  fixture.turn(callTimeoutMs);
+  fixture.turn(CALL_TIMEOUT_MS);
   assert.deepEqual(fixture.sent.map(requestedIds).at(-1), [5n, 6n, 7n]);
   const [lost] = fixture.sent as [SentCall];
   fixture.calls.reply(lost.to, lost.id, 0, new Uint8Array(16));
@@ -293,13 +293,13 @@ test("lease requests time out once with etcd's errors, whether queued or in an u
     fixture.keepAlive(1, 5n, 6n);
     fixture.timeToLive(2, 5n);
     fixture.turn(0);
-    fixture.turn(requestTimeoutMs - 1);
+    fixture.turn(REQUEST_TIMEOUT_MS - 1);
     assert.deepEqual(fixture.takeResponses(), []);
-    fixture.turn(requestTimeoutMs);
+    fixture.turn(REQUEST_TIMEOUT_MS);
     assert.deepEqual(fixture.takeResponses(), [`2: ${name}`, `1: ${name}`]);
     fixture.setLeader(SELF);
-    fixture.confirmed(requestTimeoutMs + 1);
-    fixture.turn(2 * requestTimeoutMs);
+    fixture.confirmed(REQUEST_TIMEOUT_MS + 1);
+    fixture.turn(2 * REQUEST_TIMEOUT_MS);
     assert.deepEqual(fixture.takeResponses(), []);
   }
 });
@@ -320,8 +320,8 @@ test('canceled lease streams and requests are not sent, retried or responded to'
   fixture.turn(1);
   fixture.clients.cancel(3);
   fixture.clients.cancel(4);
-  fixture.turn(1 + callTimeoutMs);
-  fixture.turn(2 * requestTimeoutMs);
+  fixture.turn(1 + CALL_TIMEOUT_MS);
+  fixture.turn(2 * REQUEST_TIMEOUT_MS);
   fixture.clients.endAll(EtcdErrorCode.Stopped);
   fixture.keepAlive(3, 5n);
   assert.equal(fixture.sent.length, 2);

@@ -19,10 +19,10 @@ import { decode, encode } from '../../../src/wire/schema.js';
 import { ToldCalls } from '../../support/open-calls.js';
 
 const [SELF, OTHER] = [0x1234_5678_9abc_0001n, 2n];
-const unixSeconds = 1_700_000_000;
-const electionTimeoutMs = 1_000;
-const url = 'http://127.0.0.1:1';
-const newId = addedMemberId([url], unixSeconds);
+const UNIX_SECONDS = 1_700_000_000;
+const ELECTION_TIMEOUT_MS = 1_000;
+const PEER_URL = 'http://127.0.0.1:1';
+const NEW_ID = addedMemberId([PEER_URL], UNIX_SECONDS);
 
 /** A store that retains nothing, which suffices because the member table is cached in memory. */
 const emptyStore: MembershipStore = { get: () => undefined, put() {}, delete() {}, list: () => [] };
@@ -59,9 +59,9 @@ class Fixture {
         this.replied.push(`${to} #${id} ${code === 0 ? 'done' : etcdErrorName(code)}`),
     } as unknown as PeerLinks;
     this.#peers = peers;
-    const boot = { clusterId: 9n, settings: { strictReconfigCheck: true, electionTimeoutMs } };
+    const boot = { clusterId: 9n, settings: { strictReconfigCheck: true, electionTimeoutMs: ELECTION_TIMEOUT_MS } };
     const open = { boot, identity: { id: SELF }, raft: this.raft, state: { members: this.members } };
-    this.peerCalls = new PeerCalls(peers, 1, electionTimeoutMs);
+    this.peerCalls = new PeerCalls(peers, 1, ELECTION_TIMEOUT_MS);
     const [bootstrapEntry] = bootstrapLog([{ id: SELF, name: 'm1', peerUrls: ['http://127.0.0.1:99'] }]).entries;
     this.members.applyConfChange(bootstrapEntry?.data as Uint8Array);
     this.calls = new MembershipCalls({
@@ -70,7 +70,7 @@ class Fixture {
       proposals: new Proposals(0),
       open: open as unknown as OpenMember,
       idMember: 1,
-      unixSeconds: () => unixSeconds,
+      unixSeconds: () => UNIX_SECONDS,
     });
   }
 
@@ -119,32 +119,32 @@ class Fixture {
 
 test('adding a voter or learner, removing, updating and promoting propose the same entries as etcd', () => {
   const fixture = new Fixture();
-  fixture.add(1, ` ${url}`);
+  fixture.add(1, ` ${PEER_URL}`);
   fixture.calls.offer(0);
-  const context = `{"id":${newId},"peerURLs":["${url}"]}`;
-  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 0, node_id: newId, context });
+  const context = `{"id":${NEW_ID},"peerURLs":["${PEER_URL}"]}`;
+  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 0, node_id: NEW_ID, context });
   fixture.apply();
   assert.deepEqual(fixture.takeResponses(), ['1: done, 2 members']);
 
   fixture.open(
     Method.MemberUpdate,
     2,
-    encode('etcdserverpb.MemberUpdateRequest', { ID: newId, peerURLs: ['http://b:1'] }),
+    encode('etcdserverpb.MemberUpdateRequest', { ID: NEW_ID, peerURLs: ['http://b:1'] }),
   );
   fixture.calls.offer(0);
-  const updated = `{"id":${newId},"peerURLs":["http://b:1"]}`;
-  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 2, node_id: newId, context: updated });
+  const updated = `{"id":${NEW_ID},"peerURLs":["http://b:1"]}`;
+  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 2, node_id: NEW_ID, context: updated });
   fixture.apply();
 
-  fixture.open(Method.MemberRemove, 3, encode('etcdserverpb.MemberRemoveRequest', { ID: newId }));
+  fixture.open(Method.MemberRemove, 3, encode('etcdserverpb.MemberRemoveRequest', { ID: NEW_ID }));
   fixture.calls.offer(0);
-  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 1, node_id: newId, context: '' });
+  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 1, node_id: NEW_ID, context: '' });
   fixture.apply();
   assert.deepEqual(fixture.takeResponses(), ['2: done, 2 members', '3: done, 1 members']);
 
   fixture.add(4, 'http://127.0.0.1:2', true);
   fixture.calls.offer(0);
-  const learner = addedMemberId(['http://127.0.0.1:2'], unixSeconds);
+  const learner = addedMemberId(['http://127.0.0.1:2'], UNIX_SECONDS);
   const learnerContext = `{"id":${learner},"peerURLs":["http://127.0.0.1:2"],"isLearner":true}`;
   assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 3, node_id: learner, context: learnerContext });
   fixture.apply();
@@ -159,13 +159,13 @@ test('adding a voter or learner, removing, updating and promoting propose the sa
 
 test('MemberAdd fails if it derives the id of a member that was removed in the same second', () => {
   const fixture = new Fixture();
-  fixture.add(1, url);
+  fixture.add(1, PEER_URL);
   fixture.calls.offer(0);
   fixture.apply();
-  fixture.open(Method.MemberRemove, 2, encode('etcdserverpb.MemberRemoveRequest', { ID: newId }));
+  fixture.open(Method.MemberRemove, 2, encode('etcdserverpb.MemberRemoveRequest', { ID: NEW_ID }));
   fixture.calls.offer(0);
   fixture.apply();
-  fixture.add(3, url);
+  fixture.add(3, PEER_URL);
   fixture.calls.offer(0);
   fixture.apply();
   assert.deepEqual(fixture.takeResponses().at(-1), '3: MemberNotFound');
@@ -174,8 +174,8 @@ test('MemberAdd fails if it derives the id of a member that was removed in the s
 test('membership changes are proposed one at a time, and not while another is pending', () => {
   const fixture = new Fixture();
   fixture.raft.confChangePending = true;
-  fixture.add(1, url, true);
-  fixture.open(Method.MemberRemove, 2, encode('etcdserverpb.MemberRemoveRequest', { ID: newId }));
+  fixture.add(1, PEER_URL, true);
+  fixture.open(Method.MemberRemove, 2, encode('etcdserverpb.MemberRemoveRequest', { ID: NEW_ID }));
   fixture.calls.offer(0);
   assert.equal(fixture.proposed.length, 0);
   fixture.raft.confChangePending = false;
@@ -191,19 +191,19 @@ test('membership changes are proposed one at a time, and not while another is pe
 test('a lost forwarded change delays the next one by only an election timeout', () => {
   const fixture = new Fixture();
   Object.assign(fixture.raft, { leader: OTHER, isLeader: false });
-  fixture.add(1, url, true);
-  fixture.open(Method.MemberRemove, 2, encode('etcdserverpb.MemberRemoveRequest', { ID: newId }));
+  fixture.add(1, PEER_URL, true);
+  fixture.open(Method.MemberRemove, 2, encode('etcdserverpb.MemberRemoveRequest', { ID: NEW_ID }));
   fixture.calls.offer(0);
-  fixture.calls.offer(electionTimeoutMs - 1);
+  fixture.calls.offer(ELECTION_TIMEOUT_MS - 1);
   assert.equal(fixture.proposed.length, 1);
-  fixture.calls.offer(electionTimeoutMs);
+  fixture.calls.offer(ELECTION_TIMEOUT_MS);
   assert.equal(fixture.proposed.length, 2);
 });
 
 test('a canceled change that Raft has not accepted is never proposed', () => {
   const fixture = new Fixture();
   fixture.raft.leader = 0n;
-  fixture.add(1, url);
+  fixture.add(1, PEER_URL);
   fixture.calls.offer(0);
   fixture.clients.cancel(1);
   fixture.raft.leader = SELF;
@@ -232,13 +232,13 @@ test('a follower forwards a promotion, retries when it is lost, and relays the r
   fixture.calls.offer(0);
   fixture.calls.offer(1);
   assert.deepEqual(fixture.sent.length, 1);
-  fixture.peerCalls.tick(electionTimeoutMs);
-  fixture.calls.offer(electionTimeoutMs);
+  fixture.peerCalls.tick(ELECTION_TIMEOUT_MS);
+  fixture.calls.offer(ELECTION_TIMEOUT_MS);
   const [, second] = fixture.sent as [unknown, { id: number }];
   fixture.peerCalls.reply(OTHER, second.id, EtcdErrorCode.NotLeader, new Uint8Array(0));
-  fixture.calls.offer(electionTimeoutMs + 50);
+  fixture.calls.offer(ELECTION_TIMEOUT_MS + 50);
   assert.equal(fixture.sent.length, 2, 'the retry must be delayed');
-  fixture.calls.offer(electionTimeoutMs + 100);
+  fixture.calls.offer(ELECTION_TIMEOUT_MS + 100);
   const third = fixture.sent[2] as { id: number };
   fixture.peerCalls.reply(OTHER, third.id, EtcdErrorCode.LearnerNotReady, new Uint8Array(0));
   assert.deepEqual(fixture.takeResponses(), ['1: LearnerNotReady']);
@@ -246,11 +246,11 @@ test('a follower forwards a promotion, retries when it is lost, and relays the r
 
 test('a forwarded promotion that is not applied in time is dropped', () => {
   const fixture = new Fixture();
-  fixture.add(1, url, true);
+  fixture.add(1, PEER_URL, true);
   fixture.calls.offer(0);
   fixture.apply();
-  fixture.raft.status.progress.push({ id: newId, match: 100 });
-  fixture.peerCall(9, newId);
+  fixture.raft.status.progress.push({ id: NEW_ID, match: 100 });
+  fixture.peerCall(9, NEW_ID);
   fixture.calls.offer(0);
   assert.equal(fixture.proposed.length, 1);
   fixture.calls.tick(6_999, 7_000);
@@ -267,7 +267,7 @@ test('a promotion without a leader times out, and all membership calls fail when
   assert.deepEqual(fixture.takeResponses(), []);
   fixture.calls.tick(7_000, 7_000);
   assert.deepEqual(fixture.takeResponses(), ['1: NoLeader']);
-  fixture.add(2, url);
+  fixture.add(2, PEER_URL);
   fixture.promote(3, 78n);
   fixture.clients.endAll(EtcdErrorCode.Stopped);
   assert.deepEqual(fixture.takeResponses(), ['2: Stopped', '3: Stopped']);

@@ -19,7 +19,7 @@ import { MemoryStateStore } from '../../support/memory-state-store.js';
 import type { Message } from '../../support/messages.js';
 import { seeds } from '../../support/seeds.js';
 
-const programs = seeds(30, 300);
+const SEEDS = seeds(30, 300);
 const STEPS = 250;
 const EXTEND_MS = 1_000;
 const LEASE_IDS = [1n, 2n, 3n, -4n, 5n] as const;
@@ -251,8 +251,8 @@ class Run {
   }
 }
 
-test(`leases, attached keys and expiries match the model in ${programs.length} random programs`, () => {
-  for (const seed of programs) {
+test(`leases, attached keys and expiries match the model in ${SEEDS.length} random programs`, () => {
+  for (const seed of SEEDS) {
     const program = new Run(seed);
     for (let step = 0; step < STEPS; step += 1) {
       try {

@@ -5,12 +5,12 @@ import { bootstrapLog } from '../../../src/member/membership/bootstrap.js';
 import { bootstrapIds } from '../../../src/wire/ids.js';
 import { decode, encode } from '../../../src/wire/schema.js';
 
-const peerUrls = [['http://h1:2380'], ['http://h2:2380'], ['http://h3:2380']];
-const ids = bootstrapIds(peerUrls, 'tkn').memberIds;
-const initialMembers = peerUrls.map((urls, i) => ({ id: ids[i]!, name: `m${i + 1}`, peerUrls: urls }));
+const PEER_URLS = [['http://h1:2380'], ['http://h2:2380'], ['http://h3:2380']];
+const MEMBER_IDS = bootstrapIds(PEER_URLS, 'tkn').memberIds;
+const INITIAL_MEMBERS = PEER_URLS.map((urls, i) => ({ id: MEMBER_IDS[i]!, name: `m${i + 1}`, peerUrls: urls }));
 
 test('bootstrapLog writes one committed ConfChange per member in term 1, ordered by id', () => {
-  const { entries, hardState, confState } = bootstrapLog(initialMembers);
+  const { entries, hardState, confState } = bootstrapLog(INITIAL_MEMBERS);
   assert.deepEqual(
     entries.map(({ type, term, index }) => [type, term, index]),
     [
@@ -29,7 +29,7 @@ test('bootstrapLog writes one committed ConfChange per member in term 1, ordered
 });
 
 test("bootstrap entries match etcd's encoding: zero fields are written, and the context has the decimal id", () => {
-  const [first] = bootstrapLog(initialMembers).entries;
+  const [first] = bootstrapLog(INITIAL_MEMBERS).entries;
   const change = decode('raftpb.ConfChange', first!.data);
   assert.equal(utf8Decode(change.context!), `{"id":${0x2594e4c5637b898dn},"peerURLs":["http://h2:2380"],"name":"m2"}`);
   assert.equal(bytesToHex(first!.data.subarray(0, 4)), '08001000');
@@ -37,6 +37,6 @@ test("bootstrap entries match etcd's encoding: zero fields are written, and the 
 });
 
 test('bootstrapLog ignores the order of the initial members and rejects duplicate ids', () => {
-  assert.deepEqual(bootstrapLog([...initialMembers].reverse()), bootstrapLog(initialMembers));
-  assert.throws(() => bootstrapLog([initialMembers[0]!, initialMembers[0]!]), /distinct/);
+  assert.deepEqual(bootstrapLog([...INITIAL_MEMBERS].reverse()), bootstrapLog(INITIAL_MEMBERS));
+  assert.throws(() => bootstrapLog([INITIAL_MEMBERS[0]!, INITIAL_MEMBERS[0]!]), /distinct/);
 });

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { utf8Decode, utf8Encode } from '../../../src/base/bytes.js';
 import { decodeMemberRecord, encodeMemberRecord } from '../../../src/member/membership/member-record.js';
 
-const full = {
+const FULL_RECORD = {
   id: 18_446_744_073_709_551_615n,
   name: 'a<b>&"c"',
   peerUrls: ['http://p:1'],
@@ -12,13 +12,13 @@ const full = {
 };
 
 test("encodeMemberRecord uses etcd's key order and Go's escaping, and keeps a 64-bit id exact", () => {
-  const text = utf8Decode(encodeMemberRecord(full));
+  const text = utf8Decode(encodeMemberRecord(FULL_RECORD));
   assert.equal(
     text,
     '{"id":18446744073709551615,"peerURLs":["http://p:1"],"isLearner":true,' +
       '"name":"a\\u003cb\\u003e\\u0026\\"c\\"","clientURLs":["http://c:1","http://c:2"]}',
   );
-  assert.deepEqual(decodeMemberRecord(utf8Encode(text!))?.member, full);
+  assert.deepEqual(decodeMemberRecord(utf8Encode(text!))?.member, FULL_RECORD);
 });
 
 test('encodeMemberRecord omits empty fields and writes null for no peer URLs', () => {
@@ -28,7 +28,7 @@ test('encodeMemberRecord omits empty fields and writes null for no peer URLs', (
 });
 
 test('decodeMemberRecord handles a name that looks like an id field', () => {
-  const tricky = { ...full, name: '"id":5,' };
+  const tricky = { ...FULL_RECORD, name: '"id":5,' };
   assert.deepEqual(decodeMemberRecord(encodeMemberRecord(tricky))?.member, tricky);
 });
 

@@ -17,7 +17,7 @@ function fakeRaft(getResult: () => ProposalResult): { raft: Raft; accepted: Uint
   return { raft: { propose } as unknown as Raft, accepted };
 }
 
-const leader = { electedMs: Number.NEGATIVE_INFINITY, electionTimeoutMs: 1000 };
+const STABLE_LEADER = { electedMs: Number.NEGATIVE_INFINITY, electionTimeoutMs: 1000 };
 const data = (byte: number): Uint8Array => new Uint8Array([byte]);
 
 test('a dropped proposal is retried, and an accepted one never is', () => {
@@ -108,7 +108,7 @@ test('proposals that are canceled while Raft drops entries are not offered after
   for (const id of [1, 2, 3]) proposals.add(proposals.nextCounter(), data(id), 0, calls.make(id));
   proposals.offer(raft);
   for (const id of [1, 3]) calls.cancel(id);
-  proposals.tick(100, 7000, leader);
+  proposals.tick(100, 7000, STABLE_LEADER);
   result = 'accepted';
   assert.equal(proposals.offer(raft), false);
   assert.deepEqual(accepted, [data(2)]);
@@ -125,9 +125,9 @@ test("a proposal times out with etcd's error for an accepted or an unsent entry"
   proposals.add(proposals.nextCounter(), data(2), 200, calls.make(2));
   proposals.offer(raft);
   proposals.add(proposals.nextCounter(), data(3), 5000, calls.make(3));
-  proposals.tick(7099, 7000, leader);
+  proposals.tick(7099, 7000, STABLE_LEADER);
   assert.deepEqual(calls.told(), []);
-  proposals.tick(7200, 7000, leader);
+  proposals.tick(7200, 7000, STABLE_LEADER);
   assert.deepEqual(calls.told(), ['1: Timeout', '2: ContextDeadlineExceeded']);
   assert.equal(proposals.size, 1);
 });

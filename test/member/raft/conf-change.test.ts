@@ -65,7 +65,7 @@ test('applyChange: multiple changes go through a joint configuration', () => {
   assert.equal(applied(EMPTY_CONF_STATE, JointImplicit, add(1n)), 'a configuration without voters cannot become joint');
 });
 
-test('applyChange: any two quorums of consecutive configurations overlap', () => {
+test('applyChange keeps the quorums of consecutive configurations overlapping', () => {
   const prng = new Prng(3);
   for (let round = 0; round < 400; round++) {
     let config = voters(1n, 2n, 3n);

@@ -4,12 +4,12 @@ import { test } from 'node:test';
 import { seeds } from '../../support/seeds.js';
 import { Simulation } from './support/simulation.js';
 
-const clusters = seeds(50, 600);
+const SEEDS = seeds(50, 600);
 
-test(`${clusters.length} random clusters keep the Raft invariants under faults and recover`, () => {
+test(`${SEEDS.length} random clusters keep the Raft invariants under faults and recover`, () => {
   const total = { applied: 0, readsConfirmed: 0, snapshotsInstalled: 0, confChanges: 0 };
   let recordsLost = 0;
-  for (const seed of clusters) {
+  for (const seed of SEEDS) {
     try {
       const result = new Simulation(seed).run();
       total.applied += result.applied;
@@ -21,10 +21,10 @@ test(`${clusters.length} random clusters keep the Raft invariants under faults a
       throw new Error(`seed ${seed}`, { cause: error });
     }
   }
-  if (clusters.length === 1) return;
+  if (SEEDS.length === 1) return;
   // Guard against a simulation that exercises too little to find bugs.
-  for (const [what, count] of Object.entries(total)) assert.ok(count > clusters.length, `${what}: only ${count}`);
-  assert.ok(recordsLost > clusters.length / 4, `records lost: only ${recordsLost}`);
+  for (const [what, count] of Object.entries(total)) assert.ok(count > SEEDS.length, `${what}: only ${count}`);
+  assert.ok(recordsLost > SEEDS.length / 4, `records lost: only ${recordsLost}`);
 });
 
 test('the same seed reproduces the same Raft simulation run (I24)', () => {

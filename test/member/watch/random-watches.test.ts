@@ -10,7 +10,7 @@ import { seeds } from '../../support/seeds.js';
 import { bytesOf, FROM_KEY, WatchFixture } from './support.js';
 import { WatchModel } from './watch-model.js';
 
-const runSeeds = seeds(30, 300);
+const SEEDS = seeds(30, 300);
 const OPERATIONS = 250;
 const STREAMS = [1, 2, 3, 4];
 const KEYS = ['a', 'b', 'ba', 'c', 'd', 'e\xff'];
@@ -202,9 +202,9 @@ class Run {
   }
 }
 
-test(`watchers receive exactly the events of the model in ${runSeeds.length} random runs`, () => {
+test(`watchers receive exactly the events of the model in ${SEEDS.length} random runs`, () => {
   let [events, cancellations, progresses] = [0, 0, 0];
-  for (const seed of runSeeds) {
+  for (const seed of SEEDS) {
     const run = new Run(seed);
     let at = 0;
     try {
@@ -217,7 +217,7 @@ test(`watchers receive exactly the events of the model in ${runSeeds.length} ran
     cancellations += run.model.cancellations;
     progresses += run.model.progresses;
   }
-  const { length } = runSeeds;
+  const { length } = SEEDS;
   if (length === 1) return;
   assert.ok(
     events > length * 20 && cancellations > length && progresses > length,
