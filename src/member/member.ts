@@ -269,6 +269,11 @@ export class Member implements Turning {
     return this.#ending === 'stop' || this.#ending === 'crash';
   }
 
+  /** Whether the log may lack entries that this member has acknowledged (raft/uncertain-log.ts). */
+  get uncertain(): boolean {
+    return this.#open.raft.uncertain;
+  }
+
   report(): MemberReport {
     const { log, founded, raft } = this.#open;
     const lastIndex = log.lastIndex();

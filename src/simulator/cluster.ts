@@ -164,6 +164,7 @@ export class SimulatedCluster {
     try {
       member.running = new Member(boot, member.disk, this.#options.limits);
       member.wasFounded = true;
+      if (member.running.uncertain) member.uncertainStarts += 1;
       return true;
     } catch (error) {
       this.#ended(member, error as Error);
@@ -346,9 +347,7 @@ export class SimulatedCluster {
     this.tell(`${member.identity.name} ends: ${error.message}`);
     // Not `code`: failed assertions and Node's own TypeErrors have one, too.
     const isOfDisk = 'syscall' in cause || isShortage(error);
-    // A rotten last record looks like a torn one. The member notices its loss when the leader names it as committed.
-    const isDamage = error instanceof StorageError || error.message.startsWith('I8: commit <= last');
-    const isRefusal = member.disk.isRotten && isDamage;
+    const isRefusal = member.disk.isRotten && error instanceof StorageError;
     if (!isCut && !isOfDisk && !isRefusal) {
       throw new MemberFailure(`${member.identity.name}: ${error.message}`, { cause: error });
     }

@@ -30,6 +30,8 @@ export class SimulatedMember {
   /** One that was added to a running cluster starts with nothing. */
   readonly joins: boolean;
   incarnation = 0;
+  /** How often it started with a log that may lack acknowledged entries. */
+  uncertainStarts = 0;
   tickedMs = 0;
   wakeMs = 0;
   /** Until then it works, or stands still. */

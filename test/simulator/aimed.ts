@@ -6,10 +6,16 @@ import type { Trouble } from './trouble.js';
 /**
  * Two stand for election in one term, and the third one loses its power when it has voted for the first. It hears of the
  * second before it hears of the first again: what it forgot, it may vote for once more.
+ *
+ * `members` are the two candidates and the voter. `restartVoter` replaces the power cut.
  */
-export function duel(trouble: Trouble): void {
+export function duel(
+  trouble: Trouble,
+  members = shuffled(trouble.cluster.present, trouble.prng),
+  restartVoter?: () => void,
+): void {
   const { cluster, prng } = trouble;
-  const [first, second, voter, fourth] = shuffled(cluster.present, prng);
+  const [first, second, voter, fourth] = members;
   if (first === undefined || second === undefined || voter === undefined || fourth !== undefined) return;
   for (const member of cluster.present) {
     cluster.kill(member);
@@ -34,7 +40,8 @@ export function duel(trouble: Trouble): void {
       return;
     }
     disturb();
-    cluster.cutPower(voter);
+    if (restartVoter === undefined) cluster.cutPower(voter);
+    else restartVoter();
     cluster.start(voter);
   };
   trouble.later(100, () => {
@@ -128,7 +135,7 @@ export function echoes(trouble: Trouble): void {
   trouble.later(2 * lateMs, () => cluster.disturb(() => ({})));
 }
 
-function shuffled<T>(items: readonly T[], prng: Prng): T[] {
+export function shuffled<T>(items: readonly T[], prng: Prng): T[] {
   return items
     .map(item => ({ item, order: prng.nextUint32() }))
     .sort((a, b) => a.order - b.order)

@@ -11,11 +11,17 @@ import type { Lab } from './lab.js';
 import { type Fault, type FaultKind, faultKinds } from './plan.js';
 import { Replacements } from './replacements.js';
 import type { Trouble } from './trouble.js';
+import { WalDamage } from './wal-damage.js';
 import type { Watchers } from './watchers.js';
 
 const lossy = { dropPermille: 50, delayMsMin: 0, delayMsMax: 20, duplicatePermille: 50, reorderPermille: 100 };
 /** A majority that is left alone has elected somebody and written by then. */
 const goesOnWithinMs = 30_000;
+const PAGE_DAMAGES = [
+  ['missing entries', 'pages with missing entries'],
+  ['unreadable page', 'unreadable pages'],
+  ['lost commit', 'lost commits'],
+] as const;
 
 export class Faults {
   readonly #cluster: SimulatedCluster;
@@ -24,6 +30,7 @@ export class Faults {
   readonly #trouble: Trouble;
   readonly #lab: Lab;
   readonly #replacements: Replacements;
+  readonly #walDamage: WalDamage;
   /** A majority is left alone: nothing else happens meanwhile. */
   #isCalm = false;
   /** How many of each have begun. */
@@ -37,6 +44,7 @@ export class Faults {
     this.#watchers = watchers;
     this.#trouble = trouble;
     this.#replacements = new Replacements(this.#trouble);
+    this.#walDamage = new WalDamage(trouble, this.#replacements);
     cluster.onEnd = member => {
       if (member.isRetired) this.#replacements.replace(member);
       else this.#trouble.restart(member, 3_000);
@@ -118,19 +126,23 @@ export class Faults {
         this.#replacements.replace(member);
       });
     },
-    rot: () => {
-      const member = this.#distrusted();
-      if (member === undefined) return;
-      this.#cluster.tell(`a bit changes in ${member.disk.rot()}`);
-      this.#cluster.kill(member);
-      // It may start once more on what is left, and must refuse whatever it finds to be wrong.
-      this.#cluster.start(member);
-      member.isRetired = true;
-      this.#trouble.later(3_000, () => {
-        this.#cluster.kill(member);
-        this.#replacements.replace(member);
-      });
-    },
+    rot: () =>
+      this.#corrupt(member => {
+        this.#cluster.tell(`a bit changes in ${member.disk.rot()}`);
+        this.#restartCorrupted(member);
+      }),
+    'damaged page': prng =>
+      this.#corrupt(member => {
+        const [damage, event] = PAGE_DAMAGES[prng.nextBelow(PAGE_DAMAGES.length)]!;
+        this.#cluster.tell(`${damage} in ${member.disk.damagePage(damage)}`);
+        this.#trouble.count(event);
+        // A running member meets an unreadable page at a read.
+        if (damage !== 'unreadable page' || prng.nextBelow(3) === 0) this.#restartCorrupted(member);
+      }),
+    'damaged last record': prng => this.#walDamage.anyMember(prng),
+    'damaged last holder': prng => this.#walDamage.lastHolder(prng),
+    'damaged vote': prng => this.#walDamage.vote(prng),
+    'torn blackout': () => this.#walDamage.tearAll(),
     clock: prng => {
       this.#cluster.time.wallErrorMs = (prng.nextFloat() - 0.5) * 1e11;
     },
@@ -197,16 +209,35 @@ export class Faults {
     this.#trouble.links(prng.nextBelow(8_000), (from, to) => ({ cut: isCut(from, to, one) }));
   }
 
+  /** Damages the disk of a member. It may run for a while, must reject all damage that it meets, and is then replaced. */
+  #corrupt(damage: (member: SimulatedMember) => void): void {
+    const member = this.#distrusted();
+    if (member === undefined) return;
+    damage(member);
+    member.isRetired = true;
+    this.#trouble.later(3_000, () => {
+      this.#cluster.kill(member);
+      this.#replacements.replace(member);
+    });
+  }
+
+  #restartCorrupted(member: SimulatedMember): void {
+    this.#cluster.kill(member);
+    if (!this.#cluster.start(member)) this.#trouble.count('starts refused after damage');
+  }
+
   /** One whose disk may lose everything: all the others are whole. */
   #distrusted(): SimulatedMember | undefined {
-    const { up, present } = this.#cluster;
-    if (!this.areOver || up.length < present.length) return undefined;
+    if (!this.#replacements.mayLoseMember) return undefined;
     const member = this.#trouble.some();
     if (member !== undefined) this.#replacements.distrust(member);
     return member;
   }
 
-  /** All heals but a minority, which is as it is and hears nothing: the others must go on without it. */
+  /**
+   * Heals and isolates a majority, which must then accept a write. Members with an uncertain log do not count toward that
+   * majority, so the group may grow until it has all members.
+   */
   #leaveAlone(prng: Prng): void {
     const cluster = this.#cluster;
     const { present, time } = cluster;
@@ -214,15 +245,25 @@ export class Faults {
     this.#isCalm = true;
     const first = prng.nextBelow(present.length);
     const needed = Math.floor(present.length / 2) + 1;
-    const left = Array.from({ length: needed }, (_, at) => present[(first + at) % present.length]!);
-    cluster.tell(`${left.map(({ identity }) => identity.name)} are left alone`);
+    const left: SimulatedMember[] = [];
+    const certain = (): number => left.filter(({ running }) => running?.uncertain === false).length;
     const isLeft = (position: number): boolean => left.some(member => member.position === position);
-    cluster.disturb((from, to) => ({ cut: isLeft(from) !== isLeft(to) }));
-    for (const member of left) this.#healMember(member);
+    const growGroup = (): void => {
+      if (certain() >= needed || left.length === present.length) return;
+      while (certain() < needed && left.length < present.length) {
+        const member = present[(first + left.length) % present.length]!;
+        left.push(member);
+        this.#healMember(member);
+      }
+      cluster.tell(`${left.map(({ identity }) => identity.name)} are left alone`);
+      cluster.disturb((from, to) => ({ cut: isLeft(from) !== isLeft(to) }));
+    };
     const untilMs = time.nowMs + goesOnWithinMs;
     const write = (): void => {
       if (this.#trouble.isOver) return;
       if (time.nowMs > untilMs) throw new Broken('progress', 'a majority that is left alone does not go on');
+      // A fault that began earlier may still damage a log.
+      if (left.length === 0 || left.some(({ running }) => running?.uncertain)) growGroup();
       const answered = (): void => {
         this.#isCalm = false;
         cluster.disturb(() => ({}));

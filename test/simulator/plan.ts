@@ -10,8 +10,15 @@ const COMMON_FAULTS = [
   ...(['defragmentation', 'compaction', 'replacement', 'power in a replacement'] as const),
 ];
 /** Faults that are drawn in addition to the common ones, so that they do not make those rarer. */
-const EXTRA_FAULTS = ['checkpoints', 'twin checkpoints', 'clock jump'] as const;
-export const faultKinds = [...COMMON_FAULTS, ...EXTRA_FAULTS];
+const LAB_FAULTS = ['checkpoints', 'twin checkpoints', 'clock jump'] as const;
+const DAMAGE_FAULTS = [
+  'damaged page',
+  'damaged last record',
+  'damaged last holder',
+  'damaged vote',
+  'torn blackout',
+] as const;
+export const faultKinds = [...COMMON_FAULTS, ...LAB_FAULTS, ...DAMAGE_FAULTS];
 export type FaultKind = (typeof faultKinds)[number];
 
 export interface Fault {
@@ -74,11 +81,12 @@ export function planOf(seed: number, calls = 200): Plan {
         }
       : {},
   };
-  const extraFaults = draw(prng.nextBelow(2 + Math.ceil(calls / 100)), EXTRA_FAULTS);
+  const labFaults = draw(prng.nextBelow(2 + Math.ceil(calls / 100)), LAB_FAULTS);
   const images = { imageRecordsMin: oneOf(1, 3, 5_000, 5_000), imageBytesPerTurn: oneOf(32 << 10, 1 << 20) };
+  const damageFaults = draw(prng.nextBelow(2 + Math.floor(calls / 100)), DAMAGE_FAULTS);
   return {
     ...plan,
-    faults: [...faults, ...extraFaults].sort((a, b) => a.after - b.after),
+    faults: [...faults, ...labFaults, ...damageFaults].sort((a, b) => a.after - b.after),
     limits: isSmall ? { ...plan.limits, ...images } : {},
   };
 }

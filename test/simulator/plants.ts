@@ -40,6 +40,7 @@ type Finder =
 
 const anyRead = ['real time', 'search', 'answers'] as const;
 const anyLoss = ['law', 'disk', 'events', 'answers', 'hashes', 'logs', 'progress'] as const;
+const lostWrite = [...anyLoss, ...anyRead];
 
 /**
  * Leaders are cut off while they stand still: when they go on, they have not heard that somebody else leads. These seeds
@@ -77,8 +78,8 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   'a leader by less than a majority': {
     file: 'raft/quorum',
-    from: 'if (granted >= needed)',
-    to: 'if (granted >= needed - 1)',
+    from: 'if (granted >= needed ||',
+    to: 'if (granted >= needed - 1 ||',
     by: ['law', ...anyRead],
   },
   'a commit by one acknowledgement': {
@@ -153,8 +154,8 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   'heartbeats commit more than the follower has': {
     file: 'raft/replication',
-    from: 'message.commit = Math.min(progress.match, core.log.committed);',
-    to: 'message.commit = core.log.committed;',
+    from: 'Math.min(progress.match, core.log.committed);',
+    to: 'core.log.committed;',
     by: ['law'],
   },
   'the log is not synced': {
@@ -340,6 +341,48 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: 'batch.index = index;',
     to: 'batch.index = 0;',
     by: anyRead,
+  },
+  'an uncertain vote counts as a normal one': {
+    file: 'raft/election',
+    from: "message.uncertain ? 'uncertain' : !message.reject",
+    to: '!message.reject',
+    by: lostWrite,
+  },
+  'an uncertain candidate counts its own vote as a normal one': {
+    file: 'raft/election',
+    from: "mayHaveLostMoreThan(core, core.log.lastTerm()) ? 'uncertain' : true",
+    to: 'true',
+    by: lostWrite,
+  },
+  'the uncertain term is not stored': {
+    file: 'log/uncertain-term',
+    from: 'writeFileDurably(this.#files, this.#path, bytes);',
+    to: '',
+    by: lostWrite,
+  },
+  'an unreadable last record counts as unwritten': {
+    file: 'log/wal-file',
+    from: 'if (!isLinked && !isNumbered)',
+    to: 'if (true)',
+    by: lostWrite,
+  },
+  'an uncertain member stays in its term': {
+    file: 'raft/uncertain-log',
+    from: 'if (core.term <= term)',
+    to: 'if (false)',
+    by: lostWrite,
+  },
+  'uncertain votes never count': {
+    file: 'raft/quorum',
+    from: 'missing + rejected === 0',
+    to: 'voters.length === 0',
+    by: ['progress'],
+  },
+  'a vote is written once': {
+    file: 'log/raft-log',
+    from: 'if (hardState !== undefined && this.#changesTermOrVote(hardState))',
+    to: 'if (false)',
+    by: lostWrite,
   },
   'a rollback keeps the old index image': {
     file: 'store/state-store',

@@ -15,6 +15,11 @@ for (const [mistake, { life }] of Object.entries(plants)) {
   });
 }
 
+test('a leader whose last WAL record has a flipped bit loses no acknowledged write', () => {
+  const { faults, events } = live(planOf(49_530, 50));
+  assert.ok(faults.rot !== undefined && events['starts with an uncertain log']! > 0, 'the seed still has its scenario');
+});
+
 test('short lives under faults', () => {
   const calls = 50;
   for (const seed of seeds(200, 2_000)) {

@@ -27,9 +27,15 @@ export class Replacements {
     return this.#joining === 0 && [...this.#leaving].every(({ isRemoved }) => isRemoved);
   }
 
+  /** Whether any one member may lose its data: all members are up, and none may lack what it has acknowledged. */
+  get mayLoseMember(): boolean {
+    return this.areDone && this.#trouble.cluster.present.every(({ running }) => running?.uncertain === false);
+  }
+
   /** Its disk is not to be trusted any more: it must be replaced, sooner or later. */
   distrust(member: SimulatedMember): void {
     this.#leaving.add(member);
+    this.#allowTornWrites(false);
   }
 
   replace(old: SimulatedMember): void {
@@ -48,6 +54,14 @@ export class Replacements {
     }
   }
 
+  /**
+   * A member with a torn log only helps to elect a leader if all members vote. Torn writes are therefore off while a
+   * voter cannot be started: together, these two faults need an operator.
+   */
+  #allowTornWrites(isAllowed: boolean): void {
+    for (const { disk } of this.#trouble.cluster.members) disk.mayTear = isAllowed;
+  }
+
   #remove(old: SimulatedMember): void {
     const { cluster, caller } = this.#trouble;
     const asked = cluster.leader ?? cluster.up[0];
@@ -58,6 +72,7 @@ export class Replacements {
     }
     const removed = (): void => {
       this.#joining += 1;
+      this.#allowTornWrites(false);
       cluster.leave(old);
       this.#add(`m${cluster.members.length + 1}`);
     };
@@ -83,6 +98,7 @@ export class Replacements {
     const join = (id: bigint): void => {
       this.#joining -= 1;
       cluster.start(cluster.join({ id, name, peerUrls, clientUrls: [] }));
+      this.#allowTornWrites(this.areDone);
     };
     const answered = (reply: Uint8Array): void =>
       join((decodeMessage('MemberAddResponse', reply).member as Message).ID as bigint);

@@ -104,7 +104,8 @@ class Story {
     judgeLogs(cluster.present);
     this.#compareStores();
     this.#leave();
-    for (const { disk } of cluster.members) {
+    for (const { disk, uncertainStarts } of cluster.members) {
+      this.#trouble.count('starts with an uncertain log', uncertainStarts);
       this.#trouble.count('index images written', disk.indexImages.written);
       this.#trouble.count('index images reopened', disk.indexImages.read);
     }

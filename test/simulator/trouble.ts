@@ -15,6 +15,13 @@ export const EVENTS = [
   'checkpoints restored',
   'checkpoints released',
   'clock jumps',
+  'pages with missing entries',
+  'unreadable pages',
+  'lost commits',
+  'last records with a flipped bit',
+  'last records with damaged bytes',
+  'starts with an uncertain log',
+  'starts refused after damage',
 ] as const;
 export type EventName = (typeof EVENTS)[number];
 
@@ -77,10 +84,12 @@ export class Trouble {
 
   /** Puts at a member, all at once: nobody waits for them. */
   write(member: SimulatedMember, count: number): void {
-    for (let left = count; left > 0; left -= 1) {
-      const { method, request } = this.#requests.put();
-      this.caller.call(member, method, request);
-    }
+    for (let left = count; left > 0; left -= 1) this.put(member);
+  }
+
+  put(member: SimulatedMember, answered = (): void => {}): void {
+    const { method, request } = this.#requests.put();
+    this.caller.call(member, method, request, { answered });
   }
 
   read(member: SimulatedMember): void {

@@ -2,6 +2,7 @@
  * Decisions about a log that was just opened: which compaction is the latest, the hard state after a snapshot, and
  * missing entries.
  */
+import { join } from 'node:path';
 import type { HardState, SnapshotMetadata } from '../raft/types.js';
 import { StorageError, StorageErrorKind } from '../store/storage-error.js';
 import type { LogMeta } from './log-environment.js';
@@ -21,6 +22,13 @@ export function latestCompaction(meta: LogMeta, records: readonly WalRecord[]): 
 export function hardStateAfterSnapshot(state: HardState, { index, term }: SnapshotMetadata): HardState {
   const vote = term > state.term ? 0n : state.vote;
   return { term: Math.max(term, state.term), vote, commit: Math.max(state.commit, index) };
+}
+
+/** Returns the error for write-ahead records that do not continue the entries in LMDB. */
+export function gapInLog(directory: string, last: number, next: number): StorageError {
+  const file = join(directory, 'log', 'data.mdb');
+  const text = `${file} is older than the write-ahead files: its entries end at index ${last}, and theirs begin at ${next}`;
+  return new StorageError(StorageErrorKind.Inconsistent, text);
 }
 
 /** The error of a log whose last entries are missing. */

@@ -44,7 +44,7 @@ import { confStateAt, confStatesFrom, confStatesUpTo, withConfState } from './co
 import { Scratch } from './log-codec.js';
 import type { LogEnvironment, LogMeta } from './log-environment.js';
 import { type OpenedLog, openLog, type RaftLogOptions } from './log-open.js';
-import { hardStateAfterSnapshot, latestCompaction, lostEntries } from './log-recovery.js';
+import { gapInLog, hardStateAfterSnapshot, latestCompaction, lostEntries } from './log-recovery.js';
 import { LogTail } from './log-tail.js';
 import { UncertainTermFile } from './uncertain-term.js';
 import { WAL_RECORD_HEADER_BYTES } from './wal-file.js';
@@ -593,6 +593,8 @@ export class RaftLog implements LogStorage {
     if (hardState !== undefined) {
       this.#hardState = { ...hardState, commit: Math.max(hardState.commit, this.#hardState.commit) };
     }
+    const first = entries[0]?.index ?? 0;
+    if (first > this.lastIndex() + 1) throw gapInLog(this.#directory, this.lastIndex(), first);
     this.#tail.accept(entries, sequence);
     if (confState !== undefined) this.#confStates = withConfState(this.#confStates, confState);
     this.#bootstrapped = true;

@@ -6,17 +6,19 @@
  *     commit of an environment ──> visible and synced at once, or not at all
  *
  * It breaks on demand, in any call: the power goes before it, behind it or in the middle of a write; it fails; syncs lie;
- * the room is used up; a bit that was written changes.
+ * the room is used up; a bit that was written changes; a page of an environment is damaged (page-damage.ts).
  */
 import * as path from 'node:path';
 import { concatBytes } from '../../base/bytes.js';
 import { crc32c } from '../../base/crc32c.js';
 import type { Prng } from '../../base/prng.js';
+import { WAL_RECORD_HEADER_BYTES, WAL_RECORDS_START } from '../../member/log/wal-file.js';
 import type { Disk, Environment, EnvironmentOptions } from '../../member/store/disk.js';
 import type { Files } from '../../member/store/files.js';
 import { StorageError, StorageErrorKind } from '../../member/store/storage-error.js';
 import { SimulatedEnvironment, SimulatedTree } from './environment.js';
 import { SimulatedFile } from './file.js';
+import { damagePage, type PageDamage, validate } from './page-damage.js';
 import { type TreeRoot, TreeWriter, treeScan } from './tree.js';
 
 /** The power went while this call was made: nobody may catch it to go on. */
@@ -47,10 +49,8 @@ export class SimulatedDisk implements Disk {
   readonly #names = new Map<string, Content>();
   readonly #durableNames = new Map<string, Content>();
   #changes: NameChange[] = [];
-  readonly #handles = new Map<number, SimulatedFile>();
+  readonly #handles = new Map<number, { readonly name: string; readonly file: SimulatedFile }>();
   #nextHandle = 1;
-  /** The handle of the index image that was opened last. */
-  #imageHandle = 0;
   /** Calls that change something, since the disk was new. */
   calls = 0;
   /** Number of index images that were completed, and that were read back exactly as they were written. */
@@ -58,6 +58,9 @@ export class SimulatedDisk implements Disk {
   /** The call in which the power goes, and the one that fails. */
   #cutAtCall = Number.POSITIVE_INFINITY;
   #failAtCall = Number.POSITIVE_INFINITY;
+  #tearsNextRecord = false;
+  /** If false, a power cut keeps all of a file's unsynced writes or none. */
+  mayTear = true;
   /** Syncs say that they are done and do nothing. */
   lies = false;
   /** Something changed by itself. */
@@ -78,14 +81,19 @@ export class SimulatedDisk implements Disk {
       }
       if (!(found instanceof SimulatedFile)) throw systemError('ENOENT', `no such file, open '${file}'`);
       const handle = this.#nextHandle++;
-      this.#handles.set(handle, found);
-      if (file.endsWith('index-new')) this.#imageHandle = handle;
+      this.#handles.set(handle, { name: path.basename(file), file: found });
       return handle;
     },
     write: (handle, bytes, length, position) => {
       const file = this.#fileOf(handle);
+      const { name } = this.#handles.get(handle)!;
+      if (this.#tearsNextRecord && this.mayTear && isWalRecord(name, bytes, position)) {
+        file.write(bytes, WAL_RECORD_HEADER_BYTES + this.#prng.nextBelow(length - WAL_RECORD_HEADER_BYTES), position);
+        file.sync();
+        throw new PowerCut('in the middle of a WAL record');
+      }
       // An image is written in hundreds of pieces and never synced. Only the first takes time and can fail.
-      const isCut = (handle !== this.#imageHandle || position === 0) && this.#counts();
+      const isCut = (name !== 'index-new' || position === 0) && this.#counts();
       const longer = position + length - file.length;
       if (longer > 0 && longer > this.#freeBytes()) {
         throw systemError('ENOSPC', 'no space left on device, write');
@@ -170,6 +178,7 @@ export class SimulatedDisk implements Disk {
       tree = new SimulatedTree();
       this.#change({ directory, remove: undefined, set: [name, tree] });
     }
+    if (this.isRotten) validate(tree, name);
     return new SimulatedEnvironment(this, tree, options);
   }
 
@@ -191,6 +200,7 @@ export class SimulatedDisk implements Disk {
   commit(tree: SimulatedTree, root: TreeRoot): void {
     const isCut = this.#counts();
     if (isCut && this.#prng.nextBelow(2) === 0) throw new PowerCut('before a commit');
+    tree.previousRoot = tree.root;
     tree.root = root;
     if (isCut) throw new PowerCut('behind a commit');
   }
@@ -198,6 +208,11 @@ export class SimulatedDisk implements Disk {
   /** The power goes in the call behind so many more. */
   cutAfter(calls: number): void {
     this.#cutAtCall = this.calls + calls + 1;
+  }
+
+  /** The power fails when only the beginning of the next WAL record is on disk. */
+  tearNextRecord(): void {
+    this.#tearsNextRecord = true;
   }
 
   /** The call behind so many more fails, once: the system says EIO. */
@@ -214,6 +229,7 @@ export class SimulatedDisk implements Disk {
   heal(): void {
     this.#cutAtCall = Number.POSITIVE_INFINITY;
     this.#failAtCall = Number.POSITIVE_INFINITY;
+    this.#tearsNextRecord = false;
     this.lies = false;
     this.capacityBytes = Number.POSITIVE_INFINITY;
   }
@@ -226,12 +242,13 @@ export class SimulatedDisk implements Disk {
   /** The power goes, and comes again: whoever had files open must not use them any more. */
   cutPower(): void {
     this.#cutAtCall = Number.POSITIVE_INFINITY;
+    this.#tearsNextRecord = false;
     const through = this.#prng.nextBelow(this.#changes.length + 1);
     for (const change of this.#changes.splice(0).slice(0, through)) apply(this.#durableNames, change);
     this.#names.clear();
     for (const [name, content] of this.#durableNames) this.#names.set(name, content);
     for (const content of new Set(this.#names.values())) {
-      if (content instanceof SimulatedFile) content.cutPower(this.#prng);
+      if (content instanceof SimulatedFile) content.cutPower(this.#prng, this.mayTear);
     }
     this.#handles.clear();
   }
@@ -282,6 +299,24 @@ export class SimulatedDisk implements Disk {
     return `${name}, byte ${at} of a value`;
   }
 
+  /** Flips the bits of `mask` in one byte of a file. */
+  flipBits(name: string, position: number, mask: number): void {
+    const file = this.#names.get(name);
+    if (!(file instanceof SimulatedFile)) throw systemError('ENOENT', `no such file, open '${name}'`);
+    file.rot(position, mask);
+  }
+
+  /** Damages a page of one of the environments, and returns the name of its file. */
+  damagePage(damage: PageDamage): string {
+    this.isRotten = true;
+    const trees = [...this.#names].filter(
+      (entry): entry is [string, SimulatedTree] => entry[1] instanceof SimulatedTree,
+    );
+    const [name, tree] = trees[this.#prng.nextBelow(trees.length)]!;
+    damagePage(tree, damage, this.#prng);
+    return name;
+  }
+
   #freeBytes(): number {
     return this.capacityBytes === Number.POSITIVE_INFINITY
       ? this.capacityBytes
@@ -297,7 +332,7 @@ export class SimulatedDisk implements Disk {
   }
 
   #fileOf(handle: number): SimulatedFile {
-    const file = this.#handles.get(handle);
+    const file = this.#handles.get(handle)?.file;
     if (file === undefined) throw systemError('EBADF', 'bad file descriptor');
     return file;
   }
@@ -322,6 +357,12 @@ export class SimulatedDisk implements Disk {
 function apply(names: Map<string, Content>, { remove, set }: NameChange): void {
   if (remove !== undefined) names.delete(remove);
   if (set !== undefined) names.set(set[0], set[1]);
+}
+
+/** Distinguishes a record from the file's header and from the zeros that extend the file. */
+function isWalRecord(name: string, bytes: Uint8Array, position: number): boolean {
+  const header = bytes.subarray(0, WAL_RECORD_HEADER_BYTES);
+  return name.startsWith('wal-') && position >= WAL_RECORDS_START && header.some(byte => byte !== 0);
 }
 
 function systemError(code: string, text: string): Error {

@@ -8,6 +8,7 @@ import { compareBytes } from '../../base/bytes.js';
 import type { Environment, EnvironmentOptions, View, Visitor, Writer } from '../../member/store/disk.js';
 import { asStorageError, StorageError, StorageErrorKind } from '../../member/store/storage-error.js';
 import type { SimulatedDisk } from './disk.js';
+import { checkReadable, type DamageableTree } from './page-damage.js';
 import { EMPTY_ROOT, type TreeRoot, TreeWriter, treeGet, treeLast, treeScan } from './tree.js';
 
 const PAGE_BYTES = 4096;
@@ -19,8 +20,11 @@ const SLAB_BYTES = 64 << 10;
 const OWN_BYTES_MAX = 64;
 
 /** What is on disk of an environment. */
-export class SimulatedTree {
+export class SimulatedTree implements DamageableTree {
   root: TreeRoot = EMPTY_ROOT;
+  /** The commit before the last one. */
+  previousRoot: TreeRoot = EMPTY_ROOT;
+  unreadable: DamageableTree['unreadable'];
   /** The greatest size it ever had. */
   pages = 0;
 }
@@ -55,6 +59,7 @@ export class SimulatedEnvironment implements Environment {
 
   get(key: Uint8Array): Uint8Array | undefined {
     this.#check();
+    checkReadable(this.#tree, key, this.directory);
     return treeGet(this.#root, key);
   }
 
@@ -64,14 +69,14 @@ export class SimulatedEnvironment implements Environment {
 
   scan(start: Uint8Array, end: Uint8Array, visit: Visitor): void {
     this.#check();
-    treeScan(this.#root, start, end, visit);
+    this.#scan(this.#root, start, end, visit);
   }
 
   scanKeys(start: Uint8Array, end: Uint8Array, limit: number, visit: (key: Uint8Array) => void): void {
     this.#check();
     if (limit <= 0) return;
     let left = limit;
-    treeScan(this.#root, start, end, key => {
+    this.#scan(this.#root, start, end, key => {
       visit(key);
       left -= 1;
       return left > 0;
@@ -130,7 +135,7 @@ export class SimulatedEnvironment implements Environment {
     let held = true;
     this.#views += 1;
     return {
-      scan: (start, end, visit) => treeScan(root, start, end, visit),
+      scan: (start, end, visit) => this.#scan(root, start, end, visit),
       done: () => {
         if (!held) return;
         held = false;
@@ -177,6 +182,13 @@ export class SimulatedEnvironment implements Environment {
     const remove = () => this.#disk.files.remove(this.directory);
     if (this.#views === 0) remove();
     else this.#lastViewDone = remove;
+  }
+
+  #scan(root: TreeRoot, start: Uint8Array, end: Uint8Array, visit: Visitor): void {
+    treeScan(root, start, end, (key, value) => {
+      checkReadable(this.#tree, key, this.directory);
+      return visit(key, value);
+    });
   }
 
   #pagesInUse(): number {

@@ -90,9 +90,10 @@ export class SimulatedFile {
     if (position < this.#bytes.length) this.#bytes[position]! ^= mask;
   }
 
-  cutPower(prng: Prng): void {
+  /** Takes back the unsynced writes, and puts some of their sectors in place again; without `mayTear`, all or none. */
+  cutPower(prng: Prng, mayTear: boolean): void {
     this.#takeBack();
-    const fate = prng.nextBelow(4); // All is lost, all came through, or each sector for itself.
+    const fate = prng.nextBelow(mayTear ? 4 : 2); // All is lost, all came through, or each sector for itself.
     for (const { position, bytes } of fate === 0 ? [] : this.#unsynced) {
       if (bytes === undefined) continue;
       for (let from = 0; from < bytes.length; ) {

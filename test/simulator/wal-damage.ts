@@ -1,0 +1,131 @@
+/**
+ * Faults that make the last WAL record unreadable. The damaged member keeps its place in the cluster, and no
+ * acknowledged write may be lost (src/member/raft/uncertain-log.ts).
+ */
+import type { Prng } from '../../src/base/prng.js';
+import { readWalFile, WAL_RECORD_HEADER_BYTES } from '../../src/member/log/wal-file.js';
+import { inspectStamp } from '../../src/member/store/stamp.js';
+import type { SimulatedMember } from '../../src/simulator/member.js';
+import { duel, shuffled } from './aimed.js';
+import type { Replacements } from './replacements.js';
+import type { Trouble } from './trouble.js';
+
+/** Two parts of a record header identify it: the previous record's checksum, and the generation with the sequence. */
+const LINK_END = 12;
+const GENERATION_START = 16;
+
+export class WalDamage {
+  readonly #trouble: Trouble;
+  readonly #replacements: Replacements;
+
+  constructor(trouble: Trouble, replacements: Replacements) {
+    this.#trouble = trouble;
+    this.#replacements = replacements;
+  }
+
+  /** Damages the last record of any member. */
+  anyMember(prng: Prng): void {
+    const member = this.#trouble.some();
+    if (member !== undefined && this.#replacements.mayLoseMember) this.#restartDamaged(member, prng);
+  }
+
+  /**
+   * A bare majority acknowledges a write. One of its members then loses the record, the others go down, and the members
+   * without the write campaign.
+   */
+  lastHolder(prng: Prng): void {
+    const trouble = this.#trouble;
+    const { cluster } = trouble;
+    const { leader, present } = cluster;
+    if (leader === undefined || !this.#replacements.mayLoseMember) return;
+    const followers = present.filter(member => member !== leader);
+    const stale = shuffled(followers, prng).slice(0, Math.floor((present.length - 1) / 2));
+    const [damaged, ...others] = shuffled(
+      present.filter(member => !stale.includes(member)),
+      prng,
+    );
+    const isStale = (position: number): boolean => stale.some(member => member.position === position);
+    trouble.links(1_000, (from, to) => ({ cut: isStale(from) !== isStale(to) }));
+    trouble.put(leader, () => {
+      if (damaged?.isUp !== true || trouble.isOver || !this.#replacements.mayLoseMember) return;
+      for (const member of others) cluster.kill(member);
+      this.#restartDamaged(damaged, prng);
+      // The member must still know of the loss after another restart.
+      if (prng.nextBelow(2) === 0) {
+        cluster.cutPower(damaged);
+        cluster.start(damaged);
+      }
+      cluster.disturb(() => ({}));
+      const candidates = [...stale, damaged];
+      for (const delayMs of [100, 300, 500]) {
+        trouble.later(delayMs, () => trouble.stand(candidates[prng.nextBelow(candidates.length)]!));
+      }
+      trouble.later(600 + prng.nextBelow(1_500), () => others.forEach(member => void cluster.start(member)));
+    });
+  }
+
+  /** A member that has missed a term votes for one of two candidates, and its last record is then damaged. */
+  vote(prng: Prng): void {
+    const trouble = this.#trouble;
+    const { cluster } = trouble;
+    const [first, second, voter, fourth] = shuffled(cluster.present, prng);
+    if (first === undefined || second === undefined || voter === undefined || fourth !== undefined) return;
+    for (const member of cluster.present) cluster.kill(member);
+    for (const member of [first, second]) cluster.start(member);
+    trouble.later(100, () => trouble.stand(first));
+    trouble.later(200, () =>
+      duel(trouble, [first, second, voter], () => {
+        if (this.#replacements.mayLoseMember) this.#restartDamaged(voter, prng);
+      }),
+    );
+  }
+
+  /** The power of all members fails while they write their next record. */
+  tearAll(): void {
+    const { leader, up } = this.#trouble.cluster;
+    if (leader === undefined) return;
+    for (const { disk } of up) disk.tearNextRecord();
+    this.#trouble.write(leader, 1);
+  }
+
+  #restartDamaged(member: SimulatedMember, prng: Prng): void {
+    const { cluster } = this.#trouble;
+    const { disk } = member;
+    cluster.kill(member);
+    // Only the damage may keep the member from starting.
+    disk.heal();
+    disk.isRotten = this.#damageLastRecord(member, prng);
+    if (cluster.start(member)) {
+      disk.isRotten = false;
+      return;
+    }
+    // The state had applied the lost entries, so the member refuses to start.
+    this.#trouble.count('starts refused after damage');
+    this.#replacements.distrust(member);
+    member.isRetired = true;
+    this.#replacements.replace(member);
+  }
+
+  /** Flips one bit or changes several bytes. Returns false if the newer file has no record. */
+  #damageLastRecord({ disk, directory }: SimulatedMember, prng: Prng): boolean {
+    const stamp = inspectStamp(disk.files, directory)!;
+    const [newer] = [`${directory}/wal-0`, `${directory}/wal-1`]
+      .map(file => ({ file, ...readWalFile(disk.files, file, stamp) }))
+      .sort((a, b) => b.header.generation - a.header.generation);
+    const { file, records, last } = newer!;
+    const record = records.at(-1);
+    if (record === undefined) return false;
+    const length = WAL_RECORD_HEADER_BYTES + record.payload.length;
+    const start = prng.nextBelow(prng.nextBelow(2) === 0 ? WAL_RECORD_HEADER_BYTES : length);
+    const isOneBit = prng.nextBelow(2) === 0;
+    // A record without any of the fields that identify it cannot be told from unwritten space.
+    const endMax = start < LINK_END ? GENERATION_START : length;
+    const end = isOneBit ? start + 1 : Math.min(start + 2 + prng.nextBelow(64), endMax);
+    for (let at = start; at < end; at += 1) {
+      disk.flipBits(file, last.position + at, isOneBit ? 1 << prng.nextBelow(8) : 1 + prng.nextBelow(255));
+    }
+    this.#trouble.cluster.tell(`bytes ${start} to ${end - 1} of the last record of ${file} are damaged`);
+    this.#trouble.count(isOneBit ? 'last records with a flipped bit' : 'last records with damaged bytes');
+    return true;
+  }
+}
