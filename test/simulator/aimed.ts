@@ -40,9 +40,12 @@ export function duel(
       return;
     }
     disturb();
-    if (restartVoter === undefined) cluster.cutPower(voter);
-    else restartVoter();
-    cluster.start(voter);
+    // The first candidate needs time to receive the vote, because a restart discards the voter's messages in transit.
+    trouble.later(5, () => {
+      if (restartVoter === undefined) cluster.cutPower(voter);
+      else restartVoter();
+      cluster.start(voter);
+    });
   };
   trouble.later(100, () => {
     for (const member of [first, second]) trouble.stand(member);
