@@ -40,6 +40,10 @@ class Sink implements ApplierStorage {
   });
   records = 0;
 
+  damaged(problem: string): Error {
+    return new Error(problem);
+  }
+
   admits(): boolean {
     return true;
   }

@@ -126,7 +126,26 @@ function multiply(left: number, right: number): number {
   return product;
 }
 
+/** Makes this thread compute checksums without WebAssembly, whose memory reserves about 10 GiB of address space. */
+export function avoidWebAssembly(): void {
+  long ??= longInJavaScript;
+}
+
+function longInJavaScript(bytes: Uint8Array, register: number): number {
+  return short(bytes.subarray(0, bytes.length - (bytes.length % STEP_BYTES)), 0, register);
+}
+
 function createLong(): Long {
+  try {
+    return createLongInWebAssembly();
+  } catch (error) {
+    // The process has no address space left for the module's memory.
+    if (error instanceof RangeError) return longInJavaScript;
+    throw error;
+  }
+}
+
+function createLongInWebAssembly(): Long {
   const { memory, sum, fold } = startModule();
   new Int32Array(memory.buffer, 0, table.length).set(table);
   const all = new Uint8Array(memory.buffer);

@@ -7,6 +7,7 @@
  * The state may be behind the log. Raft then returns the committed entries after the applied index again, and applying
  * them has the same effect. The state is never ahead of the log: reconcile raises the commit index to what was applied.
  */
+import { join } from 'node:path';
 import { Prng } from '../base/prng.js';
 import { electionTicksOf, type MemberBoot, type MemberIdentity } from '../transport/control.js';
 import { Histogram, MetricCells, Scalar } from '../transport/metric-cells.js';
@@ -22,12 +23,13 @@ import type { IndexImage } from './mvcc/index-image.js';
 import { Raft } from './raft/raft.js';
 import type { Entry, SnapshotMetadata } from './raft/types.js';
 import { type CopiedRecords, Defragmenter } from './store/defragmenter.js';
-import type { Disk } from './store/disk.js';
+import { type Disk, dataFileIn } from './store/disk.js';
 import { mapSizeFor } from './store/sizes.js';
-import { FORMAT_VERSION, inspectStamp, type Stamp } from './store/stamp.js';
+import { FORMAT_VERSION, inspectStamp, STAMP_FILE, type Stamp } from './store/stamp.js';
 import { stateDirectory } from './store/state-directory.js';
 import { StateStore } from './store/state-store.js';
 import { StorageError, StorageErrorKind } from './store/storage-error.js';
+import { checkTableKeys } from './table-keys.js';
 import { StateExporter } from './transfer/exporter.js';
 import { type ForkOptions, forkState } from './transfer/fork.js';
 import { StateImporter } from './transfer/importer.js';
@@ -84,7 +86,7 @@ export function openMember(asked: MemberBoot, disk: Disk, limits: MemberLimits =
   const { identity, founding } = asked;
   const stamp = { clusterId: asked.clusterId, memberId: identity.id, formatVersion: FORMAT_VERSION };
   const boot = { ...asked, directory: migrateDirectory(disk.files, asked.directory, stamp) };
-  if (!boot.mayFound && inspectStamp(disk.files, boot.directory) === undefined) throw lostData(boot, identity);
+  if (!boot.mayFound && inspectStamp(disk.files, boot.directory) === undefined) throw lostData(boot, disk);
   const cells = new MetricCells(boot.metrics);
   const wrote = (bytes: number, writeMs: number, syncMs: number): void => {
     cells.add(Scalar.walWriteBytes, bytes);
@@ -113,6 +115,7 @@ export function openMember(asked: MemberBoot, disk: Disk, limits: MemberLimits =
 }
 
 function openRaft(boot: MemberBoot, log: RaftLog, state: OpenState, limits: MemberLimits): Raft {
+  checkStateIsReplayable(boot, log, state.store);
   const confState = log.reconcile(state.store.appliedIndex, state.store.appliedTerm);
   return new Raft({
     id: boot.identity.id,
@@ -131,6 +134,14 @@ function openRaft(boot: MemberBoot, log: RaftLog, state: OpenState, limits: Memb
     uncertainTerm: log.uncertainTerm,
     prng: new Prng(boot.seed),
   });
+}
+
+/** Throws StorageError `inconsistent` if the state is an older copy that the log cannot bring up to date. */
+function checkStateIsReplayable(boot: MemberBoot, log: RaftLog, { appliedIndex }: StateStore): void {
+  if (appliedIndex >= log.firstIndex() - 1) return;
+  const file = dataFileIn(stateDirectory(boot.directory, log.stateGeneration));
+  const text = `${file} is out of date: it ends at index ${appliedIndex}, and the log begins at ${log.firstIndex()}`;
+  throw new StorageError(StorageErrorKind.Inconsistent, text);
 }
 
 /** Applies a configuration change to the member table and to Raft. */
@@ -175,6 +186,8 @@ function openState(boot: MemberBoot, disk: Disk, stamp: Stamp, log: RaftLog, cel
     disk,
     directory: stateDirectory(boot.directory, log.stateGeneration),
     stamp,
+    // An empty state can replace a missing one only while the log still has every entry.
+    mustExist: log.firstIndex() > 1,
     mapSizeBytes: mapSizeBytes(boot),
     committing: () => log.writeDeferred(),
     committed: (deleteMs, putMs, commitMs) => {
@@ -185,6 +198,7 @@ function openState(boot: MemberBoot, disk: Disk, stamp: Stamp, log: RaftLog, cel
     },
   });
   try {
+    checkTableKeys(store);
     const members = new Members(store, boot.settings.maxLearners);
     const checkpoints = new Checkpoints(store);
     const state = { store, members, checkpoints, applier: createApplier(boot, store, members, cells) };
@@ -248,12 +262,12 @@ export function forkMember(open: OpenMember, members: ForkOptions['members'], im
  * The error for a member that has lost its log. It may have voted and acknowledged entries, so with its old id it would
  * break promises.
  */
-function lostData(boot: MemberBoot, identity: MemberIdentity): StorageError {
-  return new StorageError(
-    StorageErrorKind.Inconsistent,
-    `the data of member ${identity.name} is gone from ${boot.directory}, and it must not start empty under its old id; ` +
-      'put its directory back, or choose another data directory',
-  );
+function lostData({ directory, identity }: MemberBoot, disk: Disk): StorageError {
+  const text =
+    disk.files.list(directory).length > 0
+      ? `${join(directory, STAMP_FILE)} is missing`
+      : `the data of member ${identity.name} is gone from ${directory}`;
+  return new StorageError(StorageErrorKind.Inconsistent, text);
 }
 
 function mapSizeBytes(boot: MemberBoot): number {

@@ -10,6 +10,7 @@ import { isMainThread, parentPort } from 'node:worker_threads';
 import * as Comlink from 'comlink/dist/esm/comlink.mjs';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
 import { assert } from '../base/assert.js';
+import { conserveAddressSpace } from '../transport/address-space.js';
 import type { ThreadControl } from '../transport/control.js';
 import { MemberRun } from './run.js';
 
@@ -22,6 +23,7 @@ const keptHeapBytesMax = 64 * 1024 * 1024;
 /** To be called once, by the entry of a worker thread to whose port the host speaks comlink. */
 export function runMemberThread(): void {
   assert(!isMainThread && parentPort !== null, 'this runs in a worker thread');
+  conserveAddressSpace();
   const members: Record<number, MemberRun> = {};
   const control: ThreadControl = {
     members,

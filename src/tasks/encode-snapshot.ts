@@ -11,6 +11,7 @@ import { TupleStream } from '../member/transfer/tuples.js';
 import { checkSnapshot } from '../snapshot/check.js';
 import { DIGEST_BYTES, NewFile, SnapshotFile, SnapshotFileWriter } from '../snapshot/file.js';
 import { ToEtcd } from '../snapshot/to-etcd.js';
+import { conserveAddressSpace } from '../transport/address-space.js';
 import {
   decodeStateHead,
   type EncodedSnapshot,
@@ -22,6 +23,7 @@ import { messageOf } from './problems.js';
 
 /** Resolves at the feed's end. The disk's and the state's failures are problems. */
 export async function encodeSnapshot({ target, port }: EncodeTask): Promise<TaskOutcome<EncodedSnapshot>> {
+  conserveAddressSpace();
   let file: NewFile | undefined;
   try {
     if ('path' in target) file = new NewFile(target.path);

@@ -26,6 +26,7 @@ import { Database } from '../snapshot/bbolt/database.js';
 import { SnapshotError } from '../snapshot/buckets.js';
 import { SnapshotFile } from '../snapshot/file.js';
 import { type TakenState, takeFromEtcd } from '../snapshot/from-etcd.js';
+import { conserveAddressSpace } from '../transport/address-space.js';
 import type { RestoredSnapshot, RestoreProgress, RestoreTask, TaskOutcome } from '../transport/tasks.js';
 import { messageOf } from './problems.js';
 
@@ -35,6 +36,7 @@ const progressBytes = 4 << 20;
 
 /** Everything is on disk when it resolves. What is wrong with the file, and the disk's failures, are problems. */
 export async function restoreSnapshot(task: RestoreTask): Promise<TaskOutcome<RestoredSnapshot>> {
+  conserveAddressSpace();
   let file: SnapshotFile | undefined;
   try {
     file = SnapshotFile.open(task.path);

@@ -17,9 +17,11 @@ import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
 import { assert } from '../../base/assert.js';
 import type { Timer } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { memberThreadShortage } from '../../transport/address-space.js';
 import type { RemoteMemberControl, ThreadControl } from '../../transport/control.js';
 import { clearLink, createLink, type LinkBuffers, ringBytes } from '../../transport/layout.js';
 import { prepareStoreThreads } from '../process.js';
+import { StartError } from '../start-error.js';
 import { endV8Tuning } from '../v8-tuning.js';
 import { takeWorker } from './worker.js';
 
@@ -41,6 +43,9 @@ export class Thread {
   #isSpoiled = false;
 
   constructor(position: number) {
+    // V8 ends the process if it cannot reserve the memory of a new thread.
+    const shortage = memberThreadShortage(liveThreads + 1);
+    if (shortage !== undefined) throw new StartError('KVORUM_START_FAILED', `cannot start a member: ${shortage}`);
     endV8Tuning();
     const worker = takeWorker(position);
     try {
@@ -50,11 +55,13 @@ export class Thread {
       throw error;
     }
     this.#worker = worker;
+    liveThreads += 1;
     let failure: Error | undefined;
     worker.on('error', error => {
       failure = error as Error;
     });
     worker.once('exit', () => {
+      liveThreads -= 1;
       const at = threads.indexOf(this);
       if (at >= 0) threads.splice(at, 1);
       for (const ended of this.#runs.values()) ended(failure);
@@ -101,6 +108,8 @@ export class Thread {
   }
 }
 
+/** The number of threads that have not exited, in use or not. */
+let liveThreads = 0;
 const threads: Thread[] = [];
 const rings: LinkBuffers[] = [];
 let keptRingBytes = 0;

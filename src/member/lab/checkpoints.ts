@@ -60,7 +60,7 @@ export interface Outcome {
 }
 
 type Request = Message<'kvorumpb.LabRequest'>;
-const historyKey = utf8Encode('history');
+export const HISTORY_KEY = utf8Encode('history');
 const GONE: Outcome = {
   refusal: 'this checkpoint is gone: it was released, or an older one was restored',
   isGone: true,
@@ -77,9 +77,9 @@ export class Checkpoints {
 
   constructor(storage: CheckpointStorage) {
     this.#storage = storage;
-    this.#history = decode('kvorumpb.LabHistory', storage.get('lab', historyKey)?.slice() ?? new Uint8Array());
+    this.#history = decode('kvorumpb.LabHistory', storage.get('lab', HISTORY_KEY)?.slice() ?? new Uint8Array());
     for (const [key, value] of storage.list('lab')) {
-      if (compareBytes(key, historyKey) === 0) continue;
+      if (compareBytes(key, HISTORY_KEY) === 0) continue;
       const { session, number, revision, compact_revision } = decode('kvorumpb.Checkpoint', value);
       this.#add({ session, number, revision: Number(revision), compactRevision: Number(compact_revision) });
     }
@@ -142,7 +142,7 @@ export class Checkpoints {
     });
     const { compactRevision: compact_revision, ...numbers } = kept;
     const checkpoint = encode('kvorumpb.Checkpoint', { ...numbers, compact_revision, tables: copies, lease_times });
-    this.#storage.put('lab', keyOf(kept), checkpoint);
+    this.#storage.put('lab', checkpointKey(kept), checkpoint);
     return this.#add(kept);
   }
 
@@ -151,7 +151,7 @@ export class Checkpoints {
    * reason and changes nothing.
    */
   #restore(kept: Kept, members: Members): Restored['timesLeft'] | string {
-    const stored = this.#storage.get('lab', keyOf(kept))?.slice();
+    const stored = this.#storage.get('lab', checkpointKey(kept))?.slice();
     const { tables: copies, lease_times: times } = decode('kvorumpb.Checkpoint', stored ?? new Uint8Array());
     const rowsOf = (table: KeptTable) => copies.find(({ name }) => name === table)?.rows ?? [];
     const refusal = members.restore(rowsOf('members').map(({ value }) => value));
@@ -182,12 +182,12 @@ export class Checkpoints {
 
   #release(kept: Kept): void {
     this.#kept.delete(nameOf(kept));
-    this.#storage.delete('lab', keyOf(kept));
+    this.#storage.delete('lab', checkpointKey(kept));
   }
 
   #record(news: MessageInput<'kvorumpb.LabHistory'>): void {
     const history = encode('kvorumpb.LabHistory', { ...this.#history, ...news });
-    this.#storage.put('lab', historyKey, history);
+    this.#storage.put('lab', HISTORY_KEY, history);
     this.#history = decode('kvorumpb.LabHistory', history);
   }
 }
@@ -198,6 +198,7 @@ function nameOf({ session, number }: Id): string {
   return `${session} ${number}`;
 }
 
-function keyOf(id: Id): Uint8Array {
+/** Returns the key of a checkpoint in the table `lab`. */
+export function checkpointKey(id: Id): Uint8Array {
   return utf8Encode(nameOf(id));
 }

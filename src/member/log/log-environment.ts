@@ -11,12 +11,13 @@
  * entries beside it.
  */
 import { assert } from '../../base/assert.js';
+import { compareBytes } from '../../base/bytes.js';
 import { crc32c } from '../../base/crc32c.js';
 import { type ConfState, ENTRY_OVERHEAD_BYTES, type Entry, type HardState, type Proposal } from '../raft/types.js';
-import type { Disk, Environment, EnvironmentOptions, Writer } from '../store/disk.js';
+import { type Disk, dataFileIn, type Environment, type EnvironmentOptions, type Writer } from '../store/disk.js';
 import { getKeyUint64, setKeyUint64, setUint64 } from '../store/numbers.js';
 import { decodeStamp, encodeStamp, STAMP_BYTES, type Stamp } from '../store/stamp.js';
-import { StorageError, StorageErrorKind } from '../store/storage-error.js';
+import { damagedFile, isCorruption, StorageError, StorageErrorKind } from '../store/storage-error.js';
 import {
   Cursor,
   ENTRY_VALUE_HEADER_BYTES,
@@ -62,6 +63,9 @@ export interface LogChanges {
 const PREFIX_ENTRY = 0x65;
 /** Below the entries, because only the greatest keys of a tree can be appended. */
 const META_KEY = new Uint8Array([0x21]);
+/** All keys are in [FIRST_KEY, END_KEY). */
+const FIRST_KEY = new Uint8Array([0x00]);
+const END_KEY = new Uint8Array([0xff]);
 const META_VERSION = 1;
 const ENTRY_KEY_BYTES = 9;
 const SCRATCH_BYTES = 64 << 10;
@@ -72,11 +76,13 @@ const META_BYTES = 1024;
 
 export class LogEnvironment {
   readonly #environment: Environment;
+  readonly #file: string;
   readonly #scratch = new Scratch(SCRATCH_BYTES);
   readonly #key = new Uint8Array(ENTRY_KEY_BYTES);
 
   private constructor(environment: Environment) {
     this.#environment = environment;
+    this.#file = dataFileIn(environment.directory);
     this.#key[0] = PREFIX_ENTRY;
   }
 
@@ -87,7 +93,9 @@ export class LogEnvironment {
   /** Undefined if the environment is new. Throws StorageError `corrupt`. */
   readMeta(): LogMeta | undefined {
     const value = this.#environment.get(META_KEY);
-    return value === undefined ? undefined : decodeMeta(value);
+    const meta = value === undefined ? undefined : decodeMeta(value, this.#file);
+    this.#checkLastKey(meta);
+    return meta;
   }
 
   /** Up to `limit` indexes in [from, to) that have an entry, ascending. */
@@ -107,9 +115,13 @@ export class LogEnvironment {
   readEntryUpTo(index: number, bytesMax: number): Entry | undefined {
     setKeyUint64(this.#key, 1, index);
     const value = this.#environment.get(this.#key);
-    if (value === undefined) throw new StorageError(StorageErrorKind.Corrupt, `log entry ${index} is missing`);
+    if (value === undefined) throw this.#missing(index);
     if (value.length - ENTRY_VALUE_HEADER_BYTES + ENTRY_OVERHEAD_BYTES > bytesMax) return undefined;
-    return readEntryValue(value.slice(), index);
+    try {
+      return readEntryValue(value.slice(), index);
+    } catch (error) {
+      throw isCorruption(error) ? damagedFile(this.#file, error.message) : error;
+    }
   }
 
   /**
@@ -151,7 +163,21 @@ export class LogEnvironment {
 
   #remove(writer: Writer, index: number): void {
     setKeyUint64(this.#key, 1, index);
-    assert(writer.remove(this.#key), 'log entry to remove is missing', { index });
+    if (!writer.remove(this.#key)) throw this.#missing(index);
+  }
+
+  /** The order of the tree does not protect its last key, and a last key that is too high would block every append. */
+  #checkLastKey(meta: LogMeta | undefined): void {
+    const last = this.#environment.lastKey(FIRST_KEY, END_KEY);
+    if (last === undefined) return;
+    if (meta === undefined) throw damagedFile(this.#file, "the log's meta value is missing");
+    if (compareBytes(last, keyOf(meta.lastIndex)) > 0) {
+      throw damagedFile(this.#file, `it has a key after the last log entry, ${meta.lastIndex}`);
+    }
+  }
+
+  #missing(index: number): StorageError {
+    return damagedFile(this.#file, `log entry ${index} is missing`);
   }
 
   #append(writer: Writer, entries: readonly Entry[]): void {
@@ -233,10 +259,10 @@ function encodeMeta(meta: LogMeta): Uint8Array {
   return target.bytes.subarray(0, target.length);
 }
 
-function decodeMeta(value: Uint8Array): LogMeta {
+function decodeMeta(value: Uint8Array, file: string): LogMeta {
   const source = new Cursor(value);
   if (value.length < 8 || source.uint32() !== crc32c(value.subarray(4))) {
-    throw new StorageError(StorageErrorKind.Corrupt, "the log's meta value fails its checksum");
+    throw damagedFile(file, "the log's meta value fails its checksum");
   }
   const version = source.uint32();
   if (version !== META_VERSION) {

@@ -9,7 +9,7 @@
  * After a crash between these steps, the next open completes the directory.
  */
 import { dirname, join } from 'node:path';
-import type { Disk } from '../store/disk.js';
+import { type Disk, dataFileIn } from '../store/disk.js';
 import { writeFileDurably } from '../store/files.js';
 import { checkStamp, encodeStamp, inspectStamp, STAMP_FILE, type Stamp } from '../store/stamp.js';
 import { removeOtherStateDirectories } from '../store/state-directory.js';
@@ -36,7 +36,7 @@ export interface RaftLogOptions {
   readonly walFileBytes?: number;
   /** The most entries moved to LMDB in one transaction. With the default, 1024, this takes less than 10 ms at p99. */
   readonly moveEntriesMax?: number;
-  /** The address space reserved for the log's environment, which costs no disk space. Default 64 GiB. */
+  /** The size to which the map of the log's environment may grow. Default 64 GiB. */
   readonly mapSizeBytes?: number;
   /** Called for every record written to a write-ahead file. */
   readonly wrote?: WalObserver;
@@ -61,11 +61,7 @@ export function openLog(options: RaftLogOptions): OpenedLog {
   files.makeDirectory(directory);
   const mirror = inspectStamp(files, directory);
   if (mirror !== undefined) checkStamp(stamp, mirror, directory);
-  const environment = LogEnvironment.open(disk, {
-    what: 'log',
-    directory: join(directory, LOG_DIRECTORY),
-    mapSizeBytes: options.mapSizeBytes ?? MAP_SIZE_BYTES_DEFAULT,
-  });
+  const environment = openEnvironment(options, mirror !== undefined);
   try {
     const read = environment.readMeta();
     // If an older version has started to create the directory and not finished, it has promised nothing. It starts
@@ -87,6 +83,19 @@ export function openLog(options: RaftLogOptions): OpenedLog {
   }
 }
 
+function openEnvironment({ disk, directory, mapSizeBytes }: RaftLogOptions, mustExist: boolean): LogEnvironment {
+  try {
+    return LogEnvironment.open(disk, {
+      what: 'log',
+      directory: join(directory, LOG_DIRECTORY),
+      mustExist,
+      mapSizeBytes: mapSizeBytes ?? MAP_SIZE_BYTES_DEFAULT,
+    });
+  } catch (error) {
+    throw error instanceof StorageError && error.kind === StorageErrorKind.Inconsistent ? lost(directory) : error;
+  }
+}
+
 function completeCreation(environment: LogEnvironment, found: LogMeta | undefined, wal: WriteAheadLogOptions): void {
   if (found === undefined) {
     environment.commit(emptyMeta(wal.stamp), { remove: [], append: [] });
@@ -105,7 +114,6 @@ function completeCreation(environment: LogEnvironment, found: LogMeta | undefine
 function lost(directory: string): StorageError {
   return new StorageError(
     StorageErrorKind.Inconsistent,
-    `${directory} was a member's data directory, but its log is gone: this member must not vote again under its old ` +
-      'id. Remove it from the cluster and add it anew',
+    `${dataFileIn(join(directory, LOG_DIRECTORY))} is missing or empty, and a member without its log must not vote again`,
   );
 }

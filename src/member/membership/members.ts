@@ -42,8 +42,8 @@ export interface AppliedConfChange {
   readonly forRaft: ConfChange;
 }
 
-const CLUSTER_VERSION_KEY = utf8Encode('clusterVersion');
-const DOWNGRADE_KEY = utf8Encode('downgrade');
+export const CLUSTER_VERSION_KEY = utf8Encode('clusterVersion');
+export const DOWNGRADE_KEY = utf8Encode('downgrade');
 const REMOVED = utf8Encode('removed');
 
 export class Members {

@@ -181,11 +181,11 @@ export class Mvcc {
 
   /**
    * The record of a put that the index lists, as a view that is valid until the store is used again. If it is missing,
-   * index and store disagree, which is a defect.
+   * the store is damaged.
    */
   record(main: number, sub: number): Uint8Array {
     const record = this.storage.getRecord(main, sub);
-    assert(record !== undefined, 'an indexed revision has a record', { main, sub });
+    if (record === undefined) throw this.storage.damaged(`the record of revision ${main} is missing`);
     return record;
   }
 
@@ -290,6 +290,10 @@ export class Mvcc {
   #readRecords(revision: number): number {
     let newest = revision;
     this.storage.scanRecords({ main: revision === 0 ? 0 : revision + 1, sub: 0 }, (main, sub, tombstone, value) => {
+      // A record's checksum covers the low 32 bits of its revision. Only compactions and bumps leave gaps.
+      if (main - Math.max(newest, this.#compactRevision) >= 2 ** 32 && value.length > 0) {
+        throw this.storage.damaged(`revision ${main} cannot follow revision ${newest}`);
+      }
       newest = main;
       this.#addedRecords += 1;
       if (tombstone) {

@@ -42,6 +42,8 @@ export interface MvccStorage {
   scanRecords(from: Revision, visit: RecordVisitor): void;
   /** The image of the key index that shows this store at some revision, whole; undefined: there is none. */
   readImage?(): Uint8Array | undefined;
+  /** Returns the error for damage that was found in the stored records. */
+  damaged(problem: string): Error;
   get(table: 'meta', key: Uint8Array): Uint8Array | undefined;
   put(table: 'meta', key: Uint8Array, value: Uint8Array): void;
   delete(table: 'meta', key: Uint8Array): void;

@@ -159,7 +159,7 @@ export class Defragmenter {
         ? [this.#environment.entries(), this.#store.treeEntries()]
         : [this.#survived, survivors.count];
     if (copied !== there) {
-      throw new StorageError(StorageErrorKind.Corrupt, `the copy has ${copied} entries where the state has ${there}`);
+      throw this.#store.damaged(`a copy has ${copied} entries where the state has ${there}`);
     }
     this.#files.syncDirectory(this.directory);
     this.#files.syncDirectory(this.#options.directory);

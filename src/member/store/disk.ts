@@ -7,13 +7,22 @@
  * A member uses only the disk that it is given. All calls are synchronous: a turn has nothing else to do while its disk
  * works, and what arrives meanwhile is the next batch.
  */
+import { join } from 'node:path';
 import type { Files } from './files.js';
+
+/** Returns the path of the data file of the environment in `directory`. */
+export function dataFileIn(directory: string): string {
+  return join(directory, 'data.mdb');
+}
 
 export interface Disk {
   /** If false, nothing is synced. For data that may be lost with the machine. */
   readonly durable: boolean;
   readonly files: Files;
-  /** Throws StorageError `io` if the environment cannot be opened, and `noSpace` if there is no room for a new one. */
+  /**
+   * Throws StorageError: `corrupt` if the environment is damaged, `inconsistent` if it must exist and does not, `noSpace`
+   * if there is no room for a new one, and `io` if it cannot be opened for another reason.
+   */
   open(options: EnvironmentOptions): Environment;
   /** The reason why the directory has no room for `bytes` of new data; undefined if it has. */
   shortageFor(directory: string, bytes: number): string | undefined;
@@ -25,7 +34,9 @@ export interface EnvironmentOptions {
   readonly what: 'log' | 'state';
   /** The directory, which is created if it does not exist. */
   readonly directory: string;
-  /** The least size of the map. A file that has grown larger gets more. */
+  /** If true, a missing or empty environment is an error instead of a new environment. */
+  readonly mustExist?: boolean | undefined;
+  /** The size to which the map may grow. A file that is already larger than half of this may double. */
   readonly mapSizeBytes: number;
   /** The page size of the environment that this one replaces. In other pages the same content could exceed the quota. */
   readonly pageBytes?: number | undefined;

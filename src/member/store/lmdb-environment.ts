@@ -8,28 +8,36 @@
  *     asynchronous puts: they keep pointers to their values.
  *   - one unnamed tree, binary keys and values; tables are key prefixes (schema of the owner). One tree means one path
  *     of dirty pages a commit and an exact count of the pages in use.
- *   - mapSize is reserved address space (sparse, and free of cost at any size), fixed at open. LMDB would grow it by
- *     itself under the feet of other readers, so a commit that might not fit is refused before it begins.
+ *   - the map starts small, and LMDB doubles it when the file outgrows it. Earlier maps stay valid for open views. LMDB
+ *     crashes if it cannot grow the map, so a commit that might not fit is refused before it begins.
  *   - the same for the disk: LMDB never writes where there may be no room (disk-room.ts).
+ *   - LMDB crashes on a damaged file, so every existing file is validated before it is opened (lmdb-check.ts).
  *
  * Invariants: after a failed commit the environment refuses every use, because a later fsync can succeed although pages
  * of the failed one are gone. A process has one LmdbEnvironment for each file, and awaits close() before it opens the
  * file again. A thread with an open environment is never terminated from outside.
  */
-import { closeSync, existsSync, mkdirSync, openSync, readSync, rmSync, statSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { open, type RootDatabase } from 'lmdb';
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
-import type { Environment, EnvironmentOptions, View, Visitor, Writer } from './disk.js';
+import { addressSpaceLimit, addressSpaceShortage } from '../../transport/address-space.js';
+import { dataFileIn, type Environment, type EnvironmentOptions, type View, type Visitor, type Writer } from './disk.js';
 import { admissibleBytes, FileRoom, makeWholeFile, refusalOf, shortageFor } from './disk-room.js';
-import { pageBytesFor } from './sizes.js';
+import { checkLmdbFile } from './lmdb-check.js';
+import { hasCommit, META_PAGES } from './lmdb-meta.js';
+import { initialMapBytes, pageBytesFor } from './sizes.js';
 import { asStorageError, StorageError, StorageErrorKind } from './storage-error.js';
 
 const APPEND = { append: true };
 const PAGE_RESERVE = 1024;
 /** The pages of any commit: the path to the root, the list of free pages, and what the estimate leaves out. */
 const PAGES_OF_ANY_COMMIT = 16;
+/** Under a limit on the address space, a map grows only if this many could: members reach a size at the same time. */
+const MAPS_GROWING_TOGETHER = 3;
+/** While this much of the current map is unused, the address space for the next one is not checked. */
+const MAP_HEADROOM_BYTES = 128 << 20;
 const NOTHING_RESERVED = { bytes: 0, removals: 0 };
 /** The full size of LMDB's lock file, which has room for at least 126 readers. */
 const LOCK_FILE_BYTES = 12288;
@@ -57,28 +65,17 @@ const NO_COPIES = {
     new Uint8Array(bytes.buffer, bytes.byteOffset, length),
 };
 
-/** Where an LMDB meta page has its magic number and its transaction id. */
-const META_MAGIC = { at: 24, value: 0xbeefc0de } as const;
-const META_TRANSACTION_AT = 152;
-const META_OFFSETS = [0, 4096, 16384, 65536] as const;
-const META_BYTES = 160;
-
 /**
  * Removes an environment whose creation was interrupted by a power cut. LMDB writes the first two pages without a sync,
  * and crashes with a segmentation fault if they never reached the disk. Only an environment without any committed
  * transaction is removed.
  */
-function removeUnborn(directory: string): void {
-  const file = join(directory, 'data.mdb');
+function removeUncommitted(directory: string): void {
+  const file = dataFileIn(directory);
   if (!existsSync(file)) return;
-  const page = Buffer.alloc(META_BYTES);
   const descriptor = openSync(file, 'r');
   try {
-    for (const offset of META_OFFSETS) {
-      const read = readSync(descriptor, page, 0, META_BYTES, offset);
-      const isMeta = read === META_BYTES && page.readUInt32LE(META_MAGIC.at) === META_MAGIC.value;
-      if (isMeta && page.readBigUInt64LE(META_TRANSACTION_AT) > 0n) return;
-    }
+    if (hasCommit(descriptor)) return;
   } finally {
     closeSync(descriptor);
   }
@@ -104,7 +101,9 @@ export class LmdbEnvironment implements Environment {
   readonly directory: string;
   readonly #database: RootDatabase<Uint8Array, Uint8Array>;
   readonly #what: 'log' | 'state';
+  /** The size to which the map may grow, and its current size. */
   readonly #mapSizeBytes: number;
+  #mappedBytes: number;
   readonly #writer: Writer;
   readonly #room: FileRoom;
   #state: 'open' | 'writing' | 'failed' | 'closed' = 'open';
@@ -121,13 +120,21 @@ export class LmdbEnvironment implements Environment {
   #closed: Promise<void> | undefined;
   #lastViewDone: () => void = () => {};
 
-  /** Throws StorageError `io` if LMDB cannot open it, and `noSpace` if the disk has no room for a new one. */
+  /** Validates and opens an environment, or creates it. Throws StorageError as Disk.open describes. */
   static open(options: EnvironmentOptions, durable: boolean): LmdbEnvironment {
     const { what, directory, mapSizeBytes } = options;
     try {
-      removeUnborn(directory);
+      const path = dataFileIn(directory);
+      if (options.mustExist !== true) removeUncommitted(directory);
+      const file = statSync(path, { throwIfNoEntry: false });
+      if (file !== undefined) checkLmdbFile(path);
+      else if (options.mustExist === true) throw new StorageError(StorageErrorKind.Inconsistent, `${path} is missing`);
+      const doubledBytes = 2 * (file?.size ?? 0);
+      const mappedBytes = Math.max(Math.min(mapSizeBytes, initialMapBytes(addressSpaceLimit())), doubledBytes);
+      const mapShortage = addressSpaceShortage(mappedBytes);
+      if (mapShortage !== undefined)
+        throw new StorageError(StorageErrorKind.MapFull, `cannot map ${path}: ${mapShortage}`);
       mkdirSync(directory, { recursive: true, mode: 0o700 });
-      const file = statSync(join(directory, 'data.mdb'), { throwIfNoEntry: false });
       const shortage = file === undefined ? shortageFor(directory, NEW_ENVIRONMENT_BYTES) : undefined;
       if (shortage !== undefined) throw new StorageError(StorageErrorKind.NoSpace, shortage);
       if (!makeLockFile(directory)) {
@@ -136,22 +143,27 @@ export class LmdbEnvironment implements Environment {
           `no space left on the disk of ${directory}; make room there, or keep the data elsewhere`,
         );
       }
-      return new LmdbEnvironment({ ...options, mapSizeBytes: Math.max(mapSizeBytes, 2 * (file?.size ?? 0)) }, durable);
+      return new LmdbEnvironment(
+        { ...options, mapSizeBytes: Math.max(mapSizeBytes, doubledBytes) },
+        mappedBytes,
+        durable,
+      );
     } catch (error) {
       throw asStorageError(error, `cannot open the ${what} environment ${directory}`);
     }
   }
 
-  private constructor(options: EnvironmentOptions, durable: boolean) {
+  private constructor(options: EnvironmentOptions, mappedBytes: number, durable: boolean) {
     this.#what = options.what;
     this.directory = options.directory;
     this.#mapSizeBytes = options.mapSizeBytes;
-    this.#room = new FileRoom(options.directory, join(options.directory, 'data.mdb'));
+    this.#mappedBytes = mappedBytes;
+    this.#room = new FileRoom(options.directory, dataFileIn(options.directory));
     const pageSize = pageBytesFor(options);
     const lmdbOptions = {
       path: options.directory,
       noSubdir: false,
-      mapSize: options.mapSizeBytes,
+      mapSize: mappedBytes,
       ...(pageSize !== undefined && { pageSize }),
       maxDbs: 1,
       permissionsMode: 0o600,
@@ -335,26 +347,38 @@ export class LmdbEnvironment implements Environment {
   /** What clients may add until this is asked again: far less than there is room for. */
   admissibleBytes(): number {
     this.#readStats();
-    const addressable = this.#mapSizeBytes - (this.#pagesAllocated + PAGE_RESERVE) * this.#pageBytes;
+    const mapBytes = this.#growthShortage(0) === undefined ? this.#mapSizeBytes : this.#mappedBytes;
+    const addressable = mapBytes - (this.#pagesAllocated + PAGE_RESERVE) * this.#pageBytes;
     return Math.min(addressable / 4, admissibleBytes(this.directory));
   }
 
   /** Why a client may not add `bytes`, in one line. */
   refusalOf(bytes: number): string {
     const full = `the map of the ${this.#what} in ${this.directory} is nearly full`;
-    return refusalOf(this.directory, bytes) ?? `${full}; start the member again for a larger one`;
+    const remedy = this.#growthShortage(0) ?? 'start the member again for a larger one';
+    return refusalOf(this.directory, bytes) ?? `${full}; ${remedy}`;
+  }
+
+  /** Returns the reason why the map cannot grow, if it has to soon after the file has grown by `bytes`. */
+  #growthShortage(bytes: number): string | undefined {
+    const endBytes = this.#pagesAllocated * this.#pageBytes + bytes;
+    if (endBytes + MAP_HEADROOM_BYTES <= this.#mappedBytes || this.#mappedBytes >= this.#mapSizeBytes) return undefined;
+    return addressSpaceShortage(MAPS_GROWING_TOGETHER * 2 * Math.max(endBytes, this.#mappedBytes));
   }
 
   #requireAddresses(bytesEstimate: number): void {
     // Twice the bytes, for half-filled pages and copies of the path to the root. Free pages do not count, on purpose.
     const pagesNeeded = Math.ceil((bytesEstimate * 2) / this.#pageBytes) + PAGE_RESERVE;
-    const free = Math.floor(this.#mapSizeBytes / this.#pageBytes) - this.#pagesAllocated;
-    const reusable = this.#pagesAllocated - this.#pagesInUse;
+    const shortage = this.#growthShortage(pagesNeeded * this.#pageBytes);
+    const mapBytes = shortage === undefined ? this.#mapSizeBytes : this.#mappedBytes;
+    const free = Math.floor(mapBytes / this.#pageBytes) - this.#pagesAllocated;
+    // Free pages may be too scattered for a commit. The map then grows, which it must not do without address space.
+    const reusable = shortage === undefined ? this.#pagesAllocated - this.#pagesInUse : 0;
     if (pagesNeeded <= free + (bytesEstimate < this.#pageBytes * PAGE_RESERVE ? reusable : 0)) return;
     throw new StorageError(
       StorageErrorKind.MapFull,
-      `the ${this.#what} environment is full: ${bytesEstimate} bytes more do not fit into ${this.#mapSizeBytes} ` +
-        `bytes of which ${this.#pagesAllocated * this.#pageBytes} are allocated`,
+      `the ${this.#what} environment is full: ${bytesEstimate} bytes more do not fit into ${mapBytes} ` +
+        `bytes of which ${this.#pagesAllocated * this.#pageBytes} are allocated${shortage === undefined ? '' : `; ${shortage}`}`,
     );
   }
 
@@ -363,6 +387,7 @@ export class LmdbEnvironment implements Environment {
     if (this.#state !== 'open') this.#refuse();
     const stats = this.#database.getStats() as LmdbStats;
     this.#pageBytes = stats.pageSize;
+    this.#mappedBytes = stats.mapSize;
     this.#pagesAllocated = stats.lastPageNumber + 1;
     this.#entries = stats.entryCount;
     this.#treePages = pagesOf(stats);
@@ -381,8 +406,6 @@ export class LmdbEnvironment implements Environment {
   }
 }
 
-const META_PAGES = 2;
-
 interface LmdbTreeStats {
   readonly pageSize: number;
   readonly treeBranchPageCount: number;
@@ -391,6 +414,7 @@ interface LmdbTreeStats {
 }
 
 interface LmdbStats extends LmdbTreeStats {
+  readonly mapSize: number;
   readonly lastPageNumber: number;
   readonly entryCount: number;
   readonly free: LmdbTreeStats;

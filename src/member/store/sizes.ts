@@ -3,19 +3,24 @@ import type { EnvironmentOptions } from './disk.js';
 
 const GIBIBYTE = 2 ** 30;
 
-/**
- * Large enough for more data than a process can serve with its index in memory, and small compared with the 128 TiB
- * that all maps of a process may have together. A map of 64 TiB opens, commits and closes as fast as one of 12 GiB.
- */
+/** Large enough for more data than a process can serve with its index in memory. */
 const MAP_SIZE_WITHOUT_QUOTA = 256 * GIBIBYTE;
 
 /**
- * The map size for a backend quota; a negative number means no quota. Deletions and compactions after the quota alarm
- * need pages, too.
+ * The size to which a state's map may grow under a backend quota; a negative number means no quota. Deletions and
+ * compactions after the quota alarm need pages, too.
  */
 export function mapSizeFor(quotaBytes: number): number {
   if (quotaBytes < 0) return MAP_SIZE_WITHOUT_QUOTA;
   return Math.ceil((quotaBytes * 2) / GIBIBYTE) * GIBIBYTE + 8 * GIBIBYTE;
+}
+
+/**
+ * Returns the size with which a map starts, under a limit on the address space of the process. Without a limit, a state
+ * within the default quota never needs a second map, whose pages would count as resident memory a second time.
+ */
+export function initialMapBytes(addressSpaceLimit: number): number {
+  return Number.isFinite(addressSpaceLimit) ? GIBIBYTE / 4 : 4 * GIBIBYTE;
 }
 
 /** Up to this quota pages are small, because tests set quotas that a few large pages would exceed. */

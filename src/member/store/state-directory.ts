@@ -5,18 +5,28 @@
  */
 import { join } from 'node:path';
 import type { Files } from './files.js';
+import { StorageError, StorageErrorKind } from './storage-error.js';
 
-const PATTERN = /^state-(\d+)$/;
+const PATTERN = /^state-\d+$/;
 
 /** The directory of a state generation. */
 export function stateDirectory(directory: string, generation: number): string {
   return join(directory, `state-${generation}`);
 }
 
-/** Removes every state directory except the current one. No environment in them may be open. */
+/**
+ * Removes every state directory except the current one. No environment in them may be open. Throws StorageError
+ * `inconsistent`, and removes nothing, if only others exist: the log may be an older copy, and one of them the good state.
+ */
 export function removeOtherStateDirectories(files: Files, directory: string, currentGeneration: number): void {
-  for (const name of files.list(directory)) {
-    const match = PATTERN.exec(name);
-    if (match !== null && Number(match[1]) !== currentGeneration) files.remove(join(directory, name));
+  const current = stateDirectory(directory, currentGeneration);
+  const found = files
+    .list(directory)
+    .filter(name => PATTERN.test(name))
+    .map(name => join(directory, name));
+  if (found.length > 0 && !found.includes(current)) {
+    const text = `the log in ${directory} belongs to ${current}, which is missing; the log or ${found[0]} is an older copy`;
+    throw new StorageError(StorageErrorKind.Inconsistent, text);
   }
+  for (const path of found) if (path !== current) files.remove(path);
 }

@@ -24,12 +24,12 @@ import { compareBytes } from '../../base/bytes.js';
 import type { SummedPart } from '../../base/crc32c.js';
 import type { RecordVisitor, Revision } from '../mvcc/storage.js';
 import { decodeApplied, encodeApplied } from './applied.js';
-import type { Disk, Environment, View, Visitor, Writer } from './disk.js';
+import { type Disk, dataFileIn, type Environment, type View, type Visitor, type Writer } from './disk.js';
 import type { Files } from './files.js';
 import { type ImageName, readImageFile } from './image-file.js';
 import { RecordBuffer } from './record-buffer.js';
 import { checkStamp, decodeStamp, encodeStamp, type Stamp } from './stamp.js';
-import { isShortage, StorageError, StorageErrorKind } from './storage-error.js';
+import { damagedFile, isShortage, StorageError, StorageErrorKind } from './storage-error.js';
 import {
   APPLIED_KEY,
   beforeRevision,
@@ -39,19 +39,23 @@ import {
   END_KEY,
   encodeSmallValue,
   FIRST_KEY,
+  findUnknownKey,
   isTombstone,
+  isWellFormedKey,
   mainOf,
   RECORD_KEY_BYTES,
   RECORD_PREFIX,
   recordSeed,
   STAMP_KEY,
+  seedOf,
   smallKey,
+  splitSmall,
   subOf,
   type Table,
   TOMBSTONE_KEY_BYTES,
+  tableOf,
   tableRange,
-  unknownTable,
-  unseal,
+  verifiedValue,
   writeRecordKey,
 } from './tables.js';
 
@@ -65,7 +69,9 @@ export interface StateStoreOptions {
    */
   readonly directory: string;
   readonly stamp: Stamp;
-  /** The address space to reserve (mapSizeFor()). It costs no disk space. */
+  /** If true, a missing or empty state is an error instead of a new state. */
+  readonly mustExist?: boolean;
+  /** The size to which the map may grow (mapSizeFor()). */
   readonly mapSizeBytes: number;
   /** Called before each commit, to make the applied entries durable in the log. Its error is that of the commit. */
   readonly committing?: () => void;
@@ -143,8 +149,8 @@ export class StateStore {
 
   /** Throws StorageError: `otherCluster`, `otherMember`, `format`, `inconsistent`, `corrupt`, `io`. */
   static open(options: StateStoreOptions): StateStore {
-    const { disk, directory, mapSizeBytes } = options;
-    const environment = disk.open({ what: 'state', directory, mapSizeBytes });
+    const { disk, directory, mustExist, mapSizeBytes } = options;
+    const environment = disk.open({ what: 'state', directory, mustExist, mapSizeBytes });
     try {
       return new StateStore(environment, options);
     } catch (error) {
@@ -163,10 +169,11 @@ export class StateStore {
     this.#files = disk.files;
     const found = environment.getCopy(STAMP_KEY);
     if (found === undefined) createState(environment, directory, stamp, disk.files);
-    else checkStamp(stamp, decodeStamp(found, directory), directory);
+    else checkStamp(stamp, decodeStamp(found, dataFileIn(directory)), directory);
     refuseUnknownTables(environment, directory);
     const applied = environment.get(APPLIED_KEY);
     if (applied === undefined) throw incomplete(directory);
+    this.#verify(APPLIED_KEY, applied);
     const { index, term, image } = decodeApplied(applied);
     this.#appliedIndex = index;
     this.#appliedTerm = term;
@@ -207,7 +214,7 @@ export class StateStore {
     if (this.#deletions.size > 0 && this.#deletions.has(deletionKey(main, sub))) return undefined;
     writeRecordKey(this.#recordKey, main, sub);
     const stored = this.#environment.get(this.#recordKey);
-    return stored === undefined ? undefined : unseal(stored, recordSeed(main, sub));
+    return stored === undefined ? undefined : this.#verify(this.#recordKey, stored, recordSeed(main, sub));
   }
 
   /** Buffers the deletion of an existing record, for a compaction. */
@@ -244,7 +251,7 @@ export class StateStore {
       const sub = subOf(key);
       if (this.#deletions.size > 0 && this.#deletions.has(deletionKey(main, sub))) return true;
       const seed = recordSeed(main, sub);
-      going = visit(main, sub, isTombstone(key), unseal(stored, seed), checksumOf(stored), seed);
+      going = visit(main, sub, isTombstone(key), this.#verify(key, stored, seed), checksumOf(stored), seed);
       return going;
     });
     const records = this.#records;
@@ -265,7 +272,7 @@ export class StateStore {
     const treeKey = smallKey(table, key);
     const changed = this.#small.get(nameOf(treeKey));
     const stored = changed === undefined ? this.#environment.get(treeKey) : changed.stored;
-    return stored === undefined ? undefined : decodeSmall(treeKey, stored).value;
+    return stored === undefined ? undefined : this.#decodeSmall(treeKey, stored).value;
   }
 
   /** Key and value are copied. */
@@ -284,7 +291,7 @@ export class StateStore {
     const found: [Uint8Array, Uint8Array][] = [];
     this.#environment.scan(start, end, (treeKey, stored) => {
       if (this.#small.has(nameOf(treeKey))) return true;
-      const { key, value } = decodeSmall(treeKey, stored);
+      const { key, value } = this.#decodeSmall(treeKey, stored);
       found.push([key.slice(), value.slice()]);
       return true;
     });
@@ -294,6 +301,24 @@ export class StateStore {
       found.push([key.slice(), value.slice()]);
     }
     return found.sort(([left], [right]) => compareBytes(left, right));
+  }
+
+  /** Visits the committed entries of all small tables. Keys and values are only valid during the call. */
+  scanTables(visit: (table: Table, key: Uint8Array, value: Uint8Array) => void): void {
+    this.#environment.scan(FIRST_KEY, new Uint8Array([RECORD_PREFIX]), (treeKey, stored) => {
+      const table = tableOf(treeKey[0]!);
+      if (table === undefined) return true;
+      const { key, value } = this.#decodeSmall(treeKey, stored);
+      if (compareBytes(smallKey(table, key), treeKey) !== 0)
+        throw this.damaged(`a key of the table ${table} is invalid`);
+      visit(table, key, value);
+      return true;
+    });
+  }
+
+  /** Returns the error for damage that was found in the content of this state. It names the file. */
+  damaged(problem: string): StorageError {
+    return damagedFile(dataFileIn(this.#environment.directory), problem);
   }
 
   // Applied index and commit.
@@ -496,10 +521,11 @@ export class StateStore {
     return this.#environment.heldViews;
   }
 
-  /** Opens a view of everything committed, as it is in the tree. Nothing may be pending. */
+  /** Opens a view of everything committed, as it is in the tree. Nothing may be pending. Scans verify checksums. */
   holdView(): View {
     assert(this.pendingOperations === 0, 'a view was asked for with changes pending');
-    return this.#environment.holdView();
+    const view = this.#environment.holdView();
+    return { scan: (start, end, visit) => view.scan(start, end, this.#verifying(visit)), done: () => view.done() };
   }
 
   // Replacing the file of the same state (defragmenter.ts).
@@ -511,10 +537,11 @@ export class StateStore {
 
   /**
    * Visits committed entries after the key `after` in order, as they are in the tree. Values are only valid during the
-   * call.
+   * call. Throws StorageError `corrupt`.
    */
   scanTree(after: Uint8Array, visit: Visitor): void {
-    this.#environment.scan(after, END_KEY, (key, value) => compareBytes(key, after) <= 0 || visit(key, value));
+    const verifying = this.#verifying(visit);
+    this.#environment.scan(after, END_KEY, (key, value) => compareBytes(key, after) <= 0 || verifying(key, value));
   }
 
   /** A copy of a committed entry's value, as it is in the tree. */
@@ -553,6 +580,25 @@ export class StateStore {
 
   get #validImage(): ImageName | undefined {
     return this.#image !== undefined && this.#deletedMain > this.#image.revision ? undefined : this.#image;
+  }
+
+  /** Returns a stored value without its checksum, as a view. Throws StorageError `corrupt`. */
+  #verify(key: Uint8Array, stored: Uint8Array, seed = seedOf(key)): Uint8Array {
+    const value = isWellFormedKey(key) ? verifiedValue(stored, seed) : undefined;
+    if (value !== undefined) return value;
+    throw this.damaged(`${describeKey(key)} fails its checksum`);
+  }
+
+  /** Wraps a visitor so that it only sees intact entries. The stamp has a checksum of its own. */
+  #verifying(visit: Visitor): Visitor {
+    return (key, stored) => {
+      if (key[0] !== STAMP_KEY[0]) this.#verify(key, stored);
+      return visit(key, stored);
+    };
+  }
+
+  #decodeSmall(treeKey: Uint8Array, stored: Uint8Array): { key: Uint8Array; value: Uint8Array } {
+    return splitSmall(treeKey, this.#verify(treeKey, stored));
   }
 
   #changedKeys(): Uint8Array[] {
@@ -606,7 +652,7 @@ function createState(environment: Environment, directory: string, stamp: Stamp, 
 
 /** A table that a newer release has added would be ignored silently, with all the users in it, for example. */
 function refuseUnknownTables(environment: Environment, directory: string): void {
-  const unknown = unknownTable((start, end) => {
+  const unknown = findUnknownKey((start, end) => {
     let first: Uint8Array | undefined;
     environment.scanKeys(start, end, 1, key => {
       first = key;
@@ -614,15 +660,28 @@ function refuseUnknownTables(environment: Environment, directory: string): void 
     return first;
   });
   if (unknown === undefined) return;
-  const text = `${directory} has a table ${unknown} that this version does not know: use the version that wrote it`;
+  // The checksum of a value depends on the prefix of its key, which tells a flipped bit there from a new table.
+  const stored = environment.get(unknown)!;
+  for (let bit = 1; bit <= 0x80; bit <<= 1) {
+    const original = unknown.with(0, unknown[0]! ^ bit);
+    if (verifiedValue(stored, seedOf(original)) === undefined) continue;
+    throw damagedFile(dataFileIn(directory), `the key of ${describeKey(original)} is invalid`);
+  }
+  const text = `${directory} has a table ${unknown[0]} that this version does not know: use the version that wrote it`;
   throw new StorageError(StorageErrorKind.Format, text);
 }
 
 function incomplete(directory: string): StorageError {
   return new StorageError(
     StorageErrorKind.Inconsistent,
-    `${directory} holds an incomplete state: it was never finished or lost a part`,
+    `${dataFileIn(directory)} holds an incomplete state: it was never finished or lost a part`,
   );
+}
+
+function describeKey(key: Uint8Array): string {
+  if (key[0] === RECORD_PREFIX) return `the record of revision ${mainOf(key)}`;
+  const table = tableOf(key[0]!);
+  return table === undefined ? 'the applied index' : `an entry of the table ${table}`;
 }
 
 function withoutChecksum(sealed: Uint8Array | undefined): Uint8Array | undefined {

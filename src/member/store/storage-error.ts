@@ -41,6 +41,16 @@ export class StorageError extends Error {
   }
 }
 
+/** Returns the error for a file whose content is not what was written. `problem` is a clause without advice. */
+export function damagedFile(file: string, problem: string): StorageError {
+  return new StorageError(StorageErrorKind.Corrupt, `${file} is damaged: ${problem}`);
+}
+
+/** Returns whether the error reports damaged data. */
+export function isCorruption(error: unknown): error is StorageError & { kind: typeof StorageErrorKind.Corrupt } {
+  return error instanceof StorageError && error.kind === StorageErrorKind.Corrupt;
+}
+
 /** Whether the error is a shortage: nothing was written, and there may be room later. */
 export function isShortage(error: unknown): error is StorageError {
   return (

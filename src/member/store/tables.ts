@@ -44,17 +44,17 @@ export function tableOf(prefix: number): Table | undefined {
 const tables = Object.keys(TABLE_PREFIXES) as Table[];
 
 /**
- * The first byte of a key that belongs to no table of this format; undefined if all do. `firstKey` returns the first
+ * The first key that belongs to no table of this format; undefined if all do. `firstKey` returns the first
  * key in [start, end).
  */
-export function unknownTable(
+export function findUnknownKey(
   firstKey: (start: Uint8Array, end: Uint8Array) => Uint8Array | undefined,
-): number | undefined {
+): Uint8Array | undefined {
   const known = [APPLIED_KEY[0]!, STAMP_KEY[0]!, ...Object.values(TABLE_PREFIXES), RECORD_PREFIX, END_KEY[0]!];
   let next = 0;
   for (const prefix of known.sort((a, b) => a - b)) {
     const found = prefix > next ? firstKey(new Uint8Array([next]), new Uint8Array([prefix])) : undefined;
-    if (found !== undefined) return found[0];
+    if (found !== undefined) return found;
     next = prefix + 1;
   }
   return undefined;
@@ -75,6 +75,8 @@ const UNDERSCORE = 0x5f;
 const TOMBSTONE = 0x74;
 const LITERAL = 0;
 const HASHED = 1;
+/** Prefix, kind, SHA-256. */
+const HASHED_KEY_BYTES = 34;
 /** Well below LMDB's limit of 1978 bytes. etcd only limits the size of a request. */
 const LITERAL_KEY_BYTES_MAX = 1024;
 const LITTLE_ENDIAN = true;
@@ -106,6 +108,22 @@ export function subOf(recordKey: Uint8Array): number {
 
 export function isTombstone(recordKey: Uint8Array): boolean {
   return recordKey.length === TOMBSTONE_KEY_BYTES;
+}
+
+/**
+ * Returns whether a key of the tree has the form that this format writes. It checks the bytes of a key that neither the
+ * checksum of the value nor the order of the tree protects.
+ */
+export function isWellFormedKey(key: Uint8Array): boolean {
+  if (key[0] !== RECORD_PREFIX)
+    return key.length === 1 || key[1] === LITERAL || (key[1] === HASHED && key.length === HASHED_KEY_BYTES);
+  const hasLength = key.length === RECORD_KEY_BYTES || (key.length === TOMBSTONE_KEY_BYTES && key[18] === TOMBSTONE);
+  return hasLength && key[9] === UNDERSCORE && (key[10]! | key[11]! | key[12]! | key[13]!) === 0;
+}
+
+/** Returns the seed of the checksum of the value at a key of the tree. */
+export function seedOf(key: Uint8Array): number {
+  return key[0] === RECORD_PREFIX ? recordSeed(mainOf(key), subOf(key)) : key[0]!;
 }
 
 /** The seed of a record's checksum, which rejects a value that was written for another revision. */
@@ -144,7 +162,11 @@ export function encodeSmallValue(treeKey: Uint8Array, key: Uint8Array, value: Ui
 
 /** Key and value of a small table's entry, as views. Throws StorageError `corrupt`. */
 export function decodeSmall(treeKey: Uint8Array, stored: Uint8Array): { key: Uint8Array; value: Uint8Array } {
-  const value = unseal(stored, treeKey[0]!);
+  return splitSmall(treeKey, unseal(stored, treeKey[0]!));
+}
+
+/** Key and value of a small table's entry, as views. `value` is the stored value without its checksum. */
+export function splitSmall(treeKey: Uint8Array, value: Uint8Array): { key: Uint8Array; value: Uint8Array } {
   if (treeKey[1] === LITERAL) return { key: treeKey.subarray(2), value };
   const length = viewOf(value).getUint32(0, LITTLE_ENDIAN);
   return { key: value.subarray(4, 4 + length), value: value.subarray(4 + length) };
@@ -177,12 +199,17 @@ export function sealInto(
 
 /** Returns `stored` without its checksum, as a view. Throws StorageError `corrupt` if the checksum is wrong. */
 export function unseal(stored: Uint8Array, seed: number): Uint8Array {
-  const end = stored.length - CHECKSUM_BYTES;
-  if (end >= 0) {
-    const value = stored.subarray(0, end);
-    if (crc32c(value, seed) === readChecksum(stored, end)) return value;
-  }
+  const value = verifiedValue(stored, seed);
+  if (value !== undefined) return value;
   throw new StorageError(StorageErrorKind.Corrupt, `a stored value of ${stored.length} bytes fails its checksum`);
+}
+
+/** Returns `stored` without its checksum, as a view; undefined if the checksum is wrong. */
+export function verifiedValue(stored: Uint8Array, seed: number): Uint8Array | undefined {
+  const end = stored.length - CHECKSUM_BYTES;
+  if (end < 0) return undefined;
+  const value = stored.subarray(0, end);
+  return crc32c(value, seed) === readChecksum(stored, end) ? value : undefined;
 }
 
 /** The crc32c of a value with its seed, computed from the stored checksum, which must be valid. */

@@ -20,7 +20,7 @@ import { Histogram, type MetricCells, PeerHistogram, PeerScalar } from '../../tr
 import type { PeerLinks } from '../peer-links.js';
 import { decodeMessage, MessageEncoder } from '../raft/codec.js';
 import type { MemberId, Message } from '../raft/types.js';
-import { isShortage, StorageError, StorageErrorKind } from '../store/storage-error.js';
+import { isCorruption, isShortage } from '../store/storage-error.js';
 import type { StateExporter } from './exporter.js';
 import type { StateImporter } from './importer.js';
 
@@ -208,8 +208,7 @@ export class SnapshotReceiver {
       this.#succeeded(finishMs);
     } catch (error) {
       // A damaged piece or a full disk ends this transfer but not the member. The sender notices and starts another.
-      const isDamaged = error instanceof StorageError && error.kind === StorageErrorKind.Corrupt;
-      if (!isDamaged && !isShortage(error)) throw error;
+      if (!isCorruption(error) && !isShortage(error)) throw error;
       this.abandon();
       return { acknowledge: false };
     }

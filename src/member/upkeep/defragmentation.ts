@@ -19,7 +19,7 @@ import { Survivors } from '../mvcc/survivors.js';
 import { defragmenterOf, type OpenMember } from '../open.js';
 import type { Waiter } from '../pending/open-calls.js';
 import type { Defragmenter } from '../store/defragmenter.js';
-import { StorageError, StorageErrorKind } from '../store/storage-error.js';
+import { isCorruption, StorageError, StorageErrorKind } from '../store/storage-error.js';
 
 /** The keys that a turn examines for survivors of a compaction, which takes some milliseconds. */
 const keysPerTurn = 20_000;
@@ -171,13 +171,13 @@ export class Defragmentation {
     return false;
   }
 
-  /** The new file could not be written. The member goes on with the old one. */
+  /** The new file could not be written. The member goes on with the old one, unless that is damaged. */
   #fail(error: unknown): void {
     const run = this.#run;
     this.#run = undefined;
     this.#survivors = undefined;
     run?.defragmenter.abandon();
-    if (!(error instanceof StorageError)) throw error;
+    if (!(error instanceof StorageError) || isCorruption(error)) throw error;
     this.#host.log('error', 'defragmentation failed', { error: error.message });
     const callers = run?.callers ?? this.#waiting.splice(0);
     for (const caller of callers) caller.end(EtcdErrorCode.DefragmentFailed, error.message);

@@ -1,0 +1,65 @@
+/**
+ * Checks the keys of a state's small tables at a start. The checksum of an entry covers its value and its table, but not
+ * its key. A flipped bit in the key `authEnabled` would therefore switch authentication off on one member.
+ *
+ * Leases, users, roles and members repeat their key in their value. Other tables have a few fixed keys.
+ */
+import { compareBytes, utf8Decode } from '../base/bytes.js';
+import { idFromHex, idToHex } from '../wire/ids.js';
+import { ProtoError } from '../wire/proto.js';
+import { decode, encode } from '../wire/schema.js';
+import { decodeRole, decodeUser, ENABLED_KEY, REVISION_KEY } from './auth/records.js';
+import { checkpointKey, HISTORY_KEY } from './lab/checkpoints.js';
+import { decodeLeaseRecord, leaseKey } from './lease/lease-record.js';
+import { decodeMemberRecord } from './membership/member-record.js';
+import { CLUSTER_VERSION_KEY, DOWNGRADE_KEY } from './membership/members.js';
+import { FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from './mvcc/storage.js';
+import type { StateStore, Table } from './store/state-store.js';
+
+type KeyCheck = (key: Uint8Array, value: Uint8Array) => boolean;
+
+const KEY_CHECKS: Record<Table, KeyCheck> = {
+  meta: fixedKeys(SCHEDULED_COMPACT_KEY, FINISHED_COMPACT_KEY),
+  members: (key, value) => utf8Decode(key) === idToHex(decodeMemberRecord(value)?.member.id ?? 0n),
+  membersRemoved: key => idFromHex(utf8Decode(key) ?? '') !== undefined,
+  cluster: fixedKeys(CLUSTER_VERSION_KEY, DOWNGRADE_KEY),
+  lease: (key, value) => isSame(key, leaseKey(decodeLeaseRecord(value).id)),
+  alarm: isAlarm,
+  auth: fixedKeys(ENABLED_KEY, REVISION_KEY),
+  authUsers: (key, value) => isSame(key, decodeUser(value).name),
+  authRoles: (key, value) => isSame(key, decodeRole(value).name),
+  lab: (key, value) => isSame(key, HISTORY_KEY) || isCheckpoint(key, value),
+};
+
+/** Throws StorageError `corrupt` if a key of a small table is not the one that was written. */
+export function checkTableKeys(store: StateStore): void {
+  store.scanTables((table, key, value) => {
+    if (!isValid(table, key, value)) throw store.damaged(`a key of the table ${table} is invalid`);
+  });
+}
+
+function isValid(table: Table, key: Uint8Array, value: Uint8Array): boolean {
+  try {
+    return KEY_CHECKS[table](key, value);
+  } catch (error) {
+    if (error instanceof ProtoError) return false;
+    throw error;
+  }
+}
+
+/** Accepts the given keys, and keys of another length, which a newer release may have added. */
+function fixedKeys(...known: Uint8Array[]): KeyCheck {
+  return key => known.some(other => isSame(key, other)) || known.every(other => other.length !== key.length);
+}
+
+function isAlarm(key: Uint8Array): boolean {
+  return isSame(key, encode('etcdserverpb.AlarmMember', decode('etcdserverpb.AlarmMember', key)));
+}
+
+function isCheckpoint(key: Uint8Array, value: Uint8Array): boolean {
+  return isSame(key, checkpointKey(decode('kvorumpb.Checkpoint', value)));
+}
+
+function isSame(left: Uint8Array, right: Uint8Array): boolean {
+  return compareBytes(left, right) === 0;
+}
