@@ -9,8 +9,9 @@ import type { MessagePort } from 'node:worker_threads';
 import { visitTuple } from '../member/transfer/content.js';
 import { TupleStream } from '../member/transfer/tuples.js';
 import { checkSnapshot } from '../snapshot/check.js';
-import { AtomicFile, DIGEST_BYTES, SnapshotFile, SnapshotFileWriter } from '../snapshot/file.js';
+import { DIGEST_BYTES, AtomicFile, SnapshotFile, SnapshotFileWriter } from '../snapshot/file.js';
 import { EtcdExporter } from '../snapshot/to-etcd.js';
+import { conserveAddressSpace } from '../transport/address-space.js';
 import {
   decodeStateHead,
   type EncodedSnapshot,
@@ -22,6 +23,7 @@ import { messageOf } from './problems.js';
 
 /** Resolves at the feed's end. The disk's and the state's failures are problems. */
 export async function encodeSnapshot({ target, port }: EncodeTask): Promise<TaskOutcome<EncodedSnapshot>> {
+  conserveAddressSpace();
   let file: AtomicFile | undefined;
   try {
     if ('path' in target) file = new AtomicFile(target.path);
