@@ -1,4 +1,4 @@
-/** The entry of a member thread; src/member/thread.ts is what runs in it. */
-import { runMemberThread } from '../src/member/thread.js';
+/** The entry of a member thread; src/member/server/thread.ts is what runs in it. */
+import { runMemberThread } from '../src/member/server/thread.js';
 
 runMemberThread();

@@ -28,8 +28,8 @@ import { recordsPerTurn, weightPerTurn } from './turn-limits.js';
 
 /** Handles what peers send. `payload` is a view and only valid during the call. */
 export interface PeerHandler {
-  /** `isSpare`: the leader who sends this append has a quorum without this member. */
-  raft(message: Message, isSpare: boolean): void;
+  /** `isOutsideQuorum`: the leader who sends this append has a quorum without this member. */
+  raft(message: Message, isOutsideQuorum: boolean): void;
   snapshotChunk(from: MemberId, transferId: number, sequence: number, payload: Uint8Array): void;
   snapshotAck(from: MemberId, transferId: number, sequence: number): void;
   peerCall(from: MemberId, method: number, callId: number, payload: Uint8Array): void;
@@ -202,10 +202,10 @@ export class PeerLinks {
   }
 
   /**
-   * Sends a Raft message. One that `canWait` does not wake a peer that dozes; `isSpare` is passed to the peer's handler.
+   * Sends a Raft message. One that `canWait` does not wake a peer that dozes; `isOutsideQuorum` is passed to the peer's handler.
    * Returns false if it was dropped because the ring is full or the member unknown.
    */
-  send(message: Message, canWait = false, isSpare = false): boolean {
+  send(message: Message, canWait = false, isOutsideQuorum = false): boolean {
     const peer = this.#byId.get(message.to);
     if (peer === undefined) return false;
     // An empty append would overtake a large one that waits for room. The peer would refuse it, and the large one would
@@ -225,7 +225,7 @@ export class PeerLinks {
       peer.sender.send(EnvelopeKind.Raft, 0, this.#proposalId, bytes);
       return true;
     }
-    const sent = peer.sender.trySend(EnvelopeKind.Raft, isSpare ? 1 : 0, 0, bytes);
+    const sent = peer.sender.trySend(EnvelopeKind.Raft, isOutsideQuorum ? 1 : 0, 0, bytes);
     if ((peer.silent || !sent) && peer.cellsAt !== undefined) this.#cells.add(peer.cellsAt + PeerScalar.sendFailures);
     return sent;
   }

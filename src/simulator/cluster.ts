@@ -9,7 +9,8 @@
  */
 import { Prng } from '../base/prng.js';
 import { createLink, KvorumError } from '../internal.js';
-import { Member, type MemberLimits } from '../member/member.js';
+import type { MemberLimits } from '../member/open.js';
+import { Member } from '../member/server/member.js';
 import { isShortage, StorageError } from '../member/store/storage-error.js';
 import { ClockOffset } from '../transport/clock-offset.js';
 import {
@@ -351,7 +352,7 @@ export class SimulatedCluster {
     if (!isCut && !isOfDisk && !isRefusal) {
       throw new MemberFailure(`${member.identity.name}: ${error.message}`, { cause: error });
     }
-    member.running?.lastWords();
+    member.running?.flushAfterFailure();
     this.#takeDown(member, isCut ? 'power' : 'process');
     this.onEnd(member, error);
   }

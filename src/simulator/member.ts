@@ -1,7 +1,7 @@
 /** A member as the simulator keeps it: its disk and its place stay, the member on them comes and goes. */
 import { Prng } from '../base/prng.js';
 import { type Clock, MemberPort, type PortEvents } from '../internal.js';
-import type { Member } from '../member/member.js';
+import type { Member } from '../member/server/member.js';
 import { type MemberIdentity, StatusCells } from '../transport/control.js';
 import { createDoorbell, type DoorbellBuffer } from '../transport/doorbell.js';
 import { MetricCells } from '../transport/metric-cells.js';

@@ -9,7 +9,7 @@ import type { MessagePort } from 'node:worker_threads';
 import { visitTuple } from '../member/transfer/content.js';
 import { TupleStream } from '../member/transfer/tuples.js';
 import { checkSnapshot } from '../snapshot/check.js';
-import { DIGEST_BYTES, AtomicFile, SnapshotFile, SnapshotFileWriter } from '../snapshot/file.js';
+import { AtomicFile, DIGEST_BYTES, SnapshotFile, SnapshotFileWriter } from '../snapshot/file.js';
 import { EtcdExporter } from '../snapshot/to-etcd.js';
 import { conserveAddressSpace } from '../transport/address-space.js';
 import {

@@ -9,10 +9,10 @@ import { type TestContext, test } from 'node:test';
 import { encodePut, encodeRange } from '../../src/client/kv-requests.js';
 import { AlarmAction, AlarmType } from '../../src/member/apply/alarms.js';
 import { TURN_BYTES_MAX } from '../../src/member/calls/fair-reads.js';
-import { Member } from '../../src/member/member.js';
 import { decodeMessage, MessageEncoder } from '../../src/member/raft/codec.js';
 import { draftMessage } from '../../src/member/raft/outbox.js';
 import { type Entry, EntryType, entryBytes, MessageType } from '../../src/member/raft/types.js';
+import { Member } from '../../src/member/server/member.js';
 import { lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js';
 import { bytesPerTurn, recordsPerTurn, weightPerTurn } from '../../src/member/turn-limits.js';
 import {

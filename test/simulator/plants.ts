@@ -53,7 +53,7 @@ const lateLeaders = [30, 70, 110, 150, 180].flatMap((after): Fault[] => [
 
 export const plants: Readonly<Record<string, Plant>> = {
   'a vote is not written to disk': {
-    file: 'member',
+    file: 'server/ready',
     from: 'this.#open.log.append(entries, hardState, mustSync);',
     to: 'this.#open.log.append(entries, hardState, mustSync && entries.length > 0);',
     by: anyLoss,
@@ -108,13 +108,13 @@ export const plants: Readonly<Record<string, Plant>> = {
     by: anyRead,
   },
   'acknowledged before it is written': {
-    file: 'member',
+    file: 'server/ready',
     from: 'this.#send(ready.sendNow);',
-    to: 'this.#send(ready.sendNow); this.#send(ready.sendAfterPersist.splice(0)); this.#peers.flush();',
+    to: 'this.#send(ready.sendNow); this.#send(ready.sendAfterPersist.splice(0)); peers.flush();',
     by: anyLoss,
   },
   'a spare follower acknowledges what it has deferred': {
-    file: 'batching/spare',
+    file: 'batching/deferred-append',
     from: 'this.#log.writeDeferred();',
     to: '',
     by: anyLoss,
@@ -183,9 +183,9 @@ export const plants: Readonly<Record<string, Plant>> = {
     by: anyLoss,
   },
   'the log is compacted beyond the state on disk': {
-    file: 'member',
-    from: 'const behind = store.durableAppliedIndex - snapshotCatchUpEntries;',
-    to: 'const behind = store.appliedIndex;',
+    file: 'server/storage-maintenance',
+    from: 'const compactIndex = store.durableAppliedIndex - snapshotCatchUpEntries;',
+    to: 'const compactIndex = store.appliedIndex;',
     by: ['disk', 'law'],
   },
   'the applied index is saved before its effects': {

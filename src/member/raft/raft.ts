@@ -124,8 +124,8 @@ export class Raft {
   }
 
   /** On a leader: returns whether the most up-to-date members form a quorum without the member `id`. */
-  isSpare(id: MemberId): boolean {
-    return this.#core.tracker.isSpare(id, this.#core.id);
+  isOutsideQuorum(id: MemberId): boolean {
+    return this.#core.tracker.isOutsideQuorum(id, this.#core.id);
   }
 
   /** Advances the logical clock by one tick. */

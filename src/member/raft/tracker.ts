@@ -74,7 +74,7 @@ export class Tracker {
   }
 
   /** Returns whether the leader and the voters ahead of member `id` form a quorum. Ties go to the smaller id. */
-  isSpare(id: MemberId, leader: MemberId): boolean {
+  isOutsideQuorum(id: MemberId, leader: MemberId): boolean {
     const own = this.#byId.get(id);
     if (own === undefined || this.#outgoing.length > 0) return false;
     let others = 0;

@@ -8,19 +8,19 @@
  * The clock is read a few times in a turn and once for each applied request, never for a request that is only read or
  * forwarded.
  */
-import { EMPTY_BYTES } from '../base/bytes.js';
-import { sharedClockOffsetMs } from '../transport/clock.js';
-import { Histogram, type MetricCells, Scalar } from '../transport/metric-cells.js';
-import type { KeyReads } from './calls/key-reads.js';
-import type { HostLink } from './host-link.js';
-import type { OpenMember } from './open.js';
-import type { PeerLinks } from './peer-links.js';
-import type { Proposals } from './pending/proposals.js';
-import type { Reads } from './pending/reads.js';
-import { type Entry, NO_MEMBER } from './raft/types.js';
-import type { SendTimes, WatchSend } from './watch/response-writer.js';
-import type { WatchHub } from './watch/watch-hub.js';
-import { WriteProbe } from './write-probe.js';
+import { EMPTY_BYTES } from '../../base/bytes.js';
+import { sharedClockOffsetMs } from '../../transport/clock.js';
+import { Histogram, type MetricCells, Scalar } from '../../transport/metric-cells.js';
+import type { KeyReads } from '../calls/key-reads.js';
+import type { HostLink } from '../host-link.js';
+import type { OpenMember } from '../open.js';
+import type { PeerLinks } from '../peer-links.js';
+import type { Proposals } from '../pending/proposals.js';
+import type { Reads } from '../pending/reads.js';
+import { type Entry, NO_MEMBER } from '../raft/types.js';
+import type { SendTimes, WatchSend } from '../watch/response-writer.js';
+import type { WatchHub } from '../watch/watch-hub.js';
+import { WriteProbe } from '../write-probe.js';
 
 /** A slower apply is counted as slow (etcd's --warning-apply-duration). */
 const slowApplyMs = 100;

@@ -5,7 +5,7 @@
  *     new ──start──> running <──pause, resume──> paused
  *                       `──stop, crash, an error in a turn──> ended
  */
-import { assert } from '../base/assert.js';
+import { assert } from '../../base/assert.js';
 import type {
   KeyRevision,
   LogEntry,
@@ -14,15 +14,15 @@ import type {
   MemberReport,
   PeerConnection,
   WatcherView,
-} from '../transport/control.js';
-import { DiskFaultCells } from '../transport/disk-faults.js';
-import { Doorbell } from '../transport/doorbell.js';
-import { StoreGate } from '../transport/store-gate.js';
+} from '../../transport/control.js';
+import { DiskFaultCells } from '../../transport/disk-faults.js';
+import { Doorbell } from '../../transport/doorbell.js';
+import { StoreGate } from '../../transport/store-gate.js';
+import { classifyFailure, classifyOpenFailure } from '../store/damage.js';
+import { faultyDisk } from '../store/faulty-disk.js';
+import { lmdbDisk, lmdbDiskUnsynced } from '../store/lmdb-disk.js';
 import { Loop } from './loop.js';
 import { Member } from './member.js';
-import { classifyFailure, classifyOpenFailure } from './store/damage.js';
-import { faultyDisk } from './store/faulty-disk.js';
-import { lmdbDisk, lmdbDiskUnsynced } from './store/lmdb-disk.js';
 
 const stores = StoreGate.ofThisThread();
 
@@ -125,7 +125,7 @@ export class MemberRun implements MemberControl {
       await stores.inside(() => member.close());
       return { isClosed: !this.#crashes };
     } catch (failure) {
-      member.lastWords();
+      member.flushAfterFailure();
       return { isClosed: false, failure: classifyFailure(failure) };
     }
   }

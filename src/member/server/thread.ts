@@ -9,9 +9,9 @@
 import { isMainThread, parentPort } from 'node:worker_threads';
 import * as Comlink from 'comlink/dist/esm/comlink.mjs';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
-import { assert } from '../base/assert.js';
-import { conserveAddressSpace } from '../transport/address-space.js';
-import type { ThreadControl } from '../transport/control.js';
+import { assert } from '../../base/assert.js';
+import { conserveAddressSpace } from '../../transport/address-space.js';
+import type { ThreadControl } from '../../transport/control.js';
 import { MemberRun } from './run.js';
 
 /**

@@ -1,14 +1,14 @@
 /**
  * What a member publishes in shared memory for the host to read at any time (transport/control.ts, Cell).
  */
-import { alarmBit, Cell, type StatusCells } from '../transport/control.js';
-import type { LogOutline, Run } from '../transport/log-outline.js';
-import { AlarmType } from './apply/alarms.js';
-import type { HostLink } from './host-link.js';
-import { HELD_COMPACTION_ADVICE } from './lab/checkpoints.js';
-import type { OpenMember } from './open.js';
-import type { PeerLinks } from './peer-links.js';
-import type { LogStorage } from './raft/types.js';
+import { alarmBit, Cell, type StatusCells } from '../../transport/control.js';
+import type { LogOutline, Run } from '../../transport/log-outline.js';
+import { AlarmType } from '../apply/alarms.js';
+import type { HostLink } from '../host-link.js';
+import { HELD_COMPACTION_ADVICE } from '../lab/checkpoints.js';
+import type { OpenMember } from '../open.js';
+import type { PeerLinks } from '../peer-links.js';
+import type { LogStorage } from '../raft/types.js';
 
 /** Called at the end of every turn. */
 export function publishRaft(cells: StatusCells, { raft }: OpenMember, peers: PeerLinks): void {

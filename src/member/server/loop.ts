@@ -9,8 +9,8 @@
  * a row would make a follower that has just resumed depose a healthy leader.
  */
 import { setImmediate as nextRound } from 'node:timers/promises';
-import type { Doorbell } from '../transport/doorbell.js';
-import { StoreGate } from '../transport/store-gate.js';
+import type { Doorbell } from '../../transport/doorbell.js';
+import { StoreGate } from '../../transport/store-gate.js';
 
 /** Measures the loop. */
 export interface LoopObserver {

@@ -1,6 +1,6 @@
 /** Stores and reports that the member's log may have lost acknowledged entries (raft/uncertain-log.ts). */
-import type { HostLink } from './host-link.js';
-import type { OpenMember } from './open.js';
+import type { HostLink } from '../host-link.js';
+import type { OpenMember } from '../open.js';
 
 const CONSEQUENCE = 'until a leader has restored the log, this member only helps to elect a leader if all members run';
 

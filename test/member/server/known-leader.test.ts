@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { KnownLeader } from '../../src/member/known-leader.js';
+import { KnownLeader } from '../../../src/member/server/known-leader.js';
 
 test('a leader that is gone counts as known for as long as the longest timeout that etcd’s followers draw', () => {
   const known = new KnownLeader(1_000);

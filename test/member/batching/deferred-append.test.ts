@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
-import { Spare } from '../../../src/member/batching/spare.js';
+import { DeferredAppend } from '../../../src/member/batching/deferred-append.js';
 import type { RaftLog } from '../../../src/member/log/raft-log.js';
 import { draftMessage } from '../../../src/member/raft/outbox.js';
 import { type Entry, MessageType, type Ready } from '../../../src/member/raft/types.js';
@@ -15,53 +15,53 @@ function follower() {
   log.append(entries(1, 2, 1), hardState(1, 0), true);
   log.flushIfDue(0);
   const acknowledged: number[] = [];
-  const spare = new Spare(log, ({ index }) => acknowledged.push(index));
-  assert.ok(spare.defers(readyOf(entries(3, 4, 1)), 100));
-  assert.ok(spare.defers(readyOf(entries(5, 6, 1), { hardState: hardState(1, 4) }), 105));
+  const deferred = new DeferredAppend(log, ({ index }) => acknowledged.push(index));
+  assert.ok(deferred.tryDefer(readyOf(entries(3, 4, 1)), 100));
+  assert.ok(deferred.tryDefer(readyOf(entries(5, 6, 1), { hardState: hardState(1, 4) }), 105));
   const lastAfterPowerCut = (): number => {
     disk.cutPower();
     return openLog('/m1', { disk }).lastIndex();
   };
-  return { log, spare, acknowledged, lastAfterPowerCut };
+  return { log, deferred, acknowledged, lastAfterPowerCut };
 }
 
 function readyOf(added: readonly Entry[], other: Partial<Ready> = {}): Ready {
-  const answer = { ...draftMessage(MessageType.AppResp, 1n, 2n, 1), index: added.at(-1)?.index ?? 0 };
+  const response = { ...draftMessage(MessageType.AppResp, 1n, 2n, 1), index: added.at(-1)?.index ?? 0 };
   const nothing = { softState: undefined, hardState: undefined, snapshot: undefined, readStates: [], sendNow: [] };
-  return { ...nothing, entries: added, committedEntries: [], sendAfterPersist: [answer], mustSync: true, ...other };
+  return { ...nothing, entries: added, committedEntries: [], sendAfterPersist: [response], mustSync: true, ...other };
 }
 
 test('deferred entries can be read, but are neither on disk nor acknowledged', () => {
-  const { log, spare, acknowledged, lastAfterPowerCut } = follower();
-  assert.deepEqual([log.lastIndex(), spare.dueMs, acknowledged, lastAfterPowerCut()], [6, 110, [], 2]);
+  const { log, deferred, acknowledged, lastAfterPowerCut } = follower();
+  assert.deepEqual([log.lastIndex(), deferred.dueMs, acknowledged, lastAfterPowerCut()], [6, 110, [], 2]);
 });
 
-test('settling writes them, and sends the furthest acknowledgement once', () => {
-  const { spare, acknowledged, lastAfterPowerCut } = follower();
-  assert.ok(spare.defers(readyOf([]), 106));
-  spare.settle(1);
-  spare.settle(1);
-  assert.deepEqual([spare.dueMs, acknowledged, lastAfterPowerCut()], [Number.POSITIVE_INFINITY, [6], 6]);
+test('flush writes the deferred entries and sends the highest acknowledgement once', () => {
+  const { deferred, acknowledged, lastAfterPowerCut } = follower();
+  assert.ok(deferred.tryDefer(readyOf([]), 106));
+  deferred.flush(1);
+  deferred.flush(1);
+  assert.deepEqual([deferred.dueMs, acknowledged, lastAfterPowerCut()], [Number.POSITIVE_INFINITY, [6], 6]);
 });
 
-test('I10: the leader of a former term gets no acknowledgement', () => {
-  const { spare, acknowledged } = follower();
-  spare.settle(2);
+test('I10: the leader of a previous term gets no acknowledgement', () => {
+  const { deferred, acknowledged } = follower();
+  deferred.flush(2);
   assert.deepEqual(acknowledged, []);
 });
 
-test('nothing is deferred that is overdue, large, or more than an append', () => {
-  const { spare } = follower();
+test('a Ready is not deferred if it is overdue, large, or more than an append', () => {
+  const { deferred } = follower();
   const next = entries(7, 7, 1);
-  assert.equal(spare.defers(readyOf(next), 110), false);
-  const refused = {
+  assert.equal(deferred.tryDefer(readyOf(next), 110), false);
+  const rejected = {
     large: readyOf(entries(7, 7, 1, 1 << 20)),
     replacing: readyOf(entries(6, 6, 2)),
     'a new term': readyOf(next, { hardState: hardState(2, 4) }),
     'a vote': readyOf(next, { hardState: { ...hardState(1, 4), vote: 77n } }),
-    'another promise': readyOf(next, { sendAfterPersist: [draftMessage(MessageType.PreVoteResp, 1n, 3n, 2)] }),
+    'a vote response': readyOf(next, { sendAfterPersist: [draftMessage(MessageType.PreVoteResp, 1n, 3n, 2)] }),
   };
-  for (const [name, ready] of Object.entries(refused)) assert.equal(spare.defers(ready, 106), false, name);
+  for (const [name, ready] of Object.entries(rejected)) assert.equal(deferred.tryDefer(ready, 106), false, name);
 });
 
 const otherWrites: Record<string, (log: RaftLog) => unknown> = {
@@ -72,7 +72,7 @@ const otherWrites: Record<string, (log: RaftLog) => unknown> = {
   'a close': log => log.close(),
 };
 for (const [name, write] of Object.entries(otherWrites)) {
-  test(`${name} takes the deferred entries to the disk`, async () => {
+  test(`${name} writes the deferred entries`, async () => {
     const { log, lastAfterPowerCut } = follower();
     await write(log);
     assert.equal(lastAfterPowerCut(), 6);

@@ -1,9 +1,9 @@
 /**
  * What the lab can see of a member's inside: a page of bounded size at a time, as plain values.
  */
-import type { KeyRevision, LogEntry } from '../transport/control.js';
-import type { KeyIndex } from './mvcc/key-index.js';
-import type { LogStorage } from './raft/types.js';
+import type { KeyRevision, LogEntry } from '../../transport/control.js';
+import type { KeyIndex } from '../mvcc/key-index.js';
+import type { LogStorage } from '../raft/types.js';
 
 /** How much of an entry's data is shown: enough to recognise it. */
 const dataBytesMax = 4_096;

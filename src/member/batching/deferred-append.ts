@@ -1,0 +1,58 @@
+/**
+ * Defers the WAL writes of a follower that the leader does not need for its quorum.
+ *
+ * The members share a disk, which runs one fsync at a time, so the third copy of an entry delays the two that commit it.
+ * During a write burst, such a follower keeps new entries in memory for up to `deferMs` and writes them in one record.
+ * Meanwhile it applies the entries that the others have committed, and responds to its clients. If a needed follower
+ * fails, this one is soon ahead of it and takes its place.
+ *
+ * Invariant (I10): no acknowledgement is sent while the log has deferred entries.
+ */
+import type { RaftLog } from '../log/raft-log.js';
+import { isAcceptance } from '../raft/outbox.js';
+import type { Message, Ready } from '../raft/types.js';
+
+export class DeferredAppend {
+  readonly #log: RaftLog;
+  readonly #send: (message: Message) => void;
+  readonly #deferMs: number;
+  /** The acknowledgement that waits for the write. A later one implies the earlier ones. */
+  #pendingAck: Message | undefined;
+  #dueMs = Number.POSITIVE_INFINITY;
+
+  /** With `deferMs` 0 nothing is deferred. */
+  constructor(log: RaftLog, send: (message: Message) => void, deferMs = 10) {
+    this.#deferMs = deferMs;
+    this.#log = log;
+    this.#send = send;
+  }
+
+  /**
+   * Defers the write of a Ready and the messages that depend on it. Returns false if that is not possible; the caller
+   * then persists the Ready and calls `flush`.
+   */
+  tryDefer({ entries, hardState, snapshot, sendAfterPersist }: Ready, nowMs: number): boolean {
+    const dueMs = Math.min(this.#dueMs, nowMs + this.#deferMs);
+    if (snapshot !== undefined || nowMs >= dueMs || !sendAfterPersist.every(isAcceptance)) return false;
+    if (!this.#log.defer(entries, hardState)) return false;
+    this.#dueMs = dueMs;
+    for (const message of sendAfterPersist) {
+      if (this.#pendingAck === undefined || message.index > this.#pendingAck.index) this.#pendingAck = message;
+    }
+    return true;
+  }
+
+  /** Writes the deferred entries, and acknowledges them unless `term` has changed. Throws like RaftLog.append. */
+  flush(term: number): void {
+    if (this.#dueMs === Number.POSITIVE_INFINITY) return;
+    this.#log.writeDeferred();
+    if (this.#pendingAck?.term === term) this.#send(this.#pendingAck);
+    this.#pendingAck = undefined;
+    this.#dueMs = Number.POSITIVE_INFINITY;
+  }
+
+  /** The deadline for `flush`, on the clock of the turns; Infinity if nothing is deferred. */
+  get dueMs(): number {
+    return this.#dueMs;
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * The background tasks of a member, in their order: ticks, leases, membership, compactions, snapshot transfers and
+ * storage maintenance. scheduler.ts decides in which turns they run.
+ */
+import { Cell } from '../../transport/control.js';
+import { NO_MEMBER } from '../raft/types.js';
+import type { Leadership } from './leadership.js';
+import type { Services } from './services.js';
+import type { Snapshots } from './snapshots.js';
+import { StorageMaintenance } from './storage-maintenance.js';
+
+/** Maximum number of records that a compaction, a hash or an unsynced watcher processes in one turn. */
+export const BACKGROUND_RECORDS_PER_TURN = 1_000;
+
+export class BackgroundTasks {
+  readonly #services: Services;
+  readonly #leadership: Leadership;
+  readonly #snapshots: Snapshots;
+  readonly #storage: StorageMaintenance;
+  /** The positions of the peers whose threads have exited since the tasks last ran. */
+  readonly #gonePeers: number[] = [];
+  #hasAnnouncedReady = false;
+
+  constructor(services: Services, leadership: Leadership, snapshots: Snapshots) {
+    this.#services = services;
+    this.#leadership = leadership;
+    this.#snapshots = snapshots;
+    this.#storage = new StorageMaintenance(services.open, services.host);
+  }
+
+  peerGone(position: number): void {
+    this.#gonePeers.push(position);
+  }
+
+  /** Runs the tasks that tick Raft or propose entries, if they are scheduled. */
+  beforeRaft(nowMs: number, ticked: boolean): void {
+    const { open, scheduler } = this.#services;
+    if (ticked || open.state.applier.wantsNoSpaceAlarm) scheduler.scheduleBackground();
+    if (!scheduler.runsBackground) return;
+    const { peers, publisher, leaseExpiry, leases, membership } = this.#services;
+    const { raft, state } = open;
+    for (const position of this.#gonePeers.splice(0)) {
+      const gone = peers.gone(position);
+      if (gone !== NO_MEMBER) raft.forgetLeader(gone);
+    }
+    if (ticked) this.#tick(nowMs);
+    publisher.offer(nowMs, state, this.#leadership.isEstablished ? state.members : undefined);
+    leaseExpiry.turn(nowMs);
+    leases.offer(nowMs);
+    membership.offer(nowMs);
+  }
+
+  /** Runs one slice of the other tasks, if they are scheduled. Returns whether they can continue at once. */
+  afterRaft(nowMs: number, hasApplied: boolean): boolean {
+    const { scheduler } = this.#services;
+    if (!scheduler.runsBackground) {
+      if (hasApplied) this.#maintainStorage(nowMs);
+      return false;
+    }
+    const { unaryCalls, maintenance, upkeep, lab, streams, indexImages, peers } = this.#services;
+    scheduler.countBackgroundTurn();
+    this.#snapshots.advance(nowMs);
+    // Compactions pause during a defragmentation, which omits the records that they would remove.
+    let more = unaryCalls.background(BACKGROUND_RECORDS_PER_TURN, !upkeep.defragmentation.isRunning);
+    maintenance.turn(nowMs);
+    more = upkeep.turn(nowMs, lab.nowMs) || more;
+    more = lab.turn() || more;
+    more = streams.pump() || more;
+    this.#maintainStorage(nowMs);
+    more = indexImages.turn(nowMs) || more;
+    peers.flush();
+    if (more || this.#snapshots.sender.active) scheduler.scheduleBackground();
+    return more;
+  }
+
+  /** Cancels all work that copies the state, to or from this member. */
+  cancelCopies(): void {
+    this.#services.upkeep.stateReplaced();
+    this.#services.indexImages.abandon();
+    this.#snapshots.sender.abandon();
+    this.#snapshots.receiver.abandon();
+  }
+
+  #tick(nowMs: number): void {
+    const { open, metrics, proposals, reads, calls, leases, membership, peers, streams } = this.#services;
+    const { requestTimeoutMs } = this.#services;
+    open.raft.tick();
+    metrics.ticked(nowMs, this.#services);
+    const leader = { electedMs: this.#leadership.electedMs, electionTimeoutMs: open.boot.settings.electionTimeoutMs };
+    proposals.tick(nowMs, requestTimeoutMs, leader);
+    reads.tick(nowMs, requestTimeoutMs);
+    calls.tick(nowMs);
+    leases.tick(nowMs, requestTimeoutMs);
+    membership.tick(nowMs, requestTimeoutMs);
+    peers.tick(nowMs);
+    this.#snapshots.receiver.tick(nowMs);
+    streams.checkLeader(nowMs, this.#leadership.hasLeader);
+  }
+
+  #maintainStorage(nowMs: number): void {
+    this.#storage.run(nowMs, this.#snapshots.sender.active);
+    if (!this.#hasAnnouncedReady) this.#announceIfReady();
+  }
+
+  #announceIfReady(): void {
+    const { publisher, upkeep, status, host } = this.#services;
+    if (!publisher.published || !upkeep.mayServe) return;
+    this.#hasAnnouncedReady = true;
+    status.set(Cell.publishedAttributes, 1);
+    host.ready();
+  }
+}

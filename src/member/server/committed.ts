@@ -1,0 +1,171 @@
+/** Applies committed entries, and notifies the services that each one concerns. */
+import { assert } from '../../base/assert.js';
+import { EtcdErrorCode } from '../../wire/errors.js';
+import { decodeInternalRequest, InternalField, type InternalRequest, newInternalRequest } from '../../wire/internal.js';
+import { decode, encode, type Message, type MessageInput } from '../../wire/schema.js';
+import { AlarmType } from '../apply/alarms.js';
+import { isAuthField } from '../apply/auth-requests.js';
+import type { Reply } from '../apply/reply.js';
+import { confChangeFields, memberMessage } from '../membership/members.js';
+import { applyConfChange, holdCompactions, type OpenMember, rollBackState } from '../open.js';
+import type { Proposal } from '../pending/proposals.js';
+import { type Entry, EntryType } from '../raft/types.js';
+import type { Leadership } from './leadership.js';
+import type { Services } from './services.js';
+import { publishApplied } from './status-cells.js';
+
+/** The requests that a member may propose because of what it found in the state. */
+const FINDING_FIELDS: readonly number[] = [InternalField.LeaseRevoke, InternalField.Alarm, InternalField.Compaction];
+
+export class CommittedEntries {
+  /** Whether this member is a learner in the applied configuration. */
+  isLearner = false;
+  readonly #services: Services;
+  readonly #open: OpenMember;
+  readonly #leadership: Leadership;
+  readonly #request = newInternalRequest();
+
+  constructor(services: Services, leadership: Leadership) {
+    this.#services = services;
+    this.#open = services.open;
+    this.#leadership = leadership;
+  }
+
+  apply(entries: readonly Entry[]): void {
+    this.#services.metrics.applying();
+    for (let at = 0; at < entries.length; at += 1) this.#applyEntry(entries[at] as Entry);
+  }
+
+  /** Calls `replace`, which replaces the whole state, and moves the services to the new one. */
+  replaceState(replace: () => void): void {
+    const { watches, lab, principals, maintenance, upkeep, scheduler } = this.#services;
+    // Undelivered watch events are read from the previous state.
+    watches.deliver();
+    replace();
+    lab.advanceClocks(scheduler.nowMs);
+    const { applier, checkpoints } = this.#open.state;
+    watches.replaceStore(applier.mvcc, checkpoints.restores);
+    if (principals.changed()) watches.permissionsChanged();
+    maintenance.stateReplaced();
+    upkeep.stateReplaced();
+    this.publishState();
+  }
+
+  /** Publishes everything that the host reads of the applied state. */
+  publishState(): void {
+    publishApplied(this.#services.status, this.#open, this.#services.host);
+    this.#publishMembers();
+  }
+
+  #applyEntry(entry: Entry): void {
+    const { appliedIndex } = this.#open.state.store;
+    assert(entry.index === appliedIndex + 1, 'entries are applied in order, each once', {
+      index: entry.index,
+      applied: appliedIndex,
+    });
+    if (entry.type !== EntryType.Normal || entry.data.length === 0) {
+      this.#applyRaftEntry(entry);
+      return;
+    }
+    const { proposals, unaryCalls, idMember } = this.#services;
+    const request = this.#request;
+    decodeInternalRequest(entry.data, request);
+    const proposal = request.idMember === idMember ? proposals.applied(request.idCounter) : undefined;
+    const { field } = request;
+    const isKv = field === InternalField.Put || field === InternalField.Txn || field === InternalField.DeleteRange;
+    const reply = isKv ? this.#applyRequest(entry, request, proposal) : this.#applyOther(entry, request, proposal);
+    if (proposal?.call !== undefined) unaryCalls.applied(proposal.call, proposal.authRevision, reply);
+  }
+
+  /** Applies a configuration change, or the empty entry of a new leader. */
+  #applyRaftEntry(entry: Entry): void {
+    const { scheduler, host, membership } = this.#services;
+    scheduler.scheduleBackground();
+    if (entry.type === EntryType.Normal) {
+      this.#open.state.applier.applyEmpty(entry);
+      this.#leadership.appliedLeaderEntry(entry.term);
+      return;
+    }
+    const applied = applyConfChange(this.#open, entry);
+    if (applied.requestId !== 0n) host.log('info', 'applied a configuration change', confChangeFields(applied));
+    // The host learns of the change before the client that requested it.
+    this.#publishMembers();
+    membership.applied(applied);
+  }
+
+  #applyRequest(entry: Entry, request: InternalRequest, proposal: Proposal | undefined): Reply | undefined {
+    const { raft, state } = this.#open;
+    const { metrics, idMember } = this.#services;
+    const reply = state.applier.apply(entry, request, raft.term, proposal?.call !== undefined);
+    const counter = request.idMember === idMember ? request.idCounter : -1;
+    metrics.applied(request.field, reply === undefined || !('error' in reply), counter);
+    if (proposal !== undefined) metrics.answered(request.field, proposal.startedMs);
+    return reply;
+  }
+
+  /** Applies a request other than Put, Txn and DeleteRange. */
+  #applyOther(entry: Entry, request: InternalRequest, proposal: Proposal | undefined): Reply | undefined {
+    const { field, bodyStart, bodyEnd } = request;
+    const { applier } = this.#open.state;
+    const { scheduler, publisher, status, host, principals, watches } = this.#services;
+    scheduler.scheduleBackground();
+    if (field === InternalField.Lab) {
+      applier.applyEmpty(entry);
+      const outcome = this.#applyCheckpoint(decode('kvorumpb.LabRequest', entry.data, bodyStart, bodyEnd));
+      return { ok: encode('kvorumpb.LabResponse', outcome) };
+    }
+    if (this.#predatesRestore(entry, request)) {
+      applier.applyEmpty(entry);
+      return { error: EtcdErrorCode.LeaseNotFound };
+    }
+    const reply = this.#applyRequest(entry, request, proposal);
+    publisher.applied(field, proposal !== undefined);
+    const isPublic = field === InternalField.Alarm || field === InternalField.ClusterVersionSet || isAuthField(field);
+    if (isPublic) publishApplied(status, this.#open, host);
+    if (field === InternalField.ClusterMemberAttrSet) this.#publishMembers();
+    if (isAuthField(field) && principals.changed()) watches.permissionsChanged();
+    return reply;
+  }
+
+  /**
+   * Whether a member proposed the entry because of a state that a checkpoint has since replaced: an expired lease, an
+   * alarm, or a revision to compact.
+   */
+  #predatesRestore({ data }: Entry, { field, bodyStart, bodyEnd }: InternalRequest): boolean {
+    const { restores: restoresNow } = this.#open.state.checkpoints;
+    if (restoresNow === 0 || !FINDING_FIELDS.includes(field)) return false;
+    const { restores = restoresNow } = decode('kvorumpb.Finding', data, bodyStart, bodyEnd);
+    return restores !== restoresNow;
+  }
+
+  /** Creates, releases or restores a checkpoint. */
+  #applyCheckpoint(request: Message<'kvorumpb.LabRequest'>): MessageInput<'kvorumpb.LabResponse'> {
+    const { applier, checkpoints, members } = this.#open.state;
+    const { auth } = applier;
+    // Members commit at different moments, so another one's file may be full while this one's is not.
+    const wasFull = applier.alarmTypes().includes(AlarmType.NoSpace);
+    const { currentRevision: revision, compactRevision } = applier.mvcc;
+    const { kept, restored, refusal, isGone } = checkpoints.apply(request, { revision, compactRevision }, members);
+    holdCompactions(this.#open.state);
+    if (kept !== undefined) kept.logins ??= auth.logins();
+    if (restored !== undefined) {
+      const { indexImages, leaseExpiry, publisher, host } = this.#services;
+      indexImages.abandon();
+      this.replaceState(() => rollBackState(this.#open, restored));
+      this.#open.state.applier.auth.resume([...(restored.logins ?? []), ...auth.logins()]);
+      leaseExpiry.leads(this.#open.raft.isLeader, restored.timesLeft);
+      publisher.leads();
+      host.log('info', 'restored a checkpoint', { revision: restored.revision });
+    }
+    const isFull = wasFull || this.#open.state.applier.isNearlyFull;
+    return { revision: kept?.revision, refusal, is_gone: isGone, is_full: isFull };
+  }
+
+  /** Sends the member table to the host, which starts and stops threads to match it. */
+  #publishMembers(): void {
+    const { identity, state } = this.#open;
+    this.isLearner = state.members.get(identity.id)?.isLearner === true;
+    const members = state.members.list().map(memberMessage);
+    this.#services.host.members(state.store.appliedIndex, encode('etcdserverpb.MemberListResponse', { members }));
+  }
+}

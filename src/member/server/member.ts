@@ -1,0 +1,272 @@
+/**
+ * One Raft member: its lifecycle, its handler of peer messages, and the turn that runs its parts.
+ *
+ *     turn:  receive -> background tasks that feed Raft -> propose -> send, persist, apply -> respond
+ *            -> other background tasks -> sleep
+ *
+ * A turn is synchronous, so nothing else runs in this thread meanwhile. Requests that arrive during its fsync are the
+ * batch of the next turn. A turn is limited (turn-limits.ts), and the next one continues at once with the rest. Only
+ * loop.ts sleeps.
+ *
+ * Invariants: nothing that depends on an entry leaves this thread before the entry is durable here (acknowledgements)
+ * or on a quorum (responses). applied <= committed, and the state on disk is never ahead of the log on disk. Any error of
+ * the log or the store stops the member.
+ */
+import type {
+  KeyRevision,
+  LogEntry,
+  MemberBoot,
+  MemberReport,
+  PeerConnection,
+  WatcherView,
+} from '../../transport/control.js';
+import { EtcdErrorCode } from '../../wire/errors.js';
+import { Method } from '../../wire/methods.js';
+import type { Batcher } from '../batching/batcher.js';
+import { type MemberLimits, type OpenMember, openMember } from '../open.js';
+import type { PeerHandler } from '../peer-links.js';
+import { PeerRequest } from '../pending/peer-calls.js';
+import { type Message, MessageType } from '../raft/types.js';
+import type { Disk } from '../store/disk.js';
+import { weightPerTurn } from '../turn-limits.js';
+import { BACKGROUND_RECORDS_PER_TURN, BackgroundTasks } from './background.js';
+import { CommittedEntries } from './committed.js';
+import { lastEntries, lastRevisions } from './inspection.js';
+import { Leadership } from './leadership.js';
+import type { Turning } from './loop.js';
+import type { MemberMetrics } from './metrics.js';
+import { ReadyProcessor } from './ready.js';
+import { createServices, type Services } from './services.js';
+import { Snapshots } from './snapshots.js';
+import { publishRaft } from './status-cells.js';
+import { warnIfUncertain } from './uncertainty.js';
+
+export class Member implements Turning, PeerHandler {
+  readonly metrics: MemberMetrics;
+  readonly #open: OpenMember;
+  readonly #services: Services;
+  readonly #leadership: Leadership;
+  readonly #snapshots: Snapshots;
+  readonly #ready: ReadyProcessor;
+  readonly #batcher: Batcher;
+  readonly #background: BackgroundTasks;
+  #ending: 'no' | 'hand-over' | 'stop' | 'crash' = 'no';
+
+  /** Opens the member's files. Throws StorageError with a message for the operator. */
+  constructor(boot: MemberBoot, disk: Disk, limits?: MemberLimits) {
+    const open = openMember(boot, disk, limits);
+    const callbacks = {
+      peerHandler: this,
+      isLearner: (): boolean => committed.isLearner,
+      hasLeader: (): boolean => leadership.hasLeader,
+      peerGone: (position: number): void => this.#background.peerGone(position),
+    };
+    const services = createServices(open, callbacks, limits);
+    const leadership = new Leadership(services);
+    const committed = new CommittedEntries(services, leadership);
+    const snapshots = new Snapshots(services, committed);
+    this.metrics = services.metrics;
+    this.#open = open;
+    this.#services = services;
+    this.#leadership = leadership;
+    this.#snapshots = snapshots;
+    this.#ready = new ReadyProcessor({ services, leadership, committed, snapshots }, limits);
+    this.#batcher = this.#ready.batcher;
+    this.#background = new BackgroundTasks(services, leadership, snapshots);
+    publishRaft(services.status, open, services.peers);
+    committed.publishState();
+    warnIfUncertain(open, services.host);
+    // Only a single voter campaigns at once, because it has no other member to wait for.
+    if (open.raft.confState.voters.length === 1) open.raft.campaign();
+  }
+
+  // The turn.
+
+  turn(nowMs: number, ticked: boolean): number {
+    const { scheduler, lab, host, openCalls } = this.#services;
+    scheduler.beginTurn(nowMs);
+    lab.advanceClocks(nowMs);
+    const hasRequests = !host.isIdle;
+    const hasClients = hasRequests || openCalls.size > 0;
+
+    let more = this.#receive(nowMs, hasRequests, hasClients);
+    this.#background.beforeRaft(nowMs, ticked);
+    more = this.#propose(nowMs) || more;
+    const appliedWeight = this.#ready.run(nowMs);
+    more = this.#respond(nowMs, ticked, hasClients) || more;
+    more = this.#background.afterRaft(nowMs, appliedWeight > 0) || more;
+    return this.#finishTurn(nowMs, hasClients, more || appliedWeight >= weightPerTurn);
+  }
+
+  /** Takes client requests and peer messages from the rings. Returns whether some may be left. */
+  #receive(nowMs: number, hasRequests: boolean, hasClients: boolean): boolean {
+    const { keyReads, inbox, peers } = this.#services;
+    if (hasClients) keyReads.begin();
+    // A member that has coalesced wakeups catches up for one turn before it accepts requests.
+    const more = hasRequests && (this.#batcher.isCoalescingWakeups || inbox.drain(nowMs));
+    return peers.drain(nowMs) || more;
+  }
+
+  /** Passes proposals and ReadIndex requests to Raft. Returns whether proposals are left. */
+  #propose(nowMs: number): boolean {
+    const { proposals, peers, reads } = this.#services;
+    const { raft, state } = this.#open;
+    const canPropose = proposals.hasUnsent && !peers.isBackedUp(raft.leader);
+    const more = canPropose && proposals.offer(raft, state.store.roomFor(proposals.bytes));
+    reads.requestReadIndex(raft, nowMs);
+    return more;
+  }
+
+  /** Serves reads, sends responses and peer messages, and delivers watch events. Returns whether events are left. */
+  #respond(nowMs: number, ticked: boolean, hasClients: boolean): boolean {
+    const { inbox, keyReads, scheduler, status, host, peers, watches, requestTimeoutMs } = this.#services;
+    if (hasClients) {
+      inbox.applied(requestTimeoutMs);
+      keyReads.turn();
+    }
+    if (scheduler.runsBackground) publishRaft(status, this.#open, peers);
+    this.metrics.publish(this.#services);
+    // Responses are sent before watch events and background tasks, which may take milliseconds.
+    host.flush();
+    this.metrics.published();
+    this.#batcher.flushIfDue(nowMs);
+    peers.flush(ticked);
+    return hasClients && watches.step(nowMs, BACKGROUND_RECORDS_PER_TURN);
+  }
+
+  /** Returns how long the thread may sleep, in milliseconds. */
+  #finishTurn(nowMs: number, hasClients: boolean, more: boolean): number {
+    const { host, peers, proposals, keyReads } = this.#services;
+    if (this.#ending === 'hand-over' && this.#leadership.isTransferOver(nowMs)) this.#ending = 'stop';
+    host.flush();
+    const sleepMs = this.#batcher.sleepMs(nowMs, hasClients || proposals.size > 0);
+    if (more || (hasClients && keyReads.more())) return 0;
+    return Math.min(sleepMs, Math.max(0, peers.dueMs - nowMs));
+  }
+
+  // PeerHandler.
+
+  raft(message: Message, isOutsideQuorum: boolean): void {
+    if (message.type === MessageType.App) this.#batcher.isOutsideQuorum = isOutsideQuorum;
+    this.#services.scheduler.received(message);
+    if (this.#isRequestOfRemovedMember(message)) return;
+    this.#open.raft.step(message);
+    this.#leadership.received(message.from);
+  }
+
+  snapshotChunk(from: bigint, transferId: number, sequence: number, payload: Uint8Array): void {
+    this.#services.scheduler.scheduleBackground();
+    this.#snapshots.receive(from, transferId, sequence, payload);
+  }
+
+  snapshotAck(from: bigint, transferId: number, sequence: number): void {
+    this.#snapshots.sender.acknowledge(from, transferId, sequence, this.#services.scheduler.nowMs);
+  }
+
+  peerCall(from: bigint, method: number, callId: number, payload: Uint8Array): void {
+    const { scheduler, peers, membership, upkeep, leases } = this.#services;
+    scheduler.scheduleBackground();
+    const request = new PeerRequest(peers, from, callId);
+    if (method === Method.MemberPromote) membership.peerCall(request, payload);
+    else if (method === Method.HashKv || method === Method.KvCompact) upkeep.peerCall(request, method, payload);
+    else leases.peerCall(request, method, payload);
+  }
+
+  peerReply(from: bigint, callId: number, errorCode: number, payload: Uint8Array): void {
+    this.#services.scheduler.scheduleBackground();
+    this.#services.calls.reply(from, callId, errorCode, payload);
+  }
+
+  /** A removed member gets no vote, and its requests are not served (M3). It may still transfer its leadership. */
+  #isRequestOfRemovedMember({ from, type }: Message): boolean {
+    const { Vote, PreVote, Prop, ReadIndex } = MessageType;
+    const isRequest = type === Vote || type === PreVote || type === Prop || type === ReadIndex;
+    return isRequest && this.#open.state.members.isRemoved(from);
+  }
+
+  // Calls from the host, between two turns.
+
+  report(): MemberReport {
+    const { log, founded, raft } = this.#open;
+    const lastIndex = log.lastIndex();
+    const isVoter = raft.confState.voters.includes(raft.id);
+    return { lastTerm: log.term(lastIndex) ?? 0, lastIndex, founded, isVoter };
+  }
+
+  /** Connects the rings that the host has created for a new peer. */
+  connect(peer: PeerConnection): void {
+    this.#services.peers.connect(peer);
+  }
+
+  /** Disconnects the rings of a removed peer. */
+  disconnect(position: number): void {
+    this.#services.peers.disconnect(position);
+  }
+
+  entries(from: number, to: number): LogEntry[] {
+    return lastEntries(this.#open.log, from, to);
+  }
+
+  revisions(key: Uint8Array, before: number, limit: number): KeyRevision[] {
+    return lastRevisions(this.#open.state.applier.mvcc.index, key, before, limit);
+  }
+
+  watchers(limit: number): WatcherView[] {
+    return this.#services.watches.slowest(limit);
+  }
+
+  /** Whether the log may lack entries that this member has acknowledged (raft/uncertain-log.ts). */
+  get uncertain(): boolean {
+    return this.#open.raft.uncertain;
+  }
+
+  /** Campaigns at once. */
+  campaign(): void {
+    this.#open.raft.campaign();
+  }
+
+  // Shutdown.
+
+  get ending(): boolean {
+    return this.#ending === 'stop' || this.#ending === 'crash';
+  }
+
+  /**
+   * Stops the loop after the current turn. After `stop`, `close` commits and closes the store; `crash` leaves everything
+   * as it is; `hand-over` is a stop that first transfers the leadership.
+   */
+  end(how: 'hand-over' | 'stop' | 'crash'): void {
+    if (this.#ending === 'crash') return;
+    this.#ending = how;
+    this.#services.scheduler.scheduleBackground();
+    if (how === 'hand-over') this.#leadership.startTransfer();
+  }
+
+  /** Sends the log lines and responses of a turn that has thrown. They were valid before the error. */
+  flushAfterFailure(): void {
+    this.#services.host.flush();
+  }
+
+  /** Called after the loop. Fails the open calls, and commits and closes the store. After a crash nothing is written. */
+  async close(): Promise<void> {
+    const { streams, openCalls, host, indexImages } = this.#services;
+    // Also after a crash: a read transaction that outlives its thread would pin its pages until the process exits.
+    streams.abortSnapshots();
+    if (this.#ending === 'crash') return;
+    openCalls.endAll(EtcdErrorCode.Stopped);
+    this.#background.cancelCopies();
+    host.flush();
+    this.#open.state.store.commitIfRoom();
+    indexImages.close();
+    await this.#open.state.store.close();
+    await this.#open.log.close();
+  }
+
+  /** Closes all files without a commit. Called after a crash or an error, in a thread that continues. */
+  async abandon(): Promise<void> {
+    this.#services.streams.abortSnapshots();
+    this.#background.cancelCopies();
+    await this.#open.state.store.close();
+    await this.#open.log.abandon();
+  }
+}

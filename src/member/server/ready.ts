@@ -1,0 +1,132 @@
+/** Processes Raft's Ready in the order that raft/types.ts requires: send, persist, acknowledge, apply. */
+import { Cell } from '../../transport/control.js';
+import { LogOutline } from '../../transport/log-outline.js';
+import { Batcher } from '../batching/batcher.js';
+import type { MemberLimits, OpenMember } from '../open.js';
+import { type Entry, EntryType, type Message, MessageType, type Ready, Role, totalEntryBytes } from '../raft/types.js';
+import { weightPerTurn } from '../turn-limits.js';
+import type { CommittedEntries } from './committed.js';
+import type { Leadership } from './leadership.js';
+import type { Services } from './services.js';
+import type { Snapshots } from './snapshots.js';
+import { publishLog } from './status-cells.js';
+import { storeUncertainTerm } from './uncertainty.js';
+
+interface ReadyParts {
+  readonly services: Services;
+  readonly leadership: Leadership;
+  readonly committed: CommittedEntries;
+  readonly snapshots: Snapshots;
+}
+
+export class ReadyProcessor {
+  readonly batcher: Batcher;
+  readonly #services: Services;
+  readonly #open: OpenMember;
+  readonly #leadership: Leadership;
+  readonly #committed: CommittedEntries;
+  readonly #snapshots: Snapshots;
+  readonly #outline: LogOutline;
+
+  constructor({ services, leadership, committed, snapshots }: ReadyParts, limits?: MemberLimits) {
+    this.#services = services;
+    this.#open = services.open;
+    this.#leadership = leadership;
+    this.#committed = committed;
+    this.#snapshots = snapshots;
+    this.batcher = new Batcher(this.#open, message => this.#send([message]), limits);
+    this.#outline = new LogOutline(services.status, Cell.logOutline);
+    publishLog(this.#outline, this.#open.log);
+  }
+
+  /** Processes as many Readys as one turn may. Returns the weight of the entries that it has applied. */
+  run(nowMs: number): number {
+    const { scheduler, reads } = this.#services;
+    const { raft } = this.#open;
+    if (this.batcher.delaysReady(nowMs, scheduler.hasOnlyWrites)) return 0;
+    let appliedWeight = 0;
+    while (appliedWeight < weightPerTurn && raft.hasReady()) {
+      const ready = raft.ready();
+      this.#process(ready, nowMs);
+      raft.advance(ready);
+      appliedWeight += totalEntryBytes(ready.committedEntries);
+      if (reads.applied(this.#open.state.store.appliedIndex)) scheduler.scheduleBackground();
+    }
+    return appliedWeight;
+  }
+
+  #process(ready: Ready, nowMs: number): void {
+    const { host, peers, metrics, reads, scheduler } = this.#services;
+    storeUncertainTerm(this.#open, host);
+    if (ready.softState !== undefined) {
+      scheduler.scheduleBackground();
+      if (ready.softState.role !== Role.Leader) this.#snapshots.sender.abandon();
+      this.#leadership.changed(ready.softState);
+    }
+    if (ready.sendNow.length > 0) this.#send(ready.sendNow);
+    // Flushed first, so that the peers write to their disks at the same time as this member. With nothing to write, the
+    // responses to clients go first.
+    if (ready.entries.length > 0 && ready.sendNow.length > 0) peers.flush();
+    const appliesFirst = this.#canApplyFirst(ready);
+    if (appliesFirst) {
+      this.#committed.apply(ready.committedEntries);
+      metrics.publish(this.#services);
+      host.flush();
+    }
+    if (ready.snapshot === undefined) this.#persist(ready, nowMs);
+    else {
+      this.#snapshots.install(ready.snapshot, ready);
+      publishLog(this.#outline, this.#open.log);
+      this.#acknowledge(ready);
+    }
+    for (const { context, index } of ready.readStates) reads.confirm(context, index);
+    if (!appliesFirst && ready.committedEntries.length > 0) this.#committed.apply(ready.committedEntries);
+  }
+
+  /** Whether clients wait for committed entries that are already on disk, and so need not wait for the next fsync. */
+  #canApplyFirst({ entries, committedEntries }: Ready): boolean {
+    if (entries.length === 0 || committedEntries.length === 0 || this.#services.proposals.size === 0) return false;
+    const firstIndex = (entries[0] as Entry).index;
+    // A configuration change writes to the log, where the space for `entries` is already reserved.
+    return committedEntries.every(({ index, type }) => index < firstIndex && type === EntryType.Normal);
+  }
+
+  #persist(ready: Ready, nowMs: number): void {
+    const { entries, hardState, mustSync } = ready;
+    const { metrics } = this.#services;
+    if (entries.length > 0) metrics.writing(entries);
+    const isDeferred = this.batcher.tryDefer(ready, nowMs);
+    if (!isDeferred) this.#open.log.append(entries, hardState, mustSync);
+    if (entries.length > 0) {
+      this.#outline.appended(entries, Date.now);
+      metrics.written();
+      this.batcher.appended(nowMs);
+    }
+    if (!isDeferred) this.#acknowledge(ready);
+  }
+
+  /** Sends the messages that depend on the write. */
+  #acknowledge({ sendAfterPersist }: Ready): void {
+    this.batcher.flush();
+    if (sendAfterPersist.length === 0) return;
+    this.#send(sendAfterPersist);
+    this.#services.peers.flush();
+  }
+
+  #send(messages: readonly Message[]): void {
+    for (let at = 0; at < messages.length; at += 1) {
+      const message = messages[at] as Message;
+      if (message.type === MessageType.Snap) this.#snapshots.send(message);
+      else if (!this.#sendOne(message)) this.#open.raft.reportUnreachable(message.to);
+    }
+  }
+
+  #sendOne(message: Message): boolean {
+    const { peers, scheduler } = this.#services;
+    if (message.type !== MessageType.App) return peers.send(message);
+    const isOutsideQuorum = this.#open.raft.isOutsideQuorum(message.to);
+    // A follower that coalesces wakeups is not woken for a commit index alone, or if the quorum does not need it.
+    const canWait = scheduler.hasOnlyWrites && (isOutsideQuorum || message.entries.length === 0);
+    return peers.send(message, canWait, isOutsideQuorum);
+  }
+}

@@ -1,0 +1,105 @@
+/** Constructs the parts of a member that serve calls, track pending work and do background work. */
+import { Prng } from '../../base/prng.js';
+import { grpcOverheadBytes, requestTimeoutMs, StatusCells } from '../../transport/control.js';
+import { ResponseHeaderTemplate } from '../../wire/header.js';
+import { HostInbox } from '../calls/inbox.js';
+import { LabCalls } from '../calls/lab.js';
+import { LeaseCalls } from '../calls/lease.js';
+import { Maintenance } from '../calls/maintenance.js';
+import { MembershipCalls } from '../calls/membership.js';
+import { Principals } from '../calls/principals.js';
+import { Streams } from '../calls/streams.js';
+import { UnaryCalls } from '../calls/unary-calls.js';
+import { HostLink } from '../host-link.js';
+import type { MemberLimits, OpenMember } from '../open.js';
+import { type PeerHandler, PeerLinks } from '../peer-links.js';
+import { OpenCalls } from '../pending/open-calls.js';
+import { PeerCalls } from '../pending/peer-calls.js';
+import { Proposals } from '../pending/proposals.js';
+import { Reads } from '../pending/reads.js';
+import { IndexImages } from '../upkeep/index-images.js';
+import { LeaseExpiry } from '../upkeep/lease-expiry.js';
+import { Publisher } from '../upkeep/publisher.js';
+import { Upkeep } from '../upkeep/upkeep.js';
+import { WatchHub, type WatchOptions } from '../watch/watch-hub.js';
+import { MemberMetrics } from './metrics.js';
+import { Scheduler } from './scheduler.js';
+
+/** The callbacks from the services to the parts that are constructed after them. */
+interface ServiceCallbacks {
+  readonly peerHandler: PeerHandler;
+  readonly isLearner: () => boolean;
+  readonly hasLeader: () => boolean;
+  readonly peerGone: (position: number) => void;
+}
+
+export type Services = Readonly<ReturnType<typeof createServices>>;
+
+export function createServices(open: OpenMember, callbacks: ServiceCallbacks, limits?: MemberLimits) {
+  const { boot } = open;
+  const { peerHandler, isLearner, hasLeader, peerGone } = callbacks;
+  const scheduler = new Scheduler();
+  const metrics = new MemberMetrics(open.cells, boot.settings.heartbeatIntervalMs);
+  const header = new ResponseHeaderTemplate(boot.clusterId, open.identity.id);
+  const host = new HostLink(boot);
+  const peers = new PeerLinks(boot, peerHandler, open.cells);
+  const proposals = new Proposals(boot.startTimeMs, metrics.probe);
+  const shared = {
+    open,
+    host,
+    peers,
+    proposals,
+    openCalls: new OpenCalls(host),
+    calls: new PeerCalls(peers, boot.incarnation, boot.settings.electionTimeoutMs),
+    reads: new Reads(boot.incarnation),
+    principals: new Principals(() => open.state.applier),
+    idMember: Number(open.identity.id & 0xffffn),
+    requestTimeoutMs: requestTimeoutMs(boot.settings),
+  };
+  const indexImages = new IndexImages(host, open, limits);
+  const publisher = new Publisher(boot, proposals);
+  const leaseExpiry = new LeaseExpiry(open, proposals, shared.idMember);
+  const leases = new LeaseCalls({ ...shared, header, clearCheckpoint: id => leaseExpiry.clearCheckpoint(id) });
+  const watchOptions: WatchOptions = {
+    header,
+    raftTerm: () => open.raft.term,
+    sink: host,
+    times: metrics,
+    progressNotifyIntervalMs: boot.settings.watchProgressNotifyIntervalMs,
+    responseBytesMax: boot.settings.maxRequestBytes + grpcOverheadBytes,
+    prng: new Prng(boot.seed),
+    permissions: {
+      checkWatch: (streamId, key, rangeEnd) => streams.checkWatch(streamId, key, rangeEnd),
+      recheckWatch: (streamId, key, rangeEnd) => streams.recheckWatch(streamId, key, rangeEnd),
+    },
+  };
+  const watches = new WatchHub(open.state.applier.mvcc, watchOptions, open.state.checkpoints.restores);
+  const streams = new Streams({ ...shared, watches, leases });
+  const membership = new MembershipCalls({ ...shared, unixSeconds: () => Math.floor(Date.now() / 1_000) });
+  const upkeep = new Upkeep(shared);
+  const maintenance = new Maintenance({ ...shared, upkeep });
+  const lab = new LabCalls({ ...shared, leases, upkeep, indexImages });
+  const unaryCalls = new UnaryCalls({ ...shared, lab, settings: boot.settings, leases, membership, maintenance });
+  const onNonKeyRecord = (): void => scheduler.scheduleBackground();
+  const inbox = new HostInbox({ ...shared, unaryCalls, streams, isLearner, hasLeader, peerGone, onNonKeyRecord });
+  return {
+    ...shared,
+    status: new StatusCells(boot.cells),
+    keyReads: unaryCalls.keyReads,
+    isLearner,
+    scheduler,
+    metrics,
+    indexImages,
+    publisher,
+    leaseExpiry,
+    leases,
+    watches,
+    streams,
+    membership,
+    upkeep,
+    maintenance,
+    lab,
+    unaryCalls,
+    inbox,
+  };
+}

@@ -1,0 +1,79 @@
+/** Sends, receives and installs Raft snapshots. transfer/ moves their bytes. */
+import { assert } from '../../base/assert.js';
+import { Scalar } from '../../transport/metric-cells.js';
+import { createImporter, exportState, replaceState } from '../open.js';
+import type { MemberId, Message, Ready, SnapshotMetadata } from '../raft/types.js';
+import { type ReceivedSnapshot, SnapshotReceiver, SnapshotSender } from '../transfer/snapshots.js';
+import type { CommittedEntries } from './committed.js';
+import type { Services } from './services.js';
+
+export class Snapshots {
+  readonly sender: SnapshotSender;
+  readonly receiver: SnapshotReceiver;
+  readonly #services: Services;
+  readonly #committed: CommittedEntries;
+  /** The snapshots that were completed in this turn. Raft installs at most one of them. */
+  #received: ReceivedSnapshot[] = [];
+
+  constructor(services: Services, committed: CommittedEntries) {
+    const { open, peers, host } = services;
+    this.#services = services;
+    this.#committed = committed;
+    this.sender = new SnapshotSender(peers, open.cells, open.boot.seed, (to, ok) => {
+      open.raft.reportSnapshot(to, ok);
+      host.log(ok ? 'info' : 'warn', 'snapshot transfer ended', { to: to.toString(16), ok });
+    });
+    this.receiver = new SnapshotReceiver(() => createImporter(open), open.cells);
+  }
+
+  /** Starts to send the current state for a MsgSnap. */
+  send(message: Message): void {
+    const { open, host, scheduler } = this.#services;
+    scheduler.scheduleBackground();
+    if (this.sender.isSendingTo(message.to)) return;
+    if (!open.state.store.commitIfRoom()) {
+      open.raft.reportSnapshot(message.to, false);
+      return;
+    }
+    const { exporter, metadata } = exportState(open);
+    host.log('info', 'sending database snapshot', {
+      'remote-peer-id': message.to.toString(16),
+      'snapshot-index': metadata.index,
+    });
+    this.sender.start({ ...message, snapshot: metadata }, exporter, scheduler.nowMs);
+  }
+
+  /** Stores a chunk, and passes the MsgSnap to Raft after the last one. */
+  receive(from: MemberId, transferId: number, sequence: number, payload: Uint8Array): void {
+    // A snapshot that was completed in this turn still has to be installed. A new transfer would clear its directory.
+    if (this.#received.length > 0) return;
+    const { acknowledge, received } = this.receiver.take(from, transferId, sequence, payload);
+    if (acknowledge) this.#services.peers.sendAck(from, transferId, sequence);
+    if (received === undefined) return;
+    this.#received.push(received);
+    this.#services.open.raft.step(received.message);
+  }
+
+  /** Replaces the log and the state by a received snapshot, and persists the rest of the Ready. */
+  install(metadata: SnapshotMetadata, { hardState, entries }: Ready): void {
+    const { open, streams, host } = this.#services;
+    const received = this.#received.find(({ message }) => message.snapshot?.index === metadata.index);
+    assert(received !== undefined, 'a snapshot is installed after its state has arrived', { index: metadata.index });
+    this.#received = this.#received.filter(other => other !== received);
+    open.cells.set(Scalar.snapshotApplyInProgress, 1);
+    open.log.installSnapshot(metadata, received.importer.generation, hardState);
+    if (entries.length > 0) open.log.append(entries, undefined, true);
+    this.#committed.replaceState(() => {
+      streams.abortSnapshots();
+      replaceState(open);
+    });
+    open.cells.set(Scalar.snapshotApplyInProgress, 0);
+    host.log('info', 'applied snapshot', { 'snapshot-index': metadata.index });
+  }
+
+  /** Deletes the received snapshots that Raft has not installed, and sends the next chunks. */
+  advance(nowMs: number): void {
+    for (const { importer } of this.#received.splice(0)) importer.abandon();
+    this.sender.pump(nowMs);
+  }
+}

@@ -1,0 +1,50 @@
+/** Commits the state, moves WAL records to LMDB, compacts the log, and reports when the disk is full. */
+import type { HostLink } from '../host-link.js';
+import type { OpenMember } from '../open.js';
+
+export class StorageMaintenance {
+  readonly #open: OpenMember;
+  readonly #host: HostLink;
+  /** Whether the last log line about disk space said that writes are rejected. */
+  #isOutOfSpace = false;
+
+  constructor(open: OpenMember, host: HostLink) {
+    this.#open = open;
+    this.#host = host;
+  }
+
+  /** Does the work that is due. The log is not compacted while a snapshot is sent, because its receiver needs the rest. */
+  run(nowMs: number, isSendingSnapshot: boolean): void {
+    const { log, state, boot } = this.#open;
+    const { store } = state;
+    const { snapshotCount, snapshotCatchUpEntries } = boot.settings;
+    store.commitIfDue(nowMs);
+    if (!isSendingSnapshot) this.#compactLargeEntries();
+    log.flushIfDue(nowMs);
+    this.#reportSpace(store.shortage);
+    const compactIndex = store.durableAppliedIndex - snapshotCatchUpEntries;
+    if (compactIndex - log.firstIndex() >= snapshotCount && !isSendingSnapshot) log.compact(compactIndex);
+  }
+
+  /**
+   * Compacts large entries once they are in this member's state and in every member's log. Only the leader knows the
+   * latter.
+   */
+  #compactLargeEntries(): void {
+    const { log, raft, state } = this.#open;
+    const { heavyIndex } = log;
+    if (heavyIndex === undefined) return;
+    const matches = raft.isLeader ? raft.status.progress.map(({ match }) => match) : [];
+    const index = Math.min(heavyIndex, state.store.durableAppliedIndex, ...matches);
+    if (index >= log.firstIndex()) log.compact(index);
+  }
+
+  /** Logs once why writes are rejected; clients only get an error code. */
+  #reportSpace(noSpaceReason: string | undefined): void {
+    const isOutOfSpace = noSpaceReason !== undefined;
+    if (isOutOfSpace === this.#isOutOfSpace) return;
+    this.#isOutOfSpace = isOutOfSpace;
+    if (isOutOfSpace) this.#host.log('error', 'rejecting writes: no space left on disk', { error: noSpaceReason });
+    else this.#host.log('info', 'accepting writes: disk space is available again', {});
+  }
+}
