@@ -753,7 +753,7 @@ export class Member implements Turning {
   #isOfFormerState({ data }: Entry, { field, bodyStart, bodyEnd }: InternalRequest): boolean {
     const { restores: restoresNow } = this.#open.state.checkpoints;
     if (restoresNow === 0 || !FINDING_FIELDS.includes(field)) return false;
-    const { restores = restoresNow } = decode('kvorumpb.Finding', data, bodyStart, bodyEnd);
+    const { restores = restoresNow } = decode('kvorumpb.RestoreCondition', data, bodyStart, bodyEnd);
     return restores !== restoresNow;
   }
 

@@ -1,7 +1,7 @@
-/** The configuration as etcd keeps it under `confState` in its bucket `meta`: Go's JSON, empty lists left out. */
+/** Encodes `confState` as etcd stores it in its `meta` bucket: Go's JSON, with empty lists omitted. */
 import { utf8Encode } from '../base/bytes.js';
 
-/** `raftpb.ConfState`, the ids as numbers of 64 bits. */
+/** `raftpb.ConfState` with 64-bit ids. */
 export interface ConfStateIds {
   readonly voters: readonly bigint[];
   readonly learners: readonly bigint[];
@@ -18,6 +18,6 @@ export function encodeConfState(confState: ConfStateIds): Uint8Array {
     ['voters_outgoing', votersOutgoing],
     ['learners_next', learnersNext],
   ];
-  const shown = lists.filter(([, ids]) => ids.length > 0).map(([name, ids]) => `"${name}":[${ids.join(',')}],`);
-  return utf8Encode(`{${shown.join('')}"auto_leave":${autoLeave}}`);
+  const fields = lists.filter(([, ids]) => ids.length > 0).map(([name, ids]) => `"${name}":[${ids.join(',')}],`);
+  return utf8Encode(`{${fields.join('')}"auto_leave":${autoLeave}}`);
 }

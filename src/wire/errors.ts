@@ -1,15 +1,20 @@
 /**
- * The one error table: every error a client can see, with its gRPC status code and etcd's exact text.
+ * The table of every error that a client can see, with its gRPC status code and etcd's exact text.
  *
- * Go clients recognise errors by text, so a text here is part of the protocol: never reword one.
- * A code is a small integer (u16, 0 is never used), so that a reply record can carry it in its `aux` field; codes are
- * private to one process and may be renumbered. Rows follow etcd 3.7.
+ * Go clients recognize errors by their text, so the texts are part of the protocol and must never be reworded. A code
+ * is a small integer (u16, never 0) that fits in the `aux` field of a reply record. Codes are private to the process
+ * and may be renumbered. Rows follow etcd 3.7.
  *
- * Two rows leave the server with status Unknown although their name suggests better: etcd forgets to map
- * MemberNotEnoughStarted and RequestTooManyRequests to a status. Clients match the text, so nothing is lost.
+ * MemberNotEnoughStarted and RequestTooManyRequests have status Unknown because etcd does not map them to a status.
+ * Clients match their text instead.
  */
 
-/** gRPC status codes (grpc/status.proto). */
+/**
+ * The gRPC status codes, as found in the `code` property of an `EtcdError`.
+ *
+ * @example
+ * if (error instanceof EtcdError && error.code === GrpcCode.Unavailable) await retry();
+ */
 export const GrpcCode = {
   Ok: 0,
   Canceled: 1,
@@ -29,6 +34,7 @@ export const GrpcCode = {
   DataLoss: 15,
   Unauthenticated: 16,
 } as const;
+/** One of the gRPC status codes. */
 export type GrpcCode = (typeof GrpcCode)[keyof typeof GrpcCode];
 
 /** name -> [code, gRPC status code, text]. */
@@ -121,7 +127,7 @@ const ROWS = {
   Canceled: [62, GrpcCode.Canceled, 'etcdserver: request canceled'],
   DeadlineExceeded: [63, GrpcCode.DeadlineExceeded, 'etcdserver: context deadline exceeded'],
 
-  // Texts that etcd sends without a status of their own.
+  // Errors that etcd does not map to a status code.
   NoPasswordUser: [64, GrpcCode.Unknown, 'auth: authentication failed, password was given for no password user'],
   UnknownMethod: [65, GrpcCode.Unknown, 'etcdserver: unknown method'],
   RequestCancelled: [66, GrpcCode.Unknown, 'etcdserver: request cancelled'],
@@ -133,22 +139,22 @@ const ROWS = {
   LeaderFieldMissing: [72, GrpcCode.Unknown, '"leader" field must be provided'],
   SessionExpired: [73, GrpcCode.Unknown, 'mutex: session is expired'],
 
-  // A context that ended on the server side: the client's deadline or cancel, or the server's own request timeout.
+  // Server-side context errors: the client's deadline or cancellation, or the server's request timeout.
   ContextDeadlineExceeded: [74, GrpcCode.DeadlineExceeded, 'context deadline exceeded'],
   ContextCanceled: [75, GrpcCode.Canceled, 'context canceled'],
 
   StreamSorted: [78, GrpcCode.Unimplemented, 'RangeStream does not support custom sort orders'],
   StreamFiltered: [79, GrpcCode.Unimplemented, 'RangeStream does not support revision filters'],
 
-  // The gRPC layer's own. Those that end in a colon and a blank are completed by the detail.
+  // Errors of the gRPC layer. A text with a trailing space is followed by the detail.
   HealthUnknownService: [76, GrpcCode.NotFound, 'unknown service'],
   Undecodable: [77, GrpcCode.Internal, 'grpc: error unmarshalling request: '],
-  AnswerTooLarge: [81, GrpcCode.ResourceExhausted, 'grpc: trying to send message larger than max '],
+  ResponseTooLarge: [81, GrpcCode.ResourceExhausted, 'grpc: trying to send message larger than max '],
 
-  /** A login where only the key that reads signed tokens is known. */
+  /** Authenticate was called, but the server has only the key that verifies tokens. */
   VerifyOnlyKey: [80, GrpcCode.Unknown, 'auth: token signing attempted with verify-only key'],
 
-  // Our own, where etcd passes on what the operating system said. Completed by the detail.
+  // kvorum's own errors, where etcd would forward the operating system's message. The detail follows the text.
   DefragmentFailed: [90, GrpcCode.Unknown, 'kvorum: defragment failed: '],
 } as const satisfies Record<string, readonly [number, GrpcCode, string]>;
 
@@ -160,7 +166,7 @@ export const EtcdErrorCode = Object.fromEntries(Object.entries(ROWS).map(([name,
 };
 export type EtcdErrorCode = (typeof ROWS)[ErrorName][0];
 
-/** What a client sees of an error: the gRPC status code and the status message, byte for byte. */
+/** An error as the client sees it: the gRPC status code and the exact status message. */
 export interface ErrorStatus {
   readonly grpcCode: GrpcCode;
   readonly message: string;
@@ -173,18 +179,18 @@ for (const [name, [code, grpcCode, message]] of Object.entries(ROWS)) {
   namesByCode[code] = name;
 }
 
-/** The status of `code`; `detail`, when given, is appended to the text (only Undecodable wants one). */
+/** Returns the status for `code`. A non-empty `detail` is appended to the text. */
 export function etcdError(code: EtcdErrorCode, detail = ''): ErrorStatus {
   const status = statuses[code] as ErrorStatus;
   return detail === '' ? status : { grpcCode: status.grpcCode, message: status.message + detail };
 }
 
-/** Whether `code`, read from a record, is a row of the table. */
+/** Returns whether `code`, as read from a record, is in the table. */
 export function isEtcdErrorCode(code: number): code is EtcdErrorCode {
   return statuses[code] !== undefined;
 }
 
-/** The row's name, for logs. */
+/** Returns the name of an error code, for logs. */
 export function etcdErrorName(code: EtcdErrorCode): string {
   return namesByCode[code] as string;
 }

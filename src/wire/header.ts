@@ -3,8 +3,8 @@
  *
  *   0a len [08 cluster_id] [10 member_id] [18 revision] [20 raft_term]
  *
- * The two ids never change while a member runs, so their bytes are made once. The whole is at most 44 bytes, so its
- * length is always one byte. The header is field 1 of every response that has one.
+ * The two ids never change while a member runs, so they are encoded once. A header is at most 44 bytes, so its length
+ * always fits in one byte. It is field 1 of every response that has one.
  */
 import { ProtoWriter } from './proto.js';
 
@@ -18,7 +18,7 @@ export class ResponseHeaderTemplate {
     this.ids = writer.finish();
   }
 
-  /** Writes the header as field 1. Revision 0 is left out, as by calls that have nothing to do with the store. */
+  /** Writes the header as field 1. Revision 0, used by calls that do not involve the store, is omitted. */
   write(writer: ProtoWriter, revision: number, raftTerm: number): void {
     const start = writer.open(1);
     writer.raw(this.ids);
@@ -28,7 +28,7 @@ export class ResponseHeaderTemplate {
   }
 }
 
-/** The header of a response inside a Txn: only the revision; with revision 0 an empty, but present message. */
+/** Writes the header of a response inside a Txn. It has only the revision; for revision 0 it is present but empty. */
 export function writeInnerHeader(writer: ProtoWriter, revision: number): void {
   const start = writer.open(1);
   writer.int64Field(3, revision);

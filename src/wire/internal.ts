@@ -1,12 +1,12 @@
 /**
- * InternalRaftRequest: what a log entry's data is, exactly as etcd writes it.
+ * InternalRaftRequest, the data of a log entry, encoded exactly as in etcd.
  *
  *   [22 len PutRequest] a2 06 len { [08 id] [12 len username] [18 auth_revision] }      requests 3-11: before the header
  *   a2 06 len {...} [aa 51 len ClusterMemberAttrSetRequest]                             requests 1000 and up: after it
  *
- * Exactly one request field is set beside the header (field 100). The request's bytes are the client's own, copied once
- * and not decoded. A request id is 64 bits: 16 bits of the proposing member's id, then a 48-bit counter; both halves are
- * numbers, so that no bigint is made on the way of a write.
+ * Exactly one request field is set in addition to the header (field 100). The client's request bytes are copied once
+ * and not decoded. A request id has 64 bits: 16 bits of the proposing member's id, then a 48-bit counter. Both parts
+ * are numbers, so the write path allocates no bigint.
  */
 import { copyBytes, memoryLike } from '../base/bytes.js';
 import { ProtoReader, ProtoWriter, WireType } from './proto.js';
@@ -48,15 +48,15 @@ export const InternalField = {
 } as const;
 export type InternalField = (typeof InternalField)[keyof typeof InternalField];
 
-/** Who asks, when auth is on: the token's user and auth revision. */
+/** The requester when auth is enabled: the token's user and auth revision. */
 export interface RequestIdentity {
   readonly username: string;
   readonly authRevision: number;
 }
 
-/** What a log entry asks for. The request's bytes are source[bodyStart, bodyEnd). */
+/** A decoded log entry. The request's bytes are source[bodyStart, bodyEnd). */
 export interface InternalRequest {
-  /** 0: no request field was set. Usually an InternalField; an unknown number is kept. */
+  /** The request field, usually an InternalField; 0 if none is set. Unknown numbers are preserved. */
   field: number;
   bodyStart: number;
   bodyEnd: number;
@@ -74,7 +74,7 @@ const TWO_TO_32 = 4_294_967_296;
 /**
  * Wraps a client's request bytes into an entry's data.
  *
- * `idMember` is 16 bits, `idCounter` 48 bits. The result is the caller's, a view of a slab (see ProtoWriter).
+ * `idMember` has 16 bits and `idCounter` 48. The caller owns the result, which is a view of a slab (see ProtoWriter).
  */
 export function encodeInternalRequest(
   field: InternalField,
@@ -84,12 +84,12 @@ export function encodeInternalRequest(
   identity?: RequestIdentity,
 ): Uint8Array {
   const writer = scratch.reset();
-  if (field < HEADER_FIELD && body.length >= largeBytesMin) {
+  if (field < HEADER_FIELD && body.length >= LARGE_BYTES_MIN) {
     writer.tag(field, WireType.Bytes);
     writer.varint(body.length);
     const bodyAt = writer.length;
     writeHeader(writer, idMember, idCounter, identity);
-    return around(body, writer.view(), bodyAt);
+    return spliceBody(body, writer.view(), bodyAt);
   }
   if (field > HEADER_FIELD) writeHeader(writer, idMember, idCounter, identity);
   writer.messageField(field, body);
@@ -98,16 +98,16 @@ export function encodeInternalRequest(
 }
 
 const scratch = new ProtoWriter();
-/** From here on a body gets memory of its own, of exactly its size. */
-const largeBytesMin = 16_384;
+/** A body of at least this size gets a dedicated, exactly sized buffer. */
+const LARGE_BYTES_MIN = 16_384;
 
-/** `frame` with `body` put in at `bodyAt`. */
-function around(body: Uint8Array, frame: Uint8Array, bodyAt: number): Uint8Array {
-  const whole = memoryLike(0, frame.length + body.length);
-  whole.set(frame.subarray(0, bodyAt));
-  copyBytes(body, whole, bodyAt);
-  whole.set(frame.subarray(bodyAt), bodyAt + body.length);
-  return whole;
+/** Returns a copy of `frame` with `body` inserted at `bodyAt`. */
+function spliceBody(body: Uint8Array, frame: Uint8Array, bodyAt: number): Uint8Array {
+  const result = memoryLike(0, frame.length + body.length);
+  result.set(frame.subarray(0, bodyAt));
+  copyBytes(body, result, bodyAt);
+  result.set(frame.subarray(bodyAt), bodyAt + body.length);
+  return result;
 }
 
 function writeHeader(
@@ -128,7 +128,7 @@ function writeHeader(
   writer.close(start);
 }
 
-/** A fresh target for decodeInternalRequest, to be reused. */
+/** Creates a reusable target for decodeInternalRequest. */
 export function newInternalRequest(): InternalRequest {
   return { field: 0, bodyStart: 0, bodyEnd: 0, idMember: 0, idCounter: 0, username: '', authRevision: 0 };
 }
@@ -137,10 +137,10 @@ const HEADER_FIELDS = ['', 'ID', 'Username', 'AuthRevision'];
 const ID_FIELDS = ['', 'ID'];
 
 /**
- * Finds out what an entry asks for, into `target`, without decoding the request itself. Throws ProtoError.
+ * Decodes an entry's header into `target` and locates its request without decoding it. Throws ProtoError.
  *
- * Should several request fields be set, the last one is taken. The id is the header's; logs of very old clusters have it
- * in field 1.
+ * If several request fields are set, the last one wins. The id comes from the header, or from field 1 in the logs of
+ * very old clusters.
  */
 export function decodeInternalRequest(source: Uint8Array, target: InternalRequest): void {
   target.field = 0;

@@ -1,11 +1,11 @@
 /**
- * The hot messages of the KV service, hand-written: requests, replies and mvccpb.KeyValue.
+ * Hand-written codecs for the hot path of the KV service: requests, responses and mvccpb.KeyValue.
  *
- * Everything is proto3: fields ascending, zero values left out, the last of repeated singular fields wins. Unknown
- * fields are skipped. Byte fields of decoded messages are views of the input. Integers are numbers (see proto.ts) except
- * lease ids, which are signed 64-bit bigints.
+ * Everything is proto3: fields ascend, zero values are omitted, and the last occurrence of a singular field wins.
+ * Unknown fields are skipped. Byte fields of decoded messages are views of the input. Integers are numbers (see
+ * proto.ts), except lease ids, which are signed 64-bit bigints.
  *
- * The encoding of KeyValue is what the store keeps and what HashKV hashes: it must be etcd's, bit for bit.
+ * The store persists the KeyValue encoding and HashKV hashes it, so it must match etcd's bit for bit.
  */
 import { EMPTY_BYTES } from '../base/bytes.js';
 import type { ResponseHeaderTemplate } from './header.js';
@@ -19,20 +19,20 @@ export interface KeyValue {
   readonly modRevision: number;
   readonly version: number;
   readonly value: Uint8Array;
-  /** 0n: none */
+  /** 0n if the key has no lease. */
   readonly lease: bigint;
 }
 
 /** `etcdserverpb.RangeRequest` */
 export interface RangeRequest {
   readonly key: Uint8Array;
-  /** Empty: the single key; one zero byte: everything from key on. */
+  /** Empty for a single key; one zero byte for all keys from `key` on. */
   readonly rangeEnd: Uint8Array;
-  /** <= 0: unlimited */
+  /** Zero or negative for no limit. */
   readonly limit: number;
-  /** <= 0: newest */
+  /** Zero or negative for the current revision. */
   readonly revision: number;
-  /** Any number: undefined ones are InvalidSortOption. */
+  /** Not validated here. Unknown values result in InvalidSortOption. */
   readonly sortOrder: number;
   readonly sortTarget: number;
   readonly serializable: boolean;
@@ -76,7 +76,7 @@ export function decodeKeyValue(bytes: Uint8Array): KeyValue {
   return readKeyValue(new ProtoReader(bytes));
 }
 
-/** Reads to the reader's end. */
+/** Reads a KeyValue up to the reader's end. */
 export function readKeyValue(reader: ProtoReader): KeyValue {
   let key = EMPTY_BYTES;
   let createRevision = 0;
@@ -97,17 +97,17 @@ export function readKeyValue(reader: ProtoReader): KeyValue {
   return { key, createRevision, modRevision, version, value, lease };
 }
 
-/** The record of a put. */
+/** Encodes a KeyValue, the record that a put stores. */
 export function encodeKeyValue(kv: KeyValue): Uint8Array {
   return writeKeyValue(records.reset(), kv).finish();
 }
 
-/** The same as a view that is valid until the next call. It leaves no garbage, however large the value is. */
+/** Like encodeKeyValue, but returns a view that is valid until the next call. Creates no garbage for large values. */
 export function viewKeyValue(kv: KeyValue): Uint8Array {
-  return writeKeyValue(viewed.reset(), kv).view();
+  return writeKeyValue(viewWriter.reset(), kv).view();
 }
 
-const viewed = new ProtoWriter(1_024);
+const viewWriter = new ProtoWriter(1_024);
 
 function writeKeyValue(writer: ProtoWriter, kv: KeyValue): ProtoWriter {
   writer.bytesField(1, kv.key);
@@ -119,7 +119,7 @@ function writeKeyValue(writer: ProtoWriter, kv: KeyValue): ProtoWriter {
   return writer;
 }
 
-/** A marshalled KeyValue as `keys_only` answers it: the same without its value. Copies. */
+/** Returns a copy of an encoded KeyValue without its value, for `keys_only`. */
 export function keyValueWithoutValue(bytes: Uint8Array): Uint8Array {
   const kv = decodeKeyValue(bytes);
   return kv.value.length === 0 ? bytes.slice() : encodeKeyValue({ ...kv, value: EMPTY_BYTES });
@@ -146,7 +146,7 @@ export function decodeRangeRequest(bytes: Uint8Array): RangeRequest {
   return readRangeRequest(new ProtoReader(bytes));
 }
 
-/** Reads to the reader's end: the whole input or the message that was entered. */
+/** Reads a RangeRequest up to the end of the input or of the embedded message that was entered. */
 export function readRangeRequest(reader: ProtoReader): RangeRequest {
   const request = {
     key: EMPTY_BYTES,
@@ -247,21 +247,21 @@ export function decodeCompactionRequest(bytes: Uint8Array, start = 0, end = byte
   return { revision, physical };
 }
 
-/** The fields of a RangeResponse behind its keys, as the schema has them. */
+/** The schema of the RangeResponse fields that follow the keys. */
 const { header: _header, kvs: _kvs, ...summaryFields } = etcdserverpb['etcdserverpb.RangeResponse'];
 type SummaryFields = typeof summaryFields;
 
-/** What a RangeResponse says behind its keys. */
+/** The RangeResponse fields that follow the keys. */
 export type RangeSummary = {
   -readonly [Name in keyof SummaryFields]: SummaryFields[Name][1] extends 'bool' ? boolean : number;
 };
 
-/** What a range found; `kvs` are marshalled KeyValues, in the order of the answer. */
+/** The result of a range. `kvs` are encoded KeyValues in response order. */
 export interface RangeResult extends Readonly<RangeSummary> {
   readonly kvs: readonly Uint8Array[];
 }
 
-/** `prevKv`: the marshalled former KeyValue, when asked for and there was one. */
+/** Encodes a PutResponse. `prevKv` is the encoded previous KeyValue, if it exists and was requested. */
 export function encodePutResponse(
   header: ResponseHeaderTemplate,
   revision: number,
@@ -273,7 +273,7 @@ export function encodePutResponse(
   return scratch.finish();
 }
 
-/** `prevKvs`: the deleted KeyValues, marshalled, when asked for. */
+/** Encodes a DeleteRangeResponse. `prevKvs` are the encoded deleted KeyValues, if they were requested. */
 export function encodeDeleteRangeResponse(
   header: ResponseHeaderTemplate,
   revision: number,
@@ -295,33 +295,33 @@ export function encodeCompactionResponse(
   return scratch.finish();
 }
 
-/** Everything of a PutResponse behind its header. */
+/** Writes the fields of a PutResponse after its header. */
 export function writePutBody(writer: ProtoWriter, prevKv: Uint8Array | undefined): void {
   if (prevKv !== undefined) writer.messageField(2, prevKv);
 }
 
-/** Everything of a RangeResponse behind its header. */
+/** Writes the fields of a RangeResponse after its header. */
 export function writeRangeBody(writer: ProtoWriter, result: RangeResult): void {
   for (const kv of result.kvs) writeRangeKv(writer, kv);
   writeRangeSummary(writer, result);
 }
 
-/** One key of a RangeResponse: a marshalled KeyValue. */
+/** Writes one encoded KeyValue of a RangeResponse. */
 export function writeRangeKv(writer: ProtoWriter, kv: Uint8Array): void {
   writer.messageField(2, kv);
 }
 
-const summaryNames = Object.keys(summaryFields) as (keyof RangeSummary)[];
+const SUMMARY_NAMES = Object.keys(summaryFields) as (keyof RangeSummary)[];
 
-/** Every field as proto3 has it when nothing was sent. */
+/** Returns a summary with proto3's zero values. */
 export function emptyRangeSummary(): RangeSummary {
-  const zeros = summaryNames.map(name => [name, summaryFields[name][1] === 'bool' ? false : 0]);
+  const zeros = SUMMARY_NAMES.map(name => [name, summaryFields[name][1] === 'bool' ? false : 0]);
   return Object.fromEntries(zeros) as RangeSummary;
 }
 
-/** What follows the keys of a RangeResponse. */
+/** Writes the RangeResponse fields that follow the keys. */
 export function writeRangeSummary(writer: ProtoWriter, summary: Readonly<RangeSummary>): void {
-  for (const name of summaryNames) {
+  for (const name of SUMMARY_NAMES) {
     const value = summary[name];
     const number = summaryFields[name][0];
     if (typeof value === 'boolean') writer.boolField(number, value);
@@ -329,23 +329,23 @@ export function writeRangeSummary(writer: ProtoWriter, summary: Readonly<RangeSu
   }
 }
 
-/** Reads the field with this tag into `summary`. False: it is none of a summary's. */
+/** Reads the field with this tag into `summary`. Returns false if it is not a summary field. */
 export function readRangeSummary(reader: ProtoReader, tag: number, summary: RangeSummary): boolean {
-  const name = summaryNames.find(each => summaryFields[each][0] << 3 === tag);
+  const name = SUMMARY_NAMES.find(each => summaryFields[each][0] << 3 === tag);
   if (name === undefined) return false;
   const values: Record<string, boolean | number> = summary;
   values[name] = summaryFields[name][1] === 'bool' ? reader.bool() : reader.int64();
   return true;
 }
 
-/** Everything of a DeleteRangeResponse behind its header. */
+/** Writes the fields of a DeleteRangeResponse after its header. */
 export function writeDeleteRangeBody(writer: ProtoWriter, deleted: number, prevKvs: readonly Uint8Array[]): void {
   writer.int64Field(2, deleted);
   for (const kv of prevKvs) writer.messageField(3, kv);
 }
 
-/** One thread encodes one reply at a time. */
+/** Shared, because a thread encodes one response at a time. */
 const scratch = new ProtoWriter();
 
-/** Records live longer than replies: their own slabs, so that neither keeps the other's memory. */
+/** Records outlive responses, so they use separate slabs: neither retains the other's memory. */
 const records = new ProtoWriter();

@@ -1,11 +1,11 @@
 /**
  * Every gRPC method of etcd 3.7 (and the health service): path <-> small integer, kind, message types.
  *
- * The integer travels in a ring record's `aux` (u16), so that a member thread never sees a path; 0 is never used.
- * It is private to one process. Message types are names in schema.ts.
+ * The integer is sent in a ring record's `aux` (u16, never 0), so member threads never see a path. It is private to the
+ * process. Message types are names in schema.ts.
  */
 
-/** U unary, SS server stream, BD both directions. */
+/** The call pattern of a method. */
 export const MethodKind = { Unary: 'U', ServerStream: 'SS', Bidirectional: 'BD' } as const;
 export type MethodKind = (typeof MethodKind)[keyof typeof MethodKind];
 
@@ -18,12 +18,12 @@ export interface MethodInfo {
   /** `Put` */
   readonly name: string;
   readonly kind: MethodKind;
-  /** Name in schema.ts: `etcdserverpb.PutRequest`. */
+  /** The message name in the schema, such as `etcdserverpb.PutRequest`. */
   readonly request: string;
   readonly response: string;
 }
 
-/** `<Service><Method>` -> integer. */
+/** The number of each RPC method. The numbers are internal to the process and may change between releases. */
 export const Method = {
   KvRange: 1,
   KvPut: 2,
@@ -77,9 +77,9 @@ export const Method = {
   HealthWatch: 50,
   HealthList: 51,
   KvRangeStream: 52,
-  /** Between host and member only: what a member knows of a user's password. */
+  /** Internal, from host to member: queries a user's password hash. */
   AuthPassword: 60,
-  /** Likewise: a LabRequest. */
+  /** Internal, from host to member: a LabRequest. */
   Lab: 61,
 } as const;
 export type Method = (typeof Method)[keyof typeof Method];
@@ -203,21 +203,21 @@ for (const [service, rows] of SERVICES) {
 }
 
 /** Every method, ascending by number. */
-export const methods: readonly MethodInfo[] = byNumber.filter(info => info !== undefined);
+export const METHODS: readonly MethodInfo[] = byNumber.filter(info => info !== undefined);
 
-/** The method of a request's `:path`, or undefined: then unknownMethodText says what to answer. */
+/** Looks up the method for a request's `:path`. If there is none, respond with unknownMethodText. */
 export function methodByPath(path: string): MethodInfo | undefined {
   return byPath.get(path);
 }
 
-/** The method of a record's `aux`, or undefined. */
+/** Looks up the method for the number in a record's `aux`. */
 export function methodByNumber(method: number): MethodInfo | undefined {
   return byNumber[method];
 }
 
 /**
- * The status text (code Unimplemented) for a path that methodByPath does not know: as gRPC-Go words it, the text
- * depends on whether the service exists. Service and method are split at the last slash.
+ * Returns the status text (code Unimplemented) for an unknown path. As in gRPC-Go, it depends on whether the service
+ * exists. Service and method are split at the last slash.
  */
 export function unknownMethodText(path: string): string {
   const trimmed = path.startsWith('/') ? path.slice(1) : path;

@@ -1,27 +1,27 @@
 /**
- * The protobuf wire format: one cursor that reads, one growable buffer that writes. No message is known here.
+ * The protobuf wire format: a reader and a growable writer, independent of any message type.
  *
  *   message = { tag value }        tag = varint(field * 8 + wire type)
  *   wire type 0 varint, 1 eight bytes, 2 length + bytes, 3/4 group (skipped only), 5 four bytes
  *
- * 64-bit integers come in two forms. `int64` reads and writes a number: exact in the safe range, right in sign and
- * magnitude beyond it, which is all that comparing revisions and limits needs. `bigint64`/`uint64` keep all 64 bits.
- * Byte fields are views of what was read: they live as long as the input does.
+ * 64-bit integers come in two forms. `int64` reads and writes a number, which is exact in the safe range and has the
+ * right sign and magnitude beyond it. That is enough to compare revisions and limits. `bigint64` and `uint64` keep all
+ * 64 bits. Byte fields are views of the input and are valid as long as it is.
  *
- * What a peer or client sent may be anything: every malformation throws ProtoError, never another error. The texts are
- * those of etcd's Go decoder. Varints longer than ten bytes are malformed; excess bits of the tenth byte are dropped.
+ * Input is untrusted: malformed data always throws ProtoError, never another error, with the texts of etcd's Go
+ * decoder. Varints longer than ten bytes are malformed; excess bits of the tenth byte are dropped.
  */
 import { assert } from '../base/assert.js';
 import { copyBytes, utf8Decode, utf8EncodeInto } from '../base/bytes.js';
 
-/** The bytes are not the message that they should be. `message` is fit to be shown to the client. */
+/** The input is not a valid message. `message` is safe to send to the client. */
 export class ProtoError extends Error {
   override readonly name = 'ProtoError';
 }
 
 export const WireType = { Varint: 0, Fixed64: 1, Bytes: 2, StartGroup: 3, EndGroup: 4, Fixed32: 5 } as const;
 
-/** Nesting beyond this is refused: a message of a megabyte could otherwise nest deeper than the stack. */
+/** Maximum nesting depth. Without it, a 1 MB message could overflow the stack. */
 export const NESTING_MAX = 1000;
 
 const TWO_TO_32 = 4_294_967_296;
@@ -48,17 +48,17 @@ export class ProtoReader {
     this.end = end;
   }
 
-  /** Whether the present message has another field. */
+  /** Returns whether the current message has another field. */
   more(): boolean {
     return this.position < this.end;
   }
 
-  /** Where the next byte is read, as an index into the source. */
+  /** The offset in the source of the next byte to read. */
   get offset(): number {
     return this.position;
   }
 
-  /** The next field's tag: number * 8 + wire type. Throws on field number 0 and on a stray end of group. */
+  /** Reads the next tag (field number * 8 + wire type). Throws if the field number is 0 or too large. */
   tag(): number {
     const first = this.source[this.position] as number;
     let tag = first;
@@ -74,7 +74,7 @@ export class ProtoReader {
     return tag;
   }
 
-  /** A signed 64-bit varint as a number: exact when safe, else the nearest double. */
+  /** Reads a signed 64-bit varint as a number: exact in the safe range, otherwise the nearest double. */
   int64(): number {
     const first = this.source[this.position] as number;
     if (this.position < this.end && first < 0x80) {
@@ -85,26 +85,26 @@ export class ProtoReader {
     return this.high * TWO_TO_32 + this.low;
   }
 
-  /** A signed 64-bit varint, all bits kept. */
+  /** Reads a signed 64-bit varint without loss of precision. */
   bigint64(): bigint {
     this.varint();
     return (BigInt(this.high) << 32n) | BigInt(this.low);
   }
 
-  /** An unsigned 64-bit varint, all bits kept. */
+  /** Reads an unsigned 64-bit varint without loss of precision. */
   uint64(): bigint {
     this.varint();
     return (BigInt(this.high >>> 0) << 32n) | BigInt(this.low);
   }
 
-  /** A varint that must be a non-negative safe integer (an index or a term). */
+  /** Reads a varint that must be a non-negative safe integer (an index or a term). */
   safeUint64(): number {
     const value = this.int64();
     if (value < 0 || !Number.isSafeInteger(value)) throw new ProtoError('proto: integer overflow');
     return value;
   }
 
-  /** An int32 or enum varint; more than 32 bits are cut off, as Go does. */
+  /** Reads an int32 or enum varint. Higher bits are truncated, as in Go. */
   int32(): number {
     this.varint();
     return this.low | 0;
@@ -130,11 +130,11 @@ export class ProtoReader {
     return this.low;
   }
 
-  /** A byte field, as a view. */
+  /** Reads a byte field and returns a view of it. */
   bytes(): Uint8Array {
     const length = this.length();
     const { buffer, byteOffset } = this.source;
-    // Not subarray: that one would make a Buffer of a Buffer, and costs half as much again.
+    // Avoid subarray: it returns a Buffer for a Buffer and is 50% slower.
     const view = new Uint8Array(buffer, byteOffset + this.position, length);
     this.position += length;
     return view;
@@ -149,7 +149,7 @@ export class ProtoReader {
     return text;
   }
 
-  /** Enters an embedded message; pass the result to `leave` when `more()` turned false. */
+  /** Enters an embedded message. Pass the result to `leave` once `more()` returns false. */
   enter(): number {
     const length = this.length();
     const outerEnd = this.end;
@@ -171,7 +171,7 @@ export class ProtoReader {
     return this.end;
   }
 
-  /** Skips the value of an unknown field, groups with all that is in them. */
+  /** Skips the value of an unknown field, including the contents of a group. */
   skip(tag: number): void {
     const wireType = tag & 7;
     if (wireType === WireType.Varint) this.varint();
@@ -184,8 +184,8 @@ export class ProtoReader {
   }
 
   /**
-   * What a decoder does with a tag it did not match: a field of `names` (index = field number) has the wrong wire type,
-   * which is an error; any other field is unknown and skipped.
+   * Handles a tag that the decoder did not match. A field listed in `names` (indexed by field number) has the wrong
+   * wire type, which is an error. Any other field is unknown and is skipped.
    */
   skipUnknown(tag: number, names: readonly string[]): void {
     const name = names[tag >>> 3];
@@ -193,7 +193,7 @@ export class ProtoReader {
     else throw new ProtoError(`proto: wrong wireType = ${tag & 7} for field ${name}`);
   }
 
-  /** The length of what follows; throws when it is not all there. */
+  /** Reads a length prefix. Throws if fewer bytes remain. */
   private length(): number {
     const length = this.int64();
     if (length < 0) throw new ProtoError('proto: negative length found during unmarshaling');
@@ -243,7 +243,7 @@ export class ProtoReader {
   }
 }
 
-/** Bytes that a varint of the unsigned pair or the non-negative safe integer takes. */
+/** Returns the encoded size of a non-negative integer as a varint. */
 export function varintSize(value: number): number {
   if (value < 0x80) return 1;
   if (value < 0x4000) return 2;
@@ -254,20 +254,20 @@ export function varintSize(value: number): number {
   return size;
 }
 
-/** A larger slab, of one very large message, is not kept for the next. */
-const keptSlabBytesMax = 8 * 1024 * 1024;
+/** A larger slab, allocated for one very large message, is not reused. */
+const REUSED_SLAB_BYTES_MAX = 8 * 1024 * 1024;
 
 /**
- * Writes messages one behind the other into slabs of memory: `reset()`, write, then `finish()` hands the message out.
+ * Writes consecutive messages into slabs of memory: call `reset()`, write the fields, then call `finish()`.
  *
  *   slab  [ finished | finished | start … position | free ]
  *
- * A finished message is a view of the slab that nobody writes again: it lives as long as it is wanted, without a copy.
- * It keeps its slab alive, and its `buffer` holds strangers' bytes: copy what is kept for long or sent to be cloned.
- * Small arrays of their own cost up to ten times as much (an allocation and a finaliser each). A message that is copied
- * at once may be had by `view()` instead: the next one is written over it, so that large ones leave no slabs behind.
+ * A finished message is a view of the slab that is never overwritten, so it can be kept without a copy. It keeps the
+ * whole slab alive, and its `buffer` also holds other messages: copy it before storing it long-term or passing it to
+ * structured clone. Separate small arrays would cost up to ten times as much (an allocation and a finalizer each). If
+ * the message is copied immediately, use `view()` instead: the next message overwrites it, so no slabs accumulate.
  *
- * Methods named ...Field write tag and value, and nothing at all for proto3's zero value, unless told otherwise.
+ * Methods named ...Field write the tag and the value. Unless documented otherwise, they omit proto3's zero value.
  */
 export class ProtoWriter {
   private buffer: Uint8Array;
@@ -283,9 +283,9 @@ export class ProtoWriter {
     return this.position - this.start;
   }
 
-  /** Begins a message; what was written and not finished is dropped. */
+  /** Starts a message, discarding any unfinished one. */
   reset(): this {
-    if (this.buffer.length > keptSlabBytesMax) {
+    if (this.buffer.length > REUSED_SLAB_BYTES_MAX) {
       this.buffer = new Uint8Array(this.slabBytes);
       this.start = 0;
     }
@@ -293,15 +293,15 @@ export class ProtoWriter {
     return this;
   }
 
-  /** The message, until the next one is begun. */
+  /** Returns the message as a view that is valid until the next message is started. */
   view(): Uint8Array {
     return this.buffer.subarray(this.start, this.position);
   }
 
-  /** The message, for good. */
+  /** Returns the message as a view that stays valid. */
   finish(): Uint8Array {
     const message = new Uint8Array(this.buffer.buffer as ArrayBuffer, this.start, this.position - this.start);
-    // Every message begins at a multiple of 8, so that the room it takes in a ring does not depend on those before it.
+    // Align each message to 8 bytes, so that its size in a ring does not depend on earlier messages.
     this.start = Math.min(Math.ceil(this.position / 8) * 8, this.buffer.length);
     this.position = this.start;
     return message;
@@ -312,7 +312,7 @@ export class ProtoWriter {
     this.buffer[this.position++] = value;
   }
 
-  /** A non-negative safe integer. */
+  /** Writes a non-negative safe integer. */
   varint(value: number): void {
     this.reserve(10);
     const buffer = this.buffer;
@@ -330,7 +330,7 @@ export class ProtoWriter {
     this.position = position;
   }
 
-  /** A 64-bit varint given as unsigned 32-bit halves. */
+  /** Writes a 64-bit varint from its unsigned 32-bit halves. */
   varint64(high: number, low: number): void {
     this.reserve(10);
     const buffer = this.buffer;
@@ -346,7 +346,7 @@ export class ProtoWriter {
     this.position = position;
   }
 
-  /** A signed integer, clamped to 64 bits; negative ones take ten bytes. */
+  /** Writes a signed integer, clamped to 64 bits. Negative values take ten bytes. */
   int64(value: number): void {
     if (value >= 0 && value <= Number.MAX_SAFE_INTEGER) this.varint(value);
     else if (value >= TWO_TO_63) this.varint64(0x7fff_ffff, 0xffff_ffff);
@@ -354,12 +354,12 @@ export class ProtoWriter {
     else this.varint64(Math.floor(value / TWO_TO_32), value - Math.floor(value / TWO_TO_32) * TWO_TO_32);
   }
 
-  /** The low 64 bits of `value`: signed and unsigned alike. */
+  /** Writes the low 64 bits of `value`, which may be signed or unsigned. */
   bigint64(value: bigint): void {
     this.varint64(Number((value >> 32n) & 0xffff_ffffn), Number(value & 0xffff_ffffn));
   }
 
-  /** Bytes as they are, without tag or length. */
+  /** Writes bytes without a tag or length. */
   raw(bytes: Uint8Array): void {
     this.reserve(bytes.length);
     copyBytes(bytes, this.buffer, this.position);
@@ -396,7 +396,7 @@ export class ProtoWriter {
     if (value !== '' && !this.shortAsciiField(field, value)) this.textField(field, value);
   }
 
-  /** Writes a text behind a length of the size it has if all is ASCII, and moves it in the rare case that it is not. */
+  /** Writes a string, sizing the length prefix as if it were ASCII. Moves it in the rare case that the prefix grows. */
   private textField(field: number, value: string): void {
     this.tag(field, WireType.Bytes);
     this.reserve(10 + 3 * value.length);
@@ -411,11 +411,11 @@ export class ProtoWriter {
     this.position += written;
   }
 
-  /** Writes a text of up to 64 ASCII characters without a detour; false, and nothing written, when it is not one. */
+  /** Fast path for up to 64 ASCII characters. Returns false and writes nothing for any other string. */
   private shortAsciiField(field: number, value: string): boolean {
     const length = value.length;
     if (length > 64) return false;
-    const former = this.length;
+    const previousLength = this.length;
     this.tag(field, WireType.Bytes);
     this.byte(length);
     this.reserve(length);
@@ -423,7 +423,7 @@ export class ProtoWriter {
     for (let i = 0; i < length; i++) {
       const code = value.charCodeAt(i);
       if (code > 0x7f) {
-        this.position = this.start + former;
+        this.position = this.start + previousLength;
         return false;
       }
       buffer[position + i] = code;
@@ -432,28 +432,28 @@ export class ProtoWriter {
     return true;
   }
 
-  /** Length-delimited bytes, written even when empty: an embedded message that is already encoded. */
+  /** Writes an already encoded embedded message, even if it is empty. */
   messageField(field: number, encoded: Uint8Array): void {
     this.tag(field, WireType.Bytes);
     this.varint(encoded.length);
     this.raw(encoded);
   }
 
-  /** Begins an embedded message whose length is not known yet; pass the result to `close`. */
+  /** Starts an embedded message whose length is not known yet. Pass the result to `close`. */
   open(field: number): number {
     this.tag(field, WireType.Bytes);
     this.byte(0);
     return this.position - this.start;
   }
 
-  /** Ends the message: writes its length, moving it when that takes more than one byte. */
+  /** Finishes an embedded message. Writes its length, and moves the body if the length needs more than one byte. */
   close(opened: number): void {
     const length = this.length - opened;
     if (length < 0x80) {
       this.buffer[this.start + opened - 1] = length;
       return;
     }
-    // Room for the longest varint at once: below, a growing buffer would lose what lies behind `position`.
+    // Reserve the longest varint now: growing the buffer below would lose the bytes after `position`.
     this.reserve(10);
     const extra = varintSize(length) - 1;
     const bodyStart = this.start + opened;
@@ -463,7 +463,7 @@ export class ProtoWriter {
     this.position += length;
   }
 
-  /** Makes room; a slab that is too small for the message begun is left behind with the finished ones. */
+  /** Ensures capacity for `count` more bytes. If the slab is too small, moves the current message to a new one. */
   private reserve(count: number): void {
     if (this.position + count <= this.buffer.length) return;
     const written = this.position - this.start;

@@ -1,10 +1,10 @@
 /**
  * The generic codec: encodes and decodes any message of etcd's API and log by name.
  *
- * For everything that is not hot. schema/messages.ts has the table; a message's part of it is
- * compiled on first use. Decoding follows etcd's Go code: unknown
- * fields are skipped, the last of repeated singular scalars wins, an embedded message given twice is merged, a oneof
- * keeps its last member (and that one unmerged), scalars may be packed or not. Malformed input throws ProtoError.
+ * Used for everything off the hot path. schema/messages.ts defines the messages, and each is compiled on first use.
+ * Decoding follows etcd's Go code: unknown fields are skipped, the last occurrence of a singular scalar wins, an
+ * embedded message that occurs twice is merged, a oneof keeps its last member (without merging), and repeated scalars
+ * may be packed or not. Malformed input throws ProtoError.
  */
 import { assert } from '../base/assert.js';
 import { EMPTY_BYTES, isByteArray, utf8Encode } from '../base/bytes.js';
@@ -15,13 +15,13 @@ export { enums, type Message, type MessageInput, type MessageName } from './sche
 
 export type Scalar = 'bytes' | 'string' | 'bool' | 'int64' | 'uint64' | 'int32' | 'uint32' | 'enum';
 
-/** One field, as the JSON gateway wants to see it too. */
+/** A compiled field. Also used by the JSON gateway. */
 export interface FieldTable {
   readonly number: number;
   readonly name: string;
   /** Scalar kind, or 'message'. */
   readonly kind: Scalar | 'message';
-  /** Of a message or enum: its name in the schema. */
+  /** The schema name of a message or enum type. */
   readonly typeName: string;
   readonly label: 'none' | 'repeated' | 'packed' | 'always' | 'optional' | 'oneof';
   /** The oneof's name, or ''. */
@@ -33,7 +33,7 @@ export interface MessageTable {
   /** Ascending by number. */
   readonly fields: readonly FieldTable[];
   readonly byNumber: ReadonlyMap<number, FieldTable>;
-  /** Index = field number: the Go name, for error texts. */
+  /** Go field names by field number, for error texts. */
   readonly goNames: readonly string[];
 }
 
@@ -67,7 +67,7 @@ export function decode<Name extends MessageName>(
   return fields as Message<Name>;
 }
 
-/** The compiled table of a message that the schema knows. */
+/** Returns the compiled table of a message in the schema. */
 export function messageTable(name: string): MessageTable {
   let table = tables.get(name);
   if (table === undefined) {
@@ -86,10 +86,10 @@ function compile(name: string, specs: Record<string, FieldSpec>): MessageTable {
   return { name, fields, byNumber: new Map(fields.map(field => [field.number, field])), goNames };
 }
 
-function compileField(name: string, [number, typeName, spelled = 'none']: FieldSpec): FieldTable {
+function compileField(name: string, [number, typeName, rawLabel = 'none']: FieldSpec): FieldTable {
   const kind = SCALARS.has(typeName) ? (typeName as Scalar) : isMessageName(typeName) ? 'message' : 'enum';
-  const oneof = spelled.startsWith('oneof ') ? spelled.slice('oneof '.length) : '';
-  const label = oneof === '' ? (spelled as FieldTable['label']) : 'oneof';
+  const oneof = rawLabel.startsWith('oneof ') ? rawLabel.slice('oneof '.length) : '';
+  const label = oneof === '' ? (rawLabel as FieldTable['label']) : 'oneof';
   return { number, name, kind, typeName, label, oneof };
 }
 
@@ -135,8 +135,8 @@ function readFields(reader: ProtoReader, table: MessageTable, target: Fields): v
     } else if (isList) {
       (target[field.name] as Value[]).push(readValue(reader, field, undefined));
     } else {
-      const former = field.label === 'oneof' ? undefined : target[field.name];
-      const value = readValue(reader, field, former);
+      const previous = field.label === 'oneof' ? undefined : target[field.name];
+      const value = readValue(reader, field, previous);
       if (field.label === 'oneof') clearOneof(table, field.oneof, target);
       target[field.name] = value;
     }
@@ -149,11 +149,11 @@ function readPacked(reader: ProtoReader, field: FieldTable, list: Value[]): void
   reader.leave(outer);
 }
 
-/** `former`: the embedded message to merge into. */
-function readValue(reader: ProtoReader, field: FieldTable, former: Value | undefined): Value {
+/** Reads one value. An embedded message is merged into `previous`. */
+function readValue(reader: ProtoReader, field: FieldTable, previous: Value | undefined): Value {
   if (field.kind !== 'message') return readScalar(reader, field.kind);
   const table = messageTable(field.typeName);
-  const message = (former as Fields | undefined) ?? emptyMessage(table);
+  const message = (previous as Fields | undefined) ?? emptyMessage(table);
   const outer = reader.enter();
   readFields(reader, table, message);
   reader.leave(outer);
@@ -222,7 +222,7 @@ function writeVarint(writer: ProtoWriter, value: Value): void {
   else writer.byte(value === true ? 1 : 0);
 }
 
-/** Whether proto3 leaves the value out. An embedded message is never zero: present and empty is not absent. */
+/** Returns whether proto3 omits the value. An embedded message is never zero: empty differs from absent. */
 function isZero(value: Value): boolean {
   if (isByteArray(value)) return value.length === 0;
   return value === 0 || value === 0n || value === '' || value === false;

@@ -1,7 +1,7 @@
 /**
- * TxnRequest and TxnResponse, hand-written: compares, the two branches, nested transactions.
+ * Hand-written codecs for TxnRequest and TxnResponse: compares, both branches and nested transactions.
  *
- * A oneof keeps its last member. An operation whose oneof is not set decodes to kind 'none' (etcd answers KeyNotFound).
+ * A oneof keeps its last member. An operation with an unset oneof decodes to kind 'none' (etcd returns KeyNotFound).
  */
 import { EMPTY_BYTES } from '../base/bytes.js';
 import { type ResponseHeaderTemplate, writeInnerHeader } from './header.js';
@@ -26,13 +26,13 @@ export type CompareTarget = (typeof CompareTarget)[keyof typeof CompareTarget];
 /**
  * `etcdserverpb.Compare`
  *
- * `operand` says which member of target_union was set. When it is not the one of `target`, the compare is against zero
- * or the empty value.
+ * `operand` identifies the member of target_union that was set. If it does not match `target`, the comparison is
+ * against zero or the empty value.
  */
 export interface Compare {
-  /** Any number; undefined ones never hold. */
+  /** Not validated here. A compare with an unknown result never holds. */
   readonly result: number;
-  /** Any number; undefined ones compare nothing. */
+  /** Not validated here. An unknown target compares nothing. */
   readonly target: number;
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
@@ -60,7 +60,7 @@ export interface TxnRequest {
   readonly failure: readonly RequestOp[];
 }
 
-/** What one operation of a Txn did; `revision` goes into its inner header. */
+/** The result of one Txn operation. `revision` goes into its inner header. */
 export type OpResult =
   | { readonly kind: 'range'; readonly revision: number; readonly result: RangeResult }
   | { readonly kind: 'put'; readonly revision: number; readonly prevKv: Uint8Array | undefined }
@@ -186,12 +186,12 @@ export function encodeTxnResponse(
   return scratch.finish();
 }
 
-/** What follows the header of a TxnResponse; then come its operations. */
+/** Writes the `succeeded` field, which comes between the header of a TxnResponse and its operations. */
 export function writeSucceeded(writer: ProtoWriter, succeeded: boolean): void {
   writer.boolField(2, succeeded);
 }
 
-/** Begins one operation of a TxnResponse: a range, whose `bodyBytes` behind the inner header the caller writes next. */
+/** Starts a range operation in a TxnResponse, up to its inner header. The caller then writes `bodyBytes` of body. */
 export function writeRangeOpHead(writer: ProtoWriter, revision: number, bodyBytes: number): void {
   writeInnerHeader(scratch.reset(), revision);
   const header = scratch.view();
@@ -203,7 +203,7 @@ export function writeRangeOpHead(writer: ProtoWriter, revision: number, bodyByte
   writer.raw(header);
 }
 
-/** Everything of a TxnResponse behind its header. */
+/** Writes the fields of a TxnResponse after its header. */
 function writeTxnBody(writer: ProtoWriter, result: TxnResult): void {
   writeSucceeded(writer, result.succeeded);
   for (const response of result.responses) {
@@ -237,5 +237,5 @@ function writeResponseOp(writer: ProtoWriter, op: OpResult): void {
   }
 }
 
-/** One thread encodes one reply at a time. */
+/** Shared, because a thread encodes one response at a time. */
 const scratch = new ProtoWriter();

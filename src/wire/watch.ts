@@ -1,18 +1,18 @@
 /**
- * What the Watch service sends, hand-written: mvccpb.Event and WatchResponse.
+ * Hand-written encoders for the Watch service: mvccpb.Event and WatchResponse.
  *
  *   Event          [08 type] 12 kv [1a prev_kv]                         type: 0 PUT (left out), 1 DELETE
  *   WatchResponse  0a header [10 watch_id] [18 created] [20 canceled] [28 compact_revision] [32 cancel_reason]
  *                  [38 fragment] 5a event ...
  *
- * An event is encoded once and copied into every response that holds it. A body is a response without its watch_id, so
- * that it can be the same for many watchers; protobuf readers take the id wherever it is put. Requests are not hot:
- * they go through the generic codec.
+ * An event is encoded once and copied into every response that contains it. A body is a response without its watch_id,
+ * so that many watchers can share it; protobuf readers accept the id at any position. Requests are not on the hot path
+ * and use the generic codec.
  */
 import type { ResponseHeaderTemplate } from './header.js';
 import { ProtoWriter, varintSize } from './proto.js';
 
-/** Why a watcher was refused: a part of the protocol, clients show and compare it. */
+/** Why a watcher was rejected. These texts are part of the protocol: clients display and compare them. */
 export const WatchCancelReason = {
   DuplicateId: 'mvcc: duplicate watch ID provided on the WatchStream',
   EmptyRange: 'mvcc: watcher range is empty',
@@ -20,21 +20,21 @@ export const WatchCancelReason = {
 } as const;
 export type WatchCancelReason = (typeof WatchCancelReason)[keyof typeof WatchCancelReason];
 
-/** The watch_id of what is about no watcher in particular. */
+/** The watch_id of a response that belongs to no particular watcher. */
 export const INVALID_WATCH_ID = -1n;
 
 const EVENT_TYPE_DELETE = 1;
 const NEGATIVE_VARINT_BYTES = 10;
-/** As much of a varint as four bytes hold. */
+/** The smallest value that does not fit in a four-byte varint. */
 const HALF = 1n << 28n;
 const HALF_BYTES = 4;
 
-/** An event of a put: `record` is its marshalled KeyValue. Ends with `finishEvent`. */
+/** Starts a PUT event from the encoded KeyValue `record`. Complete it with `finishEvent`. */
 export function beginPutEvent(record: Uint8Array): void {
   events.reset().messageField(2, record);
 }
 
-/** An event of a deletion. Ends with `finishEvent`. */
+/** Starts a DELETE event. Complete it with `finishEvent`. */
 export function beginDeleteEvent(key: Uint8Array, modRevision: number): void {
   events.reset().int64Field(1, EVENT_TYPE_DELETE);
   const start = events.open(2);
@@ -43,38 +43,38 @@ export function beginDeleteEvent(key: Uint8Array, modRevision: number): void {
   events.close(start);
 }
 
-/** The event begun; `previous` is the key's marshalled KeyValue before. */
+/** Returns the started event. `previous` is the key's previous encoded KeyValue. */
 export function finishEvent(previous: Uint8Array | undefined): Uint8Array {
   if (previous !== undefined) events.messageField(3, previous);
   return events.finish();
 }
 
-/** Bytes that an encoded event takes in a response. */
+/** Returns the size of an encoded event in a response. */
 export function eventSize(event: Uint8Array): number {
   return 1 + varintSize(event.length) + event.length;
 }
 
-/** Bytes of the watch_id field that a body gets for one of its watchers. */
+/** Returns the size of the watch_id field that is added to a body for one watcher. */
 export function watchIdSize(watchId: bigint): number {
   if (watchId === 0n) return 0;
   if (watchId < 0n) return 1 + NEGATIVE_VARINT_BYTES;
-  // In halves: a number would round the greatest ids up.
+  // Split the id, because converting to a number would round the largest ids up.
   return watchId < HALF ? 1 + varintSize(Number(watchId)) : 1 + HALF_BYTES + varintSize(Number(watchId / HALF));
 }
 
-/** What a response says beside its events; all absent: nothing. */
+/** The fields of a WatchResponse other than its header and events. */
 export interface WatchNotice {
-  /** Left out in a body for many watchers. */
+  /** Omitted in a body that many watchers share. */
   readonly watchId?: bigint;
   readonly created?: boolean;
   readonly canceled?: boolean;
   readonly compactRevision?: number;
-  /** A WatchCancelReason, or the status of a caller without the right. */
+  /** A WatchCancelReason, or the status text for a caller without permission. */
   readonly cancelReason?: string | undefined;
   readonly fragment?: boolean;
 }
 
-/** A response, or with no watchId in `notice` a body, with the encoded events [from, to). */
+/** Encodes a response with the events [from, to). Without `notice.watchId`, the result is a shareable body. */
 export function encodeWatchResponse(
   header: ResponseHeaderTemplate,
   revision: number,
@@ -95,6 +95,6 @@ export function encodeWatchResponse(
   return responses.finish();
 }
 
-/** Events live as long as the turn or the piece of history they belong to, responses until they are copied away. */
+/** Separate slabs: events live as long as their turn or history chunk, responses only until they are copied. */
 const events = new ProtoWriter();
 const responses = new ProtoWriter();

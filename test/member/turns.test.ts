@@ -403,7 +403,7 @@ test('what a member found before the state went back has no effect after it; wha
     lab({ number: 1, keep: true }),
     lab({ number: 2, restore: 1 }),
     [InternalField.LeaseRevoke, encode('kvorumpb.LeaseExpiry', { ID: 5n, restores: 0 })],
-    [InternalField.Alarm, encode('kvorumpb.FoundAlarm', { ...alarm, restores: 0 })],
+    [InternalField.Alarm, encode('kvorumpb.ConditionalAlarm', { ...alarm, restores: 0 })],
     [InternalField.LeaseRevoke, encode('etcdserverpb.LeaseRevokeRequest', { ID: 5n })],
     [InternalField.Alarm, encode('etcdserverpb.AlarmRequest', alarm)],
   ] as const;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EtcdErrorCode, etcdError, etcdErrorName, GrpcCode, isEtcdErrorCode } from '../../src/wire/errors.js';
 
-test('every code is unique, fits u16, and finds its row', () => {
+test('every error code is unique, fits in a u16 and maps to its status', () => {
   const codes = Object.values(EtcdErrorCode);
   assert.equal(new Set(codes).size, codes.length);
   for (const [name, code] of Object.entries(EtcdErrorCode)) {
@@ -16,7 +16,7 @@ test('every code is unique, fits u16, and finds its row', () => {
   assert.equal(isEtcdErrorCode(EtcdErrorCode.EmptyKey), true);
 });
 
-test('texts and codes are etcd 3.6 byte for byte', () => {
+test('error texts and status codes match etcd 3.6 exactly', () => {
   assert.deepEqual(etcdError(EtcdErrorCode.EmptyKey), { grpcCode: 3, message: 'etcdserver: key is not provided' });
   assert.deepEqual(etcdError(EtcdErrorCode.PeerUrlExist), {
     grpcCode: 9,
@@ -29,12 +29,12 @@ test('texts and codes are etcd 3.6 byte for byte', () => {
   });
 });
 
-test('the two rows etcd forgets to map leave as Unknown', () => {
+test('the two errors that etcd does not map have status Unknown', () => {
   assert.equal(etcdError(EtcdErrorCode.MemberNotEnoughStarted).grpcCode, GrpcCode.Unknown);
   assert.equal(etcdError(EtcdErrorCode.RequestTooManyRequests).grpcCode, GrpcCode.Unknown);
 });
 
-test('a detail completes the text and leaves the table alone', () => {
+test('etcdError appends the detail without modifying the table', () => {
   assert.equal(etcdError(EtcdErrorCode.Undecodable, 'x').message, 'grpc: error unmarshalling request: x');
   assert.equal(etcdError(EtcdErrorCode.Undecodable).message, 'grpc: error unmarshalling request: ');
 });

@@ -1,6 +1,6 @@
 /**
- * The hand-written codecs against the generic one: the same values out of the same bytes, the same error for the same
- * damage, the same bytes for the same values.
+ * Compares the hand-written codecs with the generic one: equal values for equal bytes, equal errors for equal
+ * corruption, and equal bytes for equal values.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -25,7 +25,7 @@ import { ProtoError, ProtoWriter } from '../../src/wire/proto.js';
 import { decode, encode, type Message, type MessageInput, type MessageName } from '../../src/wire/schema.js';
 import { decodeTxnRequest, encodeTxnResponse, type OpResult, type TxnRequest } from '../../src/wire/txn.js';
 import { hexToBytes } from '../support/hex.js';
-import { damaged, randomBytes, randomMessage } from './random-message.js';
+import { corrupt, randomBytes, randomMessage } from './random-message.js';
 
 const range = (message: Message<'etcdserverpb.RangeRequest'>) => ({
   key: message.key,
@@ -88,7 +88,7 @@ const txn = (message: Message<'etcdserverpb.TxnRequest'>): unknown => ({
   failure: message.failure.map(operation),
 });
 
-/** A former oneof member's value may still be there in the hand-written Compare; nobody may look at it. */
+/** Clears operands left over from an earlier oneof member. The hand-written Compare keeps them; callers ignore them. */
 function withoutStaleOperands(request: TxnRequest): TxnRequest {
   const clean = (op: TxnRequest['success'][number]) =>
     op.kind === 'txn' ? { ...op, request: withoutStaleOperands(op.request) } : op;
@@ -113,13 +113,13 @@ function outcome(read: () => unknown): unknown {
   }
 }
 
-/** Whole, cut at every byte, and damaged at random: both decoders must come to the same. */
-function agree<Name extends MessageName>(
+/** Checks that both decoders agree on intact input, on every truncation and on random corruption. */
+function testAgreement<Name extends MessageName>(
   name: Name,
   hot: (bytes: Uint8Array) => unknown,
   expected: (message: Message<Name>) => unknown,
 ): void {
-  test(`${name}: decodes as the generic codec does, whole, cut and damaged`, () => {
+  test(`${name} decodes like the generic codec when intact, truncated or corrupted`, () => {
     const prng = new Prng(7);
     const check = (bytes: Uint8Array) => {
       const generic = outcome(() => expected(decode(name, bytes)));
@@ -132,23 +132,23 @@ function agree<Name extends MessageName>(
     for (let round = 0; round < 150; round++) {
       const bytes = encode(name, randomMessage(prng, name, 4) as MessageInput<Name>);
       check(bytes);
-      for (let i = 0; i < 10; i++) check(damaged(prng, bytes));
+      for (let i = 0; i < 10; i++) check(corrupt(prng, bytes));
       if (round < 10) for (let end = 0; end < bytes.length; end++) check(bytes.subarray(0, end));
       check(randomBytes(prng, 30));
     }
   });
 }
 
-agree('etcdserverpb.RangeRequest', decodeRangeRequest, range);
-agree('etcdserverpb.PutRequest', bytes => decodePutRequest(bytes), put);
-agree('etcdserverpb.DeleteRangeRequest', bytes => decodeDeleteRangeRequest(bytes), deletion);
-agree('etcdserverpb.TxnRequest', bytes => withoutStaleOperands(decodeTxnRequest(bytes)), txn);
-agree(
+testAgreement('etcdserverpb.RangeRequest', decodeRangeRequest, range);
+testAgreement('etcdserverpb.PutRequest', bytes => decodePutRequest(bytes), put);
+testAgreement('etcdserverpb.DeleteRangeRequest', bytes => decodeDeleteRangeRequest(bytes), deletion);
+testAgreement('etcdserverpb.TxnRequest', bytes => withoutStaleOperands(decodeTxnRequest(bytes)), txn);
+testAgreement(
   'etcdserverpb.CompactionRequest',
   bytes => decodeCompactionRequest(bytes),
   message => ({ revision: Number(message.revision), physical: message.physical }),
 );
-agree('mvccpb.KeyValue', decodeKeyValue, message => ({
+testAgreement('mvccpb.KeyValue', decodeKeyValue, message => ({
   key: message.key,
   createRevision: Number(message.create_revision),
   modRevision: Number(message.mod_revision),
@@ -156,7 +156,7 @@ agree('mvccpb.KeyValue', decodeKeyValue, message => ({
   value: message.value,
   lease: message.lease,
 }));
-test('requests decode in the middle of a larger array', () => {
+test('requests decode from a range within a larger array', () => {
   const bytes = hexToBytes('ffff 0a0161 120131 ffff');
   assert.deepEqual(decodePutRequest(bytes, 2, 8).value, utf8Encode('1'));
   assert.deepEqual(decodeDeleteRangeRequest(hexToBytes('00 0a0161 00'), 1, 4).key, utf8Encode('a'));
@@ -172,7 +172,7 @@ test('revisions beyond the safe range keep sign and magnitude', () => {
   assert.ok(decodeRangeRequest(encode('etcdserverpb.RangeRequest', { revision: -(2n ** 63n) })).revision < 0);
 });
 
-test('a transaction that nests without end is refused, not a stack overflow', () => {
+test('a deeply nested transaction is rejected without overflowing the stack', () => {
   let bytes = new Uint8Array(0);
   for (let i = 0; i < 2000; i++) {
     const op = encode('etcdserverpb.RequestOp', { request_txn: {} }).subarray(0, 1);
@@ -190,7 +190,7 @@ function concatNested(opTag: Uint8Array, inner: Uint8Array): Uint8Array<ArrayBuf
   return Uint8Array.from([0x12, ...length(op.length), ...op]);
 }
 
-test('key-value records are the generic encoding, bit for bit', () => {
+test('KeyValue encoding matches the generic codec bit for bit', () => {
   const prng = new Prng(3);
   for (let round = 0; round < 300; round++) {
     const kv = {
@@ -218,46 +218,48 @@ test('key-value records are the generic encoding, bit for bit', () => {
 const ids = { cluster_id: 2n ** 64n - 1n, member_id: 0x8e9e05c52164694dn };
 const template = new ResponseHeaderTemplate(ids.cluster_id, ids.member_id);
 const writer = new ProtoWriter();
-const kvs = [hexToBytes('0a0161'), hexToBytes(''), encode('mvccpb.KeyValue', { value: new Uint8Array(500) })];
-const kvMessages = kvs.map(bytes => decode('mvccpb.KeyValue', bytes));
+const KVS = [hexToBytes('0a0161'), hexToBytes(''), encode('mvccpb.KeyValue', { value: new Uint8Array(500) })];
+const KV_MESSAGES = KVS.map(bytes => decode('mvccpb.KeyValue', bytes));
 
-test('replies are the generic encoding', () => {
+test('KV responses match the generic codec', () => {
   for (const [revision, raftTerm] of [
     [0, 0],
     [1, 1],
     [2 ** 53 - 1, 2 ** 40],
   ] as const) {
     const header = { ...ids, revision, raft_term: raftTerm };
-    const same = <Name extends MessageName>(actual: Uint8Array, name: Name, message: MessageInput<Name>) =>
+    const assertEncodes = <Name extends MessageName>(actual: Uint8Array, name: Name, message: MessageInput<Name>) =>
       assert.equal(bytesToHex(actual), bytesToHex(encode(name, message)));
 
-    same(encodePutResponse(template, revision, raftTerm), 'etcdserverpb.PutResponse', { header });
-    same(encodePutResponse(template, revision, raftTerm, kvs[2]), 'etcdserverpb.PutResponse', {
+    assertEncodes(encodePutResponse(template, revision, raftTerm), 'etcdserverpb.PutResponse', { header });
+    assertEncodes(encodePutResponse(template, revision, raftTerm, KVS[2]), 'etcdserverpb.PutResponse', {
       header,
-      prev_kv: kvMessages[2],
+      prev_kv: KV_MESSAGES[2],
     });
-    const result = { ...emptyRangeSummary(), kvs, more: true, count: 1000 };
+    const result = { ...emptyRangeSummary(), kvs: KVS, more: true, count: 1000 };
     template.write(writer.reset(), revision, raftTerm);
     writeRangeBody(writer, result);
-    same(writer.finish(), 'etcdserverpb.RangeResponse', {
+    assertEncodes(writer.finish(), 'etcdserverpb.RangeResponse', {
       header,
-      kvs: kvMessages,
+      kvs: KV_MESSAGES,
       more: true,
       count: 1000,
     });
-    same(encodeDeleteRangeResponse(template, revision, raftTerm, 3, kvs), 'etcdserverpb.DeleteRangeResponse', {
+    assertEncodes(encodeDeleteRangeResponse(template, revision, raftTerm, 3, KVS), 'etcdserverpb.DeleteRangeResponse', {
       header,
       deleted: 3,
-      prev_kvs: kvMessages,
+      prev_kvs: KV_MESSAGES,
     });
-    same(encodeCompactionResponse(template, revision, raftTerm), 'etcdserverpb.CompactionResponse', { header });
+    assertEncodes(encodeCompactionResponse(template, revision, raftTerm), 'etcdserverpb.CompactionResponse', {
+      header,
+    });
   }
 });
 
-test('a Txn’s replies carry inner headers with the revision only, nested ones empty headers', () => {
+test('TxnResponse inner headers have only the revision and are empty for nested transactions', () => {
   const responses: OpResult[] = [
-    { kind: 'range', revision: 9, result: { ...emptyRangeSummary(), kvs, count: 3 } },
-    { kind: 'put', revision: 10, prevKv: kvs[0] },
+    { kind: 'range', revision: 9, result: { ...emptyRangeSummary(), kvs: KVS, count: 3 } },
+    { kind: 'put', revision: 10, prevKv: KVS[0] },
     { kind: 'put', revision: 10, prevKv: undefined },
     { kind: 'deleteRange', revision: 10, deleted: 0, prevKvs: [] },
   ];
@@ -265,8 +267,8 @@ test('a Txn’s replies carry inner headers with the revision only, nested ones 
   const bytes = encodeTxnResponse(template, 10, 2, { succeeded: true, responses: [...responses, nested] });
 
   const inner = [
-    { response_range: { header: { revision: 9 }, kvs: kvMessages, count: 3 } },
-    { response_put: { header: { revision: 10 }, prev_kv: kvMessages[0] } },
+    { response_range: { header: { revision: 9 }, kvs: KV_MESSAGES, count: 3 } },
+    { response_put: { header: { revision: 10 }, prev_kv: KV_MESSAGES[0] } },
     { response_put: { header: { revision: 10 } } },
     { response_delete_range: { header: { revision: 10 } } },
   ];
@@ -278,7 +280,7 @@ test('a Txn’s replies carry inner headers with the revision only, nested ones 
   assert.equal(bytesToHex(bytes), bytesToHex(expected));
 });
 
-test('a reply stays as it is while others are encoded', () => {
+test('an encoded response is not overwritten by later ones', () => {
   const replies = Array.from({ length: 3000 }, (_, revision) => encodePutResponse(template, revision, 1));
   for (const [revision, reply] of replies.entries()) {
     assert.equal(decode('etcdserverpb.PutResponse', reply).header?.revision, BigInt(revision));

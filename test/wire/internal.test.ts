@@ -11,9 +11,9 @@ import {
 import { ProtoError } from '../../src/wire/proto.js';
 import { decode, encode, messageTable } from '../../src/wire/schema.js';
 import { hexToBytes } from '../support/hex.js';
-import { damaged, randomBytes } from './random-message.js';
+import { corrupt, randomBytes } from './random-message.js';
 
-test('etcd’s vectors: a put before the header, a cluster version after it', () => {
+test("InternalRaftRequest matches etcd's vectors: a put precedes the header, a cluster version follows it", () => {
   const put = encode('etcdserverpb.PutRequest', { key: utf8Encode('a'), value: utf8Encode('1') });
   assert.equal(
     bytesToHex(encodeInternalRequest(InternalField.Put, put, 0x89ad, 0xa1ff56da7a02)),
@@ -26,9 +26,9 @@ test('etcd’s vectors: a put before the header, a cluster version after it', ()
   );
 });
 
-test('what is wrapped is found again, by both codecs', () => {
+test('an encoded internal request round-trips through both codecs', () => {
   const prng = new Prng(11);
-  const found = newInternalRequest();
+  const decoded = newInternalRequest();
   const fields = Object.values(InternalField);
   for (let round = 0; round < 500; round++) {
     const field = fields[prng.nextBelow(fields.length)]!;
@@ -37,11 +37,11 @@ test('what is wrapped is found again, by both codecs', () => {
     const idCounter = prng.nextBelow(65_536) * 2 ** 32 + prng.nextUint32();
     const identity = prng.nextBelow(2) === 0 ? undefined : { username: 'Jürgen', authRevision: prng.nextBelow(1000) };
     const data = encodeInternalRequest(field, body, idMember, idCounter, identity);
-    decodeInternalRequest(data, found);
-    assert.equal(found.field, field);
-    assert.deepEqual(data.slice(found.bodyStart, found.bodyEnd), body);
-    assert.deepEqual([found.idMember, found.idCounter], [idMember, idCounter]);
-    assert.deepEqual([found.username, found.authRevision], [identity?.username ?? '', identity?.authRevision ?? 0]);
+    decodeInternalRequest(data, decoded);
+    assert.equal(decoded.field, field);
+    assert.deepEqual(data.slice(decoded.bodyStart, decoded.bodyEnd), body);
+    assert.deepEqual([decoded.idMember, decoded.idCounter], [idMember, idCounter]);
+    assert.deepEqual([decoded.username, decoded.authRevision], [identity?.username ?? '', identity?.authRevision ?? 0]);
   }
   const grant = encode('etcdserverpb.LeaseGrantRequest', { TTL: 60, ID: 5 });
   const generic = decode(
@@ -52,7 +52,7 @@ test('what is wrapped is found again, by both codecs', () => {
   assert.deepEqual(generic.header, { ID: 2n ** 64n - 1n, username: 'root', auth_revision: 3n });
 });
 
-test('a large request in shared memory becomes the same bytes, wherever it stands', () => {
+test('a large request in shared memory encodes identically at any alignment', () => {
   const request = { key: utf8Encode('large'), value: new Uint8Array(20_000).fill(7) };
   const put = encode('etcdserverpb.PutRequest', request);
   const whole = encode('etcdserverpb.InternalRaftRequest', { header: { ID: 2 ** 48 + 7 }, put: request });
@@ -65,37 +65,37 @@ test('a large request in shared memory becomes the same bytes, wherever it stand
   }
 });
 
-test('an empty request still has its field', () => {
+test('an empty internal request still encodes its field', () => {
   const data = encodeInternalRequest(InternalField.AuthEnable, new Uint8Array(0), 0, 1);
   assert.equal(bytesToHex(data), 'a206020801c23e00');
-  const found = newInternalRequest();
-  decodeInternalRequest(data, found);
-  assert.equal(found.field, InternalField.AuthEnable);
-  assert.equal(found.bodyEnd - found.bodyStart, 0);
+  const decoded = newInternalRequest();
+  decodeInternalRequest(data, decoded);
+  assert.equal(decoded.field, InternalField.AuthEnable);
+  assert.equal(decoded.bodyEnd - decoded.bodyStart, 0);
 });
 
-test('field numbers are those of the schema', () => {
+test('InternalField numbers match the schema', () => {
   const numbers = new Set(messageTable('etcdserverpb.InternalRaftRequest').fields.map(field => field.number));
   for (const field of Object.values(InternalField)) assert.ok(numbers.delete(field), `${field}`);
   assert.deepEqual([...numbers], [1, 100]);
 });
 
-test('old logs: the id in field 1; unknown fields are skipped; a target is wiped before it is filled', () => {
-  const found = newInternalRequest();
-  decodeInternalRequest(hexToBytes('22060a0161120131 a20608 0805 12026175 1803'), found);
-  assert.deepEqual([found.idCounter, found.username, found.authRevision], [5, 'au', 3]);
-  decodeInternalRequest(hexToBytes('0807 7d00000000'), found);
-  assert.deepEqual(found, { ...newInternalRequest(), idCounter: 7 });
+test('decodeInternalRequest reads a legacy id in field 1, skips unknown fields and resets its target', () => {
+  const decoded = newInternalRequest();
+  decodeInternalRequest(hexToBytes('22060a0161120131 a20608 0805 12026175 1803'), decoded);
+  assert.deepEqual([decoded.idCounter, decoded.username, decoded.authRevision], [5, 'au', 3]);
+  decodeInternalRequest(hexToBytes('0807 7d00000000'), decoded);
+  assert.deepEqual(decoded, { ...newInternalRequest(), idCounter: 7 });
 });
 
-test('damaged entries throw ProtoError or are read, nothing else', () => {
+test('decodeInternalRequest throws only ProtoError for corrupted entries', () => {
   const prng = new Prng(13);
-  const found = newInternalRequest();
+  const decoded = newInternalRequest();
   const data = encodeInternalRequest(InternalField.Put, utf8Encode('body'), 1, 2, { username: 'u', authRevision: 1 });
   for (let round = 0; round < 5000; round++) {
     try {
-      decodeInternalRequest(damaged(prng, data), found);
-      assert.ok(found.bodyStart <= found.bodyEnd);
+      decodeInternalRequest(corrupt(prng, data), decoded);
+      assert.ok(decoded.bodyStart <= decoded.bodyEnd);
     } catch (error) {
       assert.ok(error instanceof ProtoError, String(error));
     }

@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Method, methodByNumber, methodByPath, methods, unknownMethodText } from '../../src/wire/methods.js';
+import { METHODS, Method, methodByNumber, methodByPath, unknownMethodText } from '../../src/wire/methods.js';
 
-test('every method number has exactly one row, and path and number find it', () => {
-  // Some are between host and member only: no path leads to them.
+test('every method has exactly one row and is found by path and by number', () => {
+  // Internal host-to-member methods have no path.
   const inner: readonly number[] = [Method.AuthPassword, Method.Lab];
   const served = Object.values(Method).filter(method => !inner.includes(method));
-  assert.equal(methods.length, served.length);
+  assert.equal(METHODS.length, served.length);
   assert.deepEqual(
-    methods.map(info => info.method),
+    METHODS.map(info => info.method),
     served,
   );
-  for (const info of methods) {
+  for (const info of METHODS) {
     assert.ok(info.method > 0 && info.method < 65_536);
     assert.equal(methodByPath(info.path), info);
     assert.equal(methodByNumber(info.method), info);
@@ -20,7 +20,7 @@ test('every method number has exactly one row, and path and number find it', () 
   assert.equal(methodByNumber(0), undefined);
 });
 
-test('rows carry kind and message names', () => {
+test('method rows have the call kind and message names', () => {
   assert.deepEqual(methodByPath('/etcdserverpb.KV/Compact'), {
     method: Method.KvCompact,
     path: '/etcdserverpb.KV/Compact',
@@ -36,7 +36,7 @@ test('rows carry kind and message names', () => {
   assert.equal(methodByPath('/grpc.health.v1.Health/Watch')?.kind, 'SS');
 });
 
-test('unknown methods and services are told apart as gRPC-Go does', () => {
+test('unknownMethodText distinguishes unknown methods from unknown services, as gRPC-Go does', () => {
   assert.equal(methodByPath('/etcdserverpb.KV/Nope'), undefined);
   assert.equal(unknownMethodText('/etcdserverpb.KV/Nope'), 'unknown method Nope for service etcdserverpb.KV');
   assert.equal(unknownMethodText('/foo.Bar/Baz'), 'unknown service foo.Bar');

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { canonicalPeerUrls } from '../../src/wire/peer-urls.js';
 
-test('peer URLs are trimmed, their scheme in lower case, and sorted', () => {
+test('canonicalPeerUrls trims URLs, lowercases the scheme and sorts them', () => {
   assert.deepEqual(canonicalPeerUrls([' http://b:1 ', 'HTTPS://a:1']), ['http://b:1', 'https://a:1']);
   for (const url of [
     'http://127.0.0.1:2380',
@@ -30,7 +30,7 @@ for (const bad of [
   ['http://h%zz:1'],
   ['http://good:1', 'bad'],
 ]) {
-  test(`${JSON.stringify(bad)} are no peer URLs`, () => {
+  test(`canonicalPeerUrls rejects ${JSON.stringify(bad)}`, () => {
     assert.equal(canonicalPeerUrls(bad), undefined);
   });
 }

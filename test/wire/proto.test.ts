@@ -6,17 +6,17 @@ import { hexToBytes } from '../support/hex.js';
 
 const reader = (hex: string) => new ProtoReader(hexToBytes(hex));
 
-function written(write: (writer: ProtoWriter) => void): string {
+function writeHex(write: (writer: ProtoWriter) => void): string {
   const writer = new ProtoWriter(16);
   write(writer);
   return bytesToHex(writer.finish());
 }
 
-function fails(read: () => unknown, message: string): void {
+function assertProtoError(read: () => unknown, message: string): void {
   assert.throws(read, (error: unknown) => error instanceof ProtoError && error.message === message);
 }
 
-test('varints of every length: numbers, bigints, sizes', () => {
+test('varints of every length round-trip as numbers and bigints', () => {
   const cases: [bigint, string][] = [
     [0n, '00'],
     [1n, '01'],
@@ -40,11 +40,11 @@ test('varints of every length: numbers, bigints, sizes', () => {
   ];
   for (const [value, hex] of cases) {
     assert.equal(
-      written(writer => writer.bigint64(value)),
+      writeHex(writer => writer.bigint64(value)),
       hex,
     );
     assert.equal(
-      written(writer => writer.int64(Number(value))),
+      writeHex(writer => writer.int64(Number(value))),
       hex,
     );
     assert.equal(reader(hex).bigint64(), value);
@@ -53,37 +53,37 @@ test('varints of every length: numbers, bigints, sizes', () => {
     if (value >= 0n && value < 2n ** 53n) {
       assert.equal(varintSize(Number(value)), hex.length / 2);
       assert.equal(
-        written(writer => writer.varint(Number(value))),
+        writeHex(writer => writer.varint(Number(value))),
         hex,
       );
       assert.equal(reader(hex).safeUint64(), Number(value));
     } else {
-      fails(() => reader(hex).safeUint64(), 'proto: integer overflow');
+      assertProtoError(() => reader(hex).safeUint64(), 'proto: integer overflow');
     }
   }
 });
 
 test('numbers beyond 64 bits are clamped, not wrapped', () => {
   assert.equal(
-    written(writer => writer.int64(1e300)),
+    writeHex(writer => writer.int64(1e300)),
     'ffffffffffffffff7f',
   );
   assert.equal(
-    written(writer => writer.int64(-1e300)),
+    writeHex(writer => writer.int64(-1e300)),
     '80808080808080808001',
   );
 });
 
-test('overlong varints are read, eleven bytes are not, bits beyond 64 are dropped', () => {
+test('varints may be overlong up to ten bytes, and bits beyond 64 are dropped', () => {
   assert.equal(reader('818000').int64(), 1);
   assert.equal(reader('80808080808080808000').int64(), 0);
   assert.equal(reader('ffffffffffffffffff7f').bigint64(), -1n);
-  fails(() => reader('8080808080808080808000').int64(), 'proto: integer overflow');
-  fails(() => reader('80').int64(), 'unexpected EOF');
-  fails(() => reader('').bool(), 'unexpected EOF');
+  assertProtoError(() => reader('8080808080808080808000').int64(), 'proto: integer overflow');
+  assertProtoError(() => reader('80').int64(), 'unexpected EOF');
+  assertProtoError(() => reader('').bool(), 'unexpected EOF');
 });
 
-test('bool, int32 and uint32 from any varint', () => {
+test('bool, int32 and uint32 are read from any varint', () => {
   assert.equal(reader('02').bool(), true);
   assert.equal(reader('80808080808080808001').bool(), true);
   assert.equal(reader('8000').bool(), false);
@@ -92,26 +92,26 @@ test('bool, int32 and uint32 from any varint', () => {
   assert.equal(reader('ffffffff0f').uint32(), 2 ** 32 - 1);
 });
 
-test('lengths: beyond the end, beyond 2^53, negative', () => {
-  fails(() => reader('05 61').bytes(), 'unexpected EOF');
-  fails(() => reader('ffffffffffffff7f').bytes(), 'unexpected EOF');
-  fails(() => reader('ffffffffffffffffff01').bytes(), 'proto: negative length found during unmarshaling');
-  fails(() => reader('05 61').string(), 'unexpected EOF');
-  fails(() => reader('05 61').enter(), 'unexpected EOF');
+test('length prefixes beyond the end, beyond 2^53 or below zero are rejected', () => {
+  assertProtoError(() => reader('05 61').bytes(), 'unexpected EOF');
+  assertProtoError(() => reader('ffffffffffffff7f').bytes(), 'unexpected EOF');
+  assertProtoError(() => reader('ffffffffffffffffff01').bytes(), 'proto: negative length found during unmarshaling');
+  assertProtoError(() => reader('05 61').string(), 'unexpected EOF');
+  assertProtoError(() => reader('05 61').enter(), 'unexpected EOF');
 });
 
 test('strings must be UTF-8', () => {
   assert.equal(reader('03 e282ac').string(), '€');
-  fails(() => reader('02 c328').string(), 'proto: string field contains invalid UTF-8');
+  assertProtoError(() => reader('02 c328').string(), 'proto: string field contains invalid UTF-8');
 });
 
-test('tags: field 0, field beyond 2^29 - 1, stray end of group', () => {
-  fails(() => reader('00').tag(), 'proto: illegal tag 0 (wire type 0)');
-  fails(() => reader('07').tag(), 'proto: illegal tag 0 (wire type 7)');
-  fails(() => reader('8080808010').tag(), 'proto: illegal tag 536870912 (wire type 0)');
+test('field 0, fields beyond 2^29 - 1 and a stray end of group are rejected', () => {
+  assertProtoError(() => reader('00').tag(), 'proto: illegal tag 0 (wire type 0)');
+  assertProtoError(() => reader('07').tag(), 'proto: illegal tag 0 (wire type 7)');
+  assertProtoError(() => reader('8080808010').tag(), 'proto: illegal tag 536870912 (wire type 0)');
   assert.equal(reader('ffffffff0f').tag(), 2 ** 32 - 1);
-  fails(() => reader('').skip(4), 'proto: wiretype end group for non-group');
-  fails(() => reader('').skip(14), 'proto: illegal wireType 6');
+  assertProtoError(() => reader('').skip(4), 'proto: wiretype end group for non-group');
+  assertProtoError(() => reader('').skip(14), 'proto: illegal wireType 6');
 });
 
 test('every kind of unknown field is skipped to its end', () => {
@@ -133,16 +133,16 @@ test('every kind of unknown field is skipped to its end', () => {
     [0x0b, '1001'],
     [0x0b, '0b0c'],
   ] as const) {
-    fails(() => skip(tag, hex), 'unexpected EOF');
+    assertProtoError(() => skip(tag, hex), 'unexpected EOF');
   }
 });
 
-test('a known field of the wrong wire type is an error with its name', () => {
-  fails(() => reader('01').skipUnknown(0x08, ['', 'Key']), 'proto: wrong wireType = 0 for field Key');
+test('a known field with the wrong wire type throws an error that names it', () => {
+  assertProtoError(() => reader('01').skipUnknown(0x08, ['', 'Key']), 'proto: wrong wireType = 0 for field Key');
   reader('01').skipUnknown(0x10, ['', 'Key']);
 });
 
-test('an embedded message bounds what is read inside it', () => {
+test('reads inside an embedded message stop at its end', () => {
   const cursor = reader('02 0801 1005');
   const outer = cursor.enter();
   assert.equal(cursor.tag(), 0x08);
@@ -153,10 +153,10 @@ test('an embedded message bounds what is read inside it', () => {
   const short = reader('01 0801');
   short.enter();
   short.tag();
-  fails(() => short.int64(), 'unexpected EOF');
+  assertProtoError(() => short.int64(), 'unexpected EOF');
 });
 
-test('nesting is bounded', () => {
+test('nesting depth is limited', () => {
   const nested = (levels: number) => {
     const writer = new ProtoWriter();
     const opened = Array.from({ length: levels }, () => writer.open(1));
@@ -170,14 +170,14 @@ test('nesting is bounded', () => {
     }
   };
   descend(nested(NESTING_MAX));
-  fails(() => descend(nested(NESTING_MAX + 1)), 'proto: exceeded maximum recursion depth');
+  assertProtoError(() => descend(nested(NESTING_MAX + 1)), 'proto: exceeded maximum recursion depth');
   const sequence = new ProtoReader(new Uint8Array(2 * NESTING_MAX));
   while (sequence.more()) sequence.leave(sequence.enter());
 });
 
-test('fields of proto3 leave zeros out, embedded messages do not', () => {
+test('proto3 fields omit zero values, but empty embedded messages are written', () => {
   assert.equal(
-    written(writer => {
+    writeHex(writer => {
       writer.int64Field(1, 0);
       writer.bigint64Field(1, 0n);
       writer.boolField(1, false);
@@ -187,20 +187,20 @@ test('fields of proto3 leave zeros out, embedded messages do not', () => {
     '',
   );
   assert.equal(
-    written(writer => writer.messageField(2, new Uint8Array(0))),
+    writeHex(writer => writer.messageField(2, new Uint8Array(0))),
     '1200',
   );
   assert.equal(
-    written(writer => writer.close(writer.open(2))),
+    writeHex(writer => writer.close(writer.open(2))),
     '1200',
   );
   assert.equal(
-    written(writer => writer.stringField(16, 'é')),
+    writeHex(writer => writer.stringField(16, 'é')),
     '820102c3a9',
   );
 });
 
-test('texts of every length and alphabet', () => {
+test('stringField encodes strings of any length and alphabet', () => {
   for (const letter of ['a', 'é', '€', '\u{1f600}', '\ud800']) {
     for (const length of [1, 20, 42, 43, 64, 65, 127, 128, 6000, 16_384]) {
       const text = letter.repeat(length);
@@ -215,7 +215,7 @@ test('texts of every length and alphabet', () => {
   }
 });
 
-test('embedded messages of every length get the shortest length, and finished messages stay as they are', () => {
+test('embedded messages get the shortest length prefix, and finished messages are not overwritten', () => {
   const writer = new ProtoWriter(16);
   const finished: [Uint8Array, number][] = [];
   for (const length of [0, 1, 100, 127, 128, 129, 200, 16_383, 16_384, 70_000]) {
@@ -240,7 +240,7 @@ test('embedded messages of every length get the shortest length, and finished me
   }
 });
 
-test('reset drops an unfinished message only', () => {
+test('reset discards only the unfinished message', () => {
   const writer = new ProtoWriter(64);
   writer.int64Field(1, 1);
   const first = writer.finish();
@@ -251,7 +251,7 @@ test('reset drops an unfinished message only', () => {
   assert.equal(bytesToHex(first), '0801');
 });
 
-test('a view is valid until the next message, which takes its place; no slab outlives a very large message', () => {
+test('the next message overwrites a view, and an oversized slab is not reused', () => {
   const writer = new ProtoWriter(16);
   writer.reset().int64Field(1, 1);
   const kept = writer.finish();

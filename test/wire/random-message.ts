@@ -1,5 +1,5 @@
 /**
- * Random messages by schema, and damage done to their bytes: the raw material of the codec tests.
+ * Generates random messages from the schema and corrupts their bytes, for the codec tests.
  */
 import type { Prng } from '../../src/base/prng.js';
 import { messageTable } from '../../src/wire/schema.js';
@@ -16,7 +16,7 @@ export function randomBytes(prng: Prng, lengthMax: number): Uint8Array {
   return Uint8Array.from({ length: prng.nextBelow(lengthMax + 1) }, () => prng.nextBelow(256));
 }
 
-/** A value that `encode` takes for the message `name`; embedded messages end at `depthMax`. */
+/** Returns a random input for `encode(name, ...)`, nested at most `depthMax` levels. */
 export function randomMessage(prng: Prng, name: string, depthMax: number): Record<string, unknown> {
   const message: Record<string, unknown> = {};
   const chosen = new Map<string, string>();
@@ -46,16 +46,16 @@ function randomValue(prng: Prng, kind: string, typeName: string, depthMax: numbe
   return pick(prng, [0, 1, 2, 3, 200, -1]);
 }
 
-/** A copy of `bytes` with one to three small accidents. */
-export function damaged(prng: Prng, bytes: Uint8Array): Uint8Array {
+/** Returns a copy of `bytes` with one to three small mutations. */
+export function corrupt(prng: Prng, bytes: Uint8Array): Uint8Array {
   let result = [...bytes];
-  for (let accidents = 1 + prng.nextBelow(3); accidents > 0; accidents--) {
+  for (let mutations = 1 + prng.nextBelow(3); mutations > 0; mutations--) {
     const at = prng.nextBelow(result.length + 1);
-    const accident = prng.nextBelow(5);
-    if (accident === 0) result = result.slice(0, at);
-    else if (accident === 1) result.splice(at, 1 + prng.nextBelow(3));
-    else if (accident === 2) result.splice(at, 0, ...randomBytes(prng, 12));
-    else if (accident === 3) result.splice(at, 0, ...result.slice(0, 1 + prng.nextBelow(20)));
+    const mutation = prng.nextBelow(5);
+    if (mutation === 0) result = result.slice(0, at);
+    else if (mutation === 1) result.splice(at, 1 + prng.nextBelow(3));
+    else if (mutation === 2) result.splice(at, 0, ...randomBytes(prng, 12));
+    else if (mutation === 3) result.splice(at, 0, ...result.slice(0, 1 + prng.nextBelow(20)));
     else if (at < result.length) result[at] = result[at]! ^ (1 << prng.nextBelow(8));
   }
   return Uint8Array.from(result);

@@ -1,5 +1,5 @@
 /**
- * Any bytes, into every decoder: a message or a ProtoError, never another error, never a hang.
+ * Fuzzes every decoder: any input yields a message or a ProtoError, never another error or a hang.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -9,26 +9,26 @@ import { ProtoError } from '../../src/wire/proto.js';
 import { schema } from '../../src/wire/schema/messages.js';
 import { decode, encode, type MessageName } from '../../src/wire/schema.js';
 import { fewOrMany } from '../support/seeds.js';
-import { damaged, randomBytes, randomMessage } from './random-message.js';
+import { corrupt, randomBytes, randomMessage } from './random-message.js';
 
-const names = Object.keys(schema) as MessageName[];
+const NAMES = Object.keys(schema) as MessageName[];
 
-test('every message of the schema, damaged and random', () => {
+test('every message type throws only ProtoError for corrupted or random input', () => {
   const prng = new Prng(20_251_121);
-  let refused = 0;
+  let rejected = 0;
   for (let round = 0; round < fewOrMany(60, 600); round++) {
-    for (const name of names) {
+    for (const name of NAMES) {
       const whole = encode(name, randomMessage(prng, name, 3) as never);
-      for (const bytes of [damaged(prng, whole), randomBytes(prng, 24)]) {
+      for (const bytes of [corrupt(prng, whole), randomBytes(prng, 24)]) {
         try {
           const message = decode(name, bytes);
           decode(name, encode(name, message as never));
         } catch (error) {
           assert.ok(error instanceof ProtoError, `${name} ${bytesToHex(bytes)} ${String(error)}`);
-          refused++;
+          rejected++;
         }
       }
     }
   }
-  assert.ok(refused > 1000);
+  assert.ok(rejected > 1000);
 });

@@ -2,36 +2,36 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { bytesToHex, utf8Encode } from '../../src/base/bytes.js';
 import { Prng } from '../../src/base/prng.js';
-import { methods } from '../../src/wire/methods.js';
+import { METHODS } from '../../src/wire/methods.js';
 import { schema } from '../../src/wire/schema/messages.js';
 import { decode, encode, enums, isMessageName, type MessageName, messageTable } from '../../src/wire/schema.js';
 import { hexToBytes } from '../support/hex.js';
 import { randomMessage } from './random-message.js';
 
-const names = Object.keys(schema) as MessageName[];
-const scalars = ['bytes', 'string', 'bool', 'int64', 'uint64', 'int32', 'uint32'];
+const NAMES = Object.keys(schema) as MessageName[];
+const SCALARS = ['bytes', 'string', 'bool', 'int64', 'uint64', 'int32', 'uint32'];
 
-test('every field names a type that exists, with a number of its own', () => {
-  for (const name of names) {
+test('every schema field has a known type and a unique number', () => {
+  for (const name of NAMES) {
     const fields = Object.values(schema[name] as Record<string, readonly [number, string, string?]>);
     assert.equal(new Set(fields.map(([number]) => number)).size, fields.length, name);
     for (const [number, type] of fields) {
       assert.ok(number > 0, name);
-      assert.ok(scalars.includes(type) || isMessageName(type) || type in enums, `${name}: ${type}`);
+      assert.ok(SCALARS.includes(type) || isMessageName(type) || type in enums, `${name}: ${type}`);
     }
   }
 });
 
-test('every method’s messages are in the schema', () => {
-  for (const { request, response } of methods) {
+test('the messages of every method are in the schema', () => {
+  for (const { request, response } of METHODS) {
     assert.ok(isMessageName(request), request);
     assert.ok(isMessageName(response), response);
   }
 });
 
-test('any message survives encoding and decoding, and its encoding is a fixed point', () => {
+test('random messages round-trip and re-encode to the same bytes', () => {
   const prng = new Prng(1);
-  for (const name of names) {
+  for (const name of NAMES) {
     for (let round = 0; round < 20; round++) {
       const message = randomMessage(prng, name, 3);
       const bytes = encode(name, message as never);
@@ -46,7 +46,7 @@ test('any message survives encoding and decoding, and its encoding is a fixed po
   }
 });
 
-test('types follow the schema', () => {
+test('TypeScript types of decoded messages follow the schema', () => {
   const grant = decode('etcdserverpb.LeaseGrantRequest', encode('etcdserverpb.LeaseGrantRequest', { TTL: 5, ID: -7n }));
   const ttl: bigint = grant.TTL;
   assert.equal(ttl, 5n);
@@ -71,7 +71,7 @@ test('proto3: absent fields have zero values, the last of repeated scalars wins,
   assert.equal(decode('etcdserverpb.PutRequest', hexToBytes('1801 f80605 1802')).lease, 2n);
 });
 
-test('an embedded message given twice is merged, in a oneof replaced, and a oneof keeps its last member', () => {
+test('a repeated embedded message is merged, except in a oneof, where the last member wins', () => {
   const status = decode('etcdserverpb.StatusResponse', hexToBytes('0a021807 0a022003'));
   assert.deepEqual(status.header, { cluster_id: 0n, member_id: 0n, revision: 7n, raft_term: 3n });
   const twice = decode('etcdserverpb.WatchRequest', hexToBytes('0a030a0161 0a021805'));
@@ -82,13 +82,13 @@ test('an embedded message given twice is merged, in a oneof replaced, and a oneo
   assert.equal(last.cancel_request?.watch_id, 1n);
 });
 
-test('a oneof’s member is written even when zero or empty', () => {
+test('a oneof member is written even when zero or empty', () => {
   assert.equal(bytesToHex(encode('etcdserverpb.Compare', { version: 0n })), '2000');
   assert.equal(bytesToHex(encode('etcdserverpb.Compare', { value: new Uint8Array(0) })), '3a00');
   assert.equal(bytesToHex(encode('etcdserverpb.WatchRequest', { progress_request: {} })), '1a00');
 });
 
-test('scalars in lists are read packed and unpacked, and written as etcd writes them', () => {
+test('repeated scalars are read packed or unpacked and written as in etcd', () => {
   const filters = [1, 0, 200];
   assert.equal(bytesToHex(encode('etcdserverpb.WatchCreateRequest', { filters })), '2a040100c801');
   assert.deepEqual(decode('etcdserverpb.WatchCreateRequest', hexToBytes('2a040100c801')).filters, filters);
@@ -96,7 +96,7 @@ test('scalars in lists are read packed and unpacked, and written as etcd writes 
   assert.deepEqual(decode('raftpb.ConfState', hexToBytes('0a03010203')).voters, [1n, 2n, 3n]);
 });
 
-test('raftpb vectors of etcd 3.6', () => {
+test('raftpb encoding matches the vectors of etcd 3.6', () => {
   const confChange = encode('raftpb.ConfChange', { node_id: 1n, context: utf8Encode('{}') });
   assert.equal(bytesToHex(confChange), '08001000180122027b7d');
   const entry = encode('raftpb.Entry', { Type: 1, Term: 1, Index: 1, Data: confChange });

@@ -27,7 +27,7 @@ const message = {
 };
 const header = new ResponseHeaderTemplate(0xc1n, 0xa1n);
 
-test('events are those of the generic codec, byte for byte', () => {
+test('watch events match the generic codec byte for byte', () => {
   const record = encodeKeyValue(kv).slice();
   beginPutEvent(record);
   assert.deepEqual(finishEvent(undefined), encode('mvccpb.Event', { kv: message }));
@@ -40,7 +40,7 @@ test('events are those of the generic codec, byte for byte', () => {
   assert.deepEqual(finishEvent(record), encode('mvccpb.Event', { ...deletion, prev_kv: message }));
 });
 
-test('responses are those of the generic codec, byte for byte', () => {
+test('watch responses match the generic codec byte for byte', () => {
   const ids = { cluster_id: 0xc1n, member_id: 0xa1n, raft_term: 7 };
   const notices: WatchNotice[] = [
     {},
@@ -69,7 +69,7 @@ test('responses are those of the generic codec, byte for byte', () => {
   }
 });
 
-test('sizes are what is written', () => {
+test('watchIdSize and eventSize match the encoded sizes', () => {
   const ids = [0n, -1n, -(1n << 63n)];
   for (let bits = 0n; bits < 63n; bits += 1n) ids.push(1n << bits, (2n << bits) - 1n);
   for (const watchId of ids) {

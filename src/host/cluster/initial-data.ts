@@ -1,7 +1,7 @@
 /** The data with which a new cluster starts: a snapshot file, a running server, or the output of etcd's restore. */
 import { existsSync, rmdirSync } from 'node:fs';
 import type { Logger } from 'pino';
-import { foundingMemberId, idToHex } from '../../wire/ids.js';
+import { idToHex, initialMemberId } from '../../wire/ids.js';
 import { type ClusterOptions, nameOf } from '../cluster-options.js';
 import { clusterIn } from '../data/description.js';
 import { pendingEtcdRestore, restoredMemberCount } from '../data/etcd-files.js';
@@ -81,7 +81,7 @@ export function clusterWithAllMembers(
     if (member !== undefined) return member;
     const peerUrls = founder.peerUrls.some(url => usedUrls.includes(url)) ? [freePeerUrl(usedUrls)] : founder.peerUrls;
     usedUrls.push(...peerUrls);
-    return { id: idToHex(foundingMemberId(peerUrls, token)), name: founder.name, peerUrls };
+    return { id: idToHex(initialMemberId(peerUrls, token)), name: founder.name, peerUrls };
   });
   return { clusterId: restored.clusterId, token, members };
 }

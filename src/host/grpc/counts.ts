@@ -8,9 +8,9 @@
  */
 
 import { realClock } from '../../runtime/real-clock.js';
-import { Method, type MethodInfo, MethodKind, methodByPath, methods } from '../../wire/methods.js';
+import { METHODS, Method, type MethodInfo, MethodKind, methodByPath } from '../../wire/methods.js';
 
-const slots = methods.reduce((most, { method }) => Math.max(most, method + 1), 0);
+const slots = METHODS.reduce((most, { method }) => Math.max(most, method + 1), 0);
 
 /** gRPC status codes, 0 to 16. */
 export const codesCount = 17;
@@ -38,7 +38,7 @@ export interface CountedMethod {
 }
 
 const uncounted: CountedMethod = { slot: -1, isStream: true };
-const counted = new Map<string, CountedMethod>(methods.map(info => [info.path, describe(info)]));
+const counted = new Map<string, CountedMethod>(METHODS.map(info => [info.path, describe(info)]));
 
 function describe({ method, kind }: MethodInfo): CountedMethod {
   return { slot: method, isStream: kind !== MethodKind.Unary };

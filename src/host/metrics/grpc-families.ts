@@ -5,7 +5,7 @@
  * both series. Locks and elections appear at their first use, as in etcd, which registers but does not initialize them.
  */
 import { GrpcCode } from '../../wire/errors.js';
-import { Method, type MethodInfo, MethodKind, methods } from '../../wire/methods.js';
+import { METHODS, Method, type MethodInfo, MethodKind } from '../../wire/methods.js';
 import { codesCount, fineHandlingSeconds, type GrpcCounts, handlingSeconds } from '../grpc/counts.js';
 import { type Family, histogramFamily, type Labels, scalarFamily } from './text.js';
 
@@ -36,7 +36,7 @@ function codeNamesByNumber(): string[] {
 
 /** The services that are recipes over other calls. */
 const unprepared = new Set(['v3lockpb.Lock', 'v3electionpb.Election']);
-const all = methods.map(describe);
+const all = METHODS.map(describe);
 
 function describe({ method, service, name, kind }: MethodInfo): Series {
   const labels: Labels = [

@@ -26,7 +26,7 @@ export interface AlarmStorage {
  * Checkpoints.presentState.
  */
 export function foundAlarm(memberID: bigint, alarm: number, restores: number | undefined): Uint8Array {
-  return encode('kvorumpb.FoundAlarm', { action: AlarmAction.Activate, memberID, alarm, restores });
+  return encode('kvorumpb.ConditionalAlarm', { action: AlarmAction.Activate, memberID, alarm, restores });
 }
 
 export class Alarms {

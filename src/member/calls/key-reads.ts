@@ -165,7 +165,7 @@ class ChunkedRead<Request> implements FairRead, CallHandler {
     const bytes = 'piece' in next ? next.piece.length : 'ok' in next ? next.ok.length : 0;
     this.#sentBytes += bytes;
     if (this.#sentBytes > RESPONSE_BYTES_MAX) {
-      this.#call.end(EtcdErrorCode.AnswerTooLarge, `(${this.#sentBytes} vs. ${RESPONSE_BYTES_MAX})`);
+      this.#call.end(EtcdErrorCode.ResponseTooLarge, `(${this.#sentBytes} vs. ${RESPONSE_BYTES_MAX})`);
     } else if ('piece' in next) {
       this.#rest = next.rest;
       this.#call.part(next.piece, isLost);

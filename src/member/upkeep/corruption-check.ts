@@ -100,7 +100,7 @@ export class CorruptionCheck {
   /** Serves another member's request for a hash. The payload is a HashQuestion. */
   peerCall(question: Waiter, payload: Uint8Array): void {
     const { open } = this.#context;
-    const { revision, restores } = decode('kvorumpb.HashQuestion', payload);
+    const { revision, restores } = decode('kvorumpb.PeerHashRequest', payload);
     if (restores !== open.state.checkpoints.restores) {
       question.end(EtcdErrorCode.FutureRev);
       return;
@@ -199,7 +199,7 @@ export class CorruptionCheck {
       onLost: again,
     };
     const { restores } = this.#context.open.state.checkpoints;
-    const payload = encode('kvorumpb.HashQuestion', { revision, restores });
+    const payload = encode('kvorumpb.PeerHashRequest', { revision, restores });
     const timeoutMs = round.kind === 'initial' ? this.#electionMs : round.untilMs - this.#nowMs;
     this.#context.calls.call(id, Method.HashKv, payload, caller, this.#nowMs, { anyRole: true, timeoutMs });
   }

@@ -1,7 +1,7 @@
 /**
- * Package etcdserverpb, etcd 3.7: message -> field name -> [number, type, label?]. The notation is messages.ts's.
+ * Package etcdserverpb, etcd 3.7: message -> field name -> [number, type, label?]. See messages.ts for the notation.
  *
- * Names are those of etcd's .proto files, mixed as they are there: JSON depends on them.
+ * The names match etcd's .proto files, including their inconsistent casing, because the JSON encoding depends on them.
  */
 const HEADER = [1, 'etcdserverpb.ResponseHeader'] as const;
 

@@ -1,43 +1,43 @@
 /**
- * What kvorum says of checkpoints (member/lab/checkpoints.ts): to its members, in log entries, and in the state. Not
- * etcd's. Notation: messages.ts. `restores`: how often the state has gone back.
+ * kvorum's own messages for checkpoints (member/lab/checkpoints.ts), used in calls to members, in log entries and in
+ * the store. See messages.ts for the notation. `restores` counts how often the state was restored to a checkpoint.
  */
 export const kvorumpb = {
-  /** One of the verbs; `session` and `number` make a request that is sent twice one. */
+  /** One lab action. `session` and `number` deduplicate a request that is sent twice. */
   'kvorumpb.LabRequest': {
     session: [1, 'uint64'],
     number: [2, 'uint32'],
     keep: [3, 'bool', 'oneof verb'],
-    /** The number of the request that kept the checkpoint. */
+    /** The number of the request that created the checkpoint. */
     restore: [4, 'uint32', 'oneof verb'],
     release: [5, 'uint32', 'oneof verb'],
-    /** Releases what other sessions have kept. */
+    /** Releases the checkpoints of other sessions. */
     release_others: [6, 'bool', 'oneof verb'],
-    /** Not for the log, but for the member that is asked. */
+    /** The next three actions are handled by the receiving member and are not written to the log. */
     pass: [7, 'kvorumpb.PassTime', 'oneof verb'],
     fork: [8, 'kvorumpb.Fork', 'oneof verb'],
     list_held: [10, 'bool', 'oneof verb'],
-    /** With `keep`: what the leader alone knows of them. */
+    /** Sent with `keep`: the remaining lease times, which only the leader knows. */
     lease_times: [9, 'kvorumpb.LeaseTimes'],
   },
-  /** How long each lease has left, in milliseconds; less than 0: its end is under way. */
+  /** The remaining time of each lease in milliseconds. A negative value means that its expiry is in progress. */
   'kvorumpb.LeaseTimes': { ids: [1, 'int64', 'packed'], left_ms: [2, 'int64', 'packed'] },
-  /** Where the members of a second cluster are to have their data. */
+  /** The data directories for the members of a forked cluster. */
   'kvorumpb.Fork': { members: [1, 'kvorumpb.ForkMember', 'repeated'] },
   'kvorumpb.ForkMember': { id: [1, 'uint64'], directory: [2, 'string'] },
-  /** The leader is to advance the clock offset towards `until_ms`. Clients of other members keep `held` alive. */
+  /** Asks the leader to advance the clock offset toward `until_ms`. Clients of other members keep `held` alive. */
   'kvorumpb.PassTime': { until_ms: [1, 'int64'], held: [3, 'int64', 'packed'] },
   'kvorumpb.LabResponse': {
     revision: [1, 'int64'],
     refusal: [2, 'string'],
-    /** The state's file has nearly grown to its quota, whatever is in it. */
+    /** The database file has nearly reached its quota, regardless of how much of it is in use. */
     is_full: [3, 'bool'],
-    /** The leases that clients keep alive: those of the member, or after a jump all that it renewed. */
+    /** The leases that this member's clients keep alive, or after a clock jump all leases that it renewed. */
     held: [4, 'int64', 'packed'],
     /** How long to wait in real time before the clock can be advanced. */
     wait_ms: [6, 'int64'],
     expired: [7, 'int64', 'packed'],
-    /** With a refusal: the checkpoint no longer exists. */
+    /** Set with `refusal` if the checkpoint no longer exists. */
     is_gone: [8, 'bool'],
   },
   'kvorumpb.Checkpoint': {
@@ -45,30 +45,30 @@ export const kvorumpb = {
     number: [2, 'uint32'],
     revision: [3, 'int64'],
     compact_revision: [4, 'int64'],
-    tables: [5, 'kvorumpb.KeptTable', 'repeated'],
+    tables: [5, 'kvorumpb.CheckpointTable', 'repeated'],
     lease_times: [6, 'kvorumpb.LeaseTimes'],
   },
-  'kvorumpb.KeptTable': { name: [1, 'string'], rows: [2, 'kvorumpb.KeptRow', 'repeated'] },
-  'kvorumpb.KeptRow': { key: [1, 'bytes'], value: [2, 'bytes'] },
+  'kvorumpb.CheckpointTable': { name: [1, 'string'], rows: [2, 'kvorumpb.CheckpointRow', 'repeated'] },
+  'kvorumpb.CheckpointRow': { key: [1, 'bytes'], value: [2, 'bytes'] },
   'kvorumpb.LabHistory': {
     session: [1, 'uint64'],
     number: [2, 'uint32'],
     restores: [3, 'uint32'],
     // Field 4 is reserved: earlier releases stored the highest revision before a restore there.
   },
-  /** A LeaseRevokeRequest of the leader, whose clock has found the lease due. With `restores` it is for that state only. */
+  /** The leader's LeaseRevokeRequest for an expired lease. If `restores` is set, it applies only to that state. */
   'kvorumpb.LeaseExpiry': { ID: [1, 'int64'], restores: [1000, 'uint32', 'oneof state'] },
-  /** An AlarmRequest of a member that found something wrong, likewise. */
-  'kvorumpb.FoundAlarm': {
+  /** An AlarmRequest from a member that detected a problem. `restores` is as in LeaseExpiry. */
+  'kvorumpb.ConditionalAlarm': {
     action: [1, 'int32'],
     memberID: [2, 'uint64'],
     alarm: [3, 'int32'],
     restores: [1000, 'uint32', 'oneof state'],
   },
-  /** A CompactionRequest of the leader's auto-compaction, likewise. */
+  /** A CompactionRequest from the leader's auto-compaction. `restores` is as in LeaseExpiry. */
   'kvorumpb.AutoCompaction': { revision: [1, 'int64'], restores: [1000, 'uint32', 'oneof state'] },
-  /** What the three above have in common. */
-  'kvorumpb.Finding': { restores: [1000, 'uint32', 'oneof state'] },
-  /** From member to member: how they hash the key space at a revision. */
-  'kvorumpb.HashQuestion': { revision: [1, 'int64'], restores: [2, 'uint32'] },
+  /** The field that the three messages above share. */
+  'kvorumpb.RestoreCondition': { restores: [1000, 'uint32', 'oneof state'] },
+  /** Asks another member for its hash of the key space at a revision. */
+  'kvorumpb.PeerHashRequest': { revision: [1, 'int64'], restores: [2, 'uint32'] },
 } as const;

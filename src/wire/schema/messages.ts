@@ -4,13 +4,13 @@
  * Notation: message -> field name -> [number, type, label?]
  *   type   a scalar, a message, or an enum (a number; open, as in proto3)
  *   label  none            proto3: absent and zero are the same; an embedded message may be absent
- *          'repeated'      one tag a value          'packed'    scalars in one length-delimited field
+ *          'repeated'      one tag per value        'packed'    scalars in one length-delimited field
  *          'always'        proto2 as gogo writes it: written even when zero
  *          'optional'      proto2: written when set
  *          'oneof <name>'  at most one of the oneof's members is present
  *
- * ../schema.ts encodes and decodes by it; nothing hot does (those messages have hand-written codecs, tested against
- * this one).
+ * ../schema.ts encodes and decodes with this table. Hot-path messages have hand-written codecs, which are tested
+ * against it.
  */
 import { etcdserverpb } from './etcdserverpb.js';
 import { kvorumpb } from './kvorumpb.js';
@@ -107,7 +107,7 @@ type InputOf<Type> = Type extends 'int64' | 'uint64'
       ? MessageInput<Type>
       : number;
 
-/** What may be encoded: every field optional; 64-bit integers as bigint or safe integer. */
+/** The input of `encode`: every field is optional, and a 64-bit integer may be a bigint or a safe integer. */
 export type MessageInput<Name extends MessageName> = {
   readonly [Key in keyof Schema[Name]]?:
     | (Schema[Name][Key] extends readonly [number, infer Type, ...unknown[]]

@@ -1,8 +1,8 @@
 /**
- * What stands in the log and between members: raftpb, membershippb and InternalRaftRequest. Notation: messages.ts.
+ * Messages in the log and between members: raftpb, membershippb and InternalRaftRequest. Notation: messages.ts.
  *
- * raftpb is proto2 as etcd 3.5 and 3.6 write it: fields labelled 'always' are written even when zero, byte fields
- * labelled 'optional' when set; repeated integers are not packed.
+ * raftpb is proto2 as etcd 3.5 and 3.6 write it: fields labeled 'always' are written even when zero, byte fields
+ * labeled 'optional' when set; repeated integers are not packed.
  */
 export const raft = {
   'raftpb.Entry': {
@@ -83,7 +83,7 @@ export const raft = {
     cluster_member_attr_set: [1301, 'membershippb.ClusterMemberAttrSetRequest'],
     downgrade_info_set: [1302, 'membershippb.DowngradeInfoSetRequest'],
     downgrade_version_test: [9900, 'etcdserverpb.DowngradeVersionTestRequest'],
-    /** Not etcd's. */
+    /** A kvorum extension. */
     lab: [9901, 'kvorumpb.LabRequest'],
   },
 } as const;

@@ -7,9 +7,9 @@ import { Prng } from '../../../src/base/prng.js';
 import { messageFromJson, messageToJson } from '../../../src/host/gateway/json.js';
 import { JsonError } from '../../../src/host/gateway/json-reader.js';
 import { JsonSplitter } from '../../../src/host/gateway/json-splitter.js';
-import { methods } from '../../../src/wire/methods.js';
+import { METHODS } from '../../../src/wire/methods.js';
 import { decode, encode, isMessageName, type MessageName } from '../../../src/wire/schema.js';
-import { damaged, randomMessage } from '../../wire/random-message.js';
+import { corrupt, randomMessage } from '../../wire/random-message.js';
 
 function bytes(text: string): Uint8Array {
   return Buffer.from(text);
@@ -77,7 +77,7 @@ describe('messages as JSON', () => {
   it('takes every message of the API there and back', () => {
     const prng = new Prng(7);
     const names = new Set(
-      methods.filter(info => !info.service.startsWith('grpc.')).flatMap(m => [m.request, m.response]),
+      METHODS.filter(info => !info.service.startsWith('grpc.')).flatMap(m => [m.request, m.response]),
     );
     for (const name of names) {
       assert.ok(isMessageName(name), name);
@@ -213,7 +213,7 @@ describe('messages out of JSON', () => {
     for (let round = 0; round < 4_000; round++) {
       const name = round % 2 === 0 ? 'etcdserverpb.TxnRequest' : 'etcdserverpb.WatchRequest';
       const message: Uint8Array = encode(name, randomMessage(prng, name, 3) as object);
-      const json = damaged(prng, bytes(messageToJson(name, message)));
+      const json = corrupt(prng, bytes(messageToJson(name, message)));
       let isTaken = true;
       try {
         messageFromJson(name, json);

@@ -6,7 +6,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { serveGateway } from '../../../src/host/gateway/gateway.js';
 import { messageToJson, messageToJsonPieces } from '../../../src/host/gateway/json.js';
 import type { Call, CallListener } from '../../../src/host/grpc/call.js';
-import { methods } from '../../../src/wire/methods.js';
+import { METHODS } from '../../../src/wire/methods.js';
 import { encode, isMessageName } from '../../../src/wire/schema.js';
 import { randomMessage } from '../../wire/random-message.js';
 import { FakeExchange } from './fake-exchange.js';
@@ -21,7 +21,7 @@ function rangeOf(keys: number, valueBytes: number): Uint8Array {
 
 it('every message in pieces is what it is at once', () => {
   const prng = new Prng(1);
-  for (const { response } of methods) {
+  for (const { response } of METHODS) {
     if (!isMessageName(response)) continue;
     for (let round = 0; round < 30; round += 1) {
       const bytes: Uint8Array = encode(response, randomMessage(prng, response, 3) as object);

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { type Cluster, type ClusterMember, type ClusterOptions, startCluster } from 'kvorum';
-import { methods } from '../../../src/wire/methods.js';
+import { METHODS } from '../../../src/wire/methods.js';
 import { decode, encode } from '../../../src/wire/schema.js';
 import { GrpcClient } from '../../support/grpc-client.js';
 import { patienceMs } from '../../support/patience.js';
@@ -41,7 +41,7 @@ export async function clientFor(context: TestContext, member: ClusterMember): Pr
 
 /** Calls `Maintenance/Status` and the like; throws Refusal. The result has the schema's field names. */
 export async function call(client: GrpcClient, method: string, request: Fields = {}): Promise<Fields> {
-  const info = methods.find(({ path }) => path.endsWith(`.${method}`)) ?? assert.fail(`no method ${method}`);
+  const info = METHODS.find(({ path }) => path.endsWith(`.${method}`)) ?? assert.fail(`no method ${method}`);
   const body = encode(info.request as 'etcdserverpb.StatusRequest', request as never);
   const { grpcStatus, grpcMessage, messages } = await client.unary(info.path, body, { deadlineMs: patienceMs });
   if (grpcStatus !== 0) throw new Refusal(`${grpcStatus} ${grpcMessage}`);

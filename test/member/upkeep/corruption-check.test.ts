@@ -68,7 +68,7 @@ class Stage {
       calls: {
         call: (to: bigint, _method: number, payload: Uint8Array, caller: PeerCaller) => {
           this.calls.set(to, caller);
-          this.asked.push([to, Number(decode('kvorumpb.HashQuestion', payload).revision)]);
+          this.asked.push([to, Number(decode('kvorumpb.PeerHashRequest', payload).revision)]);
         },
       },
       reads: {
@@ -248,7 +248,7 @@ test('members of which one has still to go back to a checkpoint do not compare: 
         heard = error;
       },
     };
-    const payload = encode('kvorumpb.HashQuestion', { revision: 20, restores });
+    const payload = encode('kvorumpb.PeerHashRequest', { revision: 20, restores });
     stage.check.peerCall(question as unknown as Waiter, payload);
     return heard;
   };
