@@ -6,7 +6,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { kvorumVersion } from '../src/base/version.js';
+import { KVORUM_VERSION } from '../src/base/version.js';
 import { lmdbVersion } from '../src/loader/lmdb-addon.js';
 
 const root = repositoryRoot();
@@ -271,7 +271,7 @@ test('banned words', () => {
 
 test('the version is stated once', () => {
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { version: string };
-  assert.equal(manifest.version, kvorumVersion);
+  assert.equal(manifest.version, KVORUM_VERSION);
 });
 
 function isComment(line: string): boolean {

@@ -1,9 +1,10 @@
 /**
  * Assertions that stay on in production.
  *
- * There are two kinds of failure here. An expected one (bad input, no leader, full disk) is a value or a typed error
- * that the caller handles. A broken law is an AssertionError: nobody catches it to continue, the thread that broke it
- * dies, the host reports it and restarts the member. A wrong answer never leaves the process.
+ * There are two kinds of failure. An expected one (bad input, no leader, full disk) is a return value or a typed error
+ * that the caller handles. A violated invariant is an AssertionError, which is never caught in order to continue: the
+ * thread exits, and the host reports it and restarts the member. An incorrect response therefore never reaches a
+ * client.
  */
 import type { KvorumErrorCode } from './errors.js';
 
@@ -17,7 +18,7 @@ export function assert(condition: boolean, message: string, details?: Record<str
   if (!condition) fail(message, details);
 }
 
-/** The branch that must never be reached. */
+/** Throws AssertionError. Use it for unreachable branches. */
 export function fail(message: string, details?: Record<string, unknown>): never {
   throw new AssertionError(details === undefined ? message : `${message} ${describe(details)}`);
 }

@@ -12,7 +12,9 @@ const TWO_TO_32 = 4_294_967_296;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** Byte-wise order, a proper prefix first: negative, zero or positive. */
+/**
+ * Compares lexicographically by byte; a proper prefix sorts first. Returns a negative number, 0 or a positive number.
+ */
 export function compareBytes(left: Uint8Array, right: Uint8Array): number {
   const length = Math.min(left.length, right.length);
   for (let i = 0; i < length; i++) {
@@ -30,27 +32,27 @@ export function equalBytes(left: Uint8Array, right: Uint8Array): boolean {
   return true;
 }
 
-/** One new array with the parts behind each other. */
+/** Returns a new array with the parts concatenated. */
 export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {
   let length = 0;
   for (const part of parts) length += part.length;
-  const whole = new Uint8Array(length);
+  const result = new Uint8Array(length);
   let offset = 0;
   for (const part of parts) {
-    whole.set(part, offset);
+    result.set(part, offset);
     offset += part.length;
   }
-  return whole;
+  return result;
 }
 
-/** From here on a call into C++ costs less than V8's own way to copy from or to shared memory. */
-const nativeCopyBytesMin = 2048;
+/** From this size on, a call into C++ is cheaper than V8's built-in copy from or to shared memory. */
+const NATIVE_COPY_BYTES_MIN = 2048;
 
-/** Copies `source` to `target` at `offset`, in the quickest way for its length. The two must not overlap. */
+/** Copies `source` to `target` at `offset`, using the fastest method for its length. The two must not overlap. */
 export function copyBytes(source: Uint8Array, target: Uint8Array, offset: number): void {
   const length = source.length;
-  if (length >= nativeCopyBytesMin) {
-    // Filling with a pattern of the full length is one memcpy, however the two are aligned.
+  if (length >= NATIVE_COPY_BYTES_MIN) {
+    // Filling with a full-length pattern is a single memcpy, regardless of alignment.
     Buffer.prototype.fill.call(target, source, offset, offset + length);
   } else if (length > 16) {
     target.set(source, offset);
@@ -59,33 +61,33 @@ export function copyBytes(source: Uint8Array, target: Uint8Array, offset: number
   }
 }
 
-/** From here on zeros that are written over at once cost more than a call into C++. */
-const unzeroedBytesMin = 4096;
+/** From this size on, zeroing memory that is about to be overwritten costs more than a call into C++. */
+const UNZEROED_BYTES_MIN = 4096;
 
 /**
- * Memory for a copy of bytes that stand at `address`, with what it held before. V8 copies from shared memory by words when
- * both sides are aligned alike, and byte by byte, five times as slowly, otherwise: so it begins where they do.
+ * Allocates possibly uninitialized memory with the same alignment as `address`. V8 copies from shared memory word by
+ * word if both sides have the same alignment, and otherwise byte by byte, which is five times slower.
  */
-export function memoryLike(address: number, length: number): Uint8Array<ArrayBuffer> {
+export function allocateAligned(address: number, length: number): Uint8Array<ArrayBuffer> {
   const offset = address & 7;
   const bytes = offset + length;
-  const buffer = bytes < unzeroedBytesMin ? new ArrayBuffer(bytes) : Buffer.allocUnsafeSlow(bytes).buffer;
+  const buffer = bytes < UNZEROED_BYTES_MIN ? new ArrayBuffer(bytes) : Buffer.allocUnsafeSlow(bytes).buffer;
   return new Uint8Array(buffer as ArrayBuffer, offset, length);
 }
 
-/** The first key greater than this one, in the order of compareBytes. */
-export function keyBehind(key: Uint8Array): Uint8Array {
+/** Returns the smallest key greater than `key`, in the order of compareBytes. */
+export function successorKey(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
   return next;
 }
 
-/** Whether the `range_end` of a request says that there is no upper bound: one zero byte. */
+/** Returns whether a request's `range_end` is a single zero byte, which means no upper bound. */
 export function isOpenEnded(rangeEnd: Uint8Array): boolean {
   return rangeEnd.length === 1 && rangeEnd[0] === 0;
 }
 
-/** Lower-case hex, two digits a byte. */
+/** Returns lowercase hex with two digits per byte. */
 export function bytesToHex(bytes: Uint8Array): string {
   let hex = '';
   for (const byte of bytes) hex += byte.toString(16).padStart(2, '0');
@@ -96,12 +98,12 @@ export function utf8Encode(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
-/** Writes the text's UTF-8 at `offset` and returns its length; `target` has room for three bytes a UTF-16 unit. */
+/** Writes `text` as UTF-8 at `offset` and returns the byte length. `target` needs three bytes per UTF-16 code unit. */
 export function utf8EncodeInto(text: string, target: Uint8Array, offset: number): number {
   return encoder.encodeInto(text, target.subarray(offset)).written;
 }
 
-/** The text in bytes[start, end), or undefined when it is not valid UTF-8. Works on shared memory too. */
+/** Decodes bytes[start, end), which may be shared memory. Returns undefined if they are not valid UTF-8. */
 export function utf8Decode(bytes: Uint8Array, start = 0, end = bytes.length): string | undefined {
   if (end - start <= 64) {
     const ascii = asciiDecode(bytes, start, end);
@@ -109,7 +111,7 @@ export function utf8Decode(bytes: Uint8Array, start = 0, end = bytes.length): st
   }
   const view = bytes.subarray(start, end);
   try {
-    // TextDecoder refuses shared memory.
+    // TextDecoder rejects shared memory.
     return decoder.decode(bytes.buffer instanceof SharedArrayBuffer ? new Uint8Array(view) : view);
   } catch {
     return undefined;

@@ -1,12 +1,12 @@
 /**
- * The inner loop of CRC-32C as a WebAssembly module, assembled here: bytes that somebody can read how they came to be.
+ * The inner loop of CRC-32C as a WebAssembly module. It is assembled here so that no opaque binary is checked in.
  *
- *     memory   table[0] … table[15], 1024 bytes each | the rest of a folding | zeros | the window that holds the input
- *     export   sum(at, end, crc) -> crc               16 bytes a round, end - at is a positive multiple of 16
- *              fold(at, end, target)                  XORs into `target` what earlier words owe to these places
+ *     memory   table[0] … table[15], 1024 bytes each | the remainder of a fold | zeros | the input window
+ *     export   sum(at, end, crc) -> crc               16 bytes per round; end - at is a positive multiple of 16
+ *              fold(at, end, target)                  XORs the contributions of earlier words into `target`
  *
  * A round is `w0 = load(at) ^ crc; w1 … w3 = load(at + 4, 8, 12); crc = XOR over the 16 bytes b of
- * table[15 - b][byte b]`: lookups that do not depend on each other.
+ * table[15 - b][byte b]`, so its lookups are independent of each other.
  *
  * Folding needs no lookups. The polynomial divides x^209 + x^144 + x^54 + x^39 + x^14 + 1, and so also the 32nd power of
  * that, which has the same six terms in x^32. Adding this multiple changes no checksum: it clears one word of 32 bits, and
@@ -15,17 +15,17 @@
 
 export const STEP_BYTES = 16;
 export const TABLE_BYTES = 1024;
-/** How far ahead a word is folded. */
+/** The distances by which a word is folded forward. */
 const FOLD_BYTES = [144, 54, 39, 14, 0].map(power => (209 - power) * 4);
-/** What is left to sum up after folding: the farthest of these, in whole steps. */
+/** Bytes left to checksum after folding: the largest fold distance, rounded up to whole steps. */
 export const REST_BYTES = 212 * 4;
 export const REST_AT = STEP_BYTES * TABLE_BYTES;
 export const WINDOW_AT = REST_AT + 2 * REST_BYTES;
-/** Tables and window make two pages of WebAssembly's memory. */
+/** The tables and the window fill two WebAssembly memory pages. */
 const PAGES = 2;
 export const WINDOW_BYTES = PAGES * 65_536 - WINDOW_AT;
 
-/** What the global of this name has, as far as it is used. */
+/** The parts of the WebAssembly global that are used here. */
 interface WebAssemblyGlobal {
   validate(bytes: Uint8Array): boolean;
   readonly Module: new (bytes: Uint8Array) => object;
@@ -39,7 +39,7 @@ interface Exports {
   readonly memory: { readonly buffer: ArrayBuffer };
 }
 
-/** A loop with a memory of its own, compiled and started: about half a millisecond. The tables are the caller's to fill. */
+/** Compiles and instantiates the module with its own memory (about 0.5 ms). The caller must fill the tables. */
 export function startModule(): Exports {
   const wide = assemble(VECTORS);
   const code = WebAssembly.validate(wide) ? wide : assemble(INTEGERS);
@@ -66,13 +66,13 @@ const Op = {
   ShiftLeft: 0x74,
   ShiftRightUnsigned: 0x76,
 } as const;
-/** What folding works with: v128, or i64 on a processor without SSE 4.1. */
+/** The operand type for folding: v128, or i64 on a CPU without SSE 4.1. */
 const VECTORS = { bytes: 16, load: [0xfd, 0x00], store: [0xfd, 0x0b], xor: [0xfd, 0x51] };
 const INTEGERS = { bytes: 8, load: [0x29], store: [0x37], xor: [0x85] };
 type Width = typeof VECTORS;
 const NO_RESULT = 0x40;
 const ALIGNED_4 = 2;
-/** Locals: the parameters; then in `sum` the four words of a round, and in `fold` AT less REST_BYTES. */
+/** Local indices: the parameters, then the four words of a round in `sum`, or AT minus REST_BYTES in `fold`. */
 const AT = 0;
 const END = 1;
 const CRC = 2;
@@ -97,14 +97,14 @@ function assemble(width: Width): Uint8Array {
   ]);
 }
 
-/** Does the rounds again while there is more. */
+/** Wraps `rounds` in a loop that advances AT until it reaches END. */
 function loop(rounds: readonly number[]): number[] {
   const next = [Op.Get, AT, Op.Const, ...signed(STEP_BYTES), Op.Add];
   const more = [...next, Op.Tee, AT, Op.Get, END, Op.LessUnsigned, Op.BranchIf, 0];
   return [Op.Loop, NO_RESULT, ...rounds, ...more, Op.End];
 }
 
-/** XORs five earlier steps into the one at TARGET, and moves TARGET on. */
+/** Emits code that XORs five earlier steps into the one at TARGET and advances TARGET. */
 function foldRound({ bytes, load, store, xor }: Width): number[] {
   const code = [Op.Get, AT, Op.Const, ...signed(REST_BYTES), Op.Subtract, Op.Set, EARLIER];
   for (let offset = 0; offset < STEP_BYTES; offset += bytes) {
@@ -117,7 +117,7 @@ function foldRound({ bytes, load, store, xor }: Width): number[] {
   return [...code, Op.Get, TARGET, Op.Const, ...signed(STEP_BYTES), Op.Add, Op.Set, TARGET];
 }
 
-/** Loads the words at AT, and looks all their bytes up. */
+/** Emits code that loads the words at AT and looks up all their bytes. */
 function round(): number[] {
   const code: number[] = [];
   for (let word = 0; word < WORDS; word += 1) {
@@ -132,7 +132,7 @@ function round(): number[] {
   return [...code, Op.Set, CRC];
 }
 
-/** table[which][byte of the word]: the byte is shifted to where it is an offset of four-byte entries. */
+/** Emits the lookup table[which][byte of the word]. The shift turns the byte into an offset of four-byte entries. */
 function lookUp(word: number, byte: number, which: number): number[] {
   const shift = byte * 8 - 2;
   const shifting =
@@ -153,12 +153,12 @@ function sized(content: number[]): number[] {
   return [...unsigned(content.length), ...content];
 }
 
-/** LEB128. */
+/** Encodes unsigned LEB128. */
 function unsigned(value: number): number[] {
   return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...unsigned(value >>> 7)];
 }
 
-/** LEB128 of a number that is not negative: one bit more, for the sign. */
+/** Encodes a non-negative number as signed LEB128, which needs one more bit for the sign. */
 function signed(value: number): number[] {
   return value < 0x40 ? [value] : [(value & 0x7f) | 0x80, ...signed(value >>> 7)];
 }

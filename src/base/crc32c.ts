@@ -4,83 +4,85 @@
  * Parameters (RFC 3720 §12.1, appendix B.4): reflected polynomial 0x82F63B78, initial value and final xor 0xFFFFFFFF.
  * The check value of the ASCII digits '123456789' is 0xE3069283.
  *
- * Many bytes a step ("slicing"): table[k][b] is the checksum of byte b followed by k zero bytes, so that the lookups of
- * one step do not depend on each other. Short inputs are summed up here, 8 bytes a step; long ones are copied into a
- * WebAssembly module's memory (crc32c-module.ts) and go 16 bytes a step, which is twice as fast. All but their last 848
- * bytes are folded instead, which is several times as fast again.
+ * It uses slicing: table[k][b] is the checksum of byte b followed by k zero bytes, so the lookups of one step are
+ * independent. Short inputs are processed here, 8 bytes per step. Long ones are copied into a WebAssembly module
+ * (crc32c-module.ts) that processes 16 bytes per step, which is twice as fast. All but their last 848 bytes are folded
+ * instead, which is several times faster again.
  *
  * Invariant: crc32c(a ‖ b) === crc32c(b, crc32c(a)), for every split.
  *
- * A checksum is linear in what came before: crc32c(b, p) ^ crc32c(b, q) is (p ^ q) moved on by the length of b, which is
- * a multiplication by x^(8 · length) modulo the polynomial. So the sum of bytes that were summed up once is known for
- * every other `previous` without looking at them again (crc32cBehind): 0.05 µs for each byte of the length.
+ * The checksum is linear in its initial value: crc32c(b, p) ^ crc32c(b, q) is (p ^ q) multiplied by x^(8 · length of b)
+ * modulo the polynomial. Once bytes have been checksummed, their checksum for any other `previous` can therefore be
+ * computed without reading them again (crc32cRebase). This takes 0.05 µs per byte of the length value.
  */
 import { REST_AT, REST_BYTES, STEP_BYTES, startModule, TABLE_BYTES, WINDOW_AT, WINDOW_BYTES } from './crc32c-module.js';
 
 const POLYNOMIAL_REFLECTED = 0x82f63b78;
-/** From here on copying and calling are cheaper than what they save. */
+/** From this size on, the WebAssembly path saves more than the copy and the call cost. */
 const LONG_BYTES_MIN = 128;
 
 const table = buildTable();
 
-/** Sums up bytes, whose number is a multiple of STEP_BYTES; the registers are inverted checksums. */
-type Long = (bytes: Uint8Array, register: number) => number;
-/** Made for the first long input: a thread that has none does not pay for it. */
-let long: Long | undefined;
+/** Processes the whole steps (STEP_BYTES each) of `bytes`. A register is an inverted checksum. */
+type LongUpdater = (bytes: Uint8Array, register: number) => number;
+/** Created lazily, so a thread without long inputs does not pay for it. */
+let updateLong: LongUpdater | undefined;
 
 /**
- * The checksum of `bytes` as an unsigned 32-bit number. `previous` is the checksum of what came before them: a long
- * input may be given in pieces.
+ * Returns the checksum of `bytes` as an unsigned 32-bit number. `previous` is the checksum of the preceding bytes, so a
+ * long input can be processed in chunks.
  */
 export function crc32c(bytes: Uint8Array, previous = 0): number {
-  if (bytes.length < LONG_BYTES_MIN) return ~short(bytes, 0, ~previous) >>> 0;
-  long ??= createLong();
+  if (bytes.length < LONG_BYTES_MIN) return ~updateShort(bytes, 0, ~previous) >>> 0;
+  updateLong ??= createLongUpdater();
   const end = bytes.length - (bytes.length % STEP_BYTES);
   let register = ~previous;
   for (let at = 0; at < end; at += WINDOW_BYTES) {
-    register = long(bytes.length <= WINDOW_BYTES ? bytes : bytes.subarray(at, at + WINDOW_BYTES), register);
+    register = updateLong(bytes.length <= WINDOW_BYTES ? bytes : bytes.subarray(at, at + WINDOW_BYTES), register);
   }
-  return ~short(bytes, end, register) >>> 0;
+  return ~updateShort(bytes, end, register) >>> 0;
 }
 
 /**
- * crc32c(bytes, previous), of bytes that are not at hand: `checksum` is crc32c(bytes, formerPrevious), `length` their
- * number.
+ * Returns crc32c(bytes, previous) without reading the bytes, given `checksum` = crc32c(bytes, oldPrevious) and their
+ * `length`.
  */
-export function crc32cBehind(previous: number, checksum: number, formerPrevious: number, length: number): number {
+export function crc32cRebase(previous: number, checksum: number, oldPrevious: number, length: number): number {
   powers ??= buildPowers();
-  let difference = previous ^ formerPrevious;
+  let difference = previous ^ oldPrevious;
   for (let rest = length, level = 0; rest > 0; rest >>>= 8, level += 256) {
     if ((rest & 0xff) !== 0) difference = multiply(difference, powers[level + (rest & 0xff)]!);
   }
   return (checksum ^ difference) >>> 0;
 }
 
-/** Bytes with their crc32c, and their place in others. */
-export interface SummedPart {
+/** Bytes with a known crc32c, and their offset in a larger buffer. */
+export interface ChecksummedPart {
   readonly at: number;
   readonly data: Uint8Array;
   readonly checksum: number;
 }
 
-/** crc32c(bytes.subarray(from, to), previous), without a look at the places of `parts`, which ascend within that range. */
+/** Returns crc32c(bytes.subarray(from, to), previous) without reading `parts`, which must ascend within that range. */
 export function crc32cAround(
   bytes: Uint8Array,
   from: number,
   to: number,
-  parts: readonly SummedPart[],
+  parts: readonly ChecksummedPart[],
   previous: number,
 ): number {
   let crc = previous;
   let next = from;
   for (const { at, data, checksum } of parts) {
-    crc = crc32cBehind(crc32c(bytes.subarray(next, at), crc), checksum, 0, data.length);
+    crc = crc32cRebase(crc32c(bytes.subarray(next, at), crc), checksum, 0, data.length);
     next = at + data.length;
   }
   return crc32c(bytes.subarray(next, to), crc);
 }
 
-/** crc32c(bytes.subarray(from, to)), from `checksum`, which is crc32c(bytes), and the bytes outside of that range. */
+/**
+ * Returns crc32c(bytes.subarray(from, to)), given `checksum` = crc32c(bytes). Reads only the bytes outside the range.
+ */
 export function crc32cWithin(bytes: Uint8Array, from: number, to: number, checksum: number): number {
   rowOfTop ??= buildRowOfTop();
   let register = ~checksum;
@@ -88,10 +90,10 @@ export function crc32cWithin(bytes: Uint8Array, from: number, to: number, checks
     const row = rowOfTop[register >>> 24]!;
     register = ((register ^ table[row]!) << 8) | (row ^ bytes[at]!);
   }
-  return crc32cBehind(0, ~register, crc32c(bytes.subarray(0, from)), to - from);
+  return crc32cRebase(0, ~register, crc32c(bytes.subarray(0, from)), to - from);
 }
 
-/** No two rows of the first table have the same top byte, so a step can be taken back. Made when first used. */
+/** Maps a top byte to its row in the first table. Top bytes are unique, so a step can be undone. Built lazily. */
 let rowOfTop: Uint8Array | undefined;
 
 function buildRowOfTop(): Uint8Array {
@@ -100,7 +102,7 @@ function buildRowOfTop(): Uint8Array {
   return rows;
 }
 
-/** x^(8 · byte · 256^level) at [level * 256 + byte]; made when first used. */
+/** x^(8 · byte · 256^level) at [level * 256 + byte]. Built lazily. */
 let powers: Int32Array | undefined;
 
 function buildPowers(): Int32Array {
@@ -115,7 +117,7 @@ function buildPowers(): Int32Array {
   return entries;
 }
 
-/** The product modulo the polynomial. */
+/** Multiplies modulo the polynomial. */
 function multiply(left: number, right: number): number {
   let product = 0;
   let shifted = right;
@@ -126,7 +128,7 @@ function multiply(left: number, right: number): number {
   return product;
 }
 
-function createLong(): Long {
+function createLongUpdater(): LongUpdater {
   const { memory, sum, fold } = startModule();
   new Int32Array(memory.buffer, 0, table.length).set(table);
   const all = new Uint8Array(memory.buffer);
@@ -139,15 +141,15 @@ function createLong(): Long {
     // With the register in the first word, the words that folding clears add nothing to a register of 0.
     firstWord[0]! ^= register;
     fold(WINDOW_AT, restAt, WINDOW_AT);
-    // The words of the rest are not cleared, so they owe nothing to each other.
+    // The remaining words are not cleared, so they must not be folded into each other.
     all.copyWithin(REST_AT, restAt, end).fill(0, restAt, end);
     fold(restAt, end, REST_AT);
     return sum(REST_AT, REST_AT + REST_BYTES, 0);
   };
 }
 
-/** Of the bytes from `at` on. */
-function short(bytes: Uint8Array, from: number, register: number): number {
+/** Processes the bytes from offset `from` on in JavaScript. */
+function updateShort(bytes: Uint8Array, from: number, register: number): number {
   const end = bytes.length;
   const endOfSteps = end - ((end - from) & 7);
   let crc = register;
@@ -172,7 +174,7 @@ function short(bytes: Uint8Array, from: number, register: number): number {
   return crc;
 }
 
-/** STEP_BYTES tables of 256 entries one behind the other. */
+/** Builds STEP_BYTES consecutive tables of 256 entries. */
 function buildTable(): Int32Array {
   const entries = new Int32Array((STEP_BYTES * TABLE_BYTES) / 4);
   for (let byte = 0; byte < 256; byte += 1) {

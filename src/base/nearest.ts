@@ -1,22 +1,22 @@
 /**
- * What somebody may have meant who wrote a name that does not exist: a flag, a verb, an option.
+ * Suggests the closest valid name for a mistyped flag, subcommand or option.
  *
  *     nearest('member', ['members', 'ports'])      'members'
  */
 
-/** Shorter names say too little to be the beginning of another. */
-const beginningLeast = 3;
+/** Minimum length for a name to count as a prefix of another. */
+const PREFIX_LENGTH_MIN = 3;
 
-/** The name most like `word`, by the letters that one would have to change; undefined when none is like it. */
+/** Returns the name with the smallest edit distance to `word`, or undefined if none is close enough. */
 export function nearest(word: string, names: Iterable<string>): string | undefined {
-  const wanted = simplified(word);
+  const wanted = normalize(word);
   let best: string | undefined;
   let bestDistance = Number.POSITIVE_INFINITY;
   for (const name of names) {
-    const other = simplified(name);
+    const other = normalize(name);
     const [short, long] = wanted.length < other.length ? [wanted, other] : [other, wanted];
-    const isBeginning = short.length >= beginningLeast && long.startsWith(short);
-    const distance = isBeginning ? 1 : editDistance(wanted, other);
+    const isPrefix = short.length >= PREFIX_LENGTH_MIN && long.startsWith(short);
+    const distance = isPrefix ? 1 : editDistance(wanted, other);
     if (distance >= bestDistance || distance > Math.max(1, Math.floor(long.length / 3))) continue;
     best = name;
     bestDistance = distance;
@@ -24,18 +24,18 @@ export function nearest(word: string, names: Iterable<string>): string | undefin
   return best;
 }
 
-/** `; did you mean X?`, to be put behind a refusal; empty when nothing is like the word. */
+/** Returns `; did you mean X?` to append to an error message, or an empty string if no name is close. */
 export function didYouMean(word: string, names: Iterable<string>): string {
   const name = nearest(word, names);
   return name === undefined ? '' : `; did you mean ${name}?`;
 }
 
-/** `dataDir`, `data-dir` and `DATA_DIR` are one name. */
-function simplified(name: string): string {
+/** Normalizes a name, so that `dataDir`, `data-dir` and `DATA_DIR` are equal. */
+function normalize(name: string): string {
   return name.toLowerCase().replaceAll(/[-_]/g, '');
 }
 
-/** Letters to put in, take out, replace or swap with their neighbour (optimal string alignment). */
+/** Counts insertions, deletions, substitutions and adjacent transpositions (optimal string alignment). */
 function editDistance(left: string, right: string): number {
   let beforeLast: number[] = [];
   let last = Array.from({ length: right.length + 1 }, (_, at) => at);

@@ -1,5 +1,5 @@
 /**
- * Seeded pseudo-random numbers: the only source of chance in the pure parts of kvorum.
+ * Seeded pseudo-random numbers: the only source of randomness in the pure parts of kvorum.
  *
  * Elections, fault injection and the simulator take a Prng as a parameter, so that one seed replays one run. The
  * generator is xoshiro128** (Blackman and Vigna, "Scrambled linear pseudorandom number generators", 2018): 128 bits of
@@ -17,10 +17,10 @@ export class Prng {
 
   /** `seed` is any integer; only its low 53 bits count, and seeds that differ in them give unrelated streams. */
   constructor(seed: number) {
-    assert(Number.isSafeInteger(seed), 'prng: the seed is a safe integer', { seed });
+    assert(Number.isSafeInteger(seed), 'prng: the seed must be a safe integer', { seed });
     const low = seed >>> 0;
     const high = Math.floor(seed / 2 ** 32) >>> 0;
-    // Each state word is a different bijection of the seed: neighbouring seeds must not give similar streams.
+    // Each state word is a different bijection of the seed, so that adjacent seeds give unrelated streams.
     this.#s0 = mix(low ^ 0x9e3779b9);
     this.#s1 = mix(high ^ 0x7f4a7c15);
     this.#s2 = mix(this.#s0 + low + 0x3c6ef372);
@@ -28,7 +28,7 @@ export class Prng {
     for (let i = 0; i < 8; i++) this.nextUint32();
   }
 
-  /** A uniform integer in [0, 2^32). */
+  /** Returns a uniform integer in [0, 2^32). */
   nextUint32(): number {
     const result = Math.imul(rotateLeft(Math.imul(this.#s1, 5), 7), 9) >>> 0;
     const shifted = this.#s1 << 9;
@@ -41,24 +41,24 @@ export class Prng {
     return result;
   }
 
-  /** A uniform integer in [0, n), without modulo bias; 1 <= n <= 2^32. */
+  /** Returns a uniform integer in [0, n), without modulo bias. Requires 1 <= n <= 2^32. */
   nextBelow(n: number): number {
-    assert(Number.isInteger(n) && n >= 1 && n <= 2 ** 32, 'prng: the bound is in [1, 2^32]', { n });
-    // The largest multiple of n that fits: what lies above it would favour small results, so it is drawn again.
-    const fair = 2 ** 32 - (2 ** 32 % n);
+    assert(Number.isInteger(n) && n >= 1 && n <= 2 ** 32, 'prng: the bound must be in [1, 2^32]', { n });
+    // Values from the largest multiple of n upward would favor small results, so they are drawn again.
+    const limit = 2 ** 32 - (2 ** 32 % n);
     for (;;) {
       const value = this.nextUint32();
-      if (value < fair) return value % n;
+      if (value < limit) return value % n;
     }
   }
 
-  /** A uniform number in [0, 1), in steps of 2^-32. */
+  /** Returns a uniform number in [0, 1), in steps of 2^-32. */
   nextFloat(): number {
     return this.nextUint32() / 2 ** 32;
   }
 }
 
-/** The finaliser of MurmurHash3: a bijection of 32 bits in which every input bit changes half of the output bits. */
+/** The MurmurHash3 finalizer: a 32-bit bijection in which every input bit changes half of the output bits. */
 function mix(value: number): number {
   let x = value | 0;
   x = Math.imul(x ^ (x >>> 16), 0x85ebca6b);

@@ -8,7 +8,7 @@
  * A start-up problem is one line on stderr that names the fix, and exit code 1.
  */
 import { didYouMean } from '../base/nearest.js';
-import { etcdVersion, kvorumVersion } from '../base/version.js';
+import { ETCD_VERSION, KVORUM_VERSION } from '../base/version.js';
 import { speakOfFlags } from '../host/cluster-options.js';
 import { MemberThreads } from '../host/member/thread.js';
 import { defaultClientPorts, membersMax } from '../host/options.js';
@@ -66,7 +66,7 @@ async function main(args: string[]): Promise<void> {
   for (const name of ['help', 'help-all']) {
     if (booleanOf(values, name)) return print((await import('./start-help.js')).startHelp(name === 'help-all'));
   }
-  if (booleanOf(values, 'version')) return print(`kvorum ${kvorumVersion}\netcd API ${etcdVersion}\n`);
+  if (booleanOf(values, 'version')) return print(`kvorum ${KVORUM_VERSION}\netcd API ${ETCD_VERSION}\n`);
   const options = clusterOptions(values, defaultClientPorts);
   // The members' threads load beside this one; with all of the host loaded first they would begin much later.
   const members = Math.min(options.members ?? 1, membersMax);

@@ -4,7 +4,7 @@
  * All keys are read at one revision: the requested one, or the current one when the call starts. Memory use is bounded,
  * because a slow consumer applies backpressure.
  */
-import { keyBehind } from '../base/bytes.js';
+import { successorKey } from '../base/bytes.js';
 import { GrpcCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
 import { ProtoReader } from '../wire/proto.js';
@@ -82,7 +82,7 @@ async function* paginate(channel: Channel, range: Range, options: RangeStreamOpt
       const last = page.kvs.at(-1);
       if (!page.more || remaining <= 0 || last === undefined) return;
       if (revision <= 0) revision = page.revision;
-      rest = { from: keyBehind(last.keyBytes), to: parseRange(range).rangeEnd };
+      rest = { from: successorKey(last.keyBytes), to: parseRange(range).rangeEnd };
       if (response.length < PAGE_TARGET_BYTES) keys *= 2;
     }
   } finally {

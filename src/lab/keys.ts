@@ -1,7 +1,7 @@
 /**
  * Keys as folders in pages, and a key's past. The answer takes as long with a hundred keys as with a million.
  */
-import { compareBytes, isOpenEnded, keyBehind } from '../base/bytes.js';
+import { compareBytes, isOpenEnded, successorKey } from '../base/bytes.js';
 import type { EtcdClient } from '../client/client.js';
 import { parseRange } from '../client/ranges.js';
 import type { Supervised } from '../host/cluster/supervised.js';
@@ -37,7 +37,7 @@ export async function listKeys(client: EtcdClient, asked: Asked<'keys'>): Promis
     const options = { ...then, keysOnly: true, limit: Math.min(batch, limit + 1 - items.length) };
     const { kvs, more } = await client.getAll(range, options);
     const last = kvs.at(-1);
-    from = more && last !== undefined ? keyBehind(last.keyBytes) : undefined;
+    from = more && last !== undefined ? successorKey(last.keyBytes) : undefined;
     batch = Math.min(2 * batch, BATCH_KEYS_MAX);
     for (const { keyBytes, version, modRevision, lease } of kvs) {
       const key = Buffer.from(keyBytes);

@@ -2,7 +2,7 @@
  * The lab's API in OpenAPI's words, made of the tables that the server obeys; what the answers look like stands here.
  * `GET /lab/openapi` tells it, and docs/lab.openapi.json is a copy.
  */
-import { kvorumVersion } from '../base/version.js';
+import { KVORUM_VERSION } from '../base/version.js';
 import { type Field, type FieldKind, type Fields, LIST_ITEMS_MAX } from './fields.js';
 import { type QueryName, queries } from './queries.js';
 import { verbs } from './verbs.js';
@@ -141,7 +141,7 @@ export function openApi(): object {
   };
   return {
     openapi: '3.1.0',
-    info: { title: 'kvorum lab', version: kvorumVersion, description: 'Break and mend a running etcd cluster.' },
+    info: { title: 'kvorum lab', version: KVORUM_VERSION, description: 'Break and mend a running etcd cluster.' },
     servers: [{ url: 'http://127.0.0.1:{port}', variables: { port: { default: '0' } } }],
     security: [{ bearer: [] }, { basic: [] }],
     components: {

@@ -14,7 +14,7 @@
  * incarnation; each lane has at most one message in assembly.
  */
 import { assert } from '../base/assert.js';
-import { copyBytes, memoryLike } from '../base/bytes.js';
+import { allocateAligned, copyBytes } from '../base/bytes.js';
 import { Prng } from '../base/prng.js';
 import type { Doorbell } from './doorbell.js';
 import { FaultQueue } from './faults.js';
@@ -281,7 +281,7 @@ export class Receiver {
   #memoryFor(kind: number, bytesTotal: number): Uint8Array {
     const spare = this.#spare;
     if (!this.#borrows(kind) || spare === undefined || spare.length < bytesTotal) {
-      return memoryLike(0, bytesTotal);
+      return allocateAligned(0, bytesTotal);
     }
     this.#spare = undefined;
     return spare.subarray(0, bytesTotal);

@@ -8,7 +8,7 @@
  * and not decoded. A request id has 64 bits: 16 bits of the proposing member's id, then a 48-bit counter. Both parts
  * are numbers, so the write path allocates no bigint.
  */
-import { copyBytes, memoryLike } from '../base/bytes.js';
+import { allocateAligned, copyBytes } from '../base/bytes.js';
 import { ProtoReader, ProtoWriter, WireType } from './proto.js';
 
 /** Field numbers of the requests. */
@@ -103,7 +103,7 @@ const LARGE_BYTES_MIN = 16_384;
 
 /** Returns a copy of `frame` with `body` inserted at `bodyAt`. */
 function spliceBody(body: Uint8Array, frame: Uint8Array, bodyAt: number): Uint8Array {
-  const result = memoryLike(0, frame.length + body.length);
+  const result = allocateAligned(0, frame.length + body.length);
   result.set(frame.subarray(0, bodyAt));
   copyBytes(body, result, bodyAt);
   result.set(frame.subarray(bodyAt), bodyAt + body.length);

@@ -18,7 +18,7 @@ import { hexToBytes } from '../support/hex.js';
 
 const bytes = (...values: number[]) => Uint8Array.from(values);
 
-test('order is byte-wise, unsigned, a proper prefix first', () => {
+test('compareBytes orders by unsigned bytes, with a proper prefix first', () => {
   const ascending = [EMPTY_BYTES, bytes(0), bytes(0, 0), bytes(0, 255), bytes(1), bytes(127), bytes(128), bytes(255)];
   for (const [i, left] of ascending.entries()) {
     for (const [j, right] of ascending.entries()) {
@@ -28,7 +28,7 @@ test('order is byte-wise, unsigned, a proper prefix first', () => {
   }
 });
 
-test('concatenation and copies, short and long', () => {
+test('concatBytes and copyBytes handle short and long inputs', () => {
   assert.deepEqual(concatBytes(bytes(1), EMPTY_BYTES, bytes(2, 3)), bytes(1, 2, 3));
   for (const length of [0, 1, 16, 17, 100, 2_047, 2_048, 70_001]) {
     const source = Uint8Array.from({ length }, (_, i) => i + 1);
@@ -38,14 +38,14 @@ test('concatenation and copies, short and long', () => {
   }
 });
 
-test('hex both ways', () => {
+test('bytes round-trip through hex, and invalid hex is rejected', () => {
   assert.equal(bytesToHex(bytes(0, 15, 255)), '000fff');
   assert.deepEqual(hexToBytes('00 0F ff'), bytes(0, 15, 255));
   assert.throws(() => hexToBytes('0'), /hexadecimal/);
   assert.throws(() => hexToBytes('zz'), /hexadecimal/);
 });
 
-test('UTF-8: text of every kind and length, invalid bytes, shared memory', () => {
+test('UTF-8 round-trips, also in shared memory, and invalid bytes are rejected', () => {
   for (const text of ['', 'ascii', 'x'.repeat(100), 'Grüße €', '\u{1f600}'.repeat(40), '\ufeffbom', 'nul\0nul']) {
     const encoded = utf8Encode(text);
     assert.equal(utf8Decode(encoded), text);
@@ -58,7 +58,7 @@ test('UTF-8: text of every kind and length, invalid bytes, shared memory', () =>
   }
 });
 
-test('big-endian 64-bit integers', () => {
+test('big-endian 64-bit integers round-trip as numbers and bigints', () => {
   const target = new Uint8Array(10);
   for (const value of [0, 1, 255, 2 ** 32 - 1, 2 ** 32, 2 ** 40 + 5, Number.MAX_SAFE_INTEGER]) {
     writeUint64BE(target, 1, value);

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { crc32c, crc32cAround, crc32cBehind, crc32cWithin } from '../../src/base/crc32c.js';
+import { crc32c, crc32cAround, crc32cRebase, crc32cWithin } from '../../src/base/crc32c.js';
 import { WINDOW_BYTES } from '../../src/base/crc32c-module.js';
 
-/** The definition, one bit at a time. */
+/** Bit-by-bit reference implementation. */
 function reference(bytes: Uint8Array): number {
   let crc = 0xffffffff;
   for (const byte of bytes) {
@@ -23,7 +23,7 @@ function pseudoRandomBytes(length: number): Uint8Array {
   return bytes;
 }
 
-test('the published check values', () => {
+test('crc32c matches the published check values', () => {
   const zeros = new Uint8Array(32);
   assert.equal(crc32c(Buffer.from('123456789')), 0xe3069283);
   assert.equal(crc32c(new Uint8Array(0)), 0);
@@ -34,7 +34,7 @@ test('the published check values', () => {
   assert.equal(crc32c(zeros.map((_, at) => 31 - at)), 0x113fdb5c);
 });
 
-test('every length and alignment agrees with the definition', () => {
+test('crc32c matches the reference at every length and alignment', () => {
   const bytes = pseudoRandomBytes(96);
   for (let from = 0; from < 9; from += 1) {
     for (let to = from; to <= bytes.length; to += 1) {
@@ -44,7 +44,7 @@ test('every length and alignment agrees with the definition', () => {
   }
 });
 
-test('pieces give the checksum of the whole', () => {
+test('crc32c over two chunks equals crc32c of the whole input', () => {
   const bytes = pseudoRandomBytes(257);
   const whole = crc32c(bytes);
   for (let split = 0; split <= bytes.length; split += 1) {
@@ -52,7 +52,7 @@ test('pieces give the checksum of the whole', () => {
   }
 });
 
-test('long inputs, however they lie, are cut and shared, agree with the definition', () => {
+test('crc32c matches the reference for long, unaligned and chunked inputs in shared memory', () => {
   const memory = new SharedArrayBuffer(300_000);
   const bytes = new Uint8Array(memory);
   bytes.set(pseudoRandomBytes(bytes.length));
@@ -66,11 +66,11 @@ test('long inputs, however they lie, are cut and shared, agree with the definiti
     const split = (length * (2 * at + 1)) >> 5;
     const third = split >> 1;
     const first = crc32c(part.subarray(third, split), crc32c(part.subarray(0, third)));
-    assert.equal(crc32c(part.subarray(split), first), expected, `${length} bytes in three pieces`);
+    assert.equal(crc32c(part.subarray(split), first), expected, `${length} bytes in three chunks`);
   }
 });
 
-test('random lengths, offsets and splits agree with the definition', () => {
+test('crc32c matches the reference for random lengths, offsets and splits', () => {
   const bytes = pseudoRandomBytes(20_000);
   let state = 1;
   const below = (limit: number): number => {
@@ -85,23 +85,23 @@ test('random lengths, offsets and splits agree with the definition', () => {
   }
 });
 
-test('a checksum behind something else is known without the bytes', () => {
+test('crc32cRebase changes the initial value of a checksum without the bytes', () => {
   const bytes = pseudoRandomBytes(70_000);
   for (const length of [0, 1, 2, 17, 255, 256, 257, 1_000, 65_535, 65_536, 65_793]) {
     const part = bytes.subarray(3, 3 + length);
     for (const previous of [0, 1, 0x80000000, 0xffffffff, 0x12345678]) {
-      for (const former of [0, 0xffffffff, 0x9e3779b1]) {
-        assert.equal(crc32cBehind(previous, crc32c(part, former), former, length), crc32c(part, previous));
+      for (const oldPrevious of [0, 0xffffffff, 0x9e3779b1]) {
+        assert.equal(crc32cRebase(previous, crc32c(part, oldPrevious), oldPrevious, length), crc32c(part, previous));
       }
     }
   }
 });
 
-test('the checksum of a part is known from that of the whole, and the other way round', () => {
+test('crc32cWithin and crc32cAround convert between the checksums of a part and the whole', () => {
   const bytes = pseudoRandomBytes(3_000);
-  const places = [0, 1, 7, 300, 2_700, 2_999, 3_000];
-  for (const from of places) {
-    for (const to of places.filter(place => place >= from)) {
+  const offsets = [0, 1, 7, 300, 2_700, 2_999, 3_000];
+  for (const from of offsets) {
+    for (const to of offsets.filter(offset => offset >= from)) {
       const data = bytes.subarray(from, to);
       assert.equal(crc32cWithin(bytes, from, to, crc32c(bytes)), reference(data), `${from} to ${to}`);
       const parts = [{ at: from, data, checksum: crc32c(data) }];
@@ -110,7 +110,7 @@ test('the checksum of a part is known from that of the whole, and the other way 
   }
 });
 
-test('a processor without vectors gets the same checksums', async t => {
+test('crc32c gives the same checksums on a CPU without SIMD', async t => {
   const validate = t.mock.method(Reflect.get(globalThis, 'WebAssembly'), 'validate', () => false);
   const fresh = await import(String(new URL('../../src/base/crc32c.js?without-vectors', import.meta.url)));
   const bytes = pseudoRandomBytes(200_001);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { didYouMean, nearest } from '../../src/base/nearest.js';
 
-test('the nearest name is the one with the fewest letters to change', () => {
+test('nearest returns the name with the smallest edit distance', () => {
   const names = ['members', 'dataDir', 'ports', 'timeoutMs', 'ttlSeconds', 'signal', 'put', 'get'];
   const cases: readonly [string, string | undefined][] = [
     ['member', 'members'],
@@ -21,7 +21,7 @@ test('the nearest name is the one with the fewest letters to change', () => {
   assert.equal(nearest('anything', []), undefined);
 });
 
-test('the hint stands behind a refusal, or is nothing', () => {
+test('didYouMean returns a hint, or an empty string if no name is close', () => {
   assert.equal(didYouMean('member', ['members']), '; did you mean members?');
   assert.equal(didYouMean('colour', ['members']), '');
 });

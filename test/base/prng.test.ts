@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../src/base/prng.js';
 
-test('the same seed gives the same stream, for ever', () => {
+test('Prng produces a stable stream for a given seed', () => {
   const prng = new Prng(42);
   const first = Array.from({ length: 4 }, () => prng.nextUint32());
   const again = new Prng(42);
@@ -14,14 +14,14 @@ test('the same seed gives the same stream, for ever', () => {
   assert.deepEqual(first, [2724025248, 291939781, 3952452788, 2872481941]);
 });
 
-test('neighbouring seeds and seeds beyond 32 bits give unrelated streams', () => {
+test('Prng produces unrelated streams for adjacent seeds and seeds beyond 32 bits', () => {
   const seen = new Set<number>();
   for (const seed of [0, 1, 2, 3, -1, 2 ** 32, 2 ** 32 + 1, Number.MAX_SAFE_INTEGER])
     seen.add(new Prng(seed).nextUint32());
   assert.equal(seen.size, 8);
 });
 
-test('bounded numbers are in range and uniform', () => {
+test('Prng.nextBelow and nextFloat are in range and uniform', () => {
   const prng = new Prng(7);
   const counts = new Array<number>(10).fill(0);
   for (let i = 0; i < 100_000; i++) counts[prng.nextBelow(10)]! += 1;

@@ -7,7 +7,7 @@
  */
 import { cpus, loadavg } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import { kvorumVersion } from '../../base/version.js';
+import { KVORUM_VERSION } from '../../base/version.js';
 import { invalidOption } from '../../host/start-error.js';
 import { cpuMicros, elapsed } from '../../load/processes.js';
 import { type BenchPlan, planOf, type Values } from './flags.js';
@@ -133,7 +133,7 @@ export async function measureMatrix(plan: MatrixPlan, show: (line: string) => vo
   show('');
   const outcomes = measured.flatMap(({ pairs }) => pairs.flat());
   return {
-    ...{ kvorum: kvorumVersion, node: process.version, cpus: cpus().length, at: new Date().toISOString() },
+    ...{ kvorum: KVORUM_VERSION, node: process.version, cpus: cpus().length, at: new Date().toISOString() },
     sides: measured[0]?.pairs[0]?.map(({ target }) => target) ?? [],
     load: [loadBefore, loadavg()[0] as number],
     failed: outcomes.flatMap(({ failed }) => Object.values(failed)).reduce((sum, calls) => sum + calls, 0),

@@ -2,7 +2,7 @@
  * What a run says: the JSON report, and the table made of it.
  */
 import { cpus } from 'node:os';
-import { kvorumVersion } from '../../base/version.js';
+import { KVORUM_VERSION } from '../../base/version.js';
 import type { BenchPlan } from './flags.js';
 import type { Outcome } from './measure.js';
 import { count, milliseconds } from './numbers.js';
@@ -31,7 +31,7 @@ export function reportOf(plan: BenchPlan, targets: readonly Target[], outcomes: 
     return [{ clients, perSecond: one.perSecond / other.perSecond, p99 }];
   });
   return {
-    ...{ kvorum: kvorumVersion, node: process.version, cpus: cpus().length, at: new Date().toISOString(), plan },
+    ...{ kvorum: KVORUM_VERSION, node: process.version, cpus: cpus().length, at: new Date().toISOString(), plan },
     targets: targets.map(({ name, endpoints }) => ({ name, endpoints })),
     ...{ outcomes, ratios },
   };

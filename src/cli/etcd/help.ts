@@ -1,5 +1,5 @@
 /** What `--help` and `--version` print in place of etcd: scripts look for flags and for the release in it. */
-import { etcdVersion, kvorumVersion } from '../../base/version.js';
+import { ETCD_VERSION, KVORUM_VERSION } from '../../base/version.js';
 import { ownFlags } from './command-line.js';
 import { type EtcdFlag, flagGroups } from './flags.js';
 
@@ -32,5 +32,5 @@ function flagText({ name, initial, help }: EtcdFlag): string {
 /** One line with `Version`, whose third word is the release. */
 export function versionText(): string {
   const { version, platform, arch } = process;
-  return `etcd Version: ${etcdVersion}\nkvorum: ${kvorumVersion}\nNode.js: ${version}\nOS/Arch: ${platform}/${arch}\n`;
+  return `etcd Version: ${ETCD_VERSION}\nkvorum: ${KVORUM_VERSION}\nNode.js: ${version}\nOS/Arch: ${platform}/${arch}\n`;
 }

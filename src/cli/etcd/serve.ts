@@ -3,7 +3,7 @@
  * and `address already in use` when it should try another port.
  */
 import type { Logger } from 'pino';
-import { etcdVersion, kvorumVersion } from '../../base/version.js';
+import { ETCD_VERSION, KVORUM_VERSION } from '../../base/version.js';
 import { Cluster } from '../../host/cluster/cluster.js';
 import type { ClusterOptions } from '../../host/cluster-options.js';
 import { type Log, openLog } from '../../host/logger.js';
@@ -37,7 +37,7 @@ export async function serve({ options, warnings }: Settings, threads: MemberThre
 }
 
 export function logStarted(logger: Logger, name: string, id: string, dataDir: string): void {
-  const versions = { 'etcd-version': etcdVersion, 'kvorum-version': kvorumVersion };
+  const versions = { 'etcd-version': ETCD_VERSION, 'kvorum-version': KVORUM_VERSION };
   logger.info({ ...versions, name, 'local-member-id': id, 'data-dir': dataDir }, 'started an etcd server');
 }
 

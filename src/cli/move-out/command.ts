@@ -5,7 +5,7 @@
  *     kvorum move-out --live --to URL,…                  what is written since, until the clients have moved
  */
 import { randomBytes } from 'node:crypto';
-import { etcdVersion } from '../../base/version.js';
+import { ETCD_VERSION } from '../../base/version.js';
 import { invalidOption } from '../../host/start-error.js';
 import { defaultEndpoints, type Printer, readArgs } from '../arguments.js';
 import { evenSizeWarning } from '../flags.js';
@@ -42,7 +42,7 @@ const etcdSettings = {
   'initial-cluster-token': { type: 'string', placeholder: 'TOKEN', help: 'of the new cluster (default: a new one)' },
   'client-port': { type: 'string', placeholder: 'N', help: 'default 2379' },
   'peer-port': { type: 'string', placeholder: 'N', help: 'default 2380' },
-  image: { type: 'string', placeholder: 'IMAGE', help: `of the static pods (default: etcd ${etcdVersion})` },
+  image: { type: 'string', placeholder: 'IMAGE', help: `of the static pods (default: etcd ${ETCD_VERSION})` },
 } as const satisfies FlagTable;
 
 const certificateFlags = {
@@ -158,7 +158,7 @@ function portOf(flag: string, text: string): number {
   throw invalidOption(`--${flag} is a port from 1 to 65534, not ${text}`);
 }
 
-function imageOf(image = `gcr.io/etcd-development/etcd:v${etcdVersion}`): string {
+function imageOf(image = `gcr.io/etcd-development/etcd:v${ETCD_VERSION}`): string {
   if (/^[\w./:@-]+$/.test(image)) return image;
   throw invalidOption(`--image: "${image}" is not the name of an image`);
 }

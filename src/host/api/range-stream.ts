@@ -10,7 +10,7 @@
  * Invariant: all chunks are of one state. After a checkpoint was restored, the same revision has other contents, so the
  * stream fails as if that revision were compacted.
  */
-import { EMPTY_BYTES, keyBehind } from '../../base/bytes.js';
+import { EMPTY_BYTES, successorKey } from '../../base/bytes.js';
 import { EtcdErrorCode as ErrorCode, type EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { SortOrder, SortTarget } from '../../wire/kv.js';
 import { Method } from '../../wire/methods.js';
@@ -145,7 +145,7 @@ class RangeStreamCall implements CallListener, Waiter {
   }
 
   #continueBehind(lastKey: Uint8Array): void {
-    this.#request = { ...(this.#request as RangeRequest), key: keyBehind(lastKey) };
+    this.#request = { ...(this.#request as RangeRequest), key: successorKey(lastKey) };
   }
 
   #ask(method: Method): void {

@@ -2,7 +2,7 @@
  * The page for a person who opens a client URL in a browser: what the server is, and where to find things. Programs do
  * not ask for HTML and get a 404, as from etcd.
  */
-import { etcdVersion, kvorumVersion } from '../../base/version.js';
+import { ETCD_VERSION, KVORUM_VERSION } from '../../base/version.js';
 import { type Exchange, headerOf } from '../gateway/exchange.js';
 
 const places = [
@@ -39,8 +39,8 @@ export function answerBrowser(exchange: Exchange): boolean {
 <title>kvorum</title>
 <style>body { font: 16px/1.5 system-ui, sans-serif; max-width: 40em; margin: 3em auto; padding: 0 1em }</style>
 <h1>kvorum</h1>
-<p>This is a member of a kvorum ${kvorumVersion} cluster.
-It speaks the API of etcd ${etcdVersion}, for etcdctl and client libraries:
+<p>This is a member of a kvorum ${KVORUM_VERSION} cluster.
+It speaks the API of etcd ${ETCD_VERSION}, for etcdctl and client libraries:
 <pre>etcdctl --endpoints=${endpoint} put greeting hello</pre>
 <ul>
 ${links.join('\n')}

@@ -11,7 +11,7 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { posix } from 'node:path';
-import { clusterVersion, etcdVersion } from '../../base/version.js';
+import { CLUSTER_VERSION, ETCD_VERSION } from '../../base/version.js';
 import { HTTP2_LIMITS_DEFAULT } from '../../http2/limits.js';
 import type { RequestHead } from '../../http2/request-head.js';
 import type { Stream, StreamReceiver } from '../../http2/stream.js';
@@ -191,9 +191,9 @@ function answerVersion(exchange: Exchange, member: HttpMember | undefined): void
   if (exchange.method !== 'GET') return refuseMethod(exchange);
   const decided = member !== undefined && member.cells.get(Cell.publishedAttributes) > 0;
   const number = member?.cells.get(Cell.clusterVersion) ?? 0;
-  const version = number === 0 ? clusterVersion : `${Math.floor(number / 1000)}.${number % 1000}.0`;
+  const version = number === 0 ? CLUSTER_VERSION : `${Math.floor(number / 1000)}.${number % 1000}.0`;
   const body = {
-    etcdserver: etcdVersion,
+    etcdserver: ETCD_VERSION,
     etcdcluster: decided ? version : 'not_decided',
     storage: decided ? version : 'unknown',
   };

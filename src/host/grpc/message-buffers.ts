@@ -13,7 +13,7 @@
  * more expensive than others. No other code has seen these buffers. The buffer of a complete message is passed on with
  * it.
  */
-import { memoryLike } from '../../base/bytes.js';
+import { allocateAligned } from '../../base/bytes.js';
 import type { Timer } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 
@@ -59,7 +59,7 @@ export class MessageBuffers {
     if (held > connectionBytesMax + this.#messageBytesMax) return undefined;
     if (processBytes + moreBytes > processBytesMax + this.#messageBytesMax && held > shareBytes) return undefined;
     this.#count(moreBytes);
-    const grown = takeSpare(size) ?? memoryLike(0, size);
+    const grown = takeSpare(size) ?? allocateAligned(0, size);
     grown.set(buffer.subarray(0, heldBytes));
     keepSpare(buffer);
     return grown;

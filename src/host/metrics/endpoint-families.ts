@@ -1,7 +1,7 @@
 /**
  * Metrics of an endpoint: its member and versions, its state, and the rings between its member and the others.
  */
-import { etcdVersion, kvorumVersion } from '../../base/version.js';
+import { ETCD_VERSION, KVORUM_VERSION } from '../../base/version.js';
 import { alarmBit, Cell } from '../../transport/control.js';
 import { CELL_HEAD, CELL_TAIL, CONTROL_BYTES, ringBytes } from '../../transport/layout.js';
 import { Histogram, PeerScalar, Scalar } from '../../transport/metric-cells.js';
@@ -47,7 +47,7 @@ export function endpointFamilies(source: MetricsSource): Family[] {
       'gauge',
       'etcd_server_version',
       "Which version is running. 1 for 'server_version' label with current version.",
-      sink => sink.series([['server_version', etcdVersion]], 1),
+      sink => sink.series([['server_version', ETCD_VERSION]], 1),
     ),
     scalarFamily(
       'gauge',
@@ -90,7 +90,7 @@ export function endpointFamilies(source: MetricsSource): Family[] {
           ['member_id', id.toString(16)],
           ['cluster_id', clusterId.toString(16)],
         ];
-        sink.series([['member', name], ...ids, ['version', kvorumVersion]], 1);
+        sink.series([['member', name], ...ids, ['version', KVORUM_VERSION]], 1);
       },
     ),
     gauge(

@@ -11,7 +11,7 @@
  * The small tables are read when the hash begins, the records later in slices, up to the revision of that moment.
  */
 import { compareBytes, utf8Encode } from '../../base/bytes.js';
-import { crc32c, crc32cBehind } from '../../base/crc32c.js';
+import { crc32c, crc32cRebase } from '../../base/crc32c.js';
 import { RecordWalk } from '../mvcc/record-walk.js';
 import { type MvccStorage, revisionBytes, writeRevision } from '../mvcc/storage.js';
 
@@ -64,7 +64,7 @@ export class BackendHashJob {
     const isLast = this.#walk.step(recordsMax, (main, sub, tombstone, value, checksum, seed) => {
       const key = tombstone ? this.#tombstoneKey : this.#key;
       writeRevision(key, main, sub);
-      this.#crc = crc32cBehind(crc32c(key, this.#crc), checksum, seed, value.length);
+      this.#crc = crc32cRebase(crc32c(key, this.#crc), checksum, seed, value.length);
     });
     if (!isLast) return undefined;
     for (const [bucket, pairs] of this.#behind) this.#addBucket(bucket, pairs);

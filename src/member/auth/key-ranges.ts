@@ -7,7 +7,7 @@
  * A range is allowed if one interval contains all of it. As in etcd, adjacent permissions count as one, and permission
  * for one key does not include the keys after it. A check is one binary search and allocates nothing.
  */
-import { compareBytes, equalBytes, isOpenEnded, keyBehind } from '../../base/bytes.js';
+import { compareBytes, equalBytes, isOpenEnded, successorKey } from '../../base/bytes.js';
 
 /** The end of an interval; null if it is unbounded. */
 type End = Uint8Array | null;
@@ -67,7 +67,7 @@ function toInterval({
 }): Interval {
   if (isOpenEnded(rangeEnd)) return { start: key, end: null };
   if (rangeEnd.length > 0) return { start: key, end: rangeEnd };
-  return { start: key, end: keyBehind(key) };
+  return { start: key, end: successorKey(key) };
 }
 
 function merge(intervals: Interval[]): Interval[] {

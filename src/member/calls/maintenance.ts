@@ -8,7 +8,7 @@
  *     Defragment     upkeep/defragmentation.ts
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
-import { etcdVersion } from '../../base/version.js';
+import { ETCD_VERSION } from '../../base/version.js';
 import { Histogram, type HistogramPlace } from '../../transport/metric-cells.js';
 import { encodeConfState } from '../../wire/conf-state.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
@@ -206,7 +206,7 @@ export class Maintenance {
     const revision = BigInt(state.applier.currentRevision);
     const response = encode('etcdserverpb.StatusResponse', {
       header: { cluster_id: boot.clusterId, member_id: identity.id, revision, raft_term: BigInt(raft.term) },
-      version: etcdVersion,
+      version: ETCD_VERSION,
       dbSize: BigInt(state.store.sizeBytes()),
       dbSizeInUse: BigInt(state.store.sizeInUseBytes()),
       dbSizeQuota: BigInt(quotaBackendBytes === 0 ? QUOTA_BYTES_DEFAULT : quotaBackendBytes),

@@ -9,7 +9,7 @@
  * All numbers are little-endian. No field is optional, and there is no padding.
  */
 import { assert } from '../../base/assert.js';
-import { crc32c, type SummedPart } from '../../base/crc32c.js';
+import { type ChecksummedPart, crc32c } from '../../base/crc32c.js';
 import type { ConfState, Entry, EntryType, HardState, MemberId } from '../raft/types.js';
 import { getUint64, setUint64, viewOf } from '../store/numbers.js';
 import { StorageError, StorageErrorKind } from '../store/storage-error.js';
@@ -24,7 +24,7 @@ export class Scratch {
   view: DataView;
   length = 0;
   /** Places below `length` that were left out, with what belongs there. */
-  gaps: SummedPart[] = [];
+  gaps: ChecksummedPart[] = [];
 
   constructor(capacityBytes: number) {
     this.bytes = new Uint8Array(capacityBytes);

@@ -14,7 +14,7 @@
  */
 
 import { utf8Encode } from '../../base/bytes.js';
-import { crc32c, crc32cBehind } from '../../base/crc32c.js';
+import { crc32c, crc32cRebase } from '../../base/crc32c.js';
 import type { KeyIndex } from './key-index.js';
 import type { Mvcc } from './mvcc.js';
 import { recordKey } from './record.js';
@@ -46,7 +46,7 @@ export class RecordHasher {
   add(main: number, sub: number, tombstone: boolean, valueBytes: number, checksum: number, seed: number): void {
     const key = tombstone ? this.#tombstoneKey : this.#key;
     writeRevision(key, main, sub);
-    this.#crc = crc32cBehind(crc32c(key, this.#crc), checksum, seed, valueBytes);
+    this.#crc = crc32cRebase(crc32c(key, this.#crc), checksum, seed, valueBytes);
   }
 }
 

@@ -4,7 +4,7 @@
  *   0a len key  [10 create] [18 mod] [20 version] [2a len value] [30 lease]
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
-import { crc32cWithin, type SummedPart } from '../../base/crc32c.js';
+import { type ChecksummedPart, crc32cWithin } from '../../base/crc32c.js';
 import { decodeKeyValue, encodeKeyValue } from '../../wire/kv.js';
 import { ProtoWriter } from '../../wire/proto.js';
 
@@ -30,7 +30,11 @@ export interface Source {
  * The value in a record with its checksum, which is made from that of the request. Undefined unless `value` is a view of
  * nearly all of the request, because its other bytes have to be looked at one by one.
  */
-export function summedValue(record: Uint8Array, value: Uint8Array, { data, checksum }: Source): SummedPart | undefined {
+export function summedValue(
+  record: Uint8Array,
+  value: Uint8Array,
+  { data, checksum }: Source,
+): ChecksummedPart | undefined {
   if (checksum === undefined || value.length < data.length * (15 / 16) || value.buffer !== data.buffer)
     return undefined;
   const from = value.byteOffset - data.byteOffset;

@@ -10,7 +10,7 @@
  */
 import { assert } from '../../base/assert.js';
 import { readUint64BE, utf8Encode, writeUint64BE } from '../../base/bytes.js';
-import type { SummedPart } from '../../base/crc32c.js';
+import type { ChecksummedPart } from '../../base/crc32c.js';
 
 export interface Revision {
   readonly main: number;
@@ -32,7 +32,7 @@ export type RecordVisitor = (
 
 /** The part of the state store that the key space uses. StateStore describes each method. */
 export interface MvccStorage {
-  putRecord(main: number, sub: number, tombstone: boolean, value: Uint8Array, summed?: SummedPart): void;
+  putRecord(main: number, sub: number, tombstone: boolean, value: Uint8Array, summed?: ChecksummedPart): void;
   /** A view, valid until the next call. */
   getRecord(main: number, sub: number): Uint8Array | undefined;
   deleteRecord(main: number, sub: number, tombstone: boolean): void;

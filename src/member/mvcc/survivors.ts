@@ -8,7 +8,7 @@
  * Writes may continue, because their revisions are above the compact revision. No compaction may make progress until
  * the copy is done.
  */
-import { EMPTY_BYTES, keyBehind } from '../../base/bytes.js';
+import { EMPTY_BYTES, successorKey } from '../../base/bytes.js';
 import type { Mvcc } from './mvcc.js';
 import { recordKey } from './record.js';
 
@@ -45,7 +45,7 @@ export class Survivors {
       if (index.keptAt(slot, this.revision, main, table.subAt(slot, position))) this.#found.push(main);
     }
     if (slots.length === keysMax) {
-      this.#nextKey = keyBehind(table.key(slots[keysMax - 1]!));
+      this.#nextKey = successorKey(table.key(slots[keysMax - 1]!));
       return true;
     }
     this.#mains = Float64Array.from(this.#found).sort();
@@ -83,7 +83,7 @@ export class IndexSweep {
     const { table } = index;
     const slots = index.slotsFrom(this.#nextKey, keysMax);
     const isLast = slots.length < keysMax;
-    if (!isLast) this.#nextKey = keyBehind(table.key(slots[keysMax - 1]!));
+    if (!isLast) this.#nextKey = successorKey(table.key(slots[keysMax - 1]!));
     for (const slot of slots) {
       const position = table.positionAt(slot, this.revision);
       if (position < 0) continue;

@@ -12,7 +12,7 @@
  * that does not parse is a bug and fails an assertion.
  */
 import { assert, fail } from '../../base/assert.js';
-import { copyBytes, memoryLike } from '../../base/bytes.js';
+import { allocateAligned, copyBytes } from '../../base/bytes.js';
 import { NO_ENTRIES } from './raft-log.js';
 import {
   type ConfState,
@@ -229,7 +229,7 @@ class Reader {
   entries(count: number, firstIndex: number | undefined): readonly Entry[] {
     // Copy the rest of the record once.
     const rest = this.#bytes.subarray(this.#at);
-    const copy = memoryLike(rest.byteOffset, rest.length);
+    const copy = allocateAligned(rest.byteOffset, rest.length);
     copyBytes(rest, copy, 0);
     this.#bytes = copy;
     this.#at = 0;

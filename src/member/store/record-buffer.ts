@@ -10,8 +10,8 @@
  * clear() reuses the block, so views taken before are void then.
  */
 import { assert } from '../../base/assert.js';
-import { EMPTY_BYTES, memoryLike } from '../../base/bytes.js';
-import type { SummedPart } from '../../base/crc32c.js';
+import { allocateAligned, EMPTY_BYTES } from '../../base/bytes.js';
+import type { ChecksummedPart } from '../../base/crc32c.js';
 import { CHECKSUM_BYTES, recordSeed, sealInto } from './tables.js';
 
 /** The block doubles until it holds what a commit takes. One that has grown beyond the usual is not kept. */
@@ -40,7 +40,7 @@ export class RecordBuffer {
   }
 
   /** Copies the value, of which `summed` is a part. The record must be greater than all others. */
-  push(main: number, sub: number, tombstone: boolean, value: Uint8Array, summed?: SummedPart): void {
+  push(main: number, sub: number, tombstone: boolean, value: Uint8Array, summed?: ChecksummedPart): void {
     const last = this.mains.length - 1;
     assert(
       last < 0 || main > this.mains[last]! || (main === this.mains[last]! && sub > this.subs[last]!),
@@ -114,7 +114,7 @@ export class RecordBuffer {
 
   /** Continues in a new block of at least `bytes`. */
   #moveTo(bytes: number): void {
-    const block = memoryLike(0, Math.max(BLOCK_BYTES_MIN, bytes));
+    const block = allocateAligned(0, Math.max(BLOCK_BYTES_MIN, bytes));
     block.set(this.#block.subarray(0, this.#used));
     this.#block = block;
     this.#memory = block.buffer;

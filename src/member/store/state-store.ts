@@ -21,7 +21,7 @@
 import { dirname } from 'node:path';
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
-import type { SummedPart } from '../../base/crc32c.js';
+import type { ChecksummedPart } from '../../base/crc32c.js';
 import type { RecordVisitor, Revision } from '../mvcc/storage.js';
 import { decodeApplied, encodeApplied } from './applied.js';
 import type { Disk, Environment, View, Visitor, Writer } from './disk.js';
@@ -183,7 +183,7 @@ export class StateStore {
   // Records.
 
   /** Buffers a record, copying its value. Revisions must ascend. `summed` is a part of the value. */
-  putRecord(main: number, sub: number, tombstone: boolean, value: Uint8Array, summed?: SummedPart): void {
+  putRecord(main: number, sub: number, tombstone: boolean, value: Uint8Array, summed?: ChecksummedPart): void {
     assert(main > this.#lastMain || (main === this.#lastMain && sub > this.#lastSub), 'records must ascend', {
       main,
       sub,

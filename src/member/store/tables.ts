@@ -16,7 +16,7 @@
  * Every value ends with a crc32c (u32, little-endian) of the rest. Its seed is the place of the value: the revision of
  * a record, or the first byte of any other key. Reads return values without it.
  */
-import { crc32c, crc32cAround, type SummedPart } from '../../base/crc32c.js';
+import { type ChecksummedPart, crc32c, crc32cAround } from '../../base/crc32c.js';
 import { getKeyUint64, setKeyUint64, viewOf } from './numbers.js';
 import { StorageError, StorageErrorKind } from './storage-error.js';
 
@@ -168,7 +168,7 @@ export function sealInto(
   offset: number,
   value: Uint8Array,
   seed: number,
-  summed?: SummedPart,
+  summed?: ChecksummedPart,
 ): void {
   target.set(value, offset);
   const checksum = summed === undefined ? crc32c(value, seed) : crc32cAround(value, 0, value.length, [summed], seed);

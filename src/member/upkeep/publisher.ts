@@ -6,7 +6,7 @@
  *     while it is the leader  the cluster version: that of this release, or the target of an enabled downgrade (as etcd);
  *                             the end of checkpoints that were made before the cluster's last start
  */
-import { clusterVersion } from '../../base/version.js';
+import { CLUSTER_VERSION } from '../../base/version.js';
 import type { MemberBoot, MemberIdentity } from '../../transport/control.js';
 import { encodeInternalRequest, InternalField } from '../../wire/internal.js';
 import { encode } from '../../wire/schema.js';
@@ -35,7 +35,7 @@ export class Publisher {
   /** Removes the checkpoints that were made before the cluster's last start. */
   readonly #release: Wish = { wanted: false, askedMs: Number.NEGATIVE_INFINITY };
 
-  #wantedVersion: string = clusterVersion;
+  #wantedVersion: string = CLUSTER_VERSION;
   #versionCheckDueMs = Number.NEGATIVE_INFINITY;
 
   constructor({ identity, session }: Pick<MemberBoot, 'identity' | 'session'>, proposals: Proposals) {
@@ -90,7 +90,7 @@ export class Publisher {
     else if (nowMs >= this.#versionCheckDueMs) {
       this.#versionCheckDueMs = nowMs + versionCheckMs;
       const { enabled, targetVersion } = led.downgrade;
-      this.#wantedVersion = enabled ? targetVersion : clusterVersion;
+      this.#wantedVersion = enabled ? targetVersion : CLUSTER_VERSION;
       this.#version.wanted = led.clusterVersion !== this.#wantedVersion;
     }
   }

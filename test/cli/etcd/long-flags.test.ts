@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { etcdVersion } from '../../../src/base/version.js';
+import { ETCD_VERSION } from '../../../src/base/version.js';
 import { currentFlags, findFlag } from '../../../src/cli/etcd/flags.js';
 import { requireEtcd } from '../../support/etcd.js';
 import { kvorumEtcd, runToEnd } from '../../support/kvorum-etcd.js';
@@ -52,7 +52,7 @@ test('help and version are what scripts look for', async t => {
   const lines = version.stdout.split('\n').filter(line => line.includes('Version'));
   assert.deepEqual(
     lines.map(line => line.split(' ')[2]),
-    [etcdVersion],
+    [ETCD_VERSION],
   );
 });
 

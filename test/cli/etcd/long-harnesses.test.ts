@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect } from 'kvorum';
-import { etcdVersion } from '../../../src/base/version.js';
+import { ETCD_VERSION } from '../../../src/base/version.js';
 import { certificates } from '../../support/certificates.js';
 import { freePorts } from '../../support/etcd.js';
 import { kvorumEtcd, runToEnd, type Started, startEtcdCommand } from '../../support/kvorum-etcd.js';
@@ -205,7 +205,7 @@ test('what scripts ask before they start it', async t => {
   const { directory } = await findPlace(t);
   const script = `etcd() { "${process.execPath}" "${kvorumEtcd}" "$@"; }
     etcd --version | grep Version | head -n 1 | cut -d " " -f 3`;
-  assert.equal(runToEnd('/bin/sh', ['-c', script], directory).stdout.trim(), etcdVersion);
+  assert.equal(runToEnd('/bin/sh', ['-c', script], directory).stdout.trim(), ETCD_VERSION);
 });
 
 async function findPlace(t: TestContext): Promise<Place> {
