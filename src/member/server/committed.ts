@@ -134,7 +134,7 @@ export class CommittedEntries {
   #predatesRestore({ data }: Entry, { field, bodyStart, bodyEnd }: InternalRequest): boolean {
     const { restores: restoresNow } = this.#open.state.checkpoints;
     if (restoresNow === 0 || !FINDING_FIELDS.includes(field)) return false;
-    const { restores = restoresNow } = decode('kvorumpb.Finding', data, bodyStart, bodyEnd);
+    const { restores = restoresNow } = decode('kvorumpb.RestoreCondition', data, bodyStart, bodyEnd);
     return restores !== restoresNow;
   }
 
