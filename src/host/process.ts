@@ -14,7 +14,7 @@ import loadLmdbAddon, { lmdbAddonKey } from '../loader/lmdb-addon.js';
 import { TIMER_MS_MAX, type Timer } from '../runtime/clock.js';
 import { keepNodeTicksRunning } from '../runtime/next-tick.js';
 import { realClock } from '../runtime/real-clock.js';
-import { StoreGate, storeGateKey } from '../transport/store-gate.js';
+import { STORE_GATE_KEY, StoreGate } from '../transport/store-gate.js';
 import { StartError } from './start-error.js';
 
 /** A member's turn takes milliseconds. One that takes this long waits for a disk that does not answer. */
@@ -69,7 +69,7 @@ export function prepareStoreThreads(): ReadonlyMap<string, unknown> {
       { cause },
     );
   }
-  return new Map([storeGateKey, lmdbAddonKey].map(key => [key, getEnvironmentData(key)]));
+  return new Map([STORE_GATE_KEY, lmdbAddonKey].map(key => [key, getEnvironmentData(key)]));
 }
 
 /**

@@ -7,7 +7,7 @@
  */
 import type { Supervised } from '../host/cluster/supervised.js';
 import { Cell, type LogEntry } from '../transport/control.js';
-import { type OutlineView, readOutline } from '../transport/log-outline.js';
+import { type LogSummaryView, readLogSummary } from '../transport/log-summary.js';
 import { Scalar } from '../transport/metric-cells.js';
 import { describeEntry } from './entry-text.js';
 import { PageBudget } from './page-budget.js';
@@ -27,7 +27,7 @@ export interface ToldEntry {
 
 interface Log {
   readonly seat: Supervised;
-  readonly outline: OutlineView;
+  readonly outline: LogSummaryView;
   readonly commitIndex: number;
 }
 
@@ -41,7 +41,7 @@ interface LogPage {
 export async function readLog(seats: readonly Supervised[], limit: number, before: number): Promise<LogPage> {
   const logs = seats.map(seat => ({
     seat,
-    outline: readOutline(seat.handle.cells, Cell.logOutline),
+    outline: readLogSummary(seat.handle.cells, Cell.logSummary),
     commitIndex: seat.handle.metrics.get(Scalar.proposalsCommitted),
   }));
   const end = Math.min(before, 1 + Math.max(0, ...logs.map(({ outline }) => outline.lastIndex)));
@@ -89,11 +89,11 @@ async function contentsOf(logs: readonly Log[], from: number, end: number): Prom
 }
 
 /** Undefined: it is not there, or so far back that nobody knows. */
-function termAt({ runs, lastIndex }: OutlineView, index: number): number | undefined {
+function termAt({ runs, lastIndex }: LogSummaryView, index: number): number | undefined {
   return index > lastIndex ? undefined : runs.findLast(({ firstIndex }) => firstIndex <= index)?.term;
 }
 
-function replacedAt({ replaced }: OutlineView, index: number): number[] {
+function replacedAt({ replaced }: LogSummaryView, index: number): number[] {
   return replaced.filter(run => run.firstIndex <= index && index <= run.lastIndex).map(({ term }) => term);
 }
 

@@ -8,7 +8,7 @@ import { sleep } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import { Cell, type RemoteMemberControl, Role } from '../transport/control.js';
 import { LinkFaults } from '../transport/faults.js';
-import { readOutline } from '../transport/log-outline.js';
+import { readLogSummary } from '../transport/log-summary.js';
 import { PeerHistogram, Scalar } from '../transport/metric-cells.js';
 import type { Checkpoints } from './checkpoints.js';
 import { LabError } from './error.js';
@@ -150,7 +150,7 @@ function memberState(seat: Supervised, seats: readonly Supervised[]): MemberStat
     const position = cells.get(cell);
     return seats.find(other => other.handle.position === position)?.name ?? null;
   };
-  const { lastIndex, runs, replaced } = readOutline(cells, Cell.logOutline);
+  const { lastIndex, runs, replaced } = readLogSummary(cells, Cell.logSummary);
   const role = isLearner(seat) ? 'learner' : roles.get(cells.get(Cell.role));
   const since = realClock.wallMs() - discardedMs;
   const discarded = replaced

@@ -63,7 +63,7 @@ export class WriteFigures {
     this.#before = now;
     const seconds = before === undefined ? 0 : (now.atMs - before.atMs) / 1000;
     const puts = before === undefined ? null : Math.round((now.puts - before.puts) / seconds);
-    const whole = this.#recent.since(`${source} whole`, metrics.read(Histogram.writeWhole));
+    const whole = this.#recent.since(`${source} whole`, metrics.read(Histogram.writeTotal));
     // The same as before: nothing was measured since.
     const isQuiet = puts === 0 || whole === undefined || whole === this.#whole;
     this.#whole = whole;

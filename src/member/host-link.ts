@@ -137,13 +137,13 @@ export class HostLink {
   }
 
   /** The bytes that the host has not taken, in the ring or waiting for room in it. */
-  get untakenBytes(): number {
-    return this.#sender.untakenBytes;
+  get unconsumedBytes(): number {
+    return this.#sender.unconsumedBytes;
   }
 
   /** The host wakes this thread when it next takes records. */
-  ringWhenTaken(): void {
-    this.#sender.ringWhenTaken();
+  ringWhenConsumed(): void {
+    this.#sender.ringWhenConsumed();
   }
 
   flush(): void {

@@ -127,7 +127,7 @@ export class PeerLinks {
       heard: false,
       heardMs: 0,
       connectedSinceMs: undefined,
-      cellsAt: this.#cells.takePeer(id),
+      cellsAt: this.#cells.allocatePeer(id),
       askedId: 0,
       askedMs: 0,
       silent: false,

@@ -97,7 +97,7 @@ export class WriteProbe {
   /** The answer was published. */
   published(nowMs: number): void {
     this.#cells.observe(Histogram.writeReply, this.#lap(nowMs));
-    this.#cells.observe(Histogram.writeWhole, (this.#queuedMs + nowMs - this.#begunMs) / 1_000);
+    this.#cells.observe(Histogram.writeTotal, (this.#queuedMs + nowMs - this.#begunMs) / 1_000);
     this.#stage = Stage.Idle;
   }
 

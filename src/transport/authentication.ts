@@ -1,17 +1,17 @@
 /**
- * The messages between host and member during a login. The host compares the password, and the member knows its hash:
+ * The messages between host and member during a login. The member has the password hash; the host compares it.
  *
- *     AuthPassword   user name (UTF-8)                        ─> JSON: PasswordFacts, of a confirmed read
+ *     AuthPassword   user name (UTF-8)                        ─> JSON: PasswordInfo, from a linearizable read
  *     Authenticate   f64 (LE) revision | InternalAuthenticateRequest ─> f64 (LE) auth revision | AuthenticateResponse
  *
- * Authenticate goes through the log, so that every member knows the token. `revision` is that of the PasswordFacts. If
- * users have changed since the password was compared, the answer is ErrAuthOldRevision, and the host starts again, as
- * etcd does.
+ * Authenticate goes through the log, so that every member knows the token. `revision` comes from the PasswordInfo. If
+ * users have changed since the password was compared, the response is ErrAuthOldRevision and the host retries, as etcd
+ * does.
  */
 import { decode, encode } from '../wire/schema.js';
 
-/** What a member knows about a user's password. */
-export interface PasswordFacts {
+/** A user's password record, as read by a member. */
+export interface PasswordInfo {
   /** Whether auth is on. */
   readonly enabled: boolean;
   /** The bcrypt hash; empty if there is no such user or it has no password. */
@@ -24,28 +24,28 @@ export interface PasswordFacts {
 
 const REVISION_BYTES = 8;
 
-export function encodePasswordFacts(facts: PasswordFacts): Uint8Array {
-  return Buffer.from(JSON.stringify(facts), 'utf8');
+export function encodePasswordInfo(info: PasswordInfo): Uint8Array {
+  return Buffer.from(JSON.stringify(info), 'utf8');
 }
 
-/** The answer to AuthPassword. */
-export function decodePasswordFacts(reply: Uint8Array): PasswordFacts {
-  return JSON.parse(Buffer.from(reply).toString('utf8')) as PasswordFacts;
+/** Decodes the response to AuthPassword. */
+export function decodePasswordInfo(reply: Uint8Array): PasswordInfo {
+  return JSON.parse(Buffer.from(reply).toString('utf8')) as PasswordInfo;
 }
 
-/** The payload of Authenticate: the password was right at `revision`. `tokenPrefix` is empty without simple tokens. */
+/** Encodes Authenticate for a password that was valid at `revision`. `tokenPrefix` is empty without simple tokens. */
 export function encodeAuthenticate(revision: number, name: string, tokenPrefix: string): Uint8Array {
   const request = encode('etcdserverpb.InternalAuthenticateRequest', { name, simple_token: tokenPrefix });
   return withRevision(revision, request);
 }
 
-/** A revision and the message after it: the payload of Authenticate and its answer. */
+/** Splits the payload of Authenticate, or of its response, into the revision and the message. */
 export function splitRevision(bytes: Uint8Array): { revision: number; message: Uint8Array } {
   const revision = new DataView(bytes.buffer, bytes.byteOffset, REVISION_BYTES).getFloat64(0, true);
   return { revision, message: bytes.subarray(REVISION_BYTES) };
 }
 
-/** See splitRevision. */
+/** Prefixes a message with a revision. The inverse of splitRevision. */
 export function withRevision(revision: number, message: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(REVISION_BYTES + message.length);
   new DataView(bytes.buffer).setFloat64(0, revision, true);
@@ -53,7 +53,7 @@ export function withRevision(revision: number, message: Uint8Array): Uint8Array 
   return bytes;
 }
 
-/** The answer to Authenticate: the auth revision a signed token is to carry, and etcd's response. */
+/** Decodes the response to Authenticate: the auth revision for a signed token, and etcd's response. */
 export function decodeAuthenticated(reply: Uint8Array) {
   const { revision, message } = splitRevision(reply);
   return { revision, response: decode('etcdserverpb.AuthenticateResponse', message) };

@@ -2,7 +2,7 @@
  * Numbers in shared memory that one thread writes and others read at any time, with plain loads and stores and no
  * locks.
  *
- * Invariant: one thread writes a cell. A torn view across two cells is possible, so every cell is meaningful by itself.
+ * Invariant: each cell has one writer. A reader may see a torn view of two cells, so each must be meaningful alone.
  */
 export class Cells {
   protected readonly cells: Float64Array;

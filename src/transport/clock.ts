@@ -1,17 +1,14 @@
 /**
- * One clock for all threads of the process: performance.now() counts from the start of each thread, the process's
- * uptime from one moment. Threads that hand each other a time use this one.
+ * A monotonic clock shared by all threads. performance.now() has a different origin in each thread, while the process
+ * uptime has only one. Use this clock for timestamps that cross threads.
  */
 import { realClock } from '../runtime/real-clock.js';
 
-/**
- * Time that passes between the two readings makes the difference too small, so the largest of several is the most
- * exact.
- */
-const samples = 8;
+/** A delay between the two readings makes the difference too small, so the largest of several samples is the best. */
+const SAMPLES = 8;
 
 /** The offset from this thread's performance.now() to the shared clock, in milliseconds. */
-export const sharedClockOffsetMs = Math.max(...Array.from({ length: samples }, differenceMs));
+export const SHARED_CLOCK_OFFSET_MS = Math.max(...Array.from({ length: SAMPLES }, differenceMs));
 
 function differenceMs(): number {
   // Not process.hrtime, which fake timers replace.
@@ -21,5 +18,5 @@ function differenceMs(): number {
 
 /** Monotonic milliseconds, the same in every thread of this process. */
 export function sharedClockMs(): number {
-  return sharedClockOffsetMs + realClock.nowMs();
+  return SHARED_CLOCK_OFFSET_MS + realClock.nowMs();
 }

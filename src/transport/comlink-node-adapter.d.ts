@@ -1,4 +1,4 @@
-/** comlink ships its ES modules without types that a Node resolution finds. */
+/** Type declarations for comlink's ES modules, which Node's module resolution cannot find. */
 declare module 'comlink/dist/esm/node-adapter.mjs' {
   import type { MessagePort, Worker } from 'node:worker_threads';
   import type { Endpoint } from 'comlink';

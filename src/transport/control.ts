@@ -6,7 +6,7 @@
 import { Cells } from './cells.js';
 import type { DoorbellBuffer } from './doorbell.js';
 import type { LinkBuffers } from './layout.js';
-import { outlineCells } from './log-outline.js';
+import { LOG_SUMMARY_CELLS } from './log-summary.js';
 
 /** Position of each number in a member's status cells. */
 export const Cell = {
@@ -21,9 +21,9 @@ export const Cell = {
   clusterVersion: 12,
   /** 1 if auth is on. */
   authEnabled: 15,
-  /** The end of the member's log (log-outline.ts). */
-  logOutline: 16,
-  count: 16 + outlineCells,
+  /** The end of the member's log (log-summary.ts). */
+  logSummary: 16,
+  count: 16 + LOG_SUMMARY_CELLS,
 } as const;
 
 /** Values of Cell.role. */

@@ -1,16 +1,33 @@
 /**
- * Faults of a member's disk: switches in shared memory that the host sets and the disk obeys
- * (member/store/faulty-disk.ts). They outlive restarts of the member.
+ * Injected disk faults: flags in shared memory that the host sets and member/store/faulty-disk.ts applies. They persist
+ * across restarts of the member.
  */
 import { realClock } from '../runtime/real-clock.js';
 
-/** Faults of a member's disk. */
+/**
+ * Faults to inject into a member's disk. They persist across restarts of the member.
+ *
+ * @example
+ * const faults: Partial<DiskFaults> = { delayMs: 200 };
+ */
 export interface DiskFaults {
-  /** How much longer every sync takes; at most a minute. */
+  /**
+   * Extra latency of every fsync, in milliseconds. At most 60,000.
+   *
+   * @default 0
+   */
   readonly delayMs: number;
-  /** The next sync fails, once. The member acknowledges nothing of that write and dies, as with a real error. */
+  /**
+   * Makes the next fsync fail, once. As with a real I/O error, the member exits without acknowledging that write.
+   *
+   * @default false
+   */
   readonly failNextSync: boolean;
-  /** The disk has no room: writes are refused, reads are answered. */
+  /**
+   * Simulates a full disk: writes are rejected and reads are still served.
+   *
+   * @default false
+   */
   readonly full: boolean;
 }
 
@@ -38,7 +55,7 @@ export class DiskFaultCells {
   /** Sets the given faults and clears the others. */
   set(faults: Partial<DiskFaults>): void {
     const { delayMs, failNextSync, full } = { ...NO_DISK_FAULTS, ...faults };
-    // Atomic, as the member reads them.
+    // Atomic, because the member's thread reads them.
     Atomics.store(this.#cells, DELAY_MS, delayMs);
     Atomics.store(this.#cells, FAIL_NEXT_SYNC, failNextSync ? 1 : 0);
     Atomics.store(this.#cells, FULL, full ? 1 : 0);
@@ -64,7 +81,7 @@ export class DiskFaultCells {
     return Atomics.load(this.#cells, FULL) === 1;
   }
 
-  /** To be called when the disk syncs. Waits for the delay, and throws if the sync is to fail. */
+  /** Call on every fsync. Applies the delay, and throws if a failure was injected. */
   sync(): void {
     if (this.delayMs > 0) this.#delay();
     if (Atomics.exchange(this.#cells, FAIL_NEXT_SYNC, 0) === 0) return;
@@ -73,11 +90,11 @@ export class DiskFaultCells {
 
   /** Blocks for the delay, which may change meanwhile. */
   #delay(): void {
-    const beganMs = realClock.nowMs();
+    const startedMs = realClock.nowMs();
     for (;;) {
       // Read first, so that the wait returns at once if a change follows.
       const changes = Atomics.load(this.#cells, CHANGES);
-      const leftMs = beganMs + this.delayMs - realClock.nowMs();
+      const leftMs = startedMs + this.delayMs - realClock.nowMs();
       if (leftMs <= 0 || Atomics.load(this.#cells, INTERRUPTS) > 0) return;
       Atomics.wait(this.#cells, CHANGES, changes, leftMs);
     }

@@ -9,9 +9,9 @@
 import { assert } from '../base/assert.js';
 import { copyBytes } from '../base/bytes.js';
 
-/** Heads are field tags with a number, which are always short. */
-const headBytesMax = 32;
-const targetBytesMax = 5 + headBytesMax;
+/** A head is one field tag and a varint, so it is always short. */
+const HEAD_BYTES_MAX = 32;
+const TARGET_BYTES_MAX = 5 + HEAD_BYTES_MAX;
 
 /** Collects the targets of a record. Reused for every record. */
 export class FanOutTargets {
@@ -30,8 +30,8 @@ export class FanOutTargets {
   }
 
   add(streamId: number, head: Uint8Array): void {
-    assert(head.length <= headBytesMax, 'the head of a fanned out message is short', { length: head.length });
-    if (this.#length + targetBytesMax > this.#bytes.length) this.#grow();
+    assert(head.length <= HEAD_BYTES_MAX, 'fan-out head is too long', { length: head.length });
+    if (this.#length + TARGET_BYTES_MAX > this.#bytes.length) this.#grow();
     this.#view.setUint32(this.#length, streamId, true);
     this.#bytes[this.#length + 4] = head.length;
     copyBytes(head, this.#bytes, this.#length + 5);
@@ -39,7 +39,7 @@ export class FanOutTargets {
     this.#count += 1;
   }
 
-  /** The part of the record before the body, valid until the next reset. */
+  /** Returns the part of the record before the body. It is valid until the next reset. */
   finish(): Uint8Array {
     this.#view.setUint32(0, this.#count, true);
     return this.#bytes.subarray(0, this.#length);
@@ -75,7 +75,5 @@ export function readFanOut(
   }
 }
 
-/**
- * heads[n] is the buffer for a head of n bytes. They are created once, because a read takes place for every watcher.
- */
-const heads = Array.from({ length: headBytesMax + 1 }, (_, length) => new Uint8Array(length));
+/** heads[n] is a reusable buffer for a head of n bytes, which avoids an allocation per watcher. */
+const heads = Array.from({ length: HEAD_BYTES_MAX + 1 }, (_, length) => new Uint8Array(length));

@@ -1,15 +1,15 @@
 /**
- * Faults of one link: switches in shared memory that any thread may set, and the queue in which the receiver holds
- * delayed messages.
+ * Fault injection for one link: settings in shared memory that any thread may change, and the queue in which the
+ * receiver holds delayed messages.
  *
- * Cells, from CELL_FAULTS on:  +0 any switch set?   +1 cut   +2 drop, permille   +3, +4 delay, least and most ms
- *                              +5 duplicate, permille   +6 reorder, permille   +7 how often delays were ended
+ * Cells, from CELL_FAULTS on:  +0 any fault set?   +1 cut   +2 drop, permille   +3, +4 min and max delay, ms
+ *                              +5 duplicate, permille   +6 reorder, permille   +7 number of endDelays() calls
  *
- * The receiver reads the first cell once per drain; nothing else happens while it is 0 and no message is held.
+ * The receiver reads the first cell once per drain. There is no other cost while it is 0 and no message is delayed.
  * Faults apply to whole messages of every kind, including lossless ones, because they model a network.
  *
- * Invariant of the queue: it is ordered by due time, and equal times by arrival. Its messages and bytes are limited,
- * and what exceeds the limit is dropped, as in a network.
+ * Invariant: the queue is ordered by due time, then by arrival. Its message count and size are limited, and the excess
+ * is dropped, as in a network.
  */
 import { assert } from '../base/assert.js';
 import type { Prng } from '../base/prng.js';
@@ -30,17 +30,43 @@ const REORDER_MS_MAX = 20;
 const DELAYED_MESSAGES_MAX = 4096;
 const DELAYED_BYTES_MAX = 64 * 2 ** 20;
 
+/** Faults to inject into one direction of the link between two members. */
 export interface Faults {
-  /** Nothing arrives. */
+  /**
+   * Drops every message.
+   *
+   * @default false
+   */
   readonly cut: boolean;
-  /** How many of a thousand messages are lost. */
+  /**
+   * Messages dropped per thousand, an integer from 0 to 1000.
+   *
+   * @default 0
+   */
   readonly dropPermille: number;
-  /** Every message is late by a uniform time in [min, max]; the order is kept. */
+  /**
+   * Minimum delay in milliseconds. Each message is delayed by a uniformly random time in the range; order is preserved.
+   *
+   * @default 0
+   */
   readonly delayMsMin: number;
+  /**
+   * Maximum delay in milliseconds. Must be at least `delayMsMin`.
+   *
+   * @default 0
+   */
   readonly delayMsMax: number;
-  /** How many of a thousand messages arrive a second time, later. */
+  /**
+   * Messages per thousand that are delivered again later, an integer from 0 to 1000.
+   *
+   * @default 0
+   */
   readonly duplicatePermille: number;
-  /** How many of a thousand messages are overtaken by later ones. */
+  /**
+   * Messages per thousand that are held back so that later ones overtake them, an integer from 0 to 1000.
+   *
+   * @default 0
+   */
   readonly reorderPermille: number;
 }
 
@@ -53,7 +79,7 @@ export const NO_FAULTS: Faults = {
   reorderPermille: 0,
 };
 
-/** The switches of one link, for any thread. Each call of `set` replaces all of them. */
+/** The fault settings of one link, usable from any thread. Each call of `set` replaces all of them. */
 export class LinkFaults {
   readonly #control: Int32Array;
 
@@ -71,7 +97,7 @@ export class LinkFaults {
     }
     assert(0 <= all.delayMsMin && all.delayMsMin <= all.delayMsMax, 'faults: 0 <= delay min <= max');
     const control = this.#control;
-    // Atomic, as other threads read them; a drain between two of these stores sees a mixture, as a network would be.
+    // Atomic, because other threads read them. A drain between two stores sees a mixture, which is harmless.
     Atomics.store(control, CELL_CUT, all.cut ? 1 : 0);
     Atomics.store(control, CELL_DROP, all.dropPermille);
     Atomics.store(control, CELL_DELAY_MIN, all.delayMsMin);
@@ -79,20 +105,20 @@ export class LinkFaults {
     Atomics.store(control, CELL_DUPLICATE, all.duplicatePermille);
     Atomics.store(control, CELL_REORDER, all.reorderPermille);
     const any = all.cut || all.delayMsMax + all.dropPermille + all.duplicatePermille + all.reorderPermille > 0;
-    // Atomic, and last: whoever sees it sees the switches above.
+    // Atomic, and last: a thread that sees this flag also sees the settings above.
     Atomics.store(control, CELL_ANY, any ? 1 : 0);
   }
 
   /** Makes the messages that are being delayed due at the receiver's next drain. */
   endDelays(): void {
-    // Atomic, as the receiver reads it.
+    // Atomic, because the receiver reads it.
     Atomics.add(this.#control, CELL_DELAYS_ENDED, 1);
   }
 
   get(): Faults {
     const control = this.#control;
     return {
-      // Atomic, as other threads write them.
+      // Atomic, because other threads write them.
       cut: Atomics.load(control, CELL_CUT) === 1,
       dropPermille: Atomics.load(control, CELL_DROP),
       delayMsMin: Atomics.load(control, CELL_DELAY_MIN),
@@ -103,7 +129,7 @@ export class LinkFaults {
   }
 }
 
-/** Takes a message out of the queue: the receiver's handler, as in receiver.ts. */
+/** Receives a message from the queue. Same signature as the handler in receiver.ts. */
 type Deliver = (kind: number, aux: number, id: number, payload: Uint8Array, flags: number) => void;
 
 interface DelayedMessage {
@@ -120,7 +146,7 @@ export class FaultQueue {
   readonly #prng: Prng;
   #delayed: DelayedMessage[] = [];
   #delayedBytes = 0;
-  /** No message that keeps its order is due before this time. */
+  /** The earliest due time for the next in-order message. */
   #orderedMs = 0;
   #droppedMessages = 0;
   #delaysEnded = 0;
@@ -137,7 +163,7 @@ export class FaultQueue {
 
   /** Whether messages must pass through this queue. */
   get active(): boolean {
-    // Atomic, as other threads write it.
+    // Atomic, because other threads write it.
     return this.#delayed.length > 0 || Atomics.load(this.#control, CELL_ANY) !== 0;
   }
 
@@ -146,7 +172,7 @@ export class FaultQueue {
     return this.#delayed.length === 0 ? Number.POSITIVE_INFINITY : this.#delayed[0]!.dueMs;
   }
 
-  /** Decides by chance what happens to a message that arrives at `nowMs`. The payload is copied. */
+  /** Randomly drops, delays, duplicates or reorders a message that arrives at `nowMs`. The payload is copied. */
   offer(kindWord: number, id: number, payload: Uint8Array, nowMs: number): void {
     this.#applyEndOfDelays(nowMs);
     const faults = this.#faults.get();
@@ -165,7 +191,7 @@ export class FaultQueue {
     this.#delay(this.#orderedMs, kindWord, id, payload);
   }
 
-  /** Passes on what is due. A message leaves the queue before its handler runs. Returns the number of messages. */
+  /** Delivers the due messages and returns their number. Each leaves the queue before its handler runs. */
   release(deliver: Deliver, nowMs: number): number {
     this.#applyEndOfDelays(nowMs);
     const cut = this.#faults.get().cut;

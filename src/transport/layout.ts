@@ -1,18 +1,18 @@
 /**
- * The bytes of a link: one direction between two threads, in one SharedArrayBuffer.
+ * The memory layout of a link: one direction between two threads, in one SharedArrayBuffer.
  *
  *   byte 0     line 0   TAIL                  bytes published so far          written by the producer
  *   byte 128   line 1   HEAD                  bytes consumed so far           written by the consumer
  *   byte 256   line 2   PRODUCER_INCARNATION  the attached producer, 0 none   written when one attaches
  *                       CONSUMER_INCARNATION  the attached consumer, 0 none   written when one attaches
- *   byte 384   line 3   PRODUCER_WAITING      1: ring me when there is room   written by both, rarely
- *   byte 512   line 4   fault switches, see faults.ts                         written by whoever tests
+ *   byte 384   line 3   PRODUCER_WAITING      1: ring when space is freed     written by both, rarely
+ *   byte 512   line 4   fault settings, see faults.ts                         written by the fault injector
  *   byte 1024           the ring itself, `capacity` bytes, a power of two
  *
  * A line is 128 bytes: two cache lines, because x86 prefetches them in pairs. TAIL and HEAD are counters modulo 2^32
- * kept as int32; the byte they name is `counter & (capacity - 1)`, and the bytes in use are `(tail - head) | 0`.
+ * stored as int32; their byte offset is `counter & (capacity - 1)`, and the bytes in use are `(tail - head) | 0`.
  *
- *   record                                             skip marker (what is left of the ring is too short)
+ *   record                                             skip marker (the rest of the ring is too short)
  *   word 0   payload bytes, and padding << 28          word 0   bytes to the end of the ring
  *   word 1   kind, flags << 8, aux << 16               word 1   0
  *   word 2   id
@@ -23,13 +23,13 @@
  *   word 7   incarnation of the consumer it was sent to
  *   0..7 bytes of padding, payload, 0..7 bytes up to a multiple of 8
  *
- * Invariants: 0 <= tail - head <= capacity. A record lies in one piece, starts at a multiple of 8 and ends at or before
- * the end of the ring. What lies between head and tail is written completely and is not changed until head passes it;
- * what lies beyond tail is nobody's, so a producer that dies while writing leaves nothing behind.
+ * Invariants: 0 <= tail - head <= capacity. A record is contiguous, starts at a multiple of 8 and never wraps. The
+ * bytes between head and tail are completely written and do not change until head passes them. Bytes beyond tail are
+ * never read, so a producer that dies while writing leaves no partial record.
  */
 import { assert } from '../base/assert.js';
 
-/** One direction between two threads. It may cross to a worker by structured clone: both sides see the same memory. */
+/** One direction between two threads. It can be sent to a worker by structured clone; both sides share the memory. */
 export interface LinkBuffers {
   readonly memory: SharedArrayBuffer;
 }
@@ -48,7 +48,7 @@ export const HEADER_BYTES = 32;
 export const RING_BYTES_MIN = 1024;
 const RING_BYTES_MAX = 2 ** 30;
 
-/** The largest message that may be sent: as large as gRPC responses and snapshots get. */
+/** Maximum message size, enough for the largest gRPC responses and snapshots. */
 export const MESSAGE_BYTES_MAX = 512 * 2 ** 20;
 
 /** In word 1's flags, set by the sender: the record belongs to the lossless lane (see sender.ts). */
@@ -64,10 +64,10 @@ const INCARNATION_MAX = 2 ** 31 - 1;
 export function createLink(capacityBytes: number, counter = 0): LinkBuffers {
   assert(
     capacityBytes >= RING_BYTES_MIN && capacityBytes <= RING_BYTES_MAX && Number.isInteger(Math.log2(capacityBytes)),
-    'link: the capacity is a power of two within limits',
+    'link: the capacity must be a power of two within the limits',
     { capacityBytes },
   );
-  assert(counter % 8 === 0, 'link: counters are multiples of 8', { counter });
+  assert(counter % 8 === 0, 'link: the counter must be a multiple of 8', { counter });
   const memory = new SharedArrayBuffer(CONTROL_BYTES + capacityBytes);
   const control = new Int32Array(memory);
   control[CELL_TAIL] = counter | 0;
@@ -75,19 +75,19 @@ export function createLink(capacityBytes: number, counter = 0): LinkBuffers {
   return { memory };
 }
 
-/** Makes a link as good as new, once both of its threads have left it for good. */
+/** Resets a link for reuse. Both threads must have detached permanently. */
 export function clearLink({ memory }: LinkBuffers): void {
   new Int32Array(memory, 0, CONTROL_BYTES / 4).fill(0);
 }
 
-/** The ring's size in bytes. */
+/** Returns the ring's size in bytes. */
 export function ringBytes(link: LinkBuffers): number {
   return link.memory.byteLength - CONTROL_BYTES;
 }
 
 /**
- * The largest payload of one record, in bytes; longer messages travel as several. With its header and padding it takes
- * at most an eighth of the ring, so skipping the end of the ring for it wastes at most an eighth, too.
+ * Returns the largest payload of one record; longer messages are fragmented. With its header and padding a record takes
+ * at most an eighth of the ring, so a skip at the end of the ring wastes at most an eighth too.
  */
 export function fragmentBytesMax(capacity: number): number {
   return capacity / 8 - HEADER_BYTES - 8;
@@ -96,7 +96,7 @@ export function fragmentBytesMax(capacity: number): number {
 export function assertIncarnation(incarnation: number, previous: number): void {
   assert(
     Number.isInteger(incarnation) && incarnation > previous && incarnation <= INCARNATION_MAX,
-    'link: incarnations only grow; two threads share one end of a link',
+    'link: the incarnation must increase; two threads may not share one end of a link',
     { incarnation, previous },
   );
 }

@@ -1,6 +1,6 @@
 /**
- * The metrics of a member that its thread counts, by the names of their cells (metric-cells.ts). Each is described here
- * once: the host shows every metric in these tables, and the member counts it wherever it happens.
+ * The metrics that a member's thread records, keyed by cell name (metric-cells.ts). Each is declared once, here: the
+ * host exports every metric in these tables, and the member updates it where the event occurs.
  */
 
 /** A counter or gauge. Some have a second name, which older releases of etcd use. */
@@ -29,7 +29,7 @@ function histogram(name: string, help: string, bounds: readonly number[]): Histo
 }
 
 /** Counters and gauges. */
-export const scalarMetrics = {
+export const SCALAR_METRICS = {
   hasLeader: gauge('Whether or not a leader exists. 1 is existence, 0 is not.', 'etcd_server_has_leader'),
   isLeader: gauge('Whether or not this member is a leader. 1 if is, 0 otherwise.', 'etcd_server_is_leader'),
   isLearner: gauge('Whether or not this member is a learner. 1 if is, 0 otherwise.', 'etcd_server_is_learner'),
@@ -107,32 +107,32 @@ export const scalarMetrics = {
   raftTerm: gauge('The current raft term.', 'kvorum_raft_term'),
   logEntries: gauge('The number of entries in the raft log.', 'kvorum_raft_log_entries'),
   pausedReads: gauge(
-    'The current number of reads paused because their client does not take its responses.',
+    'The current number of reads paused because their client does not read its responses.',
     'kvorum_held_reads',
   ),
 } as const satisfies Readonly<Record<string, ScalarMetric>>;
 
-/** The bounds start, start * factor, …, computed as in etcd. */
+/** Returns the bucket bounds start, start * factor, …, computed as in etcd. */
 export function exponential(start: number, factor: number, count: number): number[] {
   const bounds: number[] = [];
   for (let bound = start; bounds.length < count; bound *= factor) bounds.push(bound);
   return bounds;
 }
 
-export const diskSeconds = exponential(0.001, 2, 14);
-export const transferSeconds = exponential(0.1, 2, 10);
-const hashSeconds = exponential(0.01, 2, 15);
-export const fineSeconds = exponential(1e-5, 2, 20);
-const turnEntries = exponential(1, 2, 13);
+export const DISK_SECONDS = exponential(0.001, 2, 14);
+export const TRANSFER_SECONDS = exponential(0.1, 2, 10);
+const HASH_SECONDS = exponential(0.01, 2, 15);
+export const FINE_SECONDS = exponential(1e-5, 2, 20);
+const TURN_ENTRIES = exponential(1, 2, 13);
 /** The buckets of etcd_server_apply_duration_seconds. */
-export const applySeconds = exponential(0.0001, 2, 20);
+export const APPLY_SECONDS = exponential(0.0001, 2, 20);
 
 /** Histograms, in seconds unless the name says otherwise. */
-export const histogramMetrics = {
+export const HISTOGRAM_METRICS = {
   walFsync: histogram(
     'etcd_disk_wal_fsync_duration_seconds',
     'The latency distributions of fsync called by WAL.',
-    diskSeconds,
+    DISK_SECONDS,
   ),
   walFsyncFine: histogram(
     'kvorum_wal_fsync_fine_seconds',
@@ -142,27 +142,27 @@ export const histogramMetrics = {
   walWrite: histogram(
     'etcd_disk_wal_write_duration_seconds',
     'The latency distributions of write called by WAL.',
-    diskSeconds,
+    DISK_SECONDS,
   ),
   backendCommit: histogram(
     'etcd_disk_backend_commit_duration_seconds',
     'The latency distributions of commit called by backend.',
-    diskSeconds,
+    DISK_SECONDS,
   ),
   backendCommitRebalance: histogram(
     'etcd_debugging_disk_backend_commit_rebalance_duration_seconds',
     'The latency distributions of the deletions of a commit called by backend.',
-    diskSeconds,
+    DISK_SECONDS,
   ),
   backendCommitSpill: histogram(
     'etcd_debugging_disk_backend_commit_spill_duration_seconds',
     'The latency distributions of the puts of a commit called by backend.',
-    diskSeconds,
+    DISK_SECONDS,
   ),
   backendCommitWrite: histogram(
     'etcd_debugging_disk_backend_commit_write_duration_seconds',
     'The latency distributions of the write and sync of a commit called by backend.',
-    diskSeconds,
+    DISK_SECONDS,
   ),
   backendDefragmentation: histogram(
     'etcd_disk_backend_defrag_duration_seconds',
@@ -177,42 +177,42 @@ export const histogramMetrics = {
   dbSnapshotFsync: histogram(
     'etcd_snap_db_fsync_duration_seconds',
     'The latency distributions of fsyncing a received snapshot.',
-    diskSeconds,
+    DISK_SECONDS,
   ),
   dbSnapshotSave: histogram(
     'etcd_snap_db_save_total_duration_seconds',
     'The total latency distributions of receiving and saving a snapshot.',
-    transferSeconds,
+    TRANSFER_SECONDS,
   ),
   hash: histogram(
     'etcd_mvcc_hash_duration_seconds',
     'The latency distribution of storage hash operation.',
-    hashSeconds,
+    HASH_SECONDS,
   ),
   hashRevision: histogram(
     'etcd_mvcc_hash_rev_duration_seconds',
     'The latency distribution of storage hash by revision operation.',
-    hashSeconds,
+    HASH_SECONDS,
   ),
   watchSend: histogram(
     'etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds',
     'The latency distributions of sending a watch response with events to its stream.',
-    diskSeconds,
+    DISK_SECONDS,
   ),
   watchSendEach: histogram(
     'etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds',
     'The latency distributions of sending a watch response, divided by its events.',
-    diskSeconds,
+    DISK_SECONDS,
   ),
   watchControl: histogram(
     'etcd_debugging_server_watch_send_loop_control_stream_duration_seconds',
     'The latency distributions of sending a response that creates or cancels a watcher.',
-    diskSeconds,
+    DISK_SECONDS,
   ),
   watchProgress: histogram(
     'etcd_debugging_server_watch_send_loop_progress_duration_seconds',
     'The latency distributions of sending a progress notification to its stream.',
-    diskSeconds,
+    DISK_SECONDS,
   ),
   leaseTtl: histogram('etcd_debugging_lease_ttl_total', 'Bucketed histogram of lease TTLs.', exponential(1, 2, 24)),
   compactionPauseMs: histogram(
@@ -233,12 +233,12 @@ export const histogramMetrics = {
   turn: histogram(
     'kvorum_turn_duration_seconds',
     "The latency distributions of one turn of the member's event loop.",
-    fineSeconds,
+    FINE_SECONDS,
   ),
   turnEntries: histogram(
     'kvorum_turn_entries',
     'The distribution of the number of entries in one write of the log.',
-    turnEntries,
+    TURN_ENTRIES,
   ),
   doorbell: histogram(
     'kvorum_doorbell_latency_seconds',

@@ -1,11 +1,11 @@
 /**
- * The metrics of one member in shared memory. Its thread counts, and the host reads them for a scrape.
+ * One member's metrics in shared memory. Its thread updates them, and the host reads them for a scrape.
  *
  *     member's turn ─ plain stores ─> | scalars | histograms | applies by kind | peers, a block each | ─ loads ─> scrape
  *
- * A histogram has a cell for each bucket (only its own count), one for values above the last bound, and one for the
- * sum. There are no locks, so a scrape neither waits for a member nor delays one. It may see a histogram between the
- * updates of its bucket and its sum.
+ * A histogram has one cell per bucket (not cumulative), one for values above the last bound, and one for the sum. There
+ * are no locks, so a scrape neither waits for a member nor delays it. A scrape may see a histogram between the updates
+ * of its bucket and its sum.
  *
  * A restarted member gets new cells, so its counters start at 0 like those of a restarted etcd.
  *
@@ -15,36 +15,36 @@ import { assert } from '../base/assert.js';
 import { InternalField } from '../wire/internal.js';
 import { Cells } from './cells.js';
 import {
-  applySeconds,
-  diskSeconds,
+  APPLY_SECONDS,
+  DISK_SECONDS,
   exponential,
-  fineSeconds,
-  histogramMetrics,
-  scalarMetrics,
-  transferSeconds,
+  FINE_SECONDS,
+  HISTOGRAM_METRICS,
+  SCALAR_METRICS,
+  TRANSFER_SECONDS,
 } from './member-metrics.js';
 
-/** Counters and gauges that are no metrics by themselves: the host computes others from them. */
-const otherScalars = ['hostBacklogBytes', 'hostPublishedMs', 'blockedMs'] as const;
+/** Values that are not exported directly. The host derives other metrics from them. */
+const OTHER_SCALARS = ['hostBacklogBytes', 'hostPublishedMs', 'blockedMs'] as const;
 
-const scalarMetricNames = Object.keys(scalarMetrics) as (keyof typeof scalarMetrics)[];
+const SCALAR_METRIC_NAMES = Object.keys(SCALAR_METRICS) as (keyof typeof SCALAR_METRICS)[];
 
-/** Histograms that are parts of a metric with labels. */
-const otherHistograms = {
-  rangeOk: applySeconds,
-  rangeFailed: applySeconds,
+/** Histograms that are exported as series of a labeled metric. */
+const OTHER_HISTOGRAMS = {
+  rangeOk: APPLY_SECONDS,
+  rangeFailed: APPLY_SECONDS,
   loopLag: exponential(1e-4, 2, 17),
-  writeQueue: fineSeconds,
-  writePropose: fineSeconds,
-  writePersist: fineSeconds,
-  writeCommit: fineSeconds,
-  writeApply: fineSeconds,
-  writeReply: fineSeconds,
-  writeWhole: exponential(1e-5, Math.SQRT2, 40),
+  writeQueue: FINE_SECONDS,
+  writePropose: FINE_SECONDS,
+  writePersist: FINE_SECONDS,
+  writeCommit: FINE_SECONDS,
+  writeApply: FINE_SECONDS,
+  writeReply: FINE_SECONDS,
+  writeTotal: exponential(1e-5, Math.SQRT2, 40),
 } as const;
 
-const peerScalarNames = [
-  /** The member's id as two halves; both 0: the block is free. */
+const PEER_SCALAR_NAMES = [
+  /** The peer's id in two halves. Both are 0 if the block is free. */
   'idHigh',
   'idLow',
   'active',
@@ -61,97 +61,97 @@ const peerScalarNames = [
   'snapshotReceivesInflight',
 ] as const;
 
-const peerHistogramBounds = {
+const PEER_HISTOGRAM_BOUNDS = {
   roundTrip: exponential(0.0001, 2, 16),
   roundTripFine: exponential(1e-5, 2, 16),
-  snapshotSend: transferSeconds,
-  snapshotReceive: transferSeconds,
+  snapshotSend: TRANSFER_SECONDS,
+  snapshotReceive: TRANSFER_SECONDS,
 } as const;
 
-/** Where a histogram's cells begin, and its upper bounds. */
-export interface HistogramPlace {
+/** The offset of a histogram's cells, and its upper bounds. */
+export interface HistogramLayout {
   readonly at: number;
   readonly bounds: readonly number[];
 }
 
-/** A histogram as it was read. `counts` has one more than `bounds`. */
+/** A snapshot of a histogram. `counts` has one more element than `bounds`. */
 export interface HistogramValue {
   readonly bounds: readonly number[];
   readonly counts: readonly number[];
   readonly sum: number;
 }
 
-/** The requests whose applies are timed, by their number in a log entry. */
-const appliedRequests: readonly (readonly [name: string, field: number])[] = Object.entries(InternalField);
+/** The request types whose apply time is measured, with their field numbers in a log entry. */
+const APPLIED_REQUESTS: readonly (readonly [name: string, field: number])[] = Object.entries(InternalField);
 
-const ratings = ['false', 'true'] as const;
+const OUTCOMES = ['false', 'true'] as const;
 
 let end = 0;
 
-function placeScalars<Name extends string>(names: readonly Name[]): Readonly<Record<Name, number>> {
+function allocateScalars<Name extends string>(names: readonly Name[]): Readonly<Record<Name, number>> {
   const first = end;
   end += names.length;
   return Object.fromEntries(names.map((name, at) => [name, first + at])) as Record<Name, number>;
 }
 
-function placeHistogram(bounds: readonly number[]): HistogramPlace {
+function allocateHistogram(bounds: readonly number[]): HistogramLayout {
   const at = end;
   end += bounds.length + 2;
   return { at, bounds };
 }
 
-function placeHistograms<Name extends string>(
+function allocateHistograms<Name extends string>(
   bounds: Readonly<Record<Name, readonly number[]>>,
-): Readonly<Record<Name, HistogramPlace>> {
-  const places = Object.entries<readonly number[]>(bounds).map(([name, each]) => [name, placeHistogram(each)]);
-  return Object.fromEntries(places) as Record<Name, HistogramPlace>;
+): Readonly<Record<Name, HistogramLayout>> {
+  const layouts = Object.entries<readonly number[]>(bounds).map(([name, each]) => [name, allocateHistogram(each)]);
+  return Object.fromEntries(layouts) as Record<Name, HistogramLayout>;
 }
 
-function placeMetrics(): Readonly<Record<keyof typeof histogramMetrics, HistogramPlace>> {
-  const places = Object.entries(histogramMetrics).map(([name, { bounds }]) => [name, placeHistogram(bounds)]);
-  return Object.fromEntries(places) as Record<keyof typeof histogramMetrics, HistogramPlace>;
+function allocateMetrics(): Readonly<Record<keyof typeof HISTOGRAM_METRICS, HistogramLayout>> {
+  const layouts = Object.entries(HISTOGRAM_METRICS).map(([name, { bounds }]) => [name, allocateHistogram(bounds)]);
+  return Object.fromEntries(layouts) as Record<keyof typeof HISTOGRAM_METRICS, HistogramLayout>;
 }
 
 /** Cells of counters and gauges. */
-export const Scalar = placeScalars([...scalarMetricNames, ...otherScalars]);
+export const Scalar = allocateScalars([...SCALAR_METRIC_NAMES, ...OTHER_SCALARS]);
 /** Cells of histograms. */
-export const Histogram = { ...placeMetrics(), ...placeHistograms(otherHistograms) };
+export const Histogram = { ...allocateMetrics(), ...allocateHistograms(OTHER_HISTOGRAMS) };
 
-/** A transaction that only reads: it never is an entry, but it is a request. */
+/** Stands in for the field number of a read-only transaction, which never becomes a log entry. */
 const READONLY_TXN = -1;
-/** The requests that are timed from their arrival to their answer. */
-const answeredRequests = [...appliedRequests, ['ReadonlyTxn', READONLY_TXN]] as const;
+/** The request types whose latency is measured from arrival to response. */
+const TIMED_REQUESTS = [...APPLIED_REQUESTS, ['ReadonlyTxn', READONLY_TXN]] as const;
 
-/** By kind of request: of those that failed, and of those that succeeded. */
-type Places = ReadonlyMap<number, readonly [failed: HistogramPlace, succeeded: HistogramPlace]>;
+/** The histograms of failed and of successful requests, by request type. */
+type LayoutsByRequest = ReadonlyMap<number, readonly [failed: HistogramLayout, succeeded: HistogramLayout]>;
 
-function placeByRequest(requests: typeof appliedRequests, bounds: readonly number[]): Places {
-  return new Map(requests.map(([, field]) => [field, [placeHistogram(bounds), placeHistogram(bounds)]]));
+function allocateByRequest(requests: typeof APPLIED_REQUESTS, bounds: readonly number[]): LayoutsByRequest {
+  return new Map(requests.map(([, field]) => [field, [allocateHistogram(bounds), allocateHistogram(bounds)]]));
 }
 
-const applies = placeByRequest(appliedRequests, applySeconds);
-const answers = placeByRequest(answeredRequests, diskSeconds);
+const APPLY_LATENCIES = allocateByRequest(APPLIED_REQUESTS, APPLY_SECONDS);
+const REQUEST_LATENCIES = allocateByRequest(TIMED_REQUESTS, DISK_SECONDS);
 
-const peersAt = end;
+const PEERS_OFFSET = end;
 /** Cells of a peer's counters and gauges, from the beginning of its block. */
 end = 0;
-export const PeerScalar = placeScalars(peerScalarNames);
-export const PeerHistogram = placeHistograms(peerHistogramBounds);
-const peerCells = end;
+export const PeerScalar = allocateScalars(PEER_SCALAR_NAMES);
+export const PeerHistogram = allocateHistograms(PEER_HISTOGRAM_BOUNDS);
+const PEER_CELLS = end;
 
-/** Peers that have cells at a time; what is counted of more is lost. */
-export const peersMax = 16;
-const cellsTotal = peersAt + peersMax * peerCells;
+/** Maximum number of peers with metrics. Samples for additional peers are dropped. */
+export const PEERS_MAX = 16;
+const CELLS_TOTAL = PEERS_OFFSET + PEERS_MAX * PEER_CELLS;
 
-/** What was counted of requests of one kind and outcome. */
+/** The histogram for one request type and outcome. */
 export interface RequestValue {
   readonly request: string;
-  readonly success: (typeof ratings)[number];
+  readonly success: (typeof OUTCOMES)[number];
   readonly value: HistogramValue;
 }
 
 export class MetricCells extends Cells {
-  constructor(buffer: SharedArrayBuffer = new SharedArrayBuffer(cellsTotal * 8)) {
+  constructor(buffer: SharedArrayBuffer = new SharedArrayBuffer(CELLS_TOTAL * 8)) {
     super(buffer);
   }
 
@@ -159,8 +159,8 @@ export class MetricCells extends Cells {
     this.cells[cell] = (this.cells[cell] as number) + amount;
   }
 
-  /** Counts a value, `times` over, in a histogram of this member, or of a peer's block that begins at `from`. */
-  observe({ at, bounds }: HistogramPlace, value: number, from = 0, times = 1): void {
+  /** Records `value` `times` times in a member histogram, or in the peer block that starts at `from`. */
+  observe({ at, bounds }: HistogramLayout, value: number, from = 0, times = 1): void {
     const cells = this.cells;
     const last = bounds.length;
     let bucket = 0;
@@ -169,50 +169,50 @@ export class MetricCells extends Cells {
     cells[from + at + last + 1] = (cells[from + at + last + 1] as number) + value * times;
   }
 
-  /** Counts the apply of a request of this kind (InternalField). */
+  /** Records the apply time of a request of type `field` (an InternalField). */
   applied(field: number, succeeded: boolean, seconds: number): void {
-    const places = applies.get(field);
-    if (places !== undefined) this.observe(places[succeeded ? 1 : 0], seconds);
+    const layouts = APPLY_LATENCIES.get(field);
+    if (layouts !== undefined) this.observe(layouts[succeeded ? 1 : 0], seconds);
   }
 
-  read({ at, bounds }: HistogramPlace, from = 0): HistogramValue {
+  read({ at, bounds }: HistogramLayout, from = 0): HistogramValue {
     const first = from + at;
     const counts = Array.from(this.cells.subarray(first, first + bounds.length + 1));
     return { bounds, counts, sum: this.get(first + bounds.length + 1) };
   }
 
-  /** A request of this kind was answered so long after its arrival; without a kind: a transaction that only reads. */
-  answered(field: number | undefined, succeeded: boolean, seconds: number): void {
-    const places = answers.get(field ?? READONLY_TXN);
-    if (places !== undefined) this.observe(places[succeeded ? 1 : 0], seconds);
+  /** Records the latency of a request from arrival to response. `field` is undefined for a read-only transaction. */
+  observeResponse(field: number | undefined, succeeded: boolean, seconds: number): void {
+    const layouts = REQUEST_LATENCIES.get(field ?? READONLY_TXN);
+    if (layouts !== undefined) this.observe(layouts[succeeded ? 1 : 0], seconds);
   }
 
-  /** Applies by kind and outcome, those that there were. */
+  /** Returns the non-empty apply time histograms, by request type and outcome. */
   readApplies(): RequestValue[] {
-    return this.#readByRequest(appliedRequests, applies);
+    return this.#readByRequest(APPLIED_REQUESTS, APPLY_LATENCIES);
   }
 
-  /** Answered requests, likewise. */
-  readAnswers(): RequestValue[] {
-    return this.#readByRequest(answeredRequests, answers);
+  /** Returns the non-empty request latency histograms, by request type and outcome. */
+  readResponses(): RequestValue[] {
+    return this.#readByRequest(TIMED_REQUESTS, REQUEST_LATENCIES);
   }
 
-  #readByRequest(requests: typeof appliedRequests, places: Places): RequestValue[] {
+  #readByRequest(requests: typeof APPLIED_REQUESTS, layouts: LayoutsByRequest): RequestValue[] {
     const found: RequestValue[] = [];
     for (const [request, field] of requests) {
-      ratings.forEach((success, at) => {
-        const value = this.read(places.get(field)?.[at] as HistogramPlace);
+      OUTCOMES.forEach((success, at) => {
+        const value = this.read(layouts.get(field)?.[at] as HistogramLayout);
         if (value.counts.some(count => count > 0)) found.push({ request, success, value });
       });
     }
     return found;
   }
 
-  /** The block of a peer, taken for it if it has none; undefined when all are taken. */
-  takePeer(id: bigint): number | undefined {
-    assert(id !== 0n, 'a peer has an id');
-    const taken = this.#findPeer(id);
-    if (taken !== undefined) return taken;
+  /** Returns the offset of a peer's block, allocating one if necessary. Returns undefined if none is free. */
+  allocatePeer(id: bigint): number | undefined {
+    assert(id !== 0n, 'a peer id must not be 0');
+    const existing = this.#findPeer(id);
+    if (existing !== undefined) return existing;
     const from = this.#findPeer(0n);
     if (from === undefined) return undefined;
     this.freePeer(from);
@@ -221,16 +221,16 @@ export class MetricCells extends Cells {
     return from;
   }
 
-  /** The peer is gone for good: its block is another's. */
+  /** Frees the block of a removed peer for reuse. */
   freePeer(from: number): void {
-    this.cells.fill(0, from, from + peerCells);
+    this.cells.fill(0, from, from + PEER_CELLS);
   }
 
-  /** The blocks that are taken, with whose they are. */
+  /** Returns the allocated blocks with their peer ids. */
   peers(): { readonly id: bigint; readonly from: number }[] {
     const found: { id: bigint; from: number }[] = [];
-    for (let peer = 0; peer < peersMax; peer += 1) {
-      const from = peersAt + peer * peerCells;
+    for (let peer = 0; peer < PEERS_MAX; peer += 1) {
+      const from = PEERS_OFFSET + peer * PEER_CELLS;
       const id = this.#idAt(from);
       if (id !== 0n) found.push({ id, from });
     }
@@ -238,8 +238,8 @@ export class MetricCells extends Cells {
   }
 
   #findPeer(id: bigint): number | undefined {
-    for (let peer = 0; peer < peersMax; peer += 1) {
-      const from = peersAt + peer * peerCells;
+    for (let peer = 0; peer < PEERS_MAX; peer += 1) {
+      const from = PEERS_OFFSET + peer * PEER_CELLS;
       if (this.#idAt(from) === id) return from;
     }
     return undefined;

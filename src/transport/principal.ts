@@ -1,14 +1,14 @@
 /**
- * The client of a call, as determined by the host. The host sends it with the Open of the call, and the member decides
- * about it.
+ * The identity of a call's client, as determined by the host. The host sends it with the Open record, and the member
+ * authorizes the call.
  *
- *     Open with FLAG_PRINCIPAL: u16 length (LE) | u8 kind | what the kind says | the request
+ *     Open with FLAG_PRINCIPAL: u16 length (LE) | u8 kind | data, depending on the kind | the request
  *         token:      the text as the client sent it (simple, or a JWT that is not valid)
  *         claims:     f64 (LE) auth revision | user name (a JWT that was verified)
  *         commonName: the CN of a verified client certificate
  *
- * The host encodes this head once for each token or certificate and sends it before every request of that client. A
- * call without an identity has neither head nor flag. All texts are UTF-8.
+ * The host encodes this prefix once per token or certificate and sends it before every request of that client. A call
+ * without an identity has neither prefix nor flag. All texts are UTF-8.
  */
 import { assert } from '../base/assert.js';
 
@@ -25,21 +25,21 @@ export interface Principal {
   readonly revision: number;
 }
 
-/** Bytes of the length before a principal. */
+/** Size of the length field before a principal. */
 const LENGTH_BYTES = 2;
 const REVISION_BYTES = 8;
-/** A token with a length beyond this cannot be valid, so it may be cut off. */
+/** A longer token cannot be valid, so it is truncated. */
 const PRINCIPAL_BYTES_MAX = 0xffff;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** The head of a principal with this token. */
+/** Encodes the prefix for a token. */
 export function encodeTokenPrincipal(token: string): Uint8Array {
   return encodePrincipal(PrincipalKind.token, encoder.encode(token));
 }
 
-/** The head of a principal whose JWT says so and was verified. `revision`: the auth revision in it. */
+/** Encodes the prefix for a verified JWT. `revision` is the auth revision in its claims. */
 export function encodeClaimsPrincipal(userName: string, revision: number): Uint8Array {
   const name = encoder.encode(userName);
   const text = new Uint8Array(REVISION_BYTES + name.length);
@@ -48,34 +48,34 @@ export function encodeClaimsPrincipal(userName: string, revision: number): Uint8
   return encodePrincipal(PrincipalKind.claims, text);
 }
 
-/** The head of a principal with a verified client certificate of this common name. */
+/** Encodes the prefix for a verified client certificate with this common name. */
 export function encodeCommonNamePrincipal(commonName: string): Uint8Array {
   return encodePrincipal(PrincipalKind.commonName, encoder.encode(commonName));
 }
 
 function encodePrincipal(kind: PrincipalKind, text: Uint8Array): Uint8Array {
-  const kept = text.subarray(0, PRINCIPAL_BYTES_MAX - 1);
-  const head = new Uint8Array(LENGTH_BYTES + 1 + kept.length);
-  new DataView(head.buffer).setUint16(0, 1 + kept.length, true);
-  head[LENGTH_BYTES] = kind;
-  head.set(kept, LENGTH_BYTES + 1);
-  return head;
+  const truncated = text.subarray(0, PRINCIPAL_BYTES_MAX - 1);
+  const prefix = new Uint8Array(LENGTH_BYTES + 1 + truncated.length);
+  new DataView(prefix.buffer).setUint16(0, 1 + truncated.length, true);
+  prefix[LENGTH_BYTES] = kind;
+  prefix.set(truncated, LENGTH_BYTES + 1);
+  return prefix;
 }
 
-/** The number of bytes in `payload` before the request. */
+/** Returns the number of bytes in `payload` before the request. */
 export function principalBytes(payload: Uint8Array): number {
-  assert(payload.length > LENGTH_BYTES, 'a payload with a principal begins with its length', { bytes: payload.length });
+  assert(payload.length > LENGTH_BYTES, 'payload is too short to contain a principal', { bytes: payload.length });
   return LENGTH_BYTES + (payload[0] as number) + 256 * (payload[1] as number);
 }
 
-/** The principal at the beginning of `payload`, which may be shared memory. */
+/** Decodes the principal at the start of `payload`, which may be shared memory. */
 export function decodePrincipal(payload: Uint8Array): Principal {
   const kind = payload[LENGTH_BYTES];
   // Copied, because text cannot be decoded from shared memory.
   const text = payload.slice(LENGTH_BYTES + 1, principalBytes(payload));
   if (kind === PrincipalKind.token) return { kind: 'token', text: decoder.decode(text), revision: 0 };
   if (kind === PrincipalKind.commonName) return { kind: 'commonName', text: decoder.decode(text), revision: 0 };
-  assert(kind === PrincipalKind.claims && text.length >= REVISION_BYTES, 'a principal is of a known kind', { kind });
+  assert(kind === PrincipalKind.claims && text.length >= REVISION_BYTES, 'invalid principal kind', { kind });
   const revision = new DataView(text.buffer, text.byteOffset).getFloat64(0, true);
   return { kind: 'claims', text: decoder.decode(text.subarray(REVISION_BYTES)), revision };
 }

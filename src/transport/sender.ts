@@ -1,16 +1,16 @@
 /**
  * The producing end of a link.
  *
- *   trySend --(room?)--> ring        lossy lane: all of the message or nothing, and it may overtake the backlog
- *   send ----(room?)---> ring        lossless lane: in order, and never lost while the consumer lives
+ *   trySend --(fits?)--> ring        lossy lane: all of the message or nothing, and it may overtake the backlog
+ *   send ----(fits?)---> ring        lossless lane: in order, and never lost while the consumer is alive
  *      \--(else)--> backlog --flush--> ring
  *   flush: backlog to ring, ONE store of the tail, at most one ring of the consumer's doorbell
  *
  * The lossless lane leaves a quarter of the ring to the lossy one, so that a long snapshot does not starve heartbeats.
  * Messages longer than a fragment become several records; those of the two lanes may interleave, those of one may not.
  *
- * Invariants: one Sender lives per link, on one thread. #head <= HEAD <= TAIL <= #tail <= #head + capacity. While
- * the backlog is not empty, the lossless lane writes nothing but its front.
+ * Invariants: a link has one Sender at a time, on one thread. #head <= HEAD <= TAIL <= #tail <= #head + capacity. While
+ * the backlog is not empty, the lossless lane writes only the backlog's first message.
  */
 import { assert } from '../base/assert.js';
 import { copyBytes } from '../base/bytes.js';
@@ -34,17 +34,17 @@ import {
 
 export interface SenderOptions {
   readonly link: LinkBuffers;
-  /** Which start of this thread it is: greater than that of any earlier Sender on this link. */
+  /** This thread's incarnation. Must be greater than that of any earlier Sender on this link. */
   readonly incarnation: number;
   /** The consumer's doorbell. */
   readonly doorbell: Doorbell;
 }
 
-/** A message of the lossless lane that waits in memory; `offset` is how much of it is in the ring already. */
-interface Waiting {
+/** A lossless message in the backlog. `offset` is the number of its bytes that are already in the ring. */
+interface BacklogEntry {
   readonly kindWord: number;
   readonly id: number;
-  readonly addressee: number;
+  readonly recipient: number;
   readonly bytes: Uint8Array;
   offset: number;
 }
@@ -58,7 +58,7 @@ export class Sender {
   readonly #capacity: number;
   readonly #mask: number;
   readonly #fragmentBytes: number;
-  /** How far the lossless lane fills the ring. */
+  /** Maximum ring usage for the lossless lane. */
   readonly #losslessBytes: number;
   readonly #incarnation: number;
   readonly #doorbell: Doorbell;
@@ -66,10 +66,10 @@ export class Sender {
   #tail: number;
   /** Published up to here: what this thread last stored in TAIL. */
   #published: number;
-  /** HEAD as last read: the consumer may be further. */
+  /** HEAD as last read. The consumer may be ahead of it. */
   #head: number;
   #sequence = 0;
-  #backlog: Waiting[] = [];
+  #backlog: BacklogEntry[] = [];
   /** The first message of #backlog that is not in the ring. */
   #backlogFront = 0;
   #backlogBytes = 0;
@@ -77,7 +77,7 @@ export class Sender {
   #droppedMessages = 0;
   #abandonedMessages = 0;
 
-  /** Attaches to the link after the last published record; what a predecessor wrote but did not publish is gone. */
+  /** Attaches to the link after the last published record. A predecessor's unpublished records are discarded. */
   constructor({ link, incarnation, doorbell }: SenderOptions) {
     this.#control = new Int32Array(link.memory, 0, CONTROL_BYTES / 4);
     this.#words = new Int32Array(link.memory, CONTROL_BYTES);
@@ -94,40 +94,40 @@ export class Sender {
     this.#published = this.#tail;
     this.#head = Atomics.load(this.#control, CELL_HEAD);
     this.#assertUsed();
-    // Atomic: the predecessor's wish for room is void, and the consumer may be looking at it.
+    // Atomic: clear the predecessor's waiting flag, which the consumer may be reading.
     Atomics.store(this.#control, CELL_PRODUCER_WAITING, 0);
     // Atomic: from here on the consumer drops what is left of older incarnations.
     Atomics.store(this.#control, CELL_PRODUCER_INCARNATION, incarnation);
   }
 
-  /** Bytes that wait in memory for room in the ring; a caller that can push back does so when it grows. */
+  /** Bytes queued in memory because the ring is full. Callers should apply backpressure when it grows. */
   get backlogBytes(): number {
     return this.#backlogBytes;
   }
 
-  /** Bytes that the consumer has not taken: those in the ring, and those that wait in memory. */
-  get untakenBytes(): number {
+  /** Bytes that the consumer has not consumed yet, in the ring and in the backlog. */
+  get unconsumedBytes(): number {
     this.#readHead();
     return ((this.#tail - this.#head) | 0) + this.#backlogBytes;
   }
 
-  /** The consumer rings this thread's doorbell when it has taken something. What was flushed is what it can take. */
-  ringWhenTaken(): void {
-    // Atomic, and before the caller looks again at what is untaken: either it sees less, or the consumer sees that we wait.
+  /** Asks the consumer to ring this thread's doorbell once it has consumed something. It sees only flushed records. */
+  ringWhenConsumed(): void {
+    // Atomic, and before the caller rechecks `unconsumedBytes`: either that has shrunk, or the consumer sees the flag.
     Atomics.store(this.#control, CELL_PRODUCER_WAITING, 1);
   }
 
-  /** Bytes that went through the ring, records' heads and padding among them. */
+  /** Bytes published to the ring, including record headers and padding. */
   get publishedBytes(): number {
     return this.#publishedBytes;
   }
 
-  /** Messages that trySend refused. */
+  /** Messages that trySend rejected. */
   get droppedMessages(): number {
     return this.#droppedMessages;
   }
 
-  /** Messages of the backlog that were dropped because the consumer they were sent to is gone. */
+  /** Backlog messages that were dropped because their consumer was replaced. */
   get abandonedMessages(): number {
     return this.#abandonedMessages;
   }
@@ -135,15 +135,16 @@ export class Sender {
   /**
    * Writes a message if all of it fits into the ring now; otherwise writes nothing and returns false. It becomes
    * visible with the next flush. `prefix` goes before `payload`; both are copied before this returns. `aux` is a
-   * uint16, `id` a uint32. A message longer than half of the ring, which even an empty ring might not hold, waits in
-   * memory instead, if nothing else does; only such a message can be overtaken by later lossy ones.
+   * uint16, `id` a uint32. A message longer than half the ring, which even an empty ring might not hold, goes to the
+   * backlog instead if the backlog is empty. Only such a message can be overtaken by later lossy ones.
    */
   trySend(kind: number, aux: number, id: number, payload: Uint8Array, prefix: Uint8Array = EMPTY, flags = 0): boolean {
     const bytes = prefix.length + payload.length;
     if (bytes <= this.#fragmentBytes) {
       const kindWord = pack(kind, flags, aux);
-      if (this.#place(kindWord, id, prefix, payload, 0, bytes, this.#addressee(), this.#capacity)) return true;
-      this.#publish(); // The consumer can make room only by taking what it sees.
+      if (this.#writeRecord(kindWord, id, prefix, payload, 0, bytes, this.#currentConsumer(), this.#capacity))
+        return true;
+      this.#publish(); // The consumer can free space only by consuming published records.
       this.#droppedMessages += 1;
       return false;
     }
@@ -151,31 +152,31 @@ export class Sender {
   }
 
   /**
-   * Sends a message that may not be lost: what does not fit waits in memory, in order, and moves with each flush. Both
-   * parts are copied before this returns. It is dropped only if its consumer dies: the next one never sees it.
+   * Sends a message reliably: what does not fit is queued in the backlog, in order, and moved on each flush. Both parts
+   * are copied before this returns. The message is dropped only if its consumer dies; the next consumer never sees it.
    */
   send(kind: number, aux: number, id: number, payload: Uint8Array, prefix: Uint8Array = EMPTY, flags = 0): void {
     const bytes = prefix.length + payload.length;
     assert(bytes <= MESSAGE_BYTES_MAX, 'sender: the message is too long', { bytes });
     const kindWord = pack(kind, flags | FLAG_LOSSLESS, aux);
-    const addressee = this.#addressee();
+    const recipient = this.#currentConsumer();
     let offset = 0;
     if (this.#backlogFront === this.#backlog.length) {
       do {
         const end = Math.min(bytes, offset + this.#fragmentBytes);
-        if (!this.#place(kindWord, id, prefix, payload, offset, end, addressee, this.#losslessBytes)) break;
+        if (!this.#writeRecord(kindWord, id, prefix, payload, offset, end, recipient, this.#losslessBytes)) break;
         if (end === bytes) return;
         offset = end;
       } while (offset < bytes);
     }
-    this.#enqueue(kindWord, id, prefix, payload, addressee, offset);
+    this.#enqueue(kindWord, id, prefix, payload, recipient, offset);
     this.#moveBacklog();
     this.#publish();
   }
 
   /**
-   * Publishes what was written, moves the backlog as far as there is room, and rings the consumer if it has news.
-   * News that `canWait` only nudge it (doorbell.ts).
+   * Moves as much of the backlog as fits, publishes all written records, and rings the consumer if there are new ones.
+   * With `canWait`, a consumer that is coalescing wakeups is not woken (doorbell.ts).
    */
   flush(canWait = false): void {
     if (this.#backlogFront === this.#backlog.length) {
@@ -214,16 +215,16 @@ export class Sender {
       return false;
     }
     const kindWord = pack(kind, flags, aux);
-    const addressee = this.#addressee();
+    const recipient = this.#currentConsumer();
     for (let offset = 0; offset < bytes; offset += this.#fragmentBytes) {
       const end = Math.min(bytes, offset + this.#fragmentBytes);
-      const placed = this.#place(kindWord, id, prefix, payload, offset, end, addressee, this.#capacity);
-      assert(placed, 'sender: a message that fits has room for each of its records', { offset, bytes });
+      const written = this.#writeRecord(kindWord, id, prefix, payload, offset, end, recipient, this.#capacity);
+      assert(written, 'sender: a fragment did not fit although its message did', { offset, bytes });
     }
     return true;
   }
 
-  /** Whether all records of a message fit behind the tail now. */
+  /** Returns whether all records of a message fit into the ring now. */
   #fits(prefix: Uint8Array, payload: Uint8Array): boolean {
     const bytes = prefix.length + payload.length;
     let tail = this.#tail;
@@ -242,14 +243,14 @@ export class Sender {
    * Writes bytes [from, to) of the message prefix + payload as one record, if the ring then holds at most `limit`
    * bytes.
    */
-  #place(
+  #writeRecord(
     kindWord: number,
     id: number,
     prefix: Uint8Array,
     payload: Uint8Array,
     from: number,
     to: number,
-    addressee: number,
+    recipient: number,
     limit: number,
   ): boolean {
     const padding = paddingBefore(prefix, payload, from);
@@ -275,7 +276,7 @@ export class Sender {
     words[word + 4] = this.#sequence;
     words[word + 5] = prefix.length + payload.length;
     words[word + 6] = from;
-    words[word + 7] = addressee;
+    words[word + 7] = recipient;
     this.#sequence = (this.#sequence + 1) | 0;
     this.#copy(prefix, payload, from, to, position + HEADER_BYTES + padding);
     this.#tail = (this.#tail + need) | 0;
@@ -293,8 +294,8 @@ export class Sender {
     }
     if (to > prefixBytes) {
       const start = Math.max(0, from - prefixBytes);
-      const whole = start === 0 && to === prefixBytes + payload.length;
-      copyBytes(whole ? payload : payload.subarray(start, to - prefixBytes), bytes, position);
+      const isEntirePayload = start === 0 && to === prefixBytes + payload.length;
+      copyBytes(isEntirePayload ? payload : payload.subarray(start, to - prefixBytes), bytes, position);
     }
   }
 
@@ -304,42 +305,43 @@ export class Sender {
     id: number,
     prefix: Uint8Array,
     payload: Uint8Array,
-    addressee: number,
+    recipient: number,
     offset: number,
   ): void {
     const length = prefix.length + payload.length;
-    // From Buffer's pool: ten times faster for small messages, and neighbours in the pool leave the backlog together.
+    // Buffer's pool is ten times faster for small messages, and adjacent allocations leave the backlog together.
     const bytes = Buffer.allocUnsafe(length);
     bytes.set(prefix);
     bytes.set(payload, prefix.length);
-    this.#backlog.push({ kindWord, id, addressee, bytes, offset });
+    this.#backlog.push({ kindWord, id, recipient, bytes, offset });
     this.#backlogBytes += HEADER_BYTES + length;
   }
 
   /** Moves records from the backlog into the ring until it is empty or the ring is full. */
   #moveBacklog(): void {
-    const consumer = this.#addressee();
+    const consumer = this.#currentConsumer();
     while (this.#backlogFront < this.#backlog.length) {
       const front = this.#backlog[this.#backlogFront]!;
-      if (front.addressee !== consumer && front.addressee !== 0) this.#abandonedMessages += 1;
+      if (front.recipient !== consumer && front.recipient !== 0) this.#abandonedMessages += 1;
       else if (!this.#moveMessage(front)) break;
       this.#backlogFront += 1;
       this.#backlogBytes -= HEADER_BYTES + front.bytes.length;
     }
-    // Forgetting the moved ones in halves keeps the cost per message constant.
+    // Compact only when half of the array is sent, which keeps the amortized cost per message constant.
     if (this.#backlogFront * 2 >= this.#backlog.length) {
       this.#backlog.splice(0, this.#backlogFront);
       this.#backlogFront = 0;
     }
-    assert(this.#backlog.length > 0 || this.#backlogBytes === 0, 'sender: an empty backlog has no bytes');
+    assert(this.#backlog.length > 0 || this.#backlogBytes === 0, 'sender: an empty backlog must have zero bytes');
   }
 
   /** Returns whether all of the message is in the ring now. An empty message is one record, too. */
-  #moveMessage(message: Waiting): boolean {
-    const { kindWord, id, bytes, addressee } = message;
+  #moveMessage(message: BacklogEntry): boolean {
+    const { kindWord, id, bytes, recipient } = message;
     do {
       const end = Math.min(bytes.length, message.offset + this.#fragmentBytes);
-      if (!this.#place(kindWord, id, EMPTY, bytes, message.offset, end, addressee, this.#losslessBytes)) return false;
+      if (!this.#writeRecord(kindWord, id, EMPTY, bytes, message.offset, end, recipient, this.#losslessBytes))
+        return false;
       message.offset = end;
     } while (message.offset < bytes.length);
     return true;
@@ -347,11 +349,11 @@ export class Sender {
 
   #publish(canWait = false): void {
     if (this.#tail === this.#published) return;
-    // Atomic: everything written before it, headers and payloads, is visible to whoever reads this tail.
+    // Atomic: all earlier writes, headers and payloads, are visible to the thread that reads this tail.
     Atomics.store(this.#control, CELL_TAIL, this.#tail);
     this.#publishedBytes += (this.#tail - this.#published) | 0;
     this.#published = this.#tail;
-    if (canWait) this.#doorbell.nudge();
+    if (canWait) this.#doorbell.ringUnlessCoalescing();
     else this.#doorbell.ring();
   }
 
@@ -366,22 +368,22 @@ export class Sender {
     assert(used >= 0 && used <= this.#capacity, 'sender: 0 <= tail - head <= capacity', { used });
   }
 
-  /** The consumer attached now, 0 if none ever was. It has a cache line of its own that is hardly ever written. */
-  #addressee(): number {
-    // Atomic: a message sent after its new incarnation was announced to us by any means is for that incarnation.
+  /** Returns the current consumer's incarnation, or 0 if none has attached. Its cache line is rarely written. */
+  #currentConsumer(): number {
+    // Atomic: once we have learned of a new incarnation by any means, messages are addressed to it.
     return Atomics.load(this.#control, CELL_CONSUMER_INCARNATION);
   }
 }
 
-/** Header, padding and payload, up to a multiple of 8. */
+/** Returns the size of header, padding and payload, rounded up to a multiple of 8. */
 function recordBytes(length: number, padding: number): number {
   return (HEADER_BYTES + padding + length + 7) & ~7;
 }
 
 /**
- * Padding that gives the payload the same alignment in the ring as it has in its source. V8 copies between shared and
- * other memory by words when both are aligned alike and byte by byte otherwise: 43 against 180 ns for 300 bytes,
- * 24 against 112 us for 256 KiB.
+ * Returns the padding that gives the payload the same alignment in the ring as in its source. V8 copies between shared
+ * and other memory word by word if the alignments match, and otherwise byte by byte: 43 versus 180 ns for 300 bytes, 24
+ * versus 112 us for 256 KiB.
  */
 function paddingBefore(prefix: Uint8Array, payload: Uint8Array, from: number): number {
   return (payload.byteOffset - prefix.length + from) & 7;

@@ -1,43 +1,43 @@
 /**
- * How far a stream may be sent ahead of its client, counted on both sides of the ring.
+ * Credit-based flow control for a response stream, tracked on both sides of the ring.
  *
- *     member: credit starts at streamCreditBytes, every message takes its bytes (and an overhead) off
- *     host:   what the client's connection has taken comes back in steps of creditStepBytes
+ *     member: credit starts at STREAM_CREDIT_BYTES; every message subtracts its size plus an overhead
+ *     host:   returns credit in steps of CREDIT_STEP_BYTES as the client's connection accepts data
  *
- * A message is sent whole while any credit is left, so the last one may overdraw it.
+ * A message is sent in full while any credit is left, so the last one may overdraw it.
  */
 
-/** Bytes a stream may be sent ahead. */
-export const streamCreditBytes = 256 * 1024;
+/** Initial credit: how many bytes a stream may send ahead of its client. */
+export const STREAM_CREDIT_BYTES = 256 * 1024;
 
-/** What a message counts beside its bytes: frames, objects. */
-export const messageOverheadBytes = 64;
+/** Fixed cost per message, for frames and objects. */
+export const MESSAGE_OVERHEAD_BYTES = 64;
 
-/** Credit goes back in steps: small ones would cost a record each. */
-const creditStepBytes = streamCreditBytes / 4;
+/** Credit is returned in batches, because each return costs a record. */
+const CREDIT_STEP_BYTES = STREAM_CREDIT_BYTES / 4;
 
-/** The host's side of one stream: when to give how much back. */
+/** The host's side of one stream: decides when to return credit, and how much. */
 export class CreditReturn {
-  #takenBytes = 0;
+  #owedBytes = 0;
   #blocked = false;
 
-  /** A message of the stream has gone out; `taken`: its client keeps up. Returns the credit to give back now, or 0. */
-  sent(messageBytes: number, taken: boolean): number {
-    this.#takenBytes += messageBytes + messageOverheadBytes;
-    if (!taken) this.#blocked = true;
-    return this.#due(creditStepBytes);
+  /** Records a sent message. `accepted` is false under backpressure. Returns the credit to return now, or 0. */
+  sent(messageBytes: number, accepted: boolean): number {
+    this.#owedBytes += messageBytes + MESSAGE_OVERHEAD_BYTES;
+    if (!accepted) this.#blocked = true;
+    return this.#due(CREDIT_STEP_BYTES);
   }
 
-  /** The client keeps up again. Returns the credit to give back now. */
+  /** Records that backpressure has ended. Returns the credit to return now. */
   drained(): number {
     this.#blocked = false;
     return this.#due(1);
   }
 
   #due(bytesMin: number): number {
-    if (this.#blocked || this.#takenBytes < bytesMin) return 0;
-    const bytes = this.#takenBytes;
-    this.#takenBytes = 0;
+    if (this.#blocked || this.#owedBytes < bytesMin) return 0;
+    const bytes = this.#owedBytes;
+    this.#owedBytes = 0;
     return bytes;
   }
 }

@@ -7,7 +7,7 @@
  */
 import type { Prng } from '../../src/base/prng.js';
 import type { SimulatedCluster } from '../../src/simulator/cluster.js';
-import { decodeAuthenticated, decodePasswordFacts, encodeAuthenticate } from '../../src/transport/authentication.js';
+import { decodeAuthenticated, decodePasswordInfo, encodeAuthenticate } from '../../src/transport/authentication.js';
 import { encodeTokenPrincipal } from '../../src/transport/principal.js';
 import { EtcdErrorCode } from '../../src/wire/errors.js';
 import { Method } from '../../src/wire/methods.js';
@@ -140,7 +140,7 @@ export class Logins {
     const { up } = this.#cluster;
     const member = up[this.#prng.nextBelow(up.length)]!;
     const compared = (reply: Uint8Array): void => {
-      const { revision } = decodePasswordFacts(reply);
+      const { revision } = decodePasswordInfo(reply);
       this.#logins += 1;
       const login = encodeAuthenticate(revision, 'guest', `${this.#logins}`.padStart(16, 'x'));
       const answered = (authenticated: Uint8Array): void => {

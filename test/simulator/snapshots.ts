@@ -4,7 +4,7 @@ import { visitTuple } from '../../src/member/transfer/content.js';
 import { TupleStream } from '../../src/member/transfer/tuples.js';
 import type { SimulatedCluster } from '../../src/simulator/cluster.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
-import { messageOverheadBytes } from '../../src/transport/stream-credit.js';
+import { MESSAGE_OVERHEAD_BYTES } from '../../src/transport/stream-credit.js';
 import { Method } from '../../src/wire/methods.js';
 import type { ModelChange } from '../support/kv-model.js';
 import { decodeMessage, type Message } from '../support/messages.js';
@@ -40,7 +40,7 @@ export class Snapshots {
     const received = (message: Uint8Array): void => {
       if (messages.length === 0) epoch = port.restores;
       messages.push(Buffer.from(message));
-      port.credit(stream, message.length + messageOverheadBytes);
+      port.credit(stream, message.length + MESSAGE_OVERHEAD_BYTES);
     };
     const ended = (code: number): void => {
       if (code !== 0) return;

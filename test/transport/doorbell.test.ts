@@ -4,14 +4,14 @@ import { Worker } from 'node:worker_threads';
 import { createDoorbell, Doorbell } from '../../src/transport/doorbell.js';
 import type { LitmusData } from './litmus.worker.js';
 
-/** Longer than any test may last: whoever waits this long has lost a wakeup, and the test's own timeout says so. */
+/** Longer than any test may run, so a lost wakeup fails the test with a timeout. */
 const FOREVER_MS = 10 * 60_000;
 
 /** Pending waits do not keep a thread alive, by design. */
 const keepAlive = setInterval(() => {}, 1000);
 test.after(() => clearInterval(keepAlive));
 
-test('a ring before the wait: do not sleep, once', async () => {
+test('wait returns undefined once after earlier rings', async () => {
   const bell = new Doorbell(createDoorbell());
   bell.ring();
   bell.ring();
@@ -23,7 +23,7 @@ test('a ring before the wait: do not sleep, once', async () => {
   bell.close();
 });
 
-test('rings are heard through any view of the cell', async () => {
+test('a ring through any view of the doorbell wakes the owner', async () => {
   const buffer = createDoorbell();
   const bell = new Doorbell(buffer);
   const other = new Doorbell(buffer);
@@ -36,13 +36,13 @@ test('rings are heard through any view of the cell', async () => {
   bell.close();
 });
 
-test('a wait without a ring ends by its timeout; the waiter it leaves behind serves the next', async () => {
+test('wait times out without a ring, and the next wait reuses its waiter', async () => {
   const bell = new Doorbell(createDoorbell());
   for (let i = 0; i < 5; i++) await bell.wait(1);
   const sleep = bell.wait(FOREVER_MS);
   bell.ring();
   await sleep;
-  // A shorter timeout replaces a longer one, and a longer one is not cut short by what is left of it.
+  // A shorter timeout replaces a longer one.
   await bell.wait(1);
   await bell.wait(0);
   bell.close();
@@ -61,9 +61,9 @@ test('a ring that comes after a timeout is not lost', async () => {
   bell.close();
 });
 
-test('the owner can wake itself, and a ring meanwhile is not lost', async () => {
+test('the owner can wake itself without losing a later ring', async () => {
   const bell = new Doorbell(createDoorbell());
-  bell.wake(); // Nobody sleeps: nothing happens.
+  bell.wake(); // No wait is pending, so this has no effect.
   const sleep = bell.wait(FOREVER_MS);
   bell.wake();
   await sleep;
@@ -72,11 +72,11 @@ test('the owner can wake itself, and a ring meanwhile is not lost', async () => 
   bell.close();
 });
 
-test('a successor is not confused by the cell its predecessor left armed', async () => {
+test('a new owner recovers from a doorbell that its predecessor left armed', async () => {
   const buffer = createDoorbell();
-  void new Doorbell(buffer).wait(FOREVER_MS); // Its thread dies now.
+  void new Doorbell(buffer).wait(FOREVER_MS); // Simulates a thread that dies while waiting.
   const bell = new Doorbell(buffer);
-  assert.equal(bell.wait(FOREVER_MS), undefined, 'one turn for nothing');
+  assert.equal(bell.wait(FOREVER_MS), undefined, 'one spurious wakeup');
   const sleep = bell.wait(FOREVER_MS);
   assert.ok(sleep !== undefined);
   new Doorbell(buffer).ring();
@@ -84,7 +84,7 @@ test('a successor is not confused by the cell its predecessor left armed', async
   bell.close();
 });
 
-test('a closed bell leaves no waiter behind', async () => {
+test('close releases the waiter', async () => {
   const buffer = createDoorbell();
   const bell = new Doorbell(buffer);
   await bell.wait(0);
@@ -92,26 +92,32 @@ test('a closed bell leaves no waiter behind', async () => {
   assert.equal(Atomics.notify(new Int32Array(buffer.memory), 0), 0);
 });
 
-test('the owner waits once at a time, and not for ever', () => {
+test('wait rejects an invalid timeout and concurrent waits', () => {
   const bell = new Doorbell(createDoorbell());
   assert.throws(() => bell.wait(-1), /timeout/);
   assert.throws(() => bell.wait(Number.POSITIVE_INFINITY), /timeout/);
   void bell.wait(FOREVER_MS);
-  assert.throws(() => bell.wait(FOREVER_MS), /once/);
+  assert.throws(() => bell.wait(FOREVER_MS), /already pending/);
   bell.close();
 });
 
-test('spinning hears a ring as well', () => {
+test('a spinning wait detects a ring', () => {
   const bell = new Doorbell(createDoorbell(), { spinsMax: 1000 });
   bell.ring();
   assert.equal(bell.wait(FOREVER_MS), undefined);
 });
 
-// The litmus: a lost wakeup leaves both threads asleep for FOREVER_MS, and the test's timeout fires.
+// Litmus test: a lost wakeup leaves both threads asleep for FOREVER_MS, and the test times out.
 for (const [name, options] of Object.entries({
   'ping-pong, always asleep in between': { rounds: 20_000, delaysMax: 0, timeoutMs: FOREVER_MS, spinsMax: 0 },
   'rings at random moments around arming': { rounds: 8000, delaysMax: 3000, timeoutMs: FOREVER_MS, spinsMax: 0 },
-  'blocking and waiting in turn': { rounds: 8000, delaysMax: 3000, timeoutMs: FOREVER_MS, spinsMax: 0, blocks: true },
+  'alternating between block and wait': {
+    rounds: 8000,
+    delaysMax: 3000,
+    timeoutMs: FOREVER_MS,
+    spinsMax: 0,
+    blocks: true,
+  },
   'with a spin before arming': { rounds: 8000, delaysMax: 3000, timeoutMs: FOREVER_MS, spinsMax: 500 },
 })) {
   test(`no wakeup is lost between two threads: ${name}`, async () => {
@@ -125,12 +131,12 @@ for (const [name, options] of Object.entries({
   });
 }
 
-test('a nudge is a ring unless the owner dozes; a blocked owner hears of rings before, and of no others', () => {
+test('ringUnlessCoalescing wakes the owner only when it is not coalescing, and block sees each earlier ring once', () => {
   const bell = new Doorbell(createDoorbell());
-  bell.nudge();
+  bell.ringUnlessCoalescing();
   assert.equal(bell.block(FOREVER_MS), true);
-  bell.setDozing(true);
-  bell.nudge();
+  bell.setCoalescing(true);
+  bell.ringUnlessCoalescing();
   assert.equal(bell.block(1), false);
   bell.ring();
   assert.equal(bell.block(FOREVER_MS), true);

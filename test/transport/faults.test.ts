@@ -6,7 +6,7 @@ import { assertMessage, createPair, message, type Pair } from './support.js';
 
 const MESSAGES = 2000;
 
-/** Sends MESSAGES messages over a faulty link, one per millisecond, then waits for all that is held. */
+/** Sends MESSAGES messages over a faulty link, one per millisecond, then drains all delayed ones. */
 function run(faults: Partial<Faults>): { pair: Pair; ids: number[]; arrivedMs: number[] } {
   const pair = createPair(4096);
   new LinkFaults(pair.link).set(faults);
@@ -25,7 +25,7 @@ function run(faults: Partial<Faults>): { pair: Pair; ids: number[]; arrivedMs: n
   return { pair, ids: pair.received.map(({ id }) => id), arrivedMs };
 }
 
-test('a cut link delivers nothing, a healed one everything that is sent then', () => {
+test('a cut link delivers nothing, and delivers new messages once healed', () => {
   const { pair, ids } = run({ cut: true });
   assert.deepEqual(ids, []);
   assert.equal(pair.receiver.faultDroppedMessages, MESSAGES);
@@ -36,7 +36,7 @@ test('a cut link delivers nothing, a healed one everything that is sent then', (
   assertMessage(pair.received[0], 1, 700);
 });
 
-test('drop loses the given share, and nothing else changes', () => {
+test('dropPermille drops the given share and preserves the order', () => {
   const { pair, ids } = run({ dropPermille: 300 });
   // 600 expected, standard deviation 20; the seed is fixed.
   assert.ok(Math.abs(pair.receiver.faultDroppedMessages - 600) < 120);
@@ -48,22 +48,22 @@ test('drop loses the given share, and nothing else changes', () => {
   assert.deepEqual(run({ dropPermille: 1000 }).ids, []);
 });
 
-test('delay holds every message for its time and keeps the order', () => {
+test('a delay holds every message within its range and preserves the order', () => {
   const { ids, arrivedMs } = run({ delayMsMin: 20, delayMsMax: 50 });
   assert.deepEqual(
     ids,
     Array.from({ length: MESSAGES }, (_, id) => id),
   );
-  let late = 0;
+  let maxDelayMs = 0;
   for (const [id, at] of arrivedMs.entries()) {
     const delayMs = at - (1000 + id);
     assert.ok(delayMs >= 20 && delayMs <= 50, `message ${id} was held for ${delayMs} ms`);
-    late = Math.max(late, delayMs);
+    maxDelayMs = Math.max(maxDelayMs, delayMs);
   }
-  assert.ok(late > 40);
+  assert.ok(maxDelayMs > 40);
 });
 
-test('duplicate delivers a second copy, later', () => {
+test('duplicatePermille delivers a second copy later', () => {
   const { ids } = run({ duplicatePermille: 250 });
   const copies = ids.length - MESSAGES;
   assert.ok(Math.abs(copies - 500) < 120, `${copies} copies`);
@@ -74,7 +74,7 @@ test('duplicate delivers a second copy, later', () => {
   );
 });
 
-test('reorder lets later messages overtake, and loses none', () => {
+test('reorderPermille lets later messages overtake without losing any', () => {
   const { ids } = run({ reorderPermille: 200 });
   const overtaken = ids.filter((id, at) => at > 0 && id < ids[at - 1]!).length;
   assert.ok(overtaken > 200, `${overtaken} were overtaken`);
@@ -84,12 +84,12 @@ test('reorder lets later messages overtake, and loses none', () => {
   );
 });
 
-test('all at once, twice with the same seed: the same run', () => {
+test('combined faults are reproducible with the same seed', () => {
   const faults = { dropPermille: 100, delayMsMin: 1, delayMsMax: 9, duplicatePermille: 100, reorderPermille: 100 };
   assert.deepEqual(run(faults).ids, run(faults).ids);
 });
 
-test('what is held when the faults are cleared still arrives in order', () => {
+test('delayed messages still arrive in order after the faults are cleared', () => {
   const pair = createPair(4096);
   const faults = new LinkFaults(pair.link);
   faults.set({ delayMsMin: 100, delayMsMax: 100 });
@@ -113,7 +113,7 @@ test('what is held when the faults are cleared still arrives in order', () => {
   );
 });
 
-test('what is held when the link is cut is lost', () => {
+test('delayed messages are dropped when the link is cut', () => {
   const pair = createPair(4096);
   const faults = new LinkFaults(pair.link);
   faults.set({ delayMsMin: 10, delayMsMax: 10 });
@@ -126,7 +126,7 @@ test('what is held when the link is cut is lost', () => {
   assert.equal(pair.receiver.faultDroppedMessages, 1);
 });
 
-test('the holding queue is bounded', () => {
+test('the queue of delayed messages is bounded', () => {
   const pair = createPair(65536);
   new LinkFaults(pair.link).set({ delayMsMin: 1000, delayMsMax: 1000 });
   for (let id = 0; id < 5000; id++) {
@@ -139,7 +139,7 @@ test('the holding queue is bounded', () => {
   assert.equal(pair.receiver.faultDroppedMessages, 5000 - 4096);
 });
 
-test('a handler that throws loses the one delayed message it was given', () => {
+test('a throwing handler loses only the delayed message that it was given', () => {
   const pair = createPair(4096);
   new LinkFaults(pair.link).set({ delayMsMin: 1, delayMsMax: 1 });
   for (let id = 0; id < 3; id++) pair.sender.send(EnvelopeKind.Raft, 0, id, message(id, 8));
@@ -155,7 +155,7 @@ test('a handler that throws loses the one delayed message it was given', () => {
   );
 });
 
-test('switches are read back as set, and refuse nonsense', () => {
+test('fault settings read back as set, and invalid values are rejected', () => {
   const { link } = createPair(1024);
   const faults = new LinkFaults(link);
   assert.deepEqual(faults.get(), NO_FAULTS);
@@ -168,7 +168,7 @@ test('switches are read back as set, and refuse nonsense', () => {
   assert.throws(() => faults.set({ delayMsMin: 5, delayMsMax: 4 }), /delay/);
 });
 
-test('a link with faults needs a clock', () => {
+test('draining a link with faults requires a clock', () => {
   const { link, drain } = createPair(1024);
   new LinkFaults(link).set({ dropPermille: 1 });
   assert.throws(() => drain(), /clock/);

@@ -1,4 +1,4 @@
-/** Sends numbered messages as fast as the ring takes them, until its thread is killed in the middle of it. */
+/** Sends numbered messages as fast as the ring accepts them, until its thread is terminated. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { Prng } from '../../src/base/prng.js';
 import { Doorbell, type DoorbellBuffer } from '../../src/transport/doorbell.js';

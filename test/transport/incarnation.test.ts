@@ -43,11 +43,11 @@ test('the first consumer gets what was sent before it attached', () => {
   assert.deepEqual(ids(received), [1, 2]);
 });
 
-test('a restarted consumer gets nothing that was sent before: neither from the ring nor from the backlog', () => {
+test('a restarted consumer gets no earlier messages, from the ring or from the backlog', () => {
   const link = createLink(SMALL);
   const sender = attachSender(link, 1);
   const first = attachReceiver(link, 1);
-  // 1 is in the ring, 2 partly in the ring and half assembled, 3 waits in memory.
+  // Message 1 is in the ring, 2 is partly in the ring and half assembled, and 3 is in the backlog.
   sender.send(EnvelopeKind.Message, 0, 1, message(1, 10));
   sender.send(EnvelopeKind.Message, 0, 2, message(2, 2000));
   sender.send(EnvelopeKind.Message, 0, 3, message(3, 10));
@@ -68,7 +68,7 @@ test('a restarted consumer gets nothing that was sent before: neither from the r
   assert.equal(sender.abandonedMessages, 3);
 });
 
-test('what a sender puts into the ring for a consumer that has just been replaced is counted as stale', () => {
+test('records written for a consumer that was just replaced are counted as stale', () => {
   const link = createLink(SMALL);
   const sender = attachSender(link, 1);
   attachReceiver(link, 1);
@@ -83,7 +83,7 @@ test('what a sender puts into the ring for a consumer that has just been replace
   assert.equal(second.abandonedMessages, 0);
 });
 
-test('messages sent before anybody attached are for the first consumer only', () => {
+test('messages sent before any consumer attached go to the first consumer only', () => {
   const link = createLink(SMALL);
   const sender = attachSender(link, 1);
   for (let id = 0; id < 100; id++) sender.send(EnvelopeKind.Message, 0, id, message(id, 40));
@@ -101,7 +101,7 @@ test('messages sent before anybody attached are for the first consumer only', ()
   assert.ok(second.staleRecords > 80);
 });
 
-test('a restarted producer goes on behind the last published record, over what was left half written', () => {
+test('a restarted producer continues after the last published record and overwrites unpublished ones', () => {
   const link = createLink(SMALL);
   const receiver = attachReceiver(link, 1);
   const first = attachSender(link, 1);
@@ -145,16 +145,16 @@ test('records of an older producer than the newest attached are dropped and coun
   assert.equal(receiver.staleRecords, 3);
 });
 
-test('a new producer in the middle of a fragmented message: the half is given up, the next message is whole', () => {
+test('a producer restart discards a partial fragmented message, and the next message arrives intact', () => {
   for (const delivered of [1, 6]) {
     const link = createLink(SMALL);
     const receiver = attachReceiver(link, 1);
     const first = attachSender(link, 1);
     first.send(EnvelopeKind.SnapshotChunk, 0, 1, message(1, 3000));
     first.flush();
-    // With 1 record taken the rest of what was published is stale; with 6 nothing of the old producer is left.
+    // After 1 consumed record the other published ones are stale; after 6 none of the old producer's are left.
     assert.equal(
-      receiver.drain(() => assert.fail('no message is whole'), delivered),
+      receiver.drain(() => assert.fail('no message is complete'), delivered),
       delivered,
     );
     const second = attachSender(link, 2);
@@ -172,27 +172,27 @@ test('a new producer in the middle of a fragmented message: the half is given up
   }
 });
 
-test('both ends restart', () => {
+test('a link keeps working when both ends restart repeatedly', () => {
   const link = createLink(SMALL);
-  for (let life = 1; life <= 20; life++) {
-    const receiver = attachReceiver(link, life);
-    const sender = attachSender(link, life);
-    sender.send(EnvelopeKind.Message, 0, life, message(life, 30 * life));
+  for (let incarnation = 1; incarnation <= 20; incarnation++) {
+    const receiver = attachReceiver(link, incarnation);
+    const sender = attachSender(link, incarnation);
+    sender.send(EnvelopeKind.Message, 0, incarnation, message(incarnation, 30 * incarnation));
     sender.flush();
     const received = drain(receiver);
     while (sender.backlogBytes > 0) {
       sender.flush();
       received.push(...drain(receiver));
     }
-    assert.deepEqual(ids(received), [life]);
-    // Left behind for the next life to step over.
+    assert.deepEqual(ids(received), [incarnation]);
+    // Left unconsumed, so that the next incarnation has to skip it.
     sender.send(EnvelopeKind.Message, 0, 1000, message(1000, 500));
     sender.flush();
-    receiver.drain(() => {}, life % 5);
+    receiver.drain(() => {}, incarnation % 5);
   }
 });
 
-test('one end of a link has one owner: an incarnation must be newer than the last', () => {
+test('attaching to a link requires a newer incarnation than the last', () => {
   const link = createLink(SMALL);
   attachSender(link, 3);
   attachReceiver(link, 2);
@@ -202,7 +202,7 @@ test('one end of a link has one owner: an incarnation must be newer than the las
   assert.throws(() => attachSender(createLink(SMALL), 0), /share one end/);
 });
 
-test('a producer that attaches to a damaged link refuses', () => {
+test('attaching a producer to a corrupted link throws', () => {
   const link = createLink(SMALL);
   new Int32Array(link.memory)[CELL_TAIL] = -8;
   assert.throws(() => attachSender(link, 1), /tail - head/);

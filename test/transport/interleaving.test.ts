@@ -1,10 +1,10 @@
 /**
- * Two model threads on one real thread, with a switch at every atomic operation: a producer whose ring is too small and
- * a consumer, each of which sleeps when it has nothing to do. Whatever the switches, everything must arrive: nobody may
- * sleep for ever on a wakeup that was lost.
+ * Simulates two threads on one real thread, with a possible context switch at every atomic operation: a producer whose
+ * ring is too small, and a consumer. Each sleeps when idle. For every schedule all messages must arrive, which means
+ * that no wakeup is lost.
  *
- * A switch runs one whole step of the other thread before the atomic operation, as the scheduler of a sequentially
- * consistent machine might. One switch at each place is tried exhaustively, many switches at random.
+ * A switch runs one whole step of the other thread before the atomic operation, as a sequentially consistent machine
+ * might. Single switches are tested exhaustively, multiple switches at random.
  */
 import assert from 'node:assert/strict';
 import { afterEach, test } from 'node:test';
@@ -56,20 +56,20 @@ class ModelThread {
 
   step(): void {
     this.#running = true;
-    if (this.#asleep) this.bell.wake(); // What the notification does when it arrives.
+    if (this.#asleep) this.bell.wake(); // Simulates the delivery of the notification.
     this.#work();
     this.#asleep = this.bell.wait(1_000_000) !== undefined;
     this.#running = false;
   }
 }
 
-/** Runs both threads until neither can, switching where `switchAt(n)` says, n counting atomic operations. */
+/** Runs both threads until both are blocked. Switches before the nth atomic operation if `switchAt(n)` is true. */
 function run(switchAt: (operation: number) => boolean, messages: number): number {
   const link = createLink(1024, 2 ** 32 - 512);
   const received: number[] = [];
   let sent = 0;
   const producer: ModelThread = new ModelThread(() => {
-    // It sleeps only when messages wait in memory: then only the consumer, making room, can wake it.
+    // The producer sleeps only with a backlog, so only the consumer can wake it, by freeing space.
     do {
       for (let i = 0; i < 12 && sent < messages; i++) {
         sender.send(EnvelopeKind.Message, 0, sent, new Uint8Array(sent % 7 === 0 ? 300 : 40));
@@ -101,7 +101,7 @@ function run(switchAt: (operation: number) => boolean, messages: number): number
   restore();
   producer.bell.close();
   consumer.bell.close();
-  const what = `${received.length} of ${sent} arrived, ${sender.backlogBytes} bytes wait, and both threads sleep`;
+  const what = `${received.length} of ${sent} arrived, ${sender.backlogBytes} bytes are queued, and both threads sleep`;
   assert.equal(sent, messages, what);
   assert.deepEqual(
     received,
@@ -111,13 +111,13 @@ function run(switchAt: (operation: number) => boolean, messages: number): number
   return operations;
 }
 
-test('one switch, before each atomic operation of a run', () => {
+test('no wakeup is lost with a single context switch before any atomic operation', () => {
   const operations = run(() => false, 36);
   assert.ok(operations > 50);
   for (let at = 1; at <= operations + 10; at++) run(operation => operation === at, 36);
 });
 
-test('many switches at random', () => {
+test('no wakeup is lost with many random context switches', () => {
   for (let seed = 0; seed < 1000; seed++) {
     const prng = new Prng(seed);
     const rarity = 1 + prng.nextBelow(12);

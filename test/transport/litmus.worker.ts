@@ -9,7 +9,7 @@ import { Doorbell, type DoorbellBuffer } from '../../src/transport/doorbell.js';
 export interface LitmusData {
   readonly side: number;
   readonly rounds: number;
-  /** Most iterations of a busy loop before each step. */
+  /** Maximum iterations of the busy loop before each step. */
   readonly delaysMax: number;
   readonly timeoutMs: number;
   readonly spinsMax: number;

@@ -1,19 +1,19 @@
 /**
- * The numbers that a member and its host share: where they stand, and that both see the same.
+ * The metric cells that a member shares with its host: their layout, and that both sides see the same values.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
   Histogram,
   MetricCells,
+  PEERS_MAX,
   PeerHistogram,
   PeerScalar,
-  peersMax,
   Scalar,
 } from '../../src/transport/metric-cells.js';
 import { InternalField } from '../../src/wire/internal.js';
 
-test('what one side counts the other reads; nothing else moves', () => {
+test('the host reads the values that the member records, and other cells stay zero', () => {
   const member = new MetricCells();
   const host = new MetricCells(member.buffer);
   member.add(Scalar.puts);
@@ -24,7 +24,7 @@ test('what one side counts the other reads; nothing else moves', () => {
   assert.equal(sum(host), 10);
 });
 
-test('a value is counted in the bucket whose bound it does not exceed', () => {
+test('a histogram counts a value in the first bucket whose bound it does not exceed', () => {
   const cells = new MetricCells();
   const { bounds } = Histogram.walFsync;
   for (const seconds of [0, 0.001, 0.0010001, 8.192, 8.2]) cells.observe(Histogram.walFsync, seconds);
@@ -35,7 +35,7 @@ test('a value is counted in the bucket whose bound it does not exceed', () => {
   assert.ok(cells.read(Histogram.walFsyncFine).counts.every(count => count === 0));
 });
 
-test('applies are told apart by request and outcome; a request that has no name is not counted', () => {
+test('applies are recorded by request type and outcome, and unknown types are ignored', () => {
   const cells = new MetricCells();
   cells.applied(InternalField.Put, true, 0.0002);
   cells.applied(InternalField.Put, false, 0.0001);
@@ -50,13 +50,13 @@ test('applies are told apart by request and outcome; a request that has no name 
   ]);
 });
 
-test('peers have blocks of their own; a block that was freed is empty when another takes it', () => {
+test('each peer has its own block, and a freed block is cleared on reuse', () => {
   const cells = new MetricCells();
   const greatest = 2n ** 64n - 1n;
-  const first = cells.takePeer(greatest) as number;
-  const second = cells.takePeer(1n) as number;
+  const first = cells.allocatePeer(greatest) as number;
+  const second = cells.allocatePeer(1n) as number;
   assert.notEqual(first, second);
-  assert.equal(cells.takePeer(greatest), first);
+  assert.equal(cells.allocatePeer(greatest), first);
   cells.add(first + PeerScalar.sentBytes, 5);
   cells.observe(PeerHistogram.roundTrip, 0.001, first);
   assert.deepEqual(
@@ -69,16 +69,16 @@ test('peers have blocks of their own; a block that was freed is empty when anoth
     cells.peers().map(({ id }) => id),
     [1n],
   );
-  // Somebody who still holds the block writes once more.
+  // A stale reference to the block writes once more.
   cells.add(first + PeerScalar.sentBytes, 5);
-  assert.equal(cells.takePeer(2n), first);
+  assert.equal(cells.allocatePeer(2n), first);
   assert.equal(cells.get(first + PeerScalar.sentBytes), 0);
   assert.equal(cells.read(PeerHistogram.roundTrip, first).sum, 0);
 });
 
-test('more peers than there is room for are not counted, and harm nobody', () => {
+test('peers beyond the limit get no block and do not affect the others', () => {
   const cells = new MetricCells();
-  for (let id = 1n; id <= BigInt(peersMax); id += 1n) assert.notEqual(cells.takePeer(id), undefined);
-  assert.equal(cells.takePeer(99n), undefined);
-  assert.equal(cells.peers().length, peersMax);
+  for (let id = 1n; id <= BigInt(PEERS_MAX); id += 1n) assert.notEqual(cells.allocatePeer(id), undefined);
+  assert.equal(cells.allocatePeer(99n), undefined);
+  assert.equal(cells.peers().length, PEERS_MAX);
 });

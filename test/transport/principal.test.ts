@@ -1,11 +1,11 @@
-/** Principals on the rings: what the host says is what the member reads, and the request after it is untouched. */
+/** Principal encoding: the member decodes what the host encoded, and the request after it is unchanged. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
   decodeAuthenticated,
-  decodePasswordFacts,
+  decodePasswordInfo,
   encodeAuthenticate,
-  encodePasswordFacts,
+  encodePasswordInfo,
   splitRevision,
   withRevision,
 } from '../../src/transport/authentication.js';
@@ -18,7 +18,7 @@ import {
 } from '../../src/transport/principal.js';
 import { decode, encode } from '../../src/wire/schema.js';
 
-test('a caller and the request behind it come apart again', () => {
+test('a principal and the request after it round-trip', () => {
   const request = Buffer.from('the request');
   const longest = 't'.repeat(70_000);
   for (const [head, principal] of [
@@ -36,14 +36,14 @@ test('a caller and the request behind it come apart again', () => {
   }
 });
 
-test('what a login is about survives the rings', () => {
-  const facts = { enabled: true, hash: '$2a$10$abc', noPassword: false, revision: 12 };
-  assert.deepEqual(decodePasswordFacts(encodePasswordFacts(facts)), facts);
+test('login messages round-trip', () => {
+  const info = { enabled: true, hash: '$2a$10$abc', noPassword: false, revision: 12 };
+  assert.deepEqual(decodePasswordInfo(encodePasswordInfo(info)), info);
   const { revision, message } = splitRevision(encodeAuthenticate(9, 'alice', 'sixteenlettersss'));
   assert.equal(revision, 9);
   const request = { name: 'alice', password: '', simple_token: 'sixteenlettersss' };
   assert.deepEqual(decode('etcdserverpb.InternalAuthenticateRequest', message), request);
-  const answer = withRevision(10, encode('etcdserverpb.AuthenticateResponse', { token: 'sixteenlettersss.44' }));
-  assert.equal(decodeAuthenticated(answer).revision, 10);
-  assert.equal(decodeAuthenticated(answer).response.token, 'sixteenlettersss.44');
+  const reply = withRevision(10, encode('etcdserverpb.AuthenticateResponse', { token: 'sixteenlettersss.44' }));
+  assert.equal(decodeAuthenticated(reply).revision, 10);
+  assert.equal(decodeAuthenticated(reply).response.token, 'sixteenlettersss.44');
 });

@@ -7,13 +7,13 @@ import { createLink } from '../../src/transport/layout.js';
 import { Receiver } from '../../src/transport/receiver.js';
 import { Sender } from '../../src/transport/sender.js';
 import { fewOrMany } from '../support/seeds.js';
+import type { ConsumerData } from './consumer.worker.js';
 import type { FloodData } from './flood.worker.js';
 import type { StressData, StressResult } from './stress.worker.js';
-import type { TakerData } from './taker.worker.js';
 
-const lives = fewOrMany(3, 8);
+const INCARNATIONS = fewOrMany(3, 8);
 
-/** Runs two threads against each other until each has got everything the other sent. */
+/** Runs two threads against each other until each has received everything that the other sent. */
 async function stress(capacityBytes: number, messages: number, bytesMax: number): Promise<StressResult[]> {
   // Counters cross 2^32 early on.
   const links = [createLink(capacityBytes, 2 ** 32 - 65_536), createLink(capacityBytes, 2 ** 32 - 65_536)];
@@ -51,38 +51,38 @@ for (const [capacityBytes, messages, bytesMax] of [
   [16_384, fewOrMany(20_000, 100_000), 20_000],
   [1 << 20, fewOrMany(30_000, 150_000), 100_000],
 ] as const) {
-  test(`two threads, ${messages} messages each way through rings of ${capacityBytes} bytes`, async () => {
-    for (const { lossless, lossy, refused } of await stress(capacityBytes, messages, bytesMax)) {
+  test(`two threads exchange ${messages} messages each way through rings of ${capacityBytes} bytes`, async () => {
+    for (const { lossless, lossy, rejected } of await stress(capacityBytes, messages, bytesMax)) {
       assert.equal(lossless, messages);
-      assert.ok(lossy > 0 && lossy + refused < messages);
+      assert.ok(lossy > 0 && lossy + rejected < messages);
     }
   });
 }
 
-test('a producer that is killed again and again never leaves a torn message', async () => {
+test('a repeatedly terminated producer never leaves a torn message', async () => {
   const link = createLink(8192);
   const bell = createDoorbell();
   const mine = new Doorbell(bell);
   const producerBell = createDoorbell();
   const receiver = new Receiver({ link, incarnation: 1, doorbell: new Doorbell(producerBell) });
   let lastId = -1;
-  let taken = 0;
+  let consumed = 0;
   const take = (_kind: number, _aux: number, id: number, payload: Uint8Array): void => {
     assert.ok(id > lastId, `message ${id} after ${lastId}`);
     lastId = id;
-    taken += 1;
+    consumed += 1;
     for (let i = 0; i < payload.length; i++) if (payload[i] !== (id & 0xff)) assert.fail(`message ${id} is torn`);
   };
-  for (let life = 1; life <= lives; life++) {
-    const workerData: FloodData = { link, incarnation: life, myBell: producerBell, peerBell: bell };
+  for (let incarnation = 1; incarnation <= INCARNATIONS; incarnation++) {
+    const workerData: FloodData = { link, incarnation, myBell: producerBell, peerBell: bell };
     const worker = new Worker(new URL('./flood.worker.js', import.meta.url), { workerData });
     const failed = new Promise<never>((_, reject) => worker.once('error', reject));
     failed.catch(() => {});
-    // Ids start anew with each life, and what the last one left is dropped unseen.
+    // Ids restart with each incarnation, and the previous one's leftover records are dropped.
     await Promise.race([failed, new Promise(resolve => worker.once('message', resolve))]);
     lastId = -1;
-    const until = taken + 1000 + life * 371;
-    while (taken < until) {
+    const until = consumed + 1000 + incarnation * 371;
+    while (consumed < until) {
       receiver.drain(take, 200);
       await Promise.race([failed, mine.wait(100) ?? new Promise(resolve => setImmediate(resolve))]);
     }
@@ -92,36 +92,36 @@ test('a producer that is killed again and again never leaves a torn message', as
   mine.close();
 });
 
-test('a consumer that is killed again and again hears nothing of its past lives', async () => {
+test('a repeatedly terminated consumer receives nothing addressed to earlier incarnations', async () => {
   const link = createLink(8192);
   const bell = createDoorbell();
   const mine = new Doorbell(bell);
-  const takerBell = createDoorbell();
-  const sender = new Sender({ link, incarnation: 1, doorbell: new Doorbell(takerBell) });
-  const taken = new SharedArrayBuffer(4);
-  const takenCell = new Int32Array(taken);
+  const consumerBell = createDoorbell();
+  const sender = new Sender({ link, incarnation: 1, doorbell: new Doorbell(consumerBell) });
+  const consumed = new SharedArrayBuffer(4);
+  const consumedCell = new Int32Array(consumed);
   let id = 0;
-  const fill = (life: number): void => {
+  const fill = (incarnation: number): void => {
     for (; sender.backlogBytes < 20_000; id++) {
       const length = id % 100 === 0 ? 10_000 : (id * 37) % 700;
-      sender.send(EnvelopeKind.Message, life, id, new Uint8Array(length).fill(id));
+      sender.send(EnvelopeKind.Message, incarnation, id, new Uint8Array(length).fill(id));
     }
   };
-  for (let life = 1; life <= lives; life++) {
-    const workerData: TakerData = { link, incarnation: life, myBell: takerBell, peerBell: bell, taken };
-    const worker = new Worker(new URL('./taker.worker.js', import.meta.url), { workerData });
+  for (let incarnation = 1; incarnation <= INCARNATIONS; incarnation++) {
+    const workerData: ConsumerData = { link, incarnation, myBell: consumerBell, peerBell: bell, consumed };
+    const worker = new Worker(new URL('./consumer.worker.js', import.meta.url), { workerData });
     const failed = new Promise<never>((_, reject) => worker.once('error', reject));
     failed.catch(() => {});
     await Promise.race([failed, new Promise(resolve => worker.once('message', resolve))]);
-    const until = Atomics.load(takenCell, 0) + 1000 + life * 371;
-    while (Atomics.load(takenCell, 0) < until) {
-      fill(life);
+    const until = Atomics.load(consumedCell, 0) + 1000 + incarnation * 371;
+    while (Atomics.load(consumedCell, 0) < until) {
+      fill(incarnation);
       sender.flush();
       await Promise.race([failed, mine.wait(20) ?? new Promise(resolve => setImmediate(resolve))]);
     }
     await worker.terminate();
-    // To the dead: fills the ring and a backlog that the next life must not see.
-    fill(life);
+    // Fill the ring and the backlog for the dead consumer. The next incarnation must see neither.
+    fill(incarnation);
     sender.flush();
   }
   assert.ok(sender.abandonedMessages > 0);

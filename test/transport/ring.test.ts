@@ -15,24 +15,24 @@ import { Receiver } from '../../src/transport/receiver.js';
 import { assertMessage, createPair, message, type Received, recordInto } from './support.js';
 
 const SMALL = 1024;
-const NOTHING = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
-test('every field of a record survives', () => {
+test('every field of a record round-trips', () => {
   const { sender, received, drain } = createPair(SMALL);
   sender.send(EnvelopeKind.Open, 0xffff, 0xffff_ffff, message(1, 10), message(2, 3), FLAG_END);
-  assert.ok(sender.trySend(255, 0, 0, NOTHING, NOTHING, FLAGS_MAX));
+  assert.ok(sender.trySend(255, 0, 0, EMPTY, EMPTY, FLAGS_MAX));
   assert.equal(drain(), 0, 'nothing is visible before flush');
   sender.flush();
   assert.equal(drain(), 2);
   const payload = new Uint8Array([...message(2, 3), ...message(1, 10)]);
   assert.deepEqual(received, [
     { kind: EnvelopeKind.Open, aux: 0xffff, id: 0xffff_ffff, flags: FLAG_END, payload },
-    { kind: 255, aux: 0, id: 0, flags: FLAGS_MAX, payload: NOTHING },
+    { kind: 255, aux: 0, id: 0, flags: FLAGS_MAX, payload: EMPTY },
   ]);
   assert.equal(drain(), 0);
 });
 
-test('every offset in the ring times every size, in one record and in fragments', () => {
+test('messages of every size round-trip at every ring offset, fragmented or not', () => {
   for (let offset = 0; offset < SMALL; offset += 8) {
     for (let length = 0; length <= 300; length++) {
       // Counters start close to 2^32, so that some of the runs cross it.
@@ -48,7 +48,7 @@ test('every offset in the ring times every size, in one record and in fragments'
   }
 });
 
-test('every fill of the ring is reached, and every message that does not fit is refused whole', () => {
+test('trySend fills the ring at every offset and rejects a message that does not fit entirely', () => {
   const largest = fragmentBytesMax(SMALL);
   for (let offset = 0; offset < SMALL; offset += 8) {
     for (const length of [0, 1, 40, largest, largest + 1, 2 * largest, SMALL / 2]) {
@@ -63,7 +63,7 @@ test('every fill of the ring is reached, and every message that does not fit is 
       drain();
       assert.equal(received.length, sent);
       for (let id = 0; id < sent; id++) assertMessage(received[id], id, length);
-      assert.ok(sender.trySend(EnvelopeKind.Raft, 0, sent, message(sent, length)), 'there is room again');
+      assert.ok(sender.trySend(EnvelopeKind.Raft, 0, sent, message(sent, length)), 'draining freed space');
     }
   }
 });
@@ -86,7 +86,7 @@ test('counters cross 2^32 and 2^31 under load', () => {
   }
 });
 
-test('what does not fit waits in memory, in order, and leaves room for lossy messages', () => {
+test('send queues messages that do not fit, in order, and leaves space for lossy messages', () => {
   const { sender, received, drain } = createPair(SMALL);
   for (let id = 0; id < 1000; id++) sender.send(EnvelopeKind.Message, 0, id, message(id, 50));
   sender.flush();
@@ -99,7 +99,7 @@ test('what does not fit waits in memory, in order, and leaves room for lossy mes
     sender.flush();
   }
   drain();
-  assert.ok(rounds > 50, 'it went through the ring piece by piece');
+  assert.ok(rounds > 50, 'the backlog drained in many rounds');
   assertMessage(
     received.find(({ kind }) => kind === EnvelopeKind.Raft),
     5000,
@@ -110,7 +110,7 @@ test('what does not fit waits in memory, in order, and leaves room for lossy mes
   for (let id = 0; id < 1000; id++) assertMessage(lossless[id], id, 50);
 });
 
-test('the caller may reuse its buffers at once, also for messages that wait', () => {
+test('the caller may reuse its buffers immediately, even for queued messages', () => {
   const { sender, received, drain } = createPair(SMALL);
   const payload = new Uint8Array(100);
   const prefix = new Uint8Array(5);
@@ -132,10 +132,10 @@ test('the caller may reuse its buffers at once, also for messages that wait', ()
   }
 });
 
-test('a message many times as large as the ring passes whole', () => {
+test('a message many times larger than the ring arrives intact', () => {
   const { sender, received, drain } = createPair(SMALL);
   sender.send(EnvelopeKind.SnapshotChunk, 3, 7, message(7, 200_000, 5), new Uint8Array(0));
-  sender.send(EnvelopeKind.Message, 0, 8, NOTHING);
+  sender.send(EnvelopeKind.Message, 0, 8, EMPTY);
   while (sender.backlogBytes > 0) {
     sender.flush();
     drain();
@@ -146,7 +146,7 @@ test('a message many times as large as the ring passes whole', () => {
   assertMessage(received[1], 8, 0);
 });
 
-test('a message of 32 MiB passes through a ring of 1 MiB, and one beyond the limit is refused', () => {
+test('a 32 MiB message passes through a 1 MiB ring, and one above the limit is rejected', () => {
   const { sender, receiver } = createPair(1 << 20);
   const whole = Buffer.alloc(32 << 20);
   for (let at = 0; at < whole.length; at += 4099) whole[at] = at >> 12;
@@ -179,10 +179,10 @@ test('a prefix of any length is joined with its payload, across fragments, too',
   }
 });
 
-test('a lossy message longer than the ring waits, one at a time', () => {
+test('a lossy message larger than the ring is queued, one at a time', () => {
   const { sender, received, drain } = createPair(SMALL);
   assert.ok(sender.trySend(EnvelopeKind.Raft, 0, 1, message(1, 5000)));
-  assert.ok(!sender.trySend(EnvelopeKind.Raft, 0, 2, message(2, 5000)), 'only when nothing else waits');
+  assert.ok(!sender.trySend(EnvelopeKind.Raft, 0, 2, message(2, 5000)), 'only when the backlog is empty');
   assert.ok(sender.trySend(EnvelopeKind.Raft, 0, 3, message(3, 100)), 'short ones go between its fragments');
   while (sender.backlogBytes > 0) {
     sender.flush();
@@ -215,7 +215,7 @@ test('fragmented messages of the two lanes interleave', () => {
   );
 });
 
-test('a drain stops after recordsMax records and gives their room back', () => {
+test('drain stops after recordsMax records and frees their space', () => {
   const { sender, received, drain } = createPair(SMALL);
   let sent = 0;
   while (sender.trySend(EnvelopeKind.Raft, 0, sent, message(sent, 30))) sent += 1;
@@ -226,7 +226,7 @@ test('a drain stops after recordsMax records and gives their room back', () => {
   assert.equal(drain(1000), sent - 2);
 });
 
-test('a drain stops behind bytesMax, and says whether the ring may hold more', () => {
+test('drain stops at bytesMax and reports whether more may remain', () => {
   const { sender, receiver, received } = createPair(SMALL);
   for (let id = 0; id < 4; id++) sender.send(EnvelopeKind.Raft, 0, id, message(id, 32));
   sender.flush();
@@ -237,32 +237,32 @@ test('a drain stops behind bytesMax, and says whether the ring may hold more', (
   assert.deepEqual([drain(1), receiver.more], [0, false]);
 });
 
-test('the sender knows what was not taken, and is rung when it is if it asked for that', () => {
+test('the sender tracks unconsumed bytes and is rung on consumption if it requested that', () => {
   const { sender, drain, senderBell } = createPair(SMALL);
-  assert.equal(sender.untakenBytes, 0);
+  assert.equal(sender.unconsumedBytes, 0);
   sender.send(EnvelopeKind.Reply, 0, 1, message(1, 8));
-  assert.equal(sender.untakenBytes, HEADER_BYTES + 8);
+  assert.equal(sender.unconsumedBytes, HEADER_BYTES + 8);
   sender.send(EnvelopeKind.Reply, 0, 2, message(2, 2 * SMALL));
-  assert.ok(sender.untakenBytes > 2 * SMALL, 'what waits in memory, too');
+  assert.ok(sender.unconsumedBytes > 2 * SMALL, 'includes the backlog');
   sender.flush();
-  while (sender.untakenBytes > 0) {
+  while (sender.unconsumedBytes > 0) {
     drain();
     sender.flush();
   }
-  assert.equal(senderBell.wait(0), undefined, 'it waited for room');
+  assert.equal(senderBell.wait(0), undefined, 'it was waiting for free space');
   sender.send(EnvelopeKind.Reply, 0, 3, message(3, 8));
   sender.flush();
   drain();
-  assert.ok(senderBell.wait(0) !== undefined, 'there was room, and nobody asked');
+  assert.ok(senderBell.wait(0) !== undefined, 'no ring was needed or requested');
   senderBell.wake();
   sender.send(EnvelopeKind.Reply, 0, 4, message(4, 8));
   sender.flush();
-  sender.ringWhenTaken();
+  sender.ringWhenConsumed();
   drain();
   assert.equal(senderBell.wait(0), undefined);
 });
 
-test('messages in pieces have memory of their own, but for kinds that are borrowed', () => {
+test('reassembled messages get a dedicated buffer unless their kind is borrowed', () => {
   const { link, sender, senderBell } = createPair(SMALL);
   const borrows = (kind: number): boolean => kind === EnvelopeKind.Reply;
   const receiver = new Receiver({ link, incarnation: 2, doorbell: senderBell, borrows });
@@ -292,13 +292,13 @@ test('messages in pieces have memory of their own, but for kinds that are borrow
   assert.equal(Buffer.compare(kept, message(1, 3 * SMALL)), 0);
 });
 
-test('a long drain gives room back on its way', () => {
+test('a long drain frees space before it finishes', () => {
   const { sender, receiver } = createPair(SMALL);
   let sent = 0;
   while (sender.trySend(EnvelopeKind.Raft, 0, sent, message(sent, 30))) sent += 1;
-  const taken: number[] = [];
+  const consumed: number[] = [];
   receiver.drain((_kind, _aux, id) => {
-    taken.push(id);
+    consumed.push(id);
     // The handler's thread is the producer's here: it can refill only if the head has moved in the middle of the drain.
     if (sent < 1000 && sender.trySend(EnvelopeKind.Raft, 0, sent, message(sent, 30))) {
       sent += 1;
@@ -307,12 +307,12 @@ test('a long drain gives room back on its way', () => {
   }, 2000);
   assert.ok(sent > 100);
   assert.deepEqual(
-    taken,
-    taken.map((_, at) => at),
+    consumed,
+    consumed.map((_, at) => at),
   );
 });
 
-test('a handler that throws has taken its message, and the next drain goes on behind it', () => {
+test('a throwing handler consumes its message, and the next drain continues after it', () => {
   const { sender, receiver, received, drain } = createPair(SMALL);
   for (let id = 0; id < 5; id++) sender.send(EnvelopeKind.Message, 0, id, message(id, 20));
   sender.send(EnvelopeKind.Message, 0, 5, message(5, 500));
@@ -335,37 +335,37 @@ test('a handler that throws has taken its message, and the next drain goes on be
 
 test('a handler may not drain its own link', () => {
   const { sender, receiver } = createPair(SMALL);
-  sender.send(EnvelopeKind.Message, 0, 0, NOTHING);
+  sender.send(EnvelopeKind.Message, 0, 0, EMPTY);
   sender.flush();
-  assert.throws(() => receiver.drain(() => void receiver.drain(() => {}, 1), 1), /does not drain/);
+  assert.throws(() => receiver.drain(() => void receiver.drain(() => {}, 1), 1), /must not drain/);
 });
 
-test('arguments out of range are refused before anything is written', () => {
+test('out-of-range arguments are rejected before anything is written', () => {
   const { sender, drain } = createPair(SMALL);
-  assert.throws(() => sender.send(0, 0, 0, NOTHING), /out of range/);
-  assert.throws(() => sender.trySend(256, 0, 0, NOTHING), /out of range/);
-  assert.throws(() => sender.send(1, 0x10000, 0, NOTHING), /out of range/);
-  assert.throws(() => sender.send(1, 0, 0, NOTHING, NOTHING, 0x40), /out of range/);
+  assert.throws(() => sender.send(0, 0, 0, EMPTY), /out of range/);
+  assert.throws(() => sender.trySend(256, 0, 0, EMPTY), /out of range/);
+  assert.throws(() => sender.send(1, 0x10000, 0, EMPTY), /out of range/);
+  assert.throws(() => sender.send(1, 0, 0, EMPTY, EMPTY, 0x40), /out of range/);
   sender.flush();
   assert.equal(drain(), 0);
   for (const capacity of [512, 1000, 1500, 2 ** 31]) assert.throws(() => createLink(capacity), /power of two/);
 });
 
-test('a damaged ring is an assertion, never a read beyond it', () => {
-  // What is damaged, a word of the second record or a control cell, and its new value or what is added to it.
-  const damages: [string, { word?: number; cell?: number; value?: number; add?: number }][] = [
+test('a corrupted ring fails an assertion instead of reading out of bounds', () => {
+  // The target (a word of the second record or a control cell), and its new value or an increment.
+  const corruptions: [string, { word?: number; cell?: number; value?: number; add?: number }][] = [
     ['a length beyond the tail', { word: 0, value: 90 }],
     ['a length beyond the ring', { word: 0, value: 0xfffffff }],
     ['a negative length', { word: 0, value: -1 }],
     ['a skip that is too short', { word: 1, value: 0 }],
     ['a sequence with a gap', { word: 4, value: 5 }],
-    ['a producer from the past', { word: 3, value: -1 }],
+    ['an older producer incarnation', { word: 3, value: -1 }],
     ['a message shorter than its fragment', { word: 5, value: 3 }],
-    ['a message longer than any may be', { word: 5, value: MESSAGE_BYTES_MAX + 1 }],
+    ['a message above the size limit', { word: 5, value: MESSAGE_BYTES_MAX + 1 }],
     ['a tail beyond the capacity', { cell: CELL_TAIL, add: SMALL }],
-    ['a tail that went back', { cell: CELL_TAIL, add: -64 }],
+    ['a tail that moved backward', { cell: CELL_TAIL, add: -64 }],
   ];
-  for (const [what, damage] of damages) {
+  for (const [what, corruption] of corruptions) {
     const { link, sender, received, drain } = createPair(SMALL, 2 ** 32 - 72);
     // The first record takes the end of the ring, so that the damaged one is its word 0.
     sender.send(EnvelopeKind.Message, 0, 0, message(0, 40));
@@ -374,25 +374,25 @@ test('a damaged ring is an assertion, never a read beyond it', () => {
     sender.send(EnvelopeKind.Message, 0, 1, message(1, 20));
     sender.flush();
     const cells = new Int32Array(link.memory);
-    const at = damage.cell ?? CONTROL_BYTES / 4 + (damage.word ?? 0);
-    cells[at] = damage.value ?? cells[at]! + (damage.add ?? 0);
+    const at = corruption.cell ?? CONTROL_BYTES / 4 + (corruption.word ?? 0);
+    cells[at] = corruption.value ?? cells[at]! + (corruption.add ?? 0);
     assert.throws(() => drain(), { name: 'AssertionError' }, what);
     assert.equal(received.length, 1, what);
   }
 });
 
-test('random steps: order, content and accounting hold', () => {
+test('random operations preserve order, content and accounting', () => {
   const prng = new Prng(20);
   for (const capacity of [1024, 2048, 16384]) {
     const { sender, received, drain } = createPair(capacity, 2 ** 32 - 8192);
     let sent = 0;
-    let taken = 0;
+    let consumed = 0;
     const lengths: number[] = [];
     const check = () => {
       for (const one of received) {
         if (one.kind !== EnvelopeKind.Message) continue;
-        assertMessage(one, taken, lengths[taken]!);
-        taken += 1;
+        assertMessage(one, consumed, lengths[consumed]!);
+        consumed += 1;
       }
       received.length = 0;
     };
@@ -419,7 +419,7 @@ test('random steps: order, content and accounting hold', () => {
     sender.flush();
     drain();
     check();
-    assert.equal(taken, sent);
-    assert.ok(sender.droppedMessages > 100, 'the ring was full now and then');
+    assert.equal(consumed, sent);
+    assert.ok(sender.droppedMessages > 100, 'the ring was full at times');
   }
 });

@@ -4,16 +4,16 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import { runInNewContext } from 'node:vm';
 import { getEnvironmentData, setEnvironmentData, Worker } from 'node:worker_threads';
-import { StoreGate, storeGateKey } from '../../src/transport/store-gate.js';
+import { STORE_GATE_KEY, StoreGate } from '../../src/transport/store-gate.js';
 
 const MODULE = new URL('../../src/transport/store-gate.js', import.meta.url).href;
 
 function gateState(): number {
-  return new Int32Array(getEnvironmentData(storeGateKey) as SharedArrayBuffer)[0]!;
+  return new Int32Array(getEnvironmentData(STORE_GATE_KEY) as SharedArrayBuffer)[0]!;
 }
 
 test('the first copy of the library shuts the gate of threads that start after a second copy was loaded', async t => {
-  t.after(() => setEnvironmentData(storeGateKey, undefined));
+  t.after(() => setEnvironmentData(STORE_GATE_KEY, undefined));
   const first = StoreGate.forThreads();
   const second: typeof import('../../src/transport/store-gate.js') = await import(`${MODULE}?copy`);
   second.StoreGate.forThreads();
@@ -22,16 +22,16 @@ test('the first copy of the library shuts the gate of threads that start after a
 });
 
 test('a gate that was created in another realm is reused', t => {
-  t.after(() => setEnvironmentData(storeGateKey, undefined));
+  t.after(() => setEnvironmentData(STORE_GATE_KEY, undefined));
   const memory: SharedArrayBuffer = runInNewContext('new SharedArrayBuffer(12)');
-  setEnvironmentData(storeGateKey, memory);
+  setEnvironmentData(STORE_GATE_KEY, memory);
   StoreGate.forThreads();
   StoreGate.ofThisThread().enter();
   assert.equal(new Int32Array(memory)[0], 1);
 });
 
 test("a worker that hosts a cluster does not shut its parent's gate", async t => {
-  t.after(() => setEnvironmentData(storeGateKey, undefined));
+  t.after(() => setEnvironmentData(STORE_GATE_KEY, undefined));
   StoreGate.forThreads();
   const source = `import(${JSON.stringify(MODULE)}).then(({ StoreGate }) => StoreGate.forThreads().shut(0));`;
   assert.deepEqual(await once(new Worker(source, { eval: true, execArgv: [] }), 'exit'), [0]);

@@ -1,9 +1,9 @@
 /**
- * One end of a pair of links under stress: sends numbered messages of random sizes, checks what comes back, stalls now
- * and then. Both threads of a test run this same file.
+ * One side of a stress test over a pair of links: sends numbered messages of random sizes, checks the incoming ones,
+ * and stalls occasionally. Both threads of a test run this file.
  *
- * A message of the lossless lane has the next number, always; one of the lossy lane a greater number than the last.
- * Every payload can be computed from its number, so that a byte out of place is found.
+ * A lossless message must have the next number, and a lossy one a greater number than the last. Every payload can be
+ * computed from its number, so any misplaced byte is detected.
  */
 import assert from 'node:assert/strict';
 import { parentPort, workerData } from 'node:worker_threads';
@@ -29,7 +29,7 @@ export interface StressData {
 export interface StressResult {
   readonly lossless: number;
   readonly lossy: number;
-  readonly refused: number;
+  readonly rejected: number;
   readonly turns: number;
 }
 
@@ -41,7 +41,7 @@ const receiver = new Receiver({ link: incoming, incarnation, doorbell: peer });
 const prng = new Prng(seed);
 const keepAlive = setInterval(() => {}, 1000);
 
-/** Source of all payloads: message n is `pattern` from n % 251 on, behind its number. */
+/** Source of all payloads: message n is a length prefix followed by `pattern` from offset n % 251. */
 const pattern = new Uint8Array(bytesMax + 256);
 for (let i = 0; i < pattern.length; i++) pattern[i] = (i * 37 + (i >> 8) * 11) & 0xff;
 const prefix = new Uint8Array(4);
@@ -70,11 +70,11 @@ for (;;) {
   }
   sender.flush();
   if (ended && sent > messages && sender.backlogBytes === 0) break;
-  // A stalled thread, as an fsync makes it: the peer's ring fills up.
+  // Stall the thread, as an fsync would, so that the peer's ring fills up.
   if (prng.nextBelow(500) === 0) Atomics.wait(stallCell, 0, 0, 1);
   if (!more && (sent > messages || sender.backlogBytes >= 4 * bytesMax)) await bell.wait(600_000);
 }
-const result: StressResult = { lossless: nextLossless, lossy: lossyCount, refused: sender.droppedMessages, turns };
+const result: StressResult = { lossless: nextLossless, lossy: lossyCount, rejected: sender.droppedMessages, turns };
 parentPort?.postMessage(result);
 clearInterval(keepAlive);
 bell.close();
@@ -87,7 +87,7 @@ function sendNext(): void {
   prefix[1] = length >> 8;
   prefix[2] = length >> 16;
   prefix[3] = length >> 24;
-  // A lossy message longer than half of the ring may wait, and then loses its place.
+  // A lossy message longer than half the ring may be queued and then arrive out of order.
   if (length < lossyBytesMax && prng.nextBelow(8) === 0)
     sender.trySend(EnvelopeKind.Raft, sent & 0xffff, sent, payload, prefix);
   sender.send(EnvelopeKind.Message, sent & 0xffff, sent, payload, prefix);

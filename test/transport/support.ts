@@ -1,4 +1,4 @@
-/** A link with both ends on one thread, messages whose bytes tell whether they are whole, and a log of what arrives. */
+/** Test helpers: a link with both ends on one thread, verifiable messages, and a log of received ones. */
 import assert from 'node:assert/strict';
 import { Prng } from '../../src/base/prng.js';
 import { createDoorbell, Doorbell } from '../../src/transport/doorbell.js';
@@ -20,7 +20,7 @@ export interface Pair {
   readonly receiver: Receiver;
   readonly senderBell: Doorbell;
   readonly receiverBell: Doorbell;
-  /** What has arrived, copied. */
+  /** Copies of the received messages. */
   readonly received: Received[];
   /** Drains the link's receiver into `received`. */
   drain(recordsMax?: number, nowMs?: number): number;
@@ -53,5 +53,5 @@ export function message(id: number, length: number, misalignment = 0): Uint8Arra
 export function assertMessage(received: Received | undefined, id: number, length: number): void {
   assert.ok(received !== undefined, `message ${id} has arrived`);
   assert.equal(received.id, id);
-  assert.equal(Buffer.compare(received.payload, message(id, length)), 0, `message ${id} of ${length} bytes is whole`);
+  assert.equal(Buffer.compare(received.payload, message(id, length)), 0, `message ${id} of ${length} bytes is intact`);
 }

@@ -11,7 +11,7 @@ import { utf8Encode } from '../../base/bytes.js';
 import type { CallOptions } from '../../client/channel.js';
 import { EtcdError } from '../../client/channel.js';
 import { errorFromCode } from '../../client/errors.js';
-import { decodeAuthenticated, decodePasswordFacts, encodeAuthenticate } from '../../transport/authentication.js';
+import { decodeAuthenticated, decodePasswordInfo, encodeAuthenticate } from '../../transport/authentication.js';
 import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { ProtoError } from '../../wire/proto.js';
@@ -74,7 +74,7 @@ async function authenticate(
   const { name, password } = decode('etcdserverpb.AuthenticateRequest', request);
   const context: CallContext = { ...serverContext, requireLeader };
   for (;;) {
-    const facts = decodePasswordFacts(await askMember(port, Method.AuthPassword, utf8Encode(name), options, context));
+    const facts = decodePasswordInfo(await askMember(port, Method.AuthPassword, utf8Encode(name), options, context));
     if (!facts.enabled) throw errorFromCode(EtcdErrorCode.AuthNotEnabled);
     if (facts.noPassword) throw refused(log, name, EtcdErrorCode.NoPasswordUser);
     const isRight = facts.hash !== '' && (await comparePassword(password, facts.hash, options.signal, source));

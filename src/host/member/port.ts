@@ -24,7 +24,7 @@ import {
   ControlNotice,
   EnvelopeKind,
   FLAG_END,
-  FLAG_OF_SERVER,
+  FLAG_INTERNAL,
   FLAG_PRINCIPAL,
   FLAG_REQUIRE_LEADER,
   openAux,
@@ -378,7 +378,7 @@ function openFlags(requireLeader: boolean, principal: Uint8Array | undefined, of
   return (
     (requireLeader ? FLAG_REQUIRE_LEADER : 0) |
     (principal === undefined ? 0 : FLAG_PRINCIPAL) |
-    (ofServer ? FLAG_OF_SERVER : 0)
+    (ofServer ? FLAG_INTERNAL : 0)
   );
 }
 

@@ -12,7 +12,7 @@
 import { closeSync, openSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
-import { streamCreditBytes } from '../../transport/stream-credit.js';
+import { STREAM_CREDIT_BYTES } from '../../transport/stream-credit.js';
 import {
   decodeStateHead,
   type EncodedSnapshot,
@@ -29,7 +29,7 @@ import { type CallContext, serverContext } from './call.js';
 import type { MemberPort, StreamWaiter } from './port.js';
 
 /** How much further the member may send ahead of the encoder, so that neither waits for the other. */
-const furtherAheadBytes = 3 * streamCreditBytes;
+const furtherAheadBytes = 3 * STREAM_CREDIT_BYTES;
 
 /** The member has ended its stream with an error. */
 export class SnapshotFailure extends Error {

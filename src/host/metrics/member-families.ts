@@ -5,12 +5,12 @@
  * Some of etcd's metrics have no equivalent here. Their series are shown and stay at 0, so that queries for them have a
  * result (`idle`).
  */
-import { histogramMetrics, scalarMetrics } from '../../transport/member-metrics.js';
-import { Histogram, type HistogramPlace, MetricCells, Scalar } from '../../transport/metric-cells.js';
+import { HISTOGRAM_METRICS, SCALAR_METRICS } from '../../transport/member-metrics.js';
+import { Histogram, type HistogramLayout, MetricCells, Scalar } from '../../transport/metric-cells.js';
 import type { MetricMember } from './source.js';
 import { type Family, histogramFamily, type SeriesSink, scalarFamily } from './text.js';
 
-const writeStages: readonly (readonly [stage: string, place: HistogramPlace])[] = [
+const writeStages: readonly (readonly [stage: string, place: HistogramLayout])[] = [
   ['queue', Histogram.writeQueue],
   ['propose', Histogram.writePropose],
   ['persist', Histogram.writePersist],
@@ -54,14 +54,14 @@ export function memberFamilies(member: () => MetricMember | undefined): Family[]
   // Shown before there is a member.
   const none = new MetricCells();
   const cells = (): MetricCells => member()?.metrics ?? none;
-  const scalars = Object.entries(scalarMetrics).flatMap(([cell, { type, names, help }]) =>
+  const scalars = Object.entries(SCALAR_METRICS).flatMap(([cell, { type, names, help }]) =>
     names.map(name =>
-      scalarFamily(type, name, help, sink => sink.series([], cells().get(Scalar[cell as keyof typeof scalarMetrics]))),
+      scalarFamily(type, name, help, sink => sink.series([], cells().get(Scalar[cell as keyof typeof SCALAR_METRICS]))),
     ),
   );
-  const histograms = Object.entries(histogramMetrics).map(([place, { name, help }]) =>
+  const histograms = Object.entries(HISTOGRAM_METRICS).map(([place, { name, help }]) =>
     histogramFamily(name, help, sink => {
-      const { bounds, counts, sum } = cells().read(Histogram[place as keyof typeof histogramMetrics]);
+      const { bounds, counts, sum } = cells().read(Histogram[place as keyof typeof HISTOGRAM_METRICS]);
       sink.histogram([], bounds, counts, sum);
     }),
   );
@@ -87,7 +87,7 @@ export function memberFamilies(member: () => MetricMember | undefined): Family[]
       'etcd_server_request_duration_seconds',
       'Response latency distribution in seconds for each type.',
       sink => {
-        for (const { request, success, value } of cells().readAnswers()) {
+        for (const { request, success, value } of cells().readResponses()) {
           const labels = [
             ['type', request],
             ['success', success],

@@ -1,7 +1,7 @@
 /**
  * What a member counts for each of its peers. As in etcd, ids are hexadecimal without leading zeros.
  */
-import { type HistogramPlace, PeerHistogram, PeerScalar } from '../../transport/metric-cells.js';
+import { type HistogramLayout, PeerHistogram, PeerScalar } from '../../transport/metric-cells.js';
 import type { MetricMember } from './source.js';
 import { type Family, histogramFamily, type Labels, scalarFamily } from './text.js';
 
@@ -90,32 +90,33 @@ const pairRows: readonly (readonly [name: string, kind: Kind, cell: number | und
   ['etcd_network_known_peers', 'gauge', undefined, 'The current number of known peers.'],
 ];
 
-const histogramRows: readonly (readonly [name: string, label: 'To' | 'From', place: HistogramPlace, help: string])[] = [
+const histogramRows: readonly (readonly [name: string, label: 'To' | 'From', place: HistogramLayout, help: string])[] =
   [
-    'etcd_network_peer_round_trip_time_seconds',
-    'To',
-    PeerHistogram.roundTrip,
-    'Round-Trip-Time histogram between peers',
-  ],
-  [
-    'kvorum_peer_round_trip_fine_seconds',
-    'To',
-    PeerHistogram.roundTripFine,
-    'Round-trip time to the peer, with buckets from 10 us.',
-  ],
-  [
-    'etcd_network_snapshot_send_total_duration_seconds',
-    'To',
-    PeerHistogram.snapshotSend,
-    'Total latency distributions of v3 snapshot sends',
-  ],
-  [
-    'etcd_network_snapshot_receive_total_duration_seconds',
-    'From',
-    PeerHistogram.snapshotReceive,
-    'Total latency distributions of v3 snapshot receives',
-  ],
-];
+    [
+      'etcd_network_peer_round_trip_time_seconds',
+      'To',
+      PeerHistogram.roundTrip,
+      'Round-Trip-Time histogram between peers',
+    ],
+    [
+      'kvorum_peer_round_trip_fine_seconds',
+      'To',
+      PeerHistogram.roundTripFine,
+      'Round-trip time to the peer, with buckets from 10 us.',
+    ],
+    [
+      'etcd_network_snapshot_send_total_duration_seconds',
+      'To',
+      PeerHistogram.snapshotSend,
+      'Total latency distributions of v3 snapshot sends',
+    ],
+    [
+      'etcd_network_snapshot_receive_total_duration_seconds',
+      'From',
+      PeerHistogram.snapshotReceive,
+      'Total latency distributions of v3 snapshot receives',
+    ],
+  ];
 
 /** The metric families with a series for each peer of the member. */
 export function peerFamilies(member: () => MetricMember | undefined): Family[] {

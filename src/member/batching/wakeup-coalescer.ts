@@ -30,7 +30,7 @@ export class WakeupCoalescer {
     this.#doorbell = doorbell;
     this.#afterTurns = afterTurns;
     // The flag is in shared memory, and is still set if the member was killed while it coalesced.
-    doorbell.setDozing(false);
+    doorbell.setCoalescing(false);
   }
 
   /** Counts the turn that began at `nowMs` and has appended the leader's entries. */
@@ -44,7 +44,7 @@ export class WakeupCoalescer {
     if (hasWaiters || nowMs - this.#appendedMs >= POLL_MS) this.#turns = 0;
     const wasCoalescing = this.isCoalescing;
     this.isCoalescing = this.#turns >= this.#afterTurns;
-    if (this.isCoalescing !== wasCoalescing) this.#doorbell.setDozing(this.isCoalescing);
+    if (this.isCoalescing !== wasCoalescing) this.#doorbell.setCoalescing(this.isCoalescing);
     if (this.isCoalescing) return POLL_MS;
     return wasCoalescing ? 0 : Number.POSITIVE_INFINITY;
   }

@@ -6,7 +6,7 @@
  *     Authenticate  ─> entry ─> token; rejected if the users have changed since
  *     all others    ─> entry with the principal's identity ─> response
  */
-import { encodePasswordFacts, splitRevision, withRevision } from '../../transport/authentication.js';
+import { encodePasswordInfo, splitRevision, withRevision } from '../../transport/authentication.js';
 import { type Principal, SERVER_PRINCIPAL } from '../../transport/principal.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { InternalField } from '../../wire/internal.js';
@@ -93,7 +93,7 @@ export function loginReply(reply: Reply, comparedAt: number, { revision }: AuthS
 /** Encodes the response to AuthPassword. */
 export function encodePasswordResponse(userName: string, auth: AuthStore): Uint8Array {
   const user = auth.user(userName);
-  return encodePasswordFacts({
+  return encodePasswordInfo({
     enabled: auth.enabled,
     hash: Buffer.from(user?.password ?? []).toString('utf8'),
     noPassword: user?.options?.no_password ?? false,

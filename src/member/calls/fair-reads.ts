@@ -78,9 +78,9 @@ export class FairReads {
     return size;
   }
 
-  /** Starts a turn. `untakenBytes` is the size of earlier responses that the host has not consumed yet. */
-  begin(untakenBytes: number): void {
-    this.#turnBytes = untakenBytes;
+  /** Starts a turn. `unconsumedBytes` is the size of earlier responses that the host has not consumed yet. */
+  begin(unconsumedBytes: number): void {
+    this.#turnBytes = unconsumedBytes;
   }
 
   /** Whether a read of this source may run without waiting. The caller then runs it and calls `spend`. */

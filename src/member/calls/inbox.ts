@@ -13,7 +13,7 @@ import {
   ControlNotice,
   EnvelopeKind,
   FLAG_END,
-  FLAG_OF_SERVER,
+  FLAG_INTERNAL,
   FLAG_PRINCIPAL,
   FLAG_REQUIRE_LEADER,
   methodOf,
@@ -102,8 +102,8 @@ export class HostInbox {
   #identify(aux: number, id: number, payload: Uint8Array, flags: number): void {
     const { principals, open, openCalls } = this.#context;
     const source = sourceOf(aux);
-    if ((flags & FLAG_PRINCIPAL) === 0 || (flags & FLAG_OF_SERVER) !== 0) {
-      const principal = (flags & FLAG_OF_SERVER) === 0 ? undefined : SERVER_PRINCIPAL;
+    if ((flags & FLAG_PRINCIPAL) === 0 || (flags & FLAG_INTERNAL) !== 0) {
+      const principal = (flags & FLAG_INTERNAL) === 0 ? undefined : SERVER_PRINCIPAL;
       this.#open(openCalls.open(id, principal, source, this.#nowMs), methodOf(aux), payload, flags);
       return;
     }

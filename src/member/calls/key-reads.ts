@@ -198,7 +198,7 @@ export class KeyReads {
 
   /** Called at the start of a turn. */
   begin(): void {
-    this.#fair.begin(this.#context.host.untakenBytes);
+    this.#fair.begin(this.#context.host.unconsumedBytes);
   }
 
   /** Serves a validated range. The request must not be a view of the ring, because the range may have to wait. */
@@ -253,9 +253,9 @@ export class KeyReads {
   more(): boolean {
     if (this.#fair.size === 0) return false;
     const { host } = this.#context;
-    if (host.untakenBytes < TURN_BYTES_MAX) return true;
-    host.ringWhenTaken();
-    return host.untakenBytes < TURN_BYTES_MAX;
+    if (host.unconsumedBytes < TURN_BYTES_MAX) return true;
+    host.ringWhenConsumed();
+    return host.unconsumedBytes < TURN_BYTES_MAX;
   }
 
   /** The number of reads that wait for their clients to read earlier responses. */
@@ -301,7 +301,7 @@ export class KeyReads {
     count: (call, isFailed, nowMs, beganMs) => {
       const { cells } = this.#context.open;
       cells.observe(isFailed ? Histogram.rangeFailed : Histogram.rangeOk, (nowMs - beganMs) / 1_000);
-      cells.answered(InternalField.Range, !isFailed, (nowMs - call.startedMs) / 1_000);
+      cells.observeResponse(InternalField.Range, !isFailed, (nowMs - call.startedMs) / 1_000);
     },
   };
 
@@ -319,7 +319,7 @@ export class KeyReads {
       return error === undefined ? open.state.applier.beginTxn(request, open.raft.term, bytesMax) : { error };
     },
     count: (call, isFailed, nowMs) => {
-      this.#context.open.cells.answered(undefined, !isFailed, (nowMs - call.startedMs) / 1_000);
+      this.#context.open.cells.observeResponse(undefined, !isFailed, (nowMs - call.startedMs) / 1_000);
     },
   };
 }

@@ -9,7 +9,7 @@
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { ETCD_VERSION } from '../../base/version.js';
-import { Histogram, type HistogramPlace } from '../../transport/metric-cells.js';
+import { Histogram, type HistogramLayout } from '../../transport/metric-cells.js';
 import { encodeConfState } from '../../wire/conf-state.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { encodeInternalRequest, InternalField } from '../../wire/internal.js';
@@ -50,7 +50,7 @@ type BeginHash = (applier: Applier, done: (response: Uint8Array) => void) => Etc
 
 interface HashRequest {
   readonly call: OpenCall;
-  readonly histogram: HistogramPlace;
+  readonly histogram: HistogramLayout;
   readonly begin: BeginHash;
 }
 

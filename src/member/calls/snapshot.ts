@@ -10,7 +10,7 @@
  * Invariant: every view is released when the snapshot is complete, when its stream ends, or before its store is closed.
  */
 import { Histogram } from '../../transport/metric-cells.js';
-import { messageOverheadBytes, streamCreditBytes } from '../../transport/stream-credit.js';
+import { MESSAGE_OVERHEAD_BYTES, STREAM_CREDIT_BYTES } from '../../transport/stream-credit.js';
 import { encodeStateHead } from '../../transport/tasks.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { HostLink } from '../host-link.js';
@@ -28,7 +28,7 @@ class OutgoingSnapshot implements CallHandler {
   readonly call: OpenCall;
   readonly exporter: StateExporter;
   readonly startedMs = performance.now();
-  creditBytes = streamCreditBytes;
+  creditBytes = STREAM_CREDIT_BYTES;
   readonly #owner: SnapshotStreams;
 
   constructor(owner: SnapshotStreams, call: OpenCall, exporter: StateExporter) {
@@ -108,7 +108,7 @@ export class SnapshotStreams {
     // The stream goes to the end of the queue, so that several snapshots advance together.
     this.#outgoing.delete(outgoing);
     this.#outgoing.add(outgoing);
-    outgoing.creditBytes -= frame.length + messageOverheadBytes;
+    outgoing.creditBytes -= frame.length + MESSAGE_OVERHEAD_BYTES;
     outgoing.call.message(frame);
   }
 }

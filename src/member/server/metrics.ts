@@ -9,7 +9,7 @@
  * forwarded.
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
-import { sharedClockOffsetMs } from '../../transport/clock.js';
+import { SHARED_CLOCK_OFFSET_MS } from '../../transport/clock.js';
 import { Histogram, type MetricCells, Scalar } from '../../transport/metric-cells.js';
 import type { KeyReads } from '../calls/key-reads.js';
 import type { HostLink } from '../host-link.js';
@@ -49,7 +49,7 @@ export class MemberMetrics implements SendTimes {
   constructor(cells: MetricCells, tickMs: number) {
     this.#cells = cells;
     this.#tickMs = tickMs;
-    this.probe = new WriteProbe(cells, sharedClockOffsetMs);
+    this.probe = new WriteProbe(cells, SHARED_CLOCK_OFFSET_MS);
   }
 
   /** A turn has ended. */
@@ -94,7 +94,7 @@ export class MemberMetrics implements SendTimes {
 
   /** The last applied request is answered. The member has had it since `startedMs`. */
   answered(field: number, startedMs: number): void {
-    this.#cells.answered(field, true, (this.#appliedMs - startedMs) / 1_000);
+    this.#cells.observeResponse(field, true, (this.#appliedMs - startedMs) / 1_000);
   }
 
   leaderChanged(): void {

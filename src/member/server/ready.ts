@@ -1,6 +1,6 @@
 /** Processes Raft's Ready in the order that raft/types.ts requires: send, persist, acknowledge, apply. */
 import { Cell } from '../../transport/control.js';
-import { LogOutline } from '../../transport/log-outline.js';
+import { LogSummary } from '../../transport/log-summary.js';
 import { Batcher } from '../batching/batcher.js';
 import type { MemberLimits, OpenMember } from '../open.js';
 import { type Entry, EntryType, type Message, MessageType, type Ready, Role, totalEntryBytes } from '../raft/types.js';
@@ -26,7 +26,7 @@ export class ReadyProcessor {
   readonly #leadership: Leadership;
   readonly #committed: CommittedEntries;
   readonly #snapshots: Snapshots;
-  readonly #outline: LogOutline;
+  readonly #outline: LogSummary;
 
   constructor({ services, leadership, committed, snapshots }: ReadyParts, limits?: MemberLimits) {
     this.#services = services;
@@ -35,7 +35,7 @@ export class ReadyProcessor {
     this.#committed = committed;
     this.#snapshots = snapshots;
     this.batcher = new Batcher(this.#open, message => this.#send([message]), limits);
-    this.#outline = new LogOutline(services.status, Cell.logOutline);
+    this.#outline = new LogSummary(services.status, Cell.logSummary);
     publishLog(this.#outline, this.#open.log);
   }
 

@@ -2,7 +2,7 @@
  * What a member publishes in shared memory for the host to read at any time (transport/control.ts, Cell).
  */
 import { alarmBit, Cell, type StatusCells } from '../../transport/control.js';
-import type { LogOutline, Run } from '../../transport/log-outline.js';
+import type { LogSummary, Run } from '../../transport/log-summary.js';
 import { AlarmType } from '../apply/alarms.js';
 import type { HostLink } from '../host-link.js';
 import { HELD_COMPACTION_ADVICE } from '../lab/checkpoints.js';
@@ -38,7 +38,7 @@ export function publishApplied(cells: StatusCells, { state }: OpenMember, host: 
 const outlineEntriesMax = 1_000;
 
 /** Publishes the end of a log that was opened. */
-export function publishLog(outline: LogOutline, log: LogStorage): void {
+export function publishLog(outline: LogSummary, log: LogStorage): void {
   const lastIndex = log.lastIndex();
   const runs: Run[] = [];
   const from = Math.max(log.firstIndex(), lastIndex - outlineEntriesMax);

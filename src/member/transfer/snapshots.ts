@@ -188,7 +188,7 @@ export class SnapshotReceiver {
       this.#importer = this.#create();
       if (this.#importer === undefined) return { acknowledge: false };
       this.#startedMs = performance.now();
-      this.#cellsAt = this.#cells.takePeer(from);
+      this.#cellsAt = this.#cells.allocatePeer(from);
       this.#count(PeerScalar.snapshotReceivesInflight, 1);
       this.#from = from;
       this.#transferId = transferId;

@@ -9,7 +9,7 @@
  * Bytes sent beyond a credit stay in memory until the client reads them. Events are combined into large responses, as
  * in etcd, as long as all streams together have not overdrawn much.
  */
-import { messageOverheadBytes, streamCreditBytes } from '../../transport/stream-credit.js';
+import { MESSAGE_OVERHEAD_BYTES, STREAM_CREDIT_BYTES } from '../../transport/stream-credit.js';
 import type { ResponseHeaderTemplate } from '../../wire/header.js';
 import { encodeWatchResponse, eventSize, type WatchNotice, watchIdSize } from '../../wire/watch.js';
 import type { Stream, Watcher } from './watcher.js';
@@ -77,7 +77,7 @@ export class WatchResponseWriter {
 
   /** Returns credit for `bytes` that the client has read. The credit never exceeds its initial value. */
   addCredit(stream: Stream, bytes: number): void {
-    this.#setCredit(stream, Math.min(stream.credit + bytes, streamCreditBytes));
+    this.#setCredit(stream, Math.min(stream.credit + bytes, STREAM_CREDIT_BYTES));
   }
 
   /** Clears the overdraft of a closed stream, whose unread responses have been freed. */
@@ -100,7 +100,7 @@ export class WatchResponseWriter {
   collect({ stream, id }: Watcher, bodyBytes: number): void {
     this.#streamIds.push(stream.id);
     this.#watchIds.push(id);
-    this.#setCredit(stream, stream.credit - bodyBytes - watchIdSize(id) - messageOverheadBytes);
+    this.#setCredit(stream, stream.credit - bodyBytes - watchIdSize(id) - MESSAGE_OVERHEAD_BYTES);
   }
 
   /** Sends the body, which has `events` events, to the collected watchers. */
@@ -171,7 +171,7 @@ export class WatchResponseWriter {
   }
 
   #send(stream: Stream, response: Uint8Array, kind: WatchSend, events = 0): void {
-    this.#setCredit(stream, stream.credit - response.length - messageOverheadBytes);
+    this.#setCredit(stream, stream.credit - response.length - MESSAGE_OVERHEAD_BYTES);
     const { sink, times } = this.#options;
     times?.sending();
     sink.message(stream.id, response);

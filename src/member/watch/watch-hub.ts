@@ -14,7 +14,7 @@
 import { compareBytes, EMPTY_BYTES } from '../../base/bytes.js';
 import type { Prng } from '../../base/prng.js';
 import type { WatcherView } from '../../transport/control.js';
-import { streamCreditBytes } from '../../transport/stream-credit.js';
+import { STREAM_CREDIT_BYTES } from '../../transport/stream-credit.js';
 import { decode, type Message } from '../../wire/schema.js';
 import { INVALID_WATCH_ID, WatchCancelReason } from '../../wire/watch.js';
 import type { RangeEnd } from '../mvcc/key-index.js';
@@ -113,7 +113,7 @@ export class WatchHub {
 
   /** Registers a stream that a client has opened. */
   open(streamId: number): void {
-    this.#streams.set(streamId, new Stream(streamId, streamCreditBytes));
+    this.#streams.set(streamId, new Stream(streamId, STREAM_CREDIT_BYTES));
   }
 
   /** Handles a WatchRequest. Throws ProtoError if it cannot be decoded. Requests of unknown kinds are ignored. */

@@ -12,7 +12,7 @@ import type { Supervised } from '../../../src/host/cluster/supervised.js';
 import { askMember, type CallContext, serverContext } from '../../../src/host/member/call.js';
 import type { MemberPort, StreamWaiter } from '../../../src/host/member/port.js';
 import { type Cluster, type ClusterOptions, startCluster } from '../../../src/index.js';
-import { decodeAuthenticated, decodePasswordFacts, encodeAuthenticate } from '../../../src/transport/authentication.js';
+import { decodeAuthenticated, decodePasswordInfo, encodeAuthenticate } from '../../../src/transport/authentication.js';
 import {
   encodeClaimsPrincipal,
   encodeCommonNamePrincipal,
@@ -111,7 +111,7 @@ class Stage {
   async facts(at: number, name: string) {
     const answer = await this.ask(at, serverContext, Method.AuthPassword, bytes(name));
     assert.ok(typeof answer !== 'string', String(answer));
-    return decodePasswordFacts(answer);
+    return decodePasswordInfo(answer);
   }
 
   async login(at: number, name: string): Promise<string> {

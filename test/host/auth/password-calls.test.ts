@@ -13,8 +13,8 @@ import type { AskedPort } from '../../../src/host/member/call.js';
 import type { Waiter } from '../../../src/host/member/port.js';
 import { realClock } from '../../../src/runtime/real-clock.js';
 import {
-  encodePasswordFacts,
-  type PasswordFacts,
+  encodePasswordInfo,
+  type PasswordInfo,
   splitRevision,
   withRevision,
 } from '../../../src/transport/authentication.js';
@@ -65,8 +65,8 @@ class ScriptedPort implements AskedPort {
   cancel(): void {}
 }
 
-function facts(change: Partial<PasswordFacts> = {}): Uint8Array {
-  return encodePasswordFacts({ enabled: true, hash, noPassword: false, revision: 5, ...change });
+function facts(change: Partial<PasswordInfo> = {}): Uint8Array {
+  return encodePasswordInfo({ enabled: true, hash, noPassword: false, revision: 5, ...change });
 }
 
 function login(port: AskedPort, password: string, auth = simple, name = 'ann'): Promise<Uint8Array> {

@@ -11,13 +11,13 @@ import { visitTuple } from '../../../src/member/transfer/content.js';
 import { FRAME_BYTES_MAX } from '../../../src/member/transfer/exporter.js';
 import { TupleStream } from '../../../src/member/transfer/tuples.js';
 import { MetricCells } from '../../../src/transport/metric-cells.js';
-import { messageOverheadBytes } from '../../../src/transport/stream-credit.js';
+import { MESSAGE_OVERHEAD_BYTES } from '../../../src/transport/stream-credit.js';
 import { decodeStateHead } from '../../../src/transport/tasks.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import { STAMP, temporaryDirectory } from '../log/support.js';
 
 const RECORD_COUNT = 3_000;
-const FRAME_BYTES = FRAME_BYTES_MAX + messageOverheadBytes;
+const FRAME_BYTES = FRAME_BYTES_MAX + MESSAGE_OVERHEAD_BYTES;
 
 async function createFixture(t: Parameters<typeof temporaryDirectory>[0]) {
   const directory = join(await temporaryDirectory(t), 'state');

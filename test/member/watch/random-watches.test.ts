@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
-import { streamCreditBytes } from '../../../src/transport/stream-credit.js';
+import { STREAM_CREDIT_BYTES } from '../../../src/transport/stream-credit.js';
 import { seeds } from '../../support/seeds.js';
 import { bytesOf, FROM_KEY, WatchFixture } from './support.js';
 import { WatchModel } from './watch-model.js';
@@ -197,7 +197,7 @@ class Run {
     const streamId = STREAMS[at]!;
     const outstanding = this.fixture.outstanding.get(streamId)!;
     // The bound allows for one response beyond the credit, plus control responses.
-    assert.ok(outstanding < streamCreditBytes + 6 * VALUE_BYTES_MAX * 5 + 100_000, `V9: ${outstanding} bytes`);
+    assert.ok(outstanding < STREAM_CREDIT_BYTES + 6 * VALUE_BYTES_MAX * 5 + 100_000, `V9: ${outstanding} bytes`);
     if (this.#below(100) < this.#readPercent[at]!) this.fixture.take(streamId, this.#below(outstanding + 1));
   }
 }

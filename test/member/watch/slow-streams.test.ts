@@ -1,7 +1,7 @@
 /** Tests for slow streams, large responses and store replacement. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { streamCreditBytes } from '../../../src/transport/stream-credit.js';
+import { STREAM_CREDIT_BYTES } from '../../../src/transport/stream-credit.js';
 import { bytesOf, describe, FROM_KEY, WatchFixture, type WatchResponse } from './support.js';
 
 const LARGE_VALUE = 'x'.repeat(100_000);
@@ -43,7 +43,7 @@ test('a stream without credit gets only control responses, does not block others
   // 256 KiB are two responses and a part of the third one.
   assert.equal(recorder.of('1/0'), '2 3');
   assert.equal(recorder.of('1/1'), '2');
-  assert.ok(fixture.outstanding.get(1)! < streamCreditBytes + LARGE_VALUE.length + 1000);
+  assert.ok(fixture.outstanding.get(1)! < STREAM_CREDIT_BYTES + LARGE_VALUE.length + 1000);
   assert.ok(!fixture.hub.step(0, 100), 'a stream without credit must cause no work');
   recorder.notices.length = 0;
   fixture.progress(1);

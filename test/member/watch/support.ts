@@ -7,7 +7,7 @@ import { Background } from '../../../src/member/mvcc/background.js';
 import type { RangeEnd } from '../../../src/member/mvcc/key-index.js';
 import { Mvcc } from '../../../src/member/mvcc/mvcc.js';
 import { WatchHub, type WatchPermissions } from '../../../src/member/watch/watch-hub.js';
-import { messageOverheadBytes } from '../../../src/transport/stream-credit.js';
+import { MESSAGE_OVERHEAD_BYTES } from '../../../src/transport/stream-credit.js';
 import { ResponseHeaderTemplate } from '../../../src/wire/header.js';
 import { decode, encode, type Message, type MessageInput } from '../../../src/wire/schema.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
@@ -153,7 +153,7 @@ export class WatchFixture {
 
   #record(streamId: number, response: WatchResponse, bytes: number): void {
     this.sent += 1;
-    this.outstanding.set(streamId, this.outstanding.get(streamId)! + bytes + messageOverheadBytes);
+    this.outstanding.set(streamId, this.outstanding.get(streamId)! + bytes + MESSAGE_OVERHEAD_BYTES);
     const { header } = response;
     assert.deepEqual([header?.cluster_id, header?.member_id, header?.raft_term], [0xc1n, 0xa1n, 7n]);
     if (this.#observe !== undefined) this.#observe(streamId, response);

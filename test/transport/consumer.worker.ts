@@ -1,23 +1,23 @@
-/** Takes messages and checks that each was meant for this life (aux = incarnation), until its thread is killed. */
+/** Consumes messages until its thread is terminated, and checks that each was sent to this incarnation (in aux). */
 import assert from 'node:assert/strict';
 import { parentPort, workerData } from 'node:worker_threads';
 import { Doorbell, type DoorbellBuffer } from '../../src/transport/doorbell.js';
 import type { LinkBuffers } from '../../src/transport/layout.js';
 import { Receiver } from '../../src/transport/receiver.js';
 
-export interface TakerData {
+export interface ConsumerData {
   readonly link: LinkBuffers;
   readonly incarnation: number;
   readonly myBell: DoorbellBuffer;
   readonly peerBell: DoorbellBuffer;
-  /** One Int32: how many messages were taken, over all lives. */
-  readonly taken: SharedArrayBuffer;
+  /** One Int32: the number of messages consumed by all incarnations. */
+  readonly consumed: SharedArrayBuffer;
 }
 
-const { link, incarnation, myBell, peerBell, taken } = workerData as TakerData;
+const { link, incarnation, myBell, peerBell, consumed } = workerData as ConsumerData;
 const bell = new Doorbell(myBell);
 const receiver = new Receiver({ link, incarnation, doorbell: new Doorbell(peerBell) });
-const takenCell = new Int32Array(taken);
+const consumedCell = new Int32Array(consumed);
 const keepAlive = setInterval(() => {}, 1000);
 parentPort?.postMessage('attached');
 
@@ -28,7 +28,7 @@ while (keepAlive.hasRef()) {
     if (lastId !== -1) assert.equal(id, lastId + 1);
     lastId = id;
     for (let i = 0; i < payload.length; i++) if (payload[i] !== (id & 0xff)) assert.fail(`message ${id} is torn`);
-    Atomics.add(takenCell, 0, 1);
+    Atomics.add(consumedCell, 0, 1);
   }, 100);
   if (count < 100) await bell.wait(100);
 }

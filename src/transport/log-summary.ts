@@ -1,6 +1,6 @@
 /**
- * The end of a member's log in a few cells of shared memory, so that the lab can show it without asking the member: its
- * terms as runs, and the entries that a new leader has replaced.
+ * A summary of the tail of a member's log in shared memory, so that the lab can display it without querying the member.
+ * It holds the runs of equal terms and the entries that a new leader has replaced.
  *
  *     index 1 2 3 4 5 6 7      runs 1 (term 1), 5 (term 2)      last index 7
  *     term  1 1 1 1 2 2 2
@@ -12,16 +12,16 @@
  */
 import type { Cells } from './cells.js';
 
-const runsMax = 16;
-const replacedMax = 8;
-const runsAt = 2;
-const replacedAt = runsAt + 2 * runsMax;
+const RUNS_MAX = 16;
+const REPLACED_MAX = 8;
+const RUNS_AT = 2;
+const REPLACED_AT = RUNS_AT + 2 * RUNS_MAX;
 
-/** The number of cells of an outline. */
-export const outlineCells = replacedAt + 4 * replacedMax;
+/** The number of cells that a summary occupies. */
+export const LOG_SUMMARY_CELLS = REPLACED_AT + 4 * REPLACED_MAX;
 
-/** How often a reader tries for a view that no write has changed meanwhile; the last one then has to do. */
-const attemptsMax = 5;
+/** Maximum attempts to read a consistent view. After that, the last view is returned even if it is torn. */
+const ATTEMPTS_MAX = 5;
 
 export interface Run {
   readonly firstIndex: number;
@@ -31,17 +31,17 @@ export interface Run {
 /** Entries that were removed from the log. */
 export interface ReplacedRun extends Run {
   readonly lastIndex: number;
-  /** When, in Unix milliseconds. */
+  /** Time of the removal, in Unix milliseconds. */
   readonly atMs: number;
 }
 
-/** What the outline needs of an entry. */
+/** The entry fields that the summary needs. */
 interface Position {
   readonly index: number;
   readonly term: number;
 }
 
-export interface OutlineView {
+export interface LogSummaryView {
   readonly lastIndex: number;
   /** Oldest first. */
   readonly runs: readonly Run[];
@@ -49,7 +49,7 @@ export interface OutlineView {
 }
 
 /** The writer's side. */
-export class LogOutline {
+export class LogSummary {
   readonly #cells: Cells;
   readonly #at: number;
   #lastIndex = 0;
@@ -62,14 +62,14 @@ export class LogOutline {
     this.#at = at;
   }
 
-  /** Starts the outline: with a log that was opened, or after a snapshot. */
+  /** Initializes the summary after the log was opened or a snapshot was installed. */
   begin(runs: readonly Run[], lastIndex: number): void {
-    this.#runs = runs.slice(-runsMax);
+    this.#runs = runs.slice(-RUNS_MAX);
     this.#lastIndex = lastIndex;
     this.#publish();
   }
 
-  /** Entries were appended at `nowMs` (Unix), possibly replacing others. Their indexes are consecutive. */
+  /** Records consecutive appended entries, which may replace others. `nowMs` returns the Unix time. */
   appended(entries: readonly Position[], nowMs: () => number): void {
     const [first, last] = [entries[0], entries.at(-1)];
     if (first === undefined || last === undefined) return;
@@ -85,11 +85,11 @@ export class LogOutline {
     for (const { index, term } of entries) {
       if (this.#runs.at(-1)?.term !== term) this.#runs.push({ firstIndex: index, term });
     }
-    this.#runs = this.#runs.slice(-runsMax);
+    this.#runs = this.#runs.slice(-RUNS_MAX);
     this.#publish();
   }
 
-  /** Removes everything from an index on. */
+  /** Removes all entries from `fromIndex` on. */
   #drop(fromIndex: number, atMs: number): void {
     const dropped: ReplacedRun[] = [];
     let lastIndex = this.#lastIndex;
@@ -100,7 +100,7 @@ export class LogOutline {
       if (firstIndex > run.firstIndex) break;
       this.#runs.pop();
     }
-    this.#replaced = [...this.#replaced, ...dropped].slice(-replacedMax);
+    this.#replaced = [...this.#replaced, ...dropped].slice(-REPLACED_MAX);
   }
 
   #publish(): void {
@@ -110,42 +110,45 @@ export class LogOutline {
     // Odd while the rest is being written.
     cells.set(at, changes + 1);
     cells.set(at + 1, this.#lastIndex);
-    for (let slot = 0; slot < runsMax; slot += 1) {
+    for (let slot = 0; slot < RUNS_MAX; slot += 1) {
       const run = this.#runs[slot];
-      cells.set(at + runsAt + 2 * slot, run?.firstIndex ?? 0);
-      cells.set(at + runsAt + 2 * slot + 1, run?.term ?? 0);
+      cells.set(at + RUNS_AT + 2 * slot, run?.firstIndex ?? 0);
+      cells.set(at + RUNS_AT + 2 * slot + 1, run?.term ?? 0);
     }
-    for (let slot = 0; slot < replacedMax; slot += 1) {
+    for (let slot = 0; slot < REPLACED_MAX; slot += 1) {
       const { firstIndex = 0, lastIndex = 0, term = 0, atMs = 0 } = this.#replaced[slot] ?? {};
       [firstIndex, lastIndex, term, atMs].forEach((value, field) => {
-        cells.set(at + replacedAt + 4 * slot + field, value);
+        cells.set(at + REPLACED_AT + 4 * slot + field, value);
       });
     }
     cells.set(at, changes + 2);
   }
 }
 
-/** The reader's side: returns the outline in the cells from `at` on. */
-export function readOutline(cells: Cells, at: number): OutlineView {
+/** Reads the summary from the cells that start at `at`. */
+export function readLogSummary(cells: Cells, at: number): LogSummaryView {
   for (let attempt = 1; ; attempt += 1) {
     const changes = cells.get(at);
     const view = readCells(cells, at);
-    if ((changes % 2 === 0 && cells.get(at) === changes) || attempt === attemptsMax) return view;
+    if ((changes % 2 === 0 && cells.get(at) === changes) || attempt === ATTEMPTS_MAX) return view;
   }
 }
 
-function readCells(cells: Cells, at: number): OutlineView {
+function readCells(cells: Cells, at: number): LogSummaryView {
   const runs: Run[] = [];
-  for (let slot = 0; slot < runsMax; slot += 1) {
-    const from = at + runsAt + 2 * slot;
+  for (let slot = 0; slot < RUNS_MAX; slot += 1) {
+    const from = at + RUNS_AT + 2 * slot;
     const term = cells.get(from + 1);
     if (term > 0) runs.push({ firstIndex: cells.get(from), term });
   }
   const replaced: ReplacedRun[] = [];
-  for (let slot = 0; slot < replacedMax; slot += 1) {
-    const from = at + replacedAt + 4 * slot;
+  for (let slot = 0; slot < REPLACED_MAX; slot += 1) {
+    const from = at + REPLACED_AT + 4 * slot;
     const [firstIndex, lastIndex, term, atMs] = [0, 1, 2, 3].map(field => cells.get(from + field)) as [
-      ...[number, number, number, number],
+      number,
+      number,
+      number,
+      number,
     ];
     if (term > 0) replaced.push({ firstIndex, lastIndex, term, atMs });
   }
