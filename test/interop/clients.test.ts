@@ -1,6 +1,6 @@
 /**
- * Client libraries as their users use them, without a kvorum-specific line: npm's etcd3 (the one v3 client of etcd's own
- * list for Node) and @grpc/grpc-js with nothing but method paths.
+ * Third-party client libraries, used without any kvorum-specific code: npm's etcd3 (the only v3 client for Node that
+ * etcd lists) and @grpc/grpc-js with plain method paths.
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -16,7 +16,7 @@ before(async () => {
 });
 after(() => cluster.close());
 
-test('etcd3: puts, gets, ranges, deletes, transactions over all endpoints', async () => {
+test('etcd3 can put, get, list, delete and run transactions through all endpoints', async () => {
   const client = new Etcd3({ hosts: [...cluster.endpoints] });
   try {
     await client.put('etcd3/a').value('1');
@@ -42,7 +42,7 @@ test('etcd3: puts, gets, ranges, deletes, transactions over all endpoints', asyn
   }
 });
 
-test('etcd3 recognises errors by their text', async () => {
+test("etcd3 recognizes kvorum's errors by their message", async () => {
   const client = new Etcd3({ hosts: [...cluster.endpoints] });
   try {
     await assert.rejects(async () => client.put('k').value('v').lease('1234'), EtcdLeaseInvalidError);
@@ -51,7 +51,7 @@ test('etcd3 recognises errors by their text', async () => {
   }
 });
 
-test('etcd3 goes on when the member it talks to is killed', async () => {
+test('etcd3 fails over when the leader is killed', async () => {
   const client = new Etcd3({ hosts: [...cluster.endpoints] });
   try {
     await client.put('failover').value('before');
@@ -73,7 +73,7 @@ test('etcd3 goes on when the member it talks to is killed', async () => {
   }
 });
 
-/** One unary call by path, bytes in and bytes out. */
+/** Makes a unary call with raw bytes. */
 function call(client: Client, path: string, request: Uint8Array, deadlineMs = patienceMs): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     client.makeUnaryRequest(
@@ -88,7 +88,7 @@ function call(client: Client, path: string, request: Uint8Array, deadlineMs = pa
   });
 }
 
-test('grpc-js: every endpoint answers with its own member id', async () => {
+test("grpc-js receives each member's own id from its endpoint", async () => {
   for (const member of cluster.members) {
     const client = new Client(member.endpoint.replace('http://', ''), credentials.createInsecure());
     try {
@@ -104,11 +104,11 @@ test('grpc-js: every endpoint answers with its own member id', async () => {
   }
 });
 
-test('grpc-js: errors, unknown methods, big values, many at once', async () => {
+test("grpc-js receives etcd's errors, large values and responses to 500 concurrent calls", async () => {
   const client = new Client((cluster.endpoints[0] as string).replace('http://', ''), credentials.createInsecure());
   const failure = (path: string, request: Uint8Array): Promise<ServiceError> =>
     call(client, path, request).then(
-      () => assert.fail('not refused'),
+      () => assert.fail('the call must fail'),
       (error: ServiceError) => error,
     );
   try {
@@ -128,9 +128,9 @@ test('grpc-js: errors, unknown methods, big values, many at once', async () => {
     const tooLarge = encode('etcdserverpb.PutRequest', { key: Buffer.from('big'), value: Buffer.alloc(1_600_000) });
     assert.equal((await failure('/etcdserverpb.KV/Put', tooLarge)).details, 'etcdserver: request is too large');
     const huge = encode('etcdserverpb.PutRequest', { key: Buffer.from('big'), value: Buffer.alloc(3_000_000) });
-    const refused = await failure('/etcdserverpb.KV/Put', huge);
-    assert.equal(refused.code, status.RESOURCE_EXHAUSTED);
-    assert.match(refused.details, /^grpc: received message larger than max \(\d+ vs\. 2097152\)$/);
+    const rejected = await failure('/etcdserverpb.KV/Put', huge);
+    assert.equal(rejected.code, status.RESOURCE_EXHAUSTED);
+    assert.match(rejected.details, /^grpc: received message larger than max \(\d+ vs\. 2097152\)$/);
     const puts = Array.from({ length: 500 }, (_, at) =>
       call(client, '/etcdserverpb.KV/Put', encode('etcdserverpb.PutRequest', { key: Buffer.from(`many/${at}`) })),
     );

@@ -1,6 +1,6 @@
 /**
- * A real etcd's data directory, given to kvorum by mistake or to go on with: it stays as it is, and the refusal has the
- * command that takes its data over.
+ * Starting kvorum on a real etcd's data directory. The directory stays unchanged, and the error contains the command
+ * that migrates its data.
  */
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { ownDirectory } from '../support/server-process.js';
 import { runVerb } from '../support/verb.js';
 
-test('data of an etcd that runs, and of one that has ended, is taken over as the refusal says', async context => {
+test('the data of a running or stopped etcd can be migrated with the command in the error message', async context => {
   if ((await requireEtcd(context, '3.4')) === undefined) return;
   const etcd = await startEtcd({ members: 1, version: '3.4' });
   context.after(() => etcd.stop());

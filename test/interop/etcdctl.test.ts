@@ -1,7 +1,6 @@
 /**
- * etcd's own etcdctl, 3.4 and 3.5, runs the same commands against kvorum and against real etcd and has to print the
- * same (test/support/etcdctl.ts says what is normalised). Real servers of the two releases are compared first: what
- * the harness reports between them would be reported between kvorum and etcd too.
+ * Runs the same etcdctl commands (3.4 and 3.5) against kvorum and a real etcd, and compares the normalized output. The
+ * two etcd releases are compared with each other too, to reveal differences that the harness itself causes.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -11,12 +10,12 @@ import { type ControlCommand, ControlledCluster, type ControlResult } from '../s
 import { isThorough } from '../support/seeds.js';
 import { startSubjects } from '../support/subject.js';
 
-/** The older release only in `npm run test:all`. */
-const controls: readonly EtcdVersion[] = isThorough ? ['3.4', '3.5'] : ['3.5'];
-const reference: Family = 'etcd-3.5';
-const compared: readonly Family[] = isThorough ? ['etcd-3.4', 'kvorum'] : ['kvorum'];
+/** The older release runs only in `npm run test:all`. */
+const RELEASES: readonly EtcdVersion[] = isThorough ? ['3.4', '3.5'] : ['3.5'];
+const REFERENCE: Family = 'etcd-3.5';
+const COMPARED: readonly Family[] = isThorough ? ['etcd-3.4', 'kvorum'] : ['kvorum'];
 
-const firstSteps: readonly ControlCommand[] = [
+const BASIC_COMMANDS: readonly ControlCommand[] = [
   run('put', 'greeting', 'hello'),
   run('get', 'greeting'),
   run('get', 'greeting', '-w', 'json'),
@@ -39,7 +38,7 @@ const firstSteps: readonly ControlCommand[] = [
   run('get', 'umlauts/äöü', '-w', 'fields'),
 ];
 
-const ranges: readonly ControlCommand[] = [
+const RANGE_COMMANDS: readonly ControlCommand[] = [
   ...['one', 'two', 'three', 'four', 'five'].map(name => run('put', `/app/${name}`, `value ${name}`)),
   run('put', '/app/two', 'a second version'),
   run('get', '/app/', '--prefix'),
@@ -62,7 +61,7 @@ const ranges: readonly ControlCommand[] = [
   run('get', '/app/one', '--order=SIDEWAYS'),
 ];
 
-const changes: readonly ControlCommand[] = [
+const WRITE_COMMANDS: readonly ControlCommand[] = [
   { flags: ['txn'], input: 'value("greeting") = "hello once more"\n\nput greeting bye\nget greeting\n\nget empty\n\n' },
   {
     flags: ['txn'],
@@ -95,11 +94,11 @@ const changes: readonly ControlCommand[] = [
   run('get'),
 ];
 
-const cluster: readonly ControlCommand[] = [
+const CLUSTER_COMMANDS: readonly ControlCommand[] = [
   ...['simple', 'json', 'table', 'fields'].flatMap(format => [
-    everywhere('endpoint', 'status', '-w', format),
-    everywhere('endpoint', 'health', '-w', format),
-    everywhere('endpoint', 'hashkv', '-w', format),
+    runOnAllEndpoints('endpoint', 'status', '-w', format),
+    runOnAllEndpoints('endpoint', 'health', '-w', format),
+    runOnAllEndpoints('endpoint', 'hashkv', '-w', format),
     run('member', 'list', '-w', format),
   ]),
   run('endpoint', 'status', '--cluster', '-w', 'json'),
@@ -109,27 +108,29 @@ const cluster: readonly ControlCommand[] = [
   run('alarm', 'list', '-w', 'json'),
 ];
 
-/** What servers answer differently on purpose. */
-const knownDifferences: readonly { family: Family; command: string; reason: string }[] = [
-  { family: 'etcd-3.4', command: 'alarm list -w json', reason: 'the answer has a header since 3.5' },
+/** Intentional differences between the servers. */
+const KNOWN_DIFFERENCES: readonly { family: Family; command: string; reason: string }[] = [
+  { family: 'etcd-3.4', command: 'alarm list -w json', reason: 'the response has had a header since 3.5' },
 ];
 
-const programs = isThorough ? { 'first steps': firstSteps, ranges, changes, cluster } : { ranges, cluster };
+const PROGRAMS = isThorough
+  ? { basics: BASIC_COMMANDS, ranges: RANGE_COMMANDS, writes: WRITE_COMMANDS, cluster: CLUSTER_COMMANDS }
+  : { ranges: RANGE_COMMANDS, cluster: CLUSTER_COMMANDS };
 
-for (const release of controls) {
-  test(`etcdctl ${release} prints the same with ${compared.join(', ')} as with ${reference}`, async t => {
+for (const release of RELEASES) {
+  test(`etcdctl ${release} prints the same with ${COMPARED.join(', ')} as with ${REFERENCE}`, async t => {
     const binaries = await requireEtcd(t, release);
     if (binaries === undefined) return;
-    for (const peer of controls) if ((await requireEtcd(t, peer)) === undefined) return;
-    const subjects = await startSubjects([reference, ...compared], { members: 3 });
+    for (const peer of RELEASES) if ((await requireEtcd(t, peer)) === undefined) return;
+    const subjects = await startSubjects([REFERENCE, ...COMPARED], { members: 3 });
     try {
       const clusters = await Promise.all(subjects.map(subject => ControlledCluster.of(subject, binaries.control)));
       const differing: string[] = [];
-      for (const [title, program] of Object.entries(programs)) {
+      for (const [title, program] of Object.entries(PROGRAMS)) {
         const transcripts = await Promise.all(clusters.map(one => transcript(one, program)));
-        for (const [i, family] of compared.entries()) {
-          const differences = differencesOf(family, transcripts[0] ?? [], transcripts[i + 1] ?? []);
-          differing.push(...differences.map(text => `${title}, ${family} and ${reference}:\n${text}`));
+        for (const [i, family] of COMPARED.entries()) {
+          const differences = findDifferences(family, transcripts[0] ?? [], transcripts[i + 1] ?? []);
+          differing.push(...differences.map(text => `${title}, ${family} and ${REFERENCE}:\n${text}`));
         }
       }
       if (differing.length > 0) assert.fail(differing.join('\n\n'));
@@ -143,7 +144,7 @@ function run(...flags: string[]): ControlCommand {
   return { flags };
 }
 
-function everywhere(...flags: string[]): ControlCommand {
+function runOnAllEndpoints(...flags: string[]): ControlCommand {
   return { flags, endpoints: 'all' };
 }
 
@@ -153,10 +154,14 @@ async function transcript(one: ControlledCluster, program: readonly ControlComma
   return results;
 }
 
-/** Every command whose output differs and may not, with both outputs. */
-function differencesOf(family: Family, expected: readonly ControlResult[], actual: readonly ControlResult[]): string[] {
+/** Returns every command whose output differs unexpectedly, with both outputs. */
+function findDifferences(
+  family: Family,
+  expected: readonly ControlResult[],
+  actual: readonly ControlResult[],
+): string[] {
   return expected.flatMap((one, i) => {
-    if (knownDifferences.some(known => known.family === family && known.command === one.command)) return [];
+    if (KNOWN_DIFFERENCES.some(known => known.family === family && known.command === one.command)) return [];
     try {
       assert.deepEqual(actual[i], one);
       return [];

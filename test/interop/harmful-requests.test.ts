@@ -1,6 +1,6 @@
 /**
- * Requests that end or corrupt real etcd servers (found by the differential tests, kept out of their programs): kvorum
- * answers them, lives on, and its members stay equal.
+ * Requests that crash or corrupt a real etcd. The differential tests found them and now exclude them. kvorum must
+ * respond, keep running, and keep its members consistent.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -14,19 +14,19 @@ const members = 3;
 const key = Buffer.from('m');
 const fromKey = Buffer.from([0]);
 
-test('an undefined sort target is refused (before 3.6: a panic)', async () => {
-  await withKvorum(async ask => {
+test('a range with an undefined sort target is rejected (etcd before 3.6 panics)', async () => {
+  await withKvorum(async send => {
     for (const target of [5, 1000, -1]) {
-      const { status, text } = await ask(0, 'Range', { key, range_end: fromKey, sort_target: target });
+      const { status, text } = await send(0, 'Range', { key, range_end: fromKey, sort_target: target });
       assert.deepEqual({ status, text }, { status: 3, text: 'etcdserver: invalid sort option' });
     }
   });
 });
 
-test('a transaction may delete from a key on and then keep the value of a key it deleted (etcd: a panic)', async () => {
-  await withKvorum(async (ask, hashes) => {
-    await ask(0, 'Put', { key, value: Buffer.from('kept') });
-    const { status, response } = await ask(1, 'Txn', {
+test('a transaction can put with ignore_value after an open-ended delete of the key (etcd panics)', async () => {
+  await withKvorum(async (send, hashes) => {
+    await send(0, 'Put', { key, value: Buffer.from('kept') });
+    const { status, response } = await send(1, 'Txn', {
       success: [
         { request_delete_range: { key: Buffer.from('a'), range_end: fromKey } },
         { request_put: { key, ignore_value: true, prev_kv: true } },
@@ -35,7 +35,7 @@ test('a transaction may delete from a key on and then keep the value of a key it
     assert.equal(status, 0);
     assert.equal(response?.succeeded, true);
     for (let member = 0; member < members; member++) {
-      const { response: range } = await ask(member, 'Range', { key });
+      const { response: range } = await send(member, 'Range', { key });
       const pairs = (range?.kvs ?? []) as Message[];
       assert.equal(pairs[0]?.version, 1n, 'the key was deleted in between');
     }
@@ -43,12 +43,12 @@ test('a transaction may delete from a key on and then keep the value of a key it
   });
 });
 
-test('a transaction that fails for the revision of a range fails on every member (3.4, 3.5: on one)', async () => {
-  await withKvorum(async (ask, hashes) => {
-    await ask(0, 'Put', { key });
+test('a transaction that reads a future revision fails on every member (on only one in etcd 3.4 and 3.5)', async () => {
+  await withKvorum(async (send, hashes) => {
+    await send(0, 'Put', { key });
     const success = [{ request_put: { key } }, { request_range: { key, revision: 1000n } }];
     for (let member = 0; member < members; member++) {
-      const { status, text } = await ask(member, 'Txn', { success });
+      const { status, text } = await send(member, 'Txn', { success });
       const futureRevision = 'etcdserver: mvcc: required revision is a future revision';
       assert.deepEqual({ status, text }, { status: 11, text: futureRevision });
       assert.equal(new Set(await hashes()).size, 1);
@@ -56,13 +56,13 @@ test('a transaction that fails for the revision of a range fails on every member
   });
 });
 
-test('a watch from before the first revision is refused, and others miss nothing (etcd: they do)', async () => {
-  await withKvorum(async (ask, _, client) => {
+test('a watch at a negative revision is rejected without affecting other watches (unlike in etcd)', async () => {
+  await withKvorum(async (send, _, client) => {
     const stream = client.stream('/etcdserverpb.Watch/Watch');
     const create = (start: bigint) =>
       stream.send(encodeMessage('WatchRequest', { create_request: { key, start_revision: start } }));
     const next = async () => decodeMessage('WatchResponse', (await stream.next()).value as Buffer);
-    await ask(0, 'Put', { key });
+    await send(0, 'Put', { key });
     create(-1n);
     const { created, canceled, cancel_reason: reason, watch_id: id } = await next();
     const compacted = 'etcdserver: mvcc: required revision has been compacted';
@@ -74,27 +74,27 @@ test('a watch from before the first revision is refused, and others miss nothing
   });
 });
 
-type Ask = (member: number, method: MethodName, request: Message) => Promise<Outcome>;
+type Send = (member: number, method: MethodName, request: Message) => Promise<Outcome>;
 
-/** Runs `check` with three members of kvorum; `hashes` gives each member's hash, `client` is connected to the first. */
+/** Runs `check` against three kvorum members. `hashes` returns each member's hash, and `client` uses the first one. */
 async function withKvorum(
-  check: (ask: Ask, hashes: () => Promise<unknown[]>, client: GrpcClient) => Promise<void>,
+  check: (send: Send, hashes: () => Promise<unknown[]>, client: GrpcClient) => Promise<void>,
 ): Promise<void> {
   const subject = await startSubject('kvorum', { members });
   const clients = await Promise.all(subject.endpoints.map(endpoint => GrpcClient.connect(endpoint)));
   const side: Side = sideOf(subject.name, subject.family, clients);
-  const ask: Ask = (member, method, request) => side.call(operation(method, request), member);
+  const send: Send = (member, method, request) => side.call(operation(method, request), member);
   const hashes = async () => {
     const found: unknown[] = [];
     for (let member = 0; member < members; member++) {
-      // A confirmed read first: the member has then applied all that was written.
-      await ask(member, 'Range', { key });
-      found.push((await ask(member, 'HashKV', {})).response?.hash);
+      // A linearizable read ensures that the member has applied all writes.
+      await send(member, 'Range', { key });
+      found.push((await send(member, 'HashKV', {})).response?.hash);
     }
     return found;
   };
   try {
-    await check(ask, hashes, clients[0]!);
+    await check(send, hashes, clients[0]!);
   } finally {
     for (const client of clients) client.close();
     await subject.stop();

@@ -1,7 +1,7 @@
 /**
- * The load generator counts what it should: a benchmark that takes failures for successes is worse than none.
+ * Checks the load generator's accounting, because a benchmark that counts failures as successes is misleading.
  *
- * Its peer here is node:http2, whose HPACK encoder is another one than those of the servers it is pointed at.
+ * The server is node:http2, whose HPACK encoder differs from those of etcd and kvorum.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -18,8 +18,8 @@ interface Run {
   readonly calls: number;
 }
 
-test('every call carries its own key, and every answer is counted by its grpc-status', async () => {
-  // Statuses with digits of either length in HPACK's Huffman code, and a text that is another one every time.
+test('LoadConnection sends a distinct key in each call and counts responses by grpc-status', async () => {
+  // The statuses cover both digit lengths of HPACK's Huffman code, and each response has a different message.
   const statuses = [0, 0, 3, 14, 0, 9, 16];
   const { counts, keys, calls } = await generate(statuses, statuses.length * 100);
   assert.deepEqual(keys.slice(0, 3), [keyOf(0), keyOf(1), keyOf(2)]);
@@ -32,47 +32,47 @@ test('every call carries its own key, and every answer is counted by its grpc-st
   assert.deepEqual(counts, expected);
 });
 
-test('requests larger than a window arrive whole, each with its own key', async () => {
+test('LoadConnection sends requests larger than the flow-control window completely', async () => {
   const statuses = [0, 0, 8];
-  const { counts, keys, calls } = await generate(statuses, 60, answerWith(statuses), 300_000);
+  const { counts, keys, calls } = await generate(statuses, 60, respondWith(statuses), 300_000);
   assert.equal(new Set(keys).size, calls);
   assert.equal((counts.get(0) ?? 0) + (counts.get(8) ?? 0), calls);
 });
 
-test('a refusal that comes before a large request is whole ends the call', async () => {
-  const refuse = answerWith([8]);
-  const { counts, calls } = await generate([8], 40, undefined, 300_000, refuse);
+test('LoadConnection ends a call that is rejected before its large request is complete', async () => {
+  const rejectEarly = respondWith([8]);
+  const { counts, calls } = await generate([8], 40, undefined, 300_000, rejectEarly);
   assert.deepEqual([...counts], [[8, calls]]);
 });
 
-test('a broken connection ends the run', async () => {
+test('LoadConnection reports a failed connection', async () => {
   await assert.rejects(
     generate([0], 10, stream => stream.session?.destroy()),
     /^Error: 127\.0\.0\.1:\d+: /,
   );
 });
 
-test('a histogram keeps latencies to within two percent', () => {
+test('Histogram reports quantiles to within two percent', () => {
   const histogram = new Histogram();
   for (let i = 1; i <= 100_000; i++) histogram.record(i / 100);
-  for (const share of [0.001, 0.1, 0.5, 0.9, 0.99, 0.999]) {
-    const exact = share * 1000;
-    const kept = histogram.quantile(share);
-    assert.ok(kept >= exact && kept <= exact * 1.02, `${share}: ${kept} for ${exact}`);
+  for (const fraction of [0.001, 0.1, 0.5, 0.9, 0.99, 0.999]) {
+    const exact = fraction * 1000;
+    const reported = histogram.quantile(fraction);
+    assert.ok(reported >= exact && reported <= exact * 1.02, `${fraction}: ${reported} for ${exact}`);
   }
   const { mean, max } = histogram.summary();
   assert.ok(Math.abs(mean - 500.005) < 0.01);
   assert.equal(max, 1000);
 });
 
-/** Generates puts until `calls` have ended; the server answers with the statuses in turn, or as `answer` says. */
+/** Sends puts until `calls` have ended. By default, the server responds with `statuses` round-robin. */
 async function generate(
   statuses: readonly number[],
   calls: number,
-  answer: (stream: ServerHttp2Stream, call: number) => void = answerWith(statuses),
+  respond: (stream: ServerHttp2Stream, call: number) => void = respondWith(statuses),
   valueBytes = 256,
-  /** Answers when the request begins instead. */
-  answerEarly?: (stream: ServerHttp2Stream, call: number) => void,
+  /** If set, responds as soon as the request starts. */
+  respondEarly?: (stream: ServerHttp2Stream, call: number) => void,
 ): Promise<Run> {
   const template = requestTemplate('put', { valueBytes });
   const { value: sent } = decodeMessage('PutRequest', template.body.subarray(5));
@@ -82,13 +82,13 @@ async function generate(
   server.on('stream', stream => {
     const chunks: Buffer[] = [];
     stream.on('error', () => {}); // The session was destroyed on purpose.
-    if (answerEarly !== undefined) return answerEarly(stream, 0);
+    if (respondEarly !== undefined) return respondEarly(stream, 0);
     stream.on('data', (chunk: Buffer) => chunks.push(chunk));
     stream.on('end', () => {
       const { key, value } = decodeMessage('PutRequest', Buffer.concat(chunks).subarray(5));
       assert.deepEqual(value, sent);
       keys.push(String(key));
-      answer(stream, keys.length - 1);
+      respond(stream, keys.length - 1);
     });
   });
   server.listen(0, '127.0.0.1');
@@ -96,7 +96,7 @@ async function generate(
   const { port } = server.address() as { port: number };
   let ended = 0;
   let nextKey = 0;
-  let closing = () => {};
+  let close = () => {};
   try {
     await new Promise<void>((resolve, reject) => {
       const opened = LoadConnection.open({
@@ -112,17 +112,17 @@ async function generate(
       });
       opened.then(connection => {
         connection.run(20);
-        closing = () => connection.close();
+        close = () => connection.close();
       }, reject);
     });
   } finally {
-    closing();
+    close();
     server.close();
   }
   return { counts, keys, calls: ended };
 }
 
-function answerWith(statuses: readonly number[]) {
+function respondWith(statuses: readonly number[]) {
   return (stream: ServerHttp2Stream, call: number) => {
     const status = statuses[call % statuses.length]!;
     stream.respond({ ':status': 200, 'content-type': 'application/grpc' }, { waitForTrailers: true });

@@ -1,8 +1,8 @@
 /**
- * The load generator's long streams: nothing is lost in pieces or windows, and a response is read in any field order.
+ * The load generator's streams: flow control, reassembly of messages, and decoding of fields in any order.
  *
- * Its peer here is node:http2. Its stream window is larger than the protocol's default, so that a generator which goes by
- * the default waits for a window update that does not come, and smaller than what is sent.
+ * The server is node:http2. Its stream window is larger than the protocol's default, so a generator that assumed the
+ * default would wait forever for a window update. It is also smaller than the data that is sent.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -13,12 +13,12 @@ import { WatchResponseReader } from '../../src/load/watch-response.js';
 import { encode } from '../../src/wire/schema.js';
 import { frameMessage } from '../support/grpc-client.js';
 
-test('messages beyond every window arrive, and their echoes, cut anywhere, are handed out whole', async () => {
+test('StreamConnection sends more than a window and reassembles responses that are split anywhere', async () => {
   const server = createServer({ settings: { initialWindowSize: 2 ** 20 } });
   server.on('stream', stream => {
     stream.on('error', () => {}); // The connection is closed with its streams open.
     stream.respond({ ':status': 200, 'content-type': 'application/grpc' });
-    // What the client's frames are cut into again has nothing to do with where its messages begin.
+    // Split the echo independently of the message boundaries.
     stream.on('data', (chunk: Buffer) => {
       for (let at = 0; at < chunk.length; at += 777) stream.write(chunk.subarray(at, at + 777));
     });
@@ -58,7 +58,7 @@ test('messages beyond every window arrive, and their echoes, cut anywhere, are h
   assert.deepEqual(echoes, expected);
 });
 
-test('a watch response is read with its fields in either order', () => {
+test('WatchResponseReader decodes fields in either order', () => {
   const events = [7, 8].map(revision => ({
     kv: { key: Buffer.from('k'), mod_revision: BigInt(revision), value: Buffer.from([0, 0, 1, revision, 9]) },
   }));

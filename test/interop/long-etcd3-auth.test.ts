@@ -1,6 +1,6 @@
 /**
- * npm's etcd3 with users, roles and passwords, and with client certificates that name a user: what its manual says, on
- * real etcd and on kvorum. Each call's result, or the kind of error the client makes of a refusal, has to be the same.
+ * npm's etcd3 with users, roles, passwords and client certificates, following its manual, against a real etcd and
+ * kvorum. Each call must have the same result or the same kind of error.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -11,23 +11,28 @@ import { startDisturbedCluster } from '../support/disturbed-cluster.js';
 import { requireEtcd } from '../support/etcd.js';
 import { startSubjects } from '../support/subject.js';
 
-const families: readonly Family[] = ['etcd-3.5', 'kvorum'];
+const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
 
-test('npm etcd3 with credentials', async t => {
+test("npm's etcd3 behaves the same with etcd and kvorum when it logs in with a password", async t => {
   if ((await requireEtcd(t, '3.5')) === undefined) return;
-  const [reference, ...others] = await Promise.all(families.map(transcript));
+  const [reference, ...others] = await Promise.all(FAMILIES.map(transcript));
   for (const one of others) assert.deepEqual(one, reference);
-  assert.ok(reference!.includes('a token that became void: the client logs in again and reads "of ann"'));
+  assert.ok(reference!.includes('read after the token was invalidated "of ann"'));
 });
 
-test('npm etcd3 with client certificates that name users', async t => {
+test("npm's etcd3 behaves the same with etcd and kvorum when a client certificate names the user", async t => {
   if ((await requireEtcd(t, '3.5')) === undefined) return;
   const { ca, of } = await certificates();
   const tls = [
-    ...['--cert-file', of.server.certFile, '--key-file', of.server.keyFile],
-    ...['--client-cert-auth', '--trusted-ca-file', ca.certFile],
+    '--cert-file',
+    of.server.certFile,
+    '--key-file',
+    of.server.keyFile,
+    '--client-cert-auth',
+    '--trusted-ca-file',
+    ca.certFile,
   ];
-  const subjects = await startSubjects(families, { members: 1, flags: ['--bcrypt-cost=4'], tls });
+  const subjects = await startSubjects(FAMILIES, { members: 1, flags: ['--bcrypt-cost=4'], tls });
   t.after(() => Promise.all(subjects.map(({ stop }) => stop())));
   const [reference, ...others] = await Promise.all(
     subjects.map(async ({ endpoints }) => {
@@ -35,7 +40,7 @@ test('npm etcd3 with client certificates that name users', async t => {
         endpoints.map(endpoint => `https://${endpoint}`),
         ca,
       );
-      await playCertificates(script, of.client, of.other);
+      await runCertificateScenario(script, of.client, of.other);
       return script.close();
     }),
   );
@@ -47,7 +52,7 @@ async function transcript(family: Family): Promise<string[]> {
   const cluster = await startDisturbedCluster(family, { bcryptCost: 4 });
   const script = new Script(cluster.endpoints);
   try {
-    await play(script);
+    await runPasswordScenario(script);
   } finally {
     script.close();
     await cluster.stop();
@@ -77,14 +82,14 @@ class Script {
     return client;
   }
 
-  /** Ends the clients; gives what was noted. */
+  /** Closes the clients and returns the recorded lines. */
   close(): string[] {
     for (const client of this.#clients.splice(0)) client.close();
     return this.#lines;
   }
 
-  /** Notes what a call gives. */
-  async note(what: string, call: () => Promise<unknown>): Promise<void> {
+  /** Records the result or the error of a call. */
+  async record(what: string, call: () => Promise<unknown>): Promise<void> {
     try {
       this.#lines.push(`${what} ${JSON.stringify(await call())}`);
     } catch (error) {
@@ -94,85 +99,85 @@ class Script {
   }
 }
 
-async function play(script: Script): Promise<void> {
-  const open = script.as();
-  await open.put('ann/1').value('of ann');
-  await open.put('ben/1').value('of ben');
-  const role = open.role('one');
+async function runPasswordScenario(script: Script): Promise<void> {
+  const anonymous = script.as();
+  await anonymous.put('ann/1').value('of ann');
+  await anonymous.put('ben/1').value('of ben');
+  const role = anonymous.role('one');
   await role.create();
-  await script.note('a role again', () => role.create());
+  await script.record('a role again', () => role.create());
   await role.grant([
     { permission: 'Readwrite', range: Range.prefix('ann/') },
     { permission: 'Read', key: 'ben/1' },
   ]);
-  await script.note('its permissions', () => role.permissions());
-  await open.user('root').create('root');
-  await open.user('root').addRole('root');
-  await open.user('ann').create('ann');
-  await script.note('a user again', () => open.user('ann').create('ann'));
-  await open.user('ann').addRole(role);
-  await script.note('roles of ann', async () => (await open.user('ann').roles()).map(({ name }) => name));
-  await script.note('roles of nobody', () => open.user('nobody').roles());
-  await script.note('a wrong role', () => open.user('ann').removeRole('other'));
-  await script.note('a login before there is auth', () => script.as('ann').get('ann/1').string());
-  await open.auth.authEnable();
-  await script.note('nobody reads', () => open.get('ann/1').string());
-  await script.note('a wrong password', () => script.as('ann', 'wrong').get('ann/1').string());
-  await script.note('an unknown user', () => script.as('zoe').get('ann/1').string());
+  await script.record('its permissions', () => role.permissions());
+  await anonymous.user('root').create('root');
+  await anonymous.user('root').addRole('root');
+  await anonymous.user('ann').create('ann');
+  await script.record('a user again', () => anonymous.user('ann').create('ann'));
+  await anonymous.user('ann').addRole(role);
+  await script.record('roles of ann', async () => (await anonymous.user('ann').roles()).map(({ name }) => name));
+  await script.record('roles of an unknown user', () => anonymous.user('nobody').roles());
+  await script.record('a wrong role', () => anonymous.user('ann').removeRole('other'));
+  await script.record('a login before auth is enabled', () => script.as('ann').get('ann/1').string());
+  await anonymous.auth.authEnable();
+  await script.record('an anonymous read', () => anonymous.get('ann/1').string());
+  await script.record('a wrong password', () => script.as('ann', 'wrong').get('ann/1').string());
+  await script.record('an unknown user', () => script.as('zoe').get('ann/1').string());
   const [root, ann] = [script.as('root'), script.as('ann')];
-  await use(script, ann);
-  await script.note('ann makes a user', () => ann.user('eve').create('eve'));
-  await script.note('ann deletes a role', () => ann.role('one').delete());
-  await script.note('root lists users', async () => (await root.getUsers()).map(({ name }) => name));
-  await script.note('root lists roles', async () => (await root.getRoles()).map(({ name }) => name));
-  // A role taken away counts at once; a changed password makes the token void.
+  await runUserCalls(script, ann);
+  await script.record('ann creates a user', () => ann.user('eve').create('eve'));
+  await script.record('ann deletes a role', () => ann.role('one').delete());
+  await script.record('root lists users', async () => (await root.getUsers()).map(({ name }) => name));
+  await script.record('root lists roles', async () => (await root.getRoles()).map(({ name }) => name));
+  // Revoking a role takes effect immediately. Changing the password invalidates the token.
   await root.user('ann').removeRole('one');
-  await script.note('without the role', () => ann.get('ann/1').string());
+  await script.record('without the role', () => ann.get('ann/1').string());
   await root.user('ann').addRole('one');
-  await script.note('with the role again', () => ann.get('ann/1').string());
+  await script.record('with the role again', () => ann.get('ann/1').string());
   await root.user('ann').setPassword('other');
-  await script.note('after a new password, with the old', () => ann.get('ann/1').string());
+  await script.record('after a new password, with the old', () => ann.get('ann/1').string());
   await root.user('ann').setPassword('ann');
-  await script.note('a token that became void: the client logs in again and reads', () => ann.get('ann/1').string());
+  await script.record('read after the token was invalidated', () => ann.get('ann/1').string());
   await root.user('ann').delete();
-  await script.note('a deleted user', () => ann.get('ann/1').string());
+  await script.record('a deleted user', () => ann.get('ann/1').string());
   await root.auth.authDisable();
-  await script.note('nobody reads what is open again', () => script.as().get('ben/1').string());
+  await script.record('an anonymous read after auth is disabled', () => script.as().get('ben/1').string());
 }
 
-async function use(script: Script, ann: Etcd3): Promise<void> {
-  await script.note('ann reads her own', () => ann.get('ann/1').string());
-  await script.note('ann reads what she may', () => ann.get('ben/1').string());
-  await script.note('ann writes what she may not', async () => void (await ann.put('ben/1').value('mine')));
-  await script.note('ann reads all of hers', () => ann.getAll().prefix('ann/').strings());
-  await script.note('ann reads everything', () => ann.getAll().strings());
-  await script.note('ann deletes her own', async () => (await ann.delete().key('ann/2')).deleted);
-  await script.note('a transaction she may do', async () => {
+async function runUserCalls(script: Script, ann: Etcd3): Promise<void> {
+  await script.record('ann reads her own', () => ann.get('ann/1').string());
+  await script.record('ann reads what she may', () => ann.get('ben/1').string());
+  await script.record('ann writes what she may not', async () => void (await ann.put('ben/1').value('mine')));
+  await script.record('ann reads all of hers', () => ann.getAll().prefix('ann/').strings());
+  await script.record('ann reads everything', () => ann.getAll().strings());
+  await script.record('ann deletes her own', async () => (await ann.delete().key('ann/2')).deleted);
+  await script.record('a transaction she may do', async () => {
     const { succeeded } = await ann.if('ann/1', 'Version', '>', 0).then(ann.put('ann/3').value('3')).commit();
     return succeeded;
   });
-  await script.note('a transaction she may not', async () => {
+  await script.record('a transaction she may not', async () => {
     const { succeeded } = await ann.if('ann/1', 'Version', '>', 0).then(ann.put('z').value('')).commit();
     return succeeded;
   });
-  // The client counts the seconds of a lease it has revoked when an answer comes late: they are to be few.
+  // Keep the TTL short: if a response is delayed, the client keeps counting down a lease that it has revoked.
   const lease = ann.lease(60, { autoKeepAlive: false });
-  await script.note('a key with a lease', async () => (await lease.put('ann/leased').value('x')) !== undefined);
+  await script.record('a key with a lease', async () => (await lease.put('ann/leased').value('x')) !== undefined);
   await lease.revoke();
-  await script.note('the key is gone', () => ann.get('ann/leased').string());
-  await script.note('a lock of hers', () =>
+  await script.record('the key is gone', () => ann.get('ann/leased').string());
+  await script.record('a lock of hers', () =>
     ann
       .lock('ann/lock')
       .ttl(1)
       .do(() => 'held'),
   );
-  await script.note('a lock elsewhere', () =>
+  await script.record('a lock elsewhere', () =>
     ann
       .lock('lock')
       .ttl(1)
       .do(() => 'held'),
   );
-  await script.note('a watch', async () => {
+  await script.record('a watch', async () => {
     const watcher = await ann.watch().prefix('ann/').create();
     const event = new Promise(resolve => watcher.on('put', ({ key, value }) => resolve(`${key}=${value}`)));
     await ann.put('ann/watched').value('w');
@@ -182,8 +187,8 @@ async function use(script: Script, ann: Etcd3): Promise<void> {
   });
 }
 
-/** A call without a token is made by the user whom the certificate names, with whatever rights that user has. */
-async function playCertificates(script: Script, ofAlice: Credentials, ofBob: Credentials): Promise<void> {
+/** A call without a token has the permissions of the user that the client certificate names. */
+async function runCertificateScenario(script: Script, ofAlice: Credentials, ofBob: Credentials): Promise<void> {
   const [alice, bob] = [script.as(undefined, '', ofAlice), script.as(undefined, '', ofBob)];
   await alice.put('alice').value('of alice');
   await alice.put('bob').value('of bob');
@@ -196,25 +201,25 @@ async function playCertificates(script: Script, ofAlice: Credentials, ofBob: Cre
   await alice.user('alice').create('alice');
   await alice.user('alice').addRole('alice');
   await alice.auth.authEnable();
-  await script.note('alice, by her certificate', () => alice.get('alice').string());
-  await script.note('alice reads what is of bob', () => alice.get('bob').string());
-  await script.note('alice makes a user', () => alice.user('eve').create('eve'));
-  await script.note('bob is no user yet', () => bob.get('bob').string());
-  // Who logs in is who logged in, whatever the certificate says.
+  await script.record('alice, by her certificate', () => alice.get('alice').string());
+  await script.record("alice reads bob's key", () => alice.get('bob').string());
+  await script.record('alice creates a user', () => alice.user('eve').create('eve'));
+  await script.record('bob is not a user yet', () => bob.get('bob').string());
+  // A login takes precedence over the certificate.
   const root = script.as('root', 'root', ofBob);
   await root.user('bob').create('bob');
   await root.user('bob').addRole('bob');
-  await script.note('bob reads his own', () => bob.get('bob').string());
-  await script.note('bob logs in as alice', () => script.as('alice', 'alice', ofBob).get('alice').string());
+  await script.record('bob reads his own', () => bob.get('bob').string());
+  await script.record('bob logs in as alice', () => script.as('alice', 'alice', ofBob).get('alice').string());
   await root.user('alice').removeRole('alice');
-  await script.note('alice without her role', () => alice.get('alice').string());
+  await script.record('alice without her role', () => alice.get('alice').string());
   await root.user('alice').delete();
-  await script.note('alice is no user any more', () => alice.put('alice').value('x').exec());
-  await script.note('without a certificate', async () => {
+  await script.record('alice has been deleted', () => alice.put('alice').value('x').exec());
+  await script.record('without a certificate', async () => {
     try {
       return await script.as().get('alice').string();
     } catch {
-      return 'refused';
+      return 'rejected';
     }
   });
 }

@@ -1,6 +1,6 @@
 /**
- * npm's etcd3, the scenarios of its manual that need streams and leases: watches that outlive the member they are on,
- * leases kept alive and lost, locks, elections, software transactions. The same code on real etcd and on kvorum.
+ * The scenarios from the manual of npm's etcd3 that need streams and leases: watches that survive their member, leases
+ * that are renewed and lost, locks, elections, and software transactions. The same code runs against etcd and kvorum.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -11,16 +11,18 @@ import { type DisturbedCluster, startDisturbedCluster } from '../support/disturb
 import { requireEtcd } from '../support/etcd.js';
 import { patienceMs } from '../support/patience.js';
 
-const families: readonly Family[] = ['etcd-3.4', 'kvorum'];
-/** The client's own pauses between attempts grow to half a minute. */
-const reconnectSoon = { duration: 50, next: () => reconnectSoon };
+const FAMILIES: readonly Family[] = ['etcd-3.4', 'kvorum'];
+/** The client's default backoff grows to half a minute. */
+const FAST_BACKOFF = { duration: 50, next: () => FAST_BACKOFF };
 
-// Also when a test failed before it cancelled them.
-after(() => Promise.all([...Seen.living].map(watcher => watcher.cancel())));
+// Cancels the watchers that a failed test has left behind.
+after(() => Promise.all([...EventRecorder.active].map(watcher => watcher.cancel())));
 
-test('npm etcd3', { concurrency: true }, async t => {
+test("npm's etcd3 runs the streaming scenarios of its manual against etcd and kvorum", {
+  concurrency: true,
+}, async t => {
   if ((await requireEtcd(t, '3.4')) === undefined) return;
-  await Promise.all(families.map(family => t.test(`on ${family}`, one => scenarios(one, family))));
+  await Promise.all(FAMILIES.map(family => t.test(`on ${family}`, one => scenarios(one, family))));
 });
 
 async function scenarios(t: TestContext, family: Family): Promise<void> {
@@ -28,7 +30,7 @@ async function scenarios(t: TestContext, family: Family): Promise<void> {
   const clients: Etcd3[] = [];
   const connect = (...members: number[]): Etcd3 => {
     const hosts = members.length === 0 ? [...cluster.endpoints] : members.map(member => cluster.endpoints[member]!);
-    const client = new Etcd3({ hosts, faultHandling: { watchBackoff: reconnectSoon } });
+    const client = new Etcd3({ hosts, faultHandling: { watchBackoff: FAST_BACKOFF } });
     clients.push(client);
     return client;
   };
@@ -38,28 +40,28 @@ async function scenarios(t: TestContext, family: Family): Promise<void> {
     await t.test('locks', () => locks(connect(0), connect(1)));
     await t.test('elections', () => elections(connect(0), connect(1), connect(2)));
     await t.test('software transactions', () => transactions(connect(0), connect(1)));
-    await t.test('a watch goes on where it was, wherever the member it is on', () => reconnecting(cluster, connect));
+    await t.test('a watch resumes without gaps when its member is killed', () => reconnecting(cluster, connect));
   } finally {
     for (const client of clients) client.close();
     await cluster.stop();
   }
 }
 
-/** What a watcher saw, awaited by count. */
-class Seen {
-  /** Those that have not ended: they would connect again for ever. */
-  static readonly living = new Set<Watcher>();
+/** Records a watcher's events, so that a test can wait for a number of them. */
+class EventRecorder {
+  /** The watchers that have not ended. They would reconnect forever. */
+  static readonly active = new Set<Watcher>();
   readonly events: string[] = [];
   #arrived: () => void = () => {};
 
   constructor(watcher: Watcher) {
-    Seen.living.add(watcher);
-    watcher.on('end', () => Seen.living.delete(watcher));
+    EventRecorder.active.add(watcher);
+    watcher.on('end', () => EventRecorder.active.delete(watcher));
     watcher.on('put', (pair, previous) => this.#add('put', pair, previous));
     watcher.on('delete', (pair, previous) => this.#add('delete', pair, previous));
   }
 
-  /** The first `count` events, and takes them out. */
+  /** Waits for `count` events, and removes and returns them. */
   async take(count: number): Promise<string[]> {
     const timer = setTimeout(() => this.#arrived(), patienceMs);
     const deadline = performance.now() + patienceMs;
@@ -86,7 +88,7 @@ async function watches(client: Etcd3): Promise<void> {
   const at = (offset: bigint) => `${start + offset}`;
   const past = client.watch().prefix('w/').startRevision(at(0n)).withPreviousKV().watcher();
   const one = client.watch().key('w/b').watcher();
-  const [all, single] = [new Seen(past), new Seen(one)];
+  const [all, single] = [new EventRecorder(past), new EventRecorder(one)];
   await Promise.all([past, one].map(watcher => once(watcher, 'connected')));
   await client.put('w/a').value('2');
   await client.put('w/b').value('3');
@@ -123,7 +125,7 @@ async function leases(client: Etcd3, other: Etcd3): Promise<void> {
   assert.deepEqual(keys.map(String), ['l/kept']);
   assert.equal((await lease.keepaliveOnce()).TTL, '2');
   const watcher = await other.watch().prefix('l/').create();
-  const seen = new Seen(watcher);
+  const seen = new EventRecorder(watcher);
   const lost = once(lease, 'lost');
   await other.leaseClient.leaseRevoke({ ID: id });
   assert.match((await seen.take(1))[0]!, /^delete l\/kept=/);
@@ -204,7 +206,7 @@ async function transactions(client: Etcd3, other: Etcd3): Promise<void> {
   assert.equal(await client.get('stm/count').number(), 2 * rounds);
 }
 
-/** Two members are killed, one after the other: what the watches saw is, in order and each once, what is in the history. */
+/** Kills two members in turn. Every watch must see exactly the events of the history, in order. */
 async function reconnecting(cluster: DisturbedCluster, connect: (...members: number[]) => Etcd3): Promise<void> {
   const writers = cluster.endpoints.map((_, member) => connect(member));
   const header = (await writers[0]!.put('r/start').value('0')).header;
@@ -212,13 +214,13 @@ async function reconnecting(cluster: DisturbedCluster, connect: (...members: num
     ...writers.map(client => client.watch().prefix('r/').create()),
     connect().watch().prefix('r/').create(),
   ]);
-  const seen = watchers.map(watcher => new Seen(watcher));
+  const seen = watchers.map(watcher => new EventRecorder(watcher));
   const interrupted = [0, 1].map(victim => once(watchers[victim]!, 'disconnected'));
   let made = 0;
   for (const victim of [0, 1]) {
     const writer = writers[(victim + 1) % writers.length]!;
     const put = () =>
-      retried(() =>
+      retry(() =>
         writer
           .put(`r/${made % 3}`)
           .value(`${made++}`)
@@ -230,10 +232,10 @@ async function reconnecting(cluster: DisturbedCluster, connect: (...members: num
     await cluster.restart(victim);
     for (let i = 0; i < 5; i++) await put();
   }
-  await retried(() => writers[0]!.put('r/end').value('').exec());
+  await retry(() => writers[0]!.put('r/end').value('').exec());
   const start = `${BigInt(header.revision) + 1n}`;
   const whole = connect(1).watch().prefix('r/').startRevision(start).watcher();
-  const history = new Seen(whole);
+  const history = new EventRecorder(whole);
   const expected: string[] = [];
   while (!expected.at(-1)?.startsWith('put r/end')) expected.push(...(await history.take(1)));
   for (const [i, one] of seen.entries()) assert.deepEqual(await one.take(expected.length), expected, `watch ${i}`);
@@ -241,8 +243,8 @@ async function reconnecting(cluster: DisturbedCluster, connect: (...members: num
   await Promise.all([whole, ...watchers].map(watcher => watcher.cancel()));
 }
 
-/** Until the cluster has a leader again. */
-async function retried(call: () => Promise<unknown>): Promise<void> {
+/** Retries a call until the cluster has a leader again. */
+async function retry(call: () => Promise<unknown>): Promise<void> {
   const deadline = performance.now() + patienceMs;
   for (;;) {
     try {

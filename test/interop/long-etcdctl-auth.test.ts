@@ -1,14 +1,14 @@
 /**
- * etcdctl's auth, user and role commands, and what its other commands show to users with few rights, against kvorum
- * and against real etcd.
+ * Compares etcdctl's auth, user and role commands, and its other commands for users with few permissions, between
+ * kvorum and a real etcd.
  *
- * Left out is what changed with 3.6 (test/auth/differences.ts): the refusals of compactions and maintenance calls, and
- * what the role root may; and what changed with 3.7: everybody may ask whether auth is on.
+ * Changes in 3.6 are excluded (test/auth/differences.ts): the rejection of compactions and maintenance calls, and the
+ * permissions of the root role. So is one change in 3.7: AuthStatus needs no permission.
  */
 import { test } from 'node:test';
 import { compareReleases, type Stage } from '../support/control-stage.js';
 
-const formats = ['simple', 'json', 'fields', 'table'] as const;
+const FORMATS = ['simple', 'json', 'fields', 'table'] as const;
 
 async function users(stage: Stage): Promise<void> {
   await stage.run('user', 'list');
@@ -30,7 +30,7 @@ async function users(stage: Stage): Promise<void> {
   await stage.run('user', 'grant-role', 'ann', 'three');
   await stage.run('user', 'grant-role', 'zoe', 'one');
   await stage.run('user', 'grant-role', 'ann');
-  for (const format of formats) {
+  for (const format of FORMATS) {
     await stage.run('user', 'list', '-w', format);
     await stage.run('user', 'get', 'ann', '-w', format);
   }
@@ -72,7 +72,7 @@ async function roles(stage: Stage): Promise<void> {
   for (const grant of grants) await stage.run('role', 'grant-permission', 'one', ...grant);
   await stage.run('role', 'grant-permission', 'none', 'read', 'foo');
   await stage.run('role', 'grant-permission', 'two', 'read', 'foo', '-w', 'json');
-  for (const format of formats) {
+  for (const format of FORMATS) {
     await stage.run('role', 'list', '-w', format);
     await stage.run('role', 'get', 'one', '-w', format);
   }
@@ -89,8 +89,8 @@ async function roles(stage: Stage): Promise<void> {
   await stage.run('role', 'delete', 'two', '-w', 'fields');
 }
 
-const asRoot = ['--user=root:top'];
-const asAnn = ['--user=ann', '--password=secret'];
+const AS_ROOT = ['--user=root:top'];
+const AS_ANN = ['--user=ann', '--password=secret'];
 
 async function enabled(stage: Stage): Promise<void> {
   await stage.run('auth', 'status');
@@ -104,7 +104,7 @@ async function enabled(stage: Stage): Promise<void> {
   await stage.run('user', 'grant-role', 'ann', 'one');
   await stage.run('put', 'r/1', 'readable');
   await stage.run('put', 'secret', 'hidden');
-  await stage.run('get', 'r/1', ...asAnn);
+  await stage.run('get', 'r/1', ...AS_ANN);
   await stage.run('auth', 'enable');
   await stage.run('get', 'r/1');
   await stage.run('put', 'r/1', 'v');
@@ -115,15 +115,15 @@ async function enabled(stage: Stage): Promise<void> {
   await stage.run('get', 'r/1', '--user=dan:x');
   await asUser(stage);
   await asAdministrator(stage);
-  await stage.run('auth', 'disable', ...asAnn);
-  await stage.run('auth', 'disable', ...asRoot);
+  await stage.run('auth', 'disable', ...AS_ANN);
+  await stage.run('auth', 'disable', ...AS_ROOT);
   await stage.run('auth', 'disable');
   await stage.run('auth', 'status', '-w', 'json');
   await stage.run('get', 'secret');
 }
 
 async function asUser(stage: Stage): Promise<void> {
-  const ann = (...flags: string[]) => stage.run(...flags, ...asAnn);
+  const ann = (...flags: string[]) => stage.run(...flags, ...AS_ANN);
   await ann('get', 'r/', '--prefix');
   await ann('get', 'r/1', '--consistency=s', '-w', 'json');
   await ann('get', 'secret');
@@ -132,15 +132,15 @@ async function asUser(stage: Stage): Promise<void> {
   await ann('put', 'r/1', 'overwritten');
   await ann('del', 'w/1', '--prev-kv');
   await ann('del', 'secret');
-  await stage.command({ flags: ['txn', ...asAnn], input: 'ver("r/1") = "1"\n\nput w/2 in\n\nget w/2\n\n' });
-  await stage.command({ flags: ['txn', ...asAnn], input: 'ver("r/1") = "1"\n\nput w/2 in\n\nget secret\n\n' });
-  await stage.command({ flags: ['txn', ...asAnn], input: 'ver("secret") = "1"\n\nput w/2 in\n\n\n' });
+  await stage.command({ flags: ['txn', ...AS_ANN], input: 'ver("r/1") = "1"\n\nput w/2 in\n\nget w/2\n\n' });
+  await stage.command({ flags: ['txn', ...AS_ANN], input: 'ver("r/1") = "1"\n\nput w/2 in\n\nget secret\n\n' });
+  await stage.command({ flags: ['txn', ...AS_ANN], input: 'ver("secret") = "1"\n\nput w/2 in\n\n\n' });
   await ann('auth', 'enable');
   await ann('user', 'list');
   await ann('user', 'get', 'ann');
   await ann('user', 'get', 'root');
   await ann('user', 'add', 'eve:x');
-  await stage.command({ flags: ['user', 'passwd', 'ann', '--interactive=false', ...asAnn], input: 'other\n' });
+  await stage.command({ flags: ['user', 'passwd', 'ann', '--interactive=false', ...AS_ANN], input: 'other\n' });
   await ann('role', 'get', 'one');
   await ann('role', 'get', 'root');
   await ann('role', 'add', 'mine');
@@ -152,7 +152,7 @@ async function asUser(stage: Stage): Promise<void> {
 }
 
 async function asAdministrator(stage: Stage): Promise<void> {
-  const root = (...flags: string[]) => stage.run(...flags, ...asRoot);
+  const root = (...flags: string[]) => stage.run(...flags, ...AS_ROOT);
   await root('auth', 'status');
   await root('auth', 'enable');
   await root('user', 'get', 'ann', '--detail');
@@ -162,11 +162,11 @@ async function asAdministrator(stage: Stage): Promise<void> {
   await root('user', 'revoke-role', 'root', 'root');
   await root('role', 'delete', 'root');
   await root('user', 'revoke-role', 'ann', 'one');
-  await stage.run('get', 'r/1', ...asAnn);
+  await stage.run('get', 'r/1', ...AS_ANN);
   await root('user', 'grant-role', 'ann', 'one');
-  await stage.run('get', 'r/1', ...asAnn);
-  await stage.command({ flags: ['user', 'passwd', 'ann', '--interactive=false', ...asRoot], input: 'other\n' });
-  await stage.run('get', 'r/1', ...asAnn);
+  await stage.run('get', 'r/1', ...AS_ANN);
+  await stage.command({ flags: ['user', 'passwd', 'ann', '--interactive=false', ...AS_ROOT], input: 'other\n' });
+  await stage.run('get', 'r/1', ...AS_ANN);
   await stage.run('get', 'r/1', '--user=ann:other');
   await root('role', 'delete', 'one', '-w', 'json');
   await stage.run('get', 'r/1', '--user=ann:other');
@@ -177,5 +177,5 @@ async function asAdministrator(stage: Stage): Promise<void> {
   await root('member', 'list');
 }
 
-test('auth, user and role commands, beside both releases of etcd', t =>
+test('etcdctl auth, user and role print the same with kvorum as with etcd', t =>
   compareReleases(t, ['etcd-3.5', 'kvorum'], { users, roles, enabled }, { members: 1, flags: ['--bcrypt-cost=4'] }));

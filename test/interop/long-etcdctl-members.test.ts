@@ -1,9 +1,9 @@
 /**
- * etcdctl's member commands against kvorum and against real etcd: what they print, and what the servers refuse.
+ * Compares the output and the errors of etcdctl's member commands between kvorum and a real etcd.
  *
- * kvorum does not start the added members here: nobody starts them for etcd either, and what is said of members that
- * never started is half of the matter. A second addition while a voter is not started is left out: kvorum counts whether
- * a quorum is connected, as etcd does since 3.6, the releases here want all voters to be.
+ * kvorum does not start the added members here, as etcd does not, because much of the output concerns unstarted
+ * members. Adding a second member while a voter is unstarted is excluded: kvorum requires a connected quorum, as etcd
+ * does since 3.6, whereas these releases require all voters to be connected.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -13,12 +13,12 @@ import { requireEtcd } from '../support/etcd.js';
 import { patienceMs } from '../support/patience.js';
 import { startSubject } from '../support/subject.js';
 
-const added = /Member\s+([0-9a-f]+) added/;
+const ADDED = /Member\s+([0-9a-f]+) ADDED/;
 
-/** The cluster is old enough to be called healthy once the first addition succeeds. */
+/** The first addition is retried until the cluster has been up long enough to count as healthy. */
 async function voters(stage: Stage): Promise<void> {
   const first = await stage.runUntilDone(
-    added,
+    ADDED,
     'ADDED1',
     'member',
     'add',
@@ -39,7 +39,7 @@ async function voters(stage: Stage): Promise<void> {
 
 async function learners(stage: Stage): Promise<void> {
   const add = ['member', 'add', 'pupil', '--learner', '--peer-urls=http://127.0.0.1:21'];
-  const learner = await stage.runUntilDone(added, 'ADDED2', ...add);
+  const learner = await stage.runUntilDone(ADDED, 'ADDED2', ...add);
   await stage.run('member', 'list', '-w', 'fields');
   await stage.run('member', 'add', 'another', '--learner', '--peer-urls=http://127.0.0.1:22');
   await stage.run('member', 'add', 'another', '--peer-urls=http://127.0.0.1:22,http://127.0.0.1:21');
@@ -48,7 +48,7 @@ async function learners(stage: Stage): Promise<void> {
   await stage.run('member', 'promote', learner);
 }
 
-async function mistakes(stage: Stage): Promise<void> {
+async function invalidCommands(stage: Stage): Promise<void> {
   await stage.run('member', 'add');
   await stage.run('member', 'add', 'nobody');
   await stage.run('member', 'add', 'nobody', '--peer-urls=127.0.0.1:41');
@@ -61,15 +61,15 @@ async function mistakes(stage: Stage): Promise<void> {
   await stage.run('member', 'promote', '1234abcd');
 }
 
-test('member commands, beside both releases of etcd', t =>
+test('etcdctl member prints the same with kvorum as with etcd', t =>
   compareReleases(
     t,
     ['etcd-3.5', 'kvorum'],
-    { voters, learners, mistakes },
+    { voters, learners, invalidCommands },
     { kvorumFlags: ['--start-added-members=false'] },
   ));
 
-test('a member that etcdctl adds to kvorum is started, healthy, and in the list with its endpoint', async t => {
+test('kvorum starts a member that etcdctl adds, and lists it as healthy with its endpoint', async t => {
   const binaries = await requireEtcd(t, '3.5');
   if (binaries === undefined) return;
   const subject = await startSubject('kvorum', { members: 1 });
@@ -77,7 +77,7 @@ test('a member that etcdctl adds to kvorum is started, healthy, and in the list 
     new ControlSession(binaries.control, subject.endpoints[0] ?? '', flags, null).ended();
   try {
     const { stdout, stderr } = await control('member', 'add', 'any', '--peer-urls=http://127.0.0.1:11');
-    const id = added.exec(stdout)?.[1] ?? '';
+    const id = ADDED.exec(stdout)?.[1] ?? '';
     assert.notEqual(id, '', stderr);
     const started = new RegExp(
       `^${id}, started, m2, http://127\\.0\\.0\\.1:11, http://127\\.0\\.0\\.1:\\d+, false$`,

@@ -1,6 +1,5 @@
 /**
- * `etcdctl watch` goes on through what an etcd goes through: leaders that are killed, and restarts of the whole server,
- * logged in or not. Beside real etcd, for which the same holds.
+ * `etcdctl watch` survives killed leaders and server restarts, with and without a login, on kvorum as on a real etcd.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,13 +12,13 @@ import { startDisturbedCluster } from '../support/disturbed-cluster.js';
 import { findEtcd, freePorts, requireEtcd } from '../support/etcd.js';
 import { environmentWithout, ownDirectory } from '../support/server-process.js';
 
-const families: readonly Family[] = ['etcd-3.5', 'kvorum'];
+const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
 
-/** Commands and watches of one etcdctl. */
-class Control {
+/** Runs commands and watches with one etcdctl binary. */
+class Etcdctl {
   readonly #program: string;
   readonly #endpoints: readonly string[];
-  /** Of every command: one that a dead member never answers is run again. */
+  /** The flags of every command. A command that times out on a dead member is retried. */
   flags: readonly string[] = ['--dial-timeout=60s', '--command-timeout=60s'];
 
   constructor(program: string, endpoints: readonly string[]) {
@@ -27,7 +26,7 @@ class Control {
     this.#endpoints = endpoints;
   }
 
-  /** Repeats a command until it succeeds; its output. */
+  /** Retries a command until it succeeds, and returns its output. */
   async run(...flags: string[]): Promise<string> {
     for (;;) {
       const { code, stdout } = await this.#session(this.#endpoints, flags).ended();
@@ -35,7 +34,7 @@ class Control {
     }
   }
 
-  /** Watches a key from the beginning; `first`: the endpoint it begins at. */
+  /** Watches a key from revision 1, starting at the endpoint with index `first`. */
   watch(first: number): ControlSession {
     const endpoints = [...this.#endpoints.slice(first), ...this.#endpoints.slice(0, first)];
     return this.#session(endpoints, ['watch', 'key', '--rev=1']);
@@ -60,12 +59,12 @@ async function endAll(watches: readonly ControlSession[]): Promise<void> {
   await Promise.all(watches.map(watch => watch.end('SIGKILL')));
 }
 
-for (const family of families) {
-  test(`${family}: the leader is killed, and every watch goes on`, async t => {
+for (const family of FAMILIES) {
+  test(`${family}: every etcdctl watch continues after the leader is killed`, async t => {
     if ((await requireEtcd(t, '3.5')) === undefined) return;
     const cluster = await startDisturbedCluster(family);
     t.after(() => cluster.stop());
-    const control = new Control((await findEtcd('3.5'))!.control, cluster.endpoints);
+    const control = new Etcdctl((await findEtcd('3.5'))!.control, cluster.endpoints);
     const watches = [0, 1, 2, 0, 1, 2].map(first => control.watch(first));
     t.after(() => endAll(watches));
     await control.run('put', 'key', 'value-0');
@@ -79,10 +78,10 @@ for (const family of families) {
     }
   });
 
-  test(`${family}: the server is restarted, and every watch goes on, logged in or not`, async t => {
+  test(`${family}: every authenticated etcdctl watch continues after a server restart`, async t => {
     if ((await requireEtcd(t, '3.5')) === undefined) return;
-    const server = await restartable(t, family);
-    const control = new Control((await findEtcd('3.5'))!.control, [server.endpoint]);
+    const server = await startRestartableServer(t, family);
+    const control = new Etcdctl((await findEtcd('3.5'))!.control, [server.endpoint]);
     await control.run('user', 'add', 'root:secret');
     await control.run('user', 'grant-role', 'root', 'root');
     await control.run('role', 'add', 'reader');
@@ -100,8 +99,8 @@ for (const family of families) {
   });
 }
 
-/** A server of one member that is ended and comes back on its data and its port; nobody waits until it is ready. */
-async function restartable(t: TestContext, family: Family) {
+/** Starts a single-member server that can be restarted with its data and port. Does not wait until it is ready. */
+async function startRestartableServer(t: TestContext, family: Family) {
   const directory = await ownDirectory('kvorum-restarted-');
   const [clients, peers] = (await freePorts(2)).map(port => `http://127.0.0.1:${port}`) as [string, string];
   const data = ['--data-dir', join(directory.path, 'data'), '--bcrypt-cost=4', '--listen-client-urls', clients];
@@ -111,8 +110,15 @@ async function restartable(t: TestContext, family: Family) {
       : [
           (await findEtcd('3.5'))!.server,
           [
-            ...[...data, '--advertise-client-urls', clients, '--listen-peer-urls', peers],
-            ...['--initial-advertise-peer-urls', peers, '--initial-cluster', `default=${peers}`],
+            ...data,
+            '--advertise-client-urls',
+            clients,
+            '--listen-peer-urls',
+            peers,
+            '--initial-advertise-peer-urls',
+            peers,
+            '--initial-cluster',
+            `default=${peers}`,
           ],
         ];
   const start = () => spawn(program, flags, { stdio: 'ignore', env: environmentWithout('ETCD_') });

@@ -1,8 +1,8 @@
 /**
- * `etcdctl watch` in all its forms, and transactions typed in, print the same with kvorum as with real etcd.
+ * All forms of `etcdctl watch`, and interactive transactions, print the same with kvorum as with a real etcd.
  *
- * A watch does not say when it has begun, so the scenarios name the revision to begin at: what is printed then does not
- * depend on whether the event or the watch comes first. One event is waited for before the next is made.
+ * A watch does not report when it has started, so the scenarios set a start revision. The output then does not depend
+ * on whether the event or the watch comes first. Each event is awaited before the next write.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -10,12 +10,12 @@ import { compareReleases, type Stage } from '../support/control-stage.js';
 import type { Family } from '../support/differential.js';
 import { patienceMs } from '../support/patience.js';
 
-const families: readonly Family[] = ['etcd-3.5', 'etcd-3.4', 'kvorum'];
+const FAMILIES: readonly Family[] = ['etcd-3.5', 'etcd-3.4', 'kvorum'];
 
 const scenarios = { history, live, interactive, typedTransactions, compacted, fromNowOn };
 
-test(`etcdctl watch prints the same with ${families.slice(1).join(', ')} as with ${families[0]}`, t =>
-  compareReleases(t, families, scenarios));
+test(`etcdctl watch prints the same with ${FAMILIES.slice(1).join(', ')} as with ${FAMILIES[0]}`, t =>
+  compareReleases(t, FAMILIES, scenarios));
 
 /** Watches that begin in the past. */
 async function history(stage: Stage): Promise<void> {
@@ -26,7 +26,7 @@ async function history(stage: Stage): Promise<void> {
   await stage.run('del', 'h/one');
   await stage.command({ flags: ['txn'], input: '\nput h/three 3\nput h/umlauts/äöü 日本語\ndel h/two\n\n\n' });
   await stage.run('put', 'h/last', 'last');
-  // A confirmed read: the follower has all of it, so that it is history for the follower's watches too.
+  // A linearizable read ensures that the follower has applied all writes, so they are history for its watches too.
   await stage.command({ flags: ['get', 'h/last'], endpoints: 'follower' });
   for (const format of ['simple', 'json', 'fields']) {
     for (const flags of [
@@ -53,7 +53,7 @@ async function history(stage: Stage): Promise<void> {
   await stage.run('watch', 'a', 'b', '--prefix');
 }
 
-/** Watches that see events as they are made. */
+/** Watches that receive events as they happen. */
 async function live(stage: Stage): Promise<void> {
   const from = `--rev=${(await stage.revision()) + 1}`;
   const watches = ['simple', 'json', 'fields'].flatMap(format => [
@@ -72,7 +72,7 @@ async function live(stage: Stage): Promise<void> {
   for (const watch of watches) await stage.end(watch);
 }
 
-/** Several watches typed into one etcdctl, and progress asked for. */
+/** Several watches and a progress request in one interactive etcdctl. */
 async function interactive(stage: Stage): Promise<void> {
   const from = `--rev=${(await stage.revision()) + 1}`;
   const session = stage.openOnFollower('watch', '-i');
@@ -95,7 +95,7 @@ async function interactive(stage: Stage): Promise<void> {
   await stage.ended(session);
 }
 
-/** `txn -i` asks for compares, success and failure requests. */
+/** `txn -i` prompts for the comparisons and the success and failure requests. */
 async function typedTransactions(stage: Stage): Promise<void> {
   await stage.run('put', 't/key', 'value');
   const inputs = [
@@ -112,7 +112,7 @@ async function typedTransactions(stage: Stage): Promise<void> {
   }
 }
 
-/** A watch for a revision that is compacted is ended by the server. */
+/** The server cancels a watch at a compacted revision. */
 async function compacted(stage: Stage): Promise<void> {
   await stage.run('put', 'c/key', '1');
   await stage.run('put', 'c/key', '2');
@@ -126,7 +126,7 @@ async function compacted(stage: Stage): Promise<void> {
   await stage.end(watch);
 }
 
-/** A watch that names no revision. It does not say when it has begun, so the key is put until it shows. */
+/** A watch without a start revision. It does not report when it has started, so a key is written until it shows up. */
 async function fromNowOn(stage: Stage): Promise<void> {
   const watch = stage.openOnFollower('watch', 'n/', '--prefix');
   const deadline = performance.now() + patienceMs;

@@ -1,4 +1,4 @@
-/** Many clients that log in at the same moment, as after a restart: real etcd takes them all, and so does kvorum. */
+/** Many concurrent logins, as after a restart. Both etcd and kvorum must accept all of them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Family } from '../support/differential.js';
@@ -7,10 +7,10 @@ import { GrpcClient } from '../support/grpc-client.js';
 import { encodeMessage, type Message } from '../support/messages.js';
 import { startSubject } from '../support/subject.js';
 
-const logins = 150;
+const LOGINS = 150;
 
 for (const family of ['etcd-3.5', 'kvorum'] as const satisfies readonly Family[]) {
-  test(`${family}: ${logins} logins at once`, async t => {
+  test(`${family} accepts ${LOGINS} concurrent logins`, async t => {
     if ((await requireEtcd(t, '3.5')) === undefined) return;
     const subject = await startSubject(family, { members: 1, flags: ['--bcrypt-cost=4'] });
     t.after(() => subject.stop());
@@ -18,11 +18,11 @@ for (const family of ['etcd-3.5', 'kvorum'] as const satisfies readonly Family[]
     t.after(() => client.close());
     const call = async (method: string, type: string, request: Message): Promise<number> =>
       (await client.unary(`/etcdserverpb.Auth/${method}`, encodeMessage(type, request))).grpcStatus;
-    const users = ['root', ...Array.from({ length: logins - 1 }, (_, at) => `user-${at}`)];
+    const users = ['root', ...Array.from({ length: LOGINS - 1 }, (_, at) => `user-${at}`)];
     for (const name of users) await call('UserAdd', 'AuthUserAddRequest', { name, password: `of ${name}` });
     await call('UserGrantRole', 'AuthUserGrantRoleRequest', { user: 'root', role: 'root' });
     await call('AuthEnable', 'AuthEnableRequest', {});
     const login = (name: string) => call('Authenticate', 'AuthenticateRequest', { name, password: `of ${name}` });
-    assert.deepEqual(await Promise.all(users.map(login)), Array(logins).fill(0));
+    assert.deepEqual(await Promise.all(users.map(login)), Array(LOGINS).fill(0));
   });
 }

@@ -1,6 +1,6 @@
 /**
- * `etcdctl make-mirror` copies a prefix from one cluster to another: what is there, and then every change, the changes
- * of one revision in one transaction. Between kvorum and real etcd, both ways.
+ * `etcdctl make-mirror` between kvorum and a real etcd, in both directions. It copies the existing keys of a prefix and
+ * then every change, with one transaction per revision.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -12,22 +12,22 @@ import { decodeMessage, encodeMessage, type Message } from '../support/messages.
 import { patienceMs } from '../support/patience.js';
 import { startSubject } from '../support/subject.js';
 
-const ways: readonly { from: Family; to: Family; control: '3.4' | '3.5' }[] = [
+const DIRECTIONS: readonly { from: Family; to: Family; control: '3.4' | '3.5' }[] = [
   { from: 'kvorum', to: 'etcd-3.4', control: '3.5' },
   { from: 'etcd-3.5', to: 'kvorum', control: '3.4' },
 ];
 
 /** More than one page of the copy, and more than the 128 changes of one transaction. */
-const copied = 1_100;
+const KEY_COUNT = 1_100;
 
-for (const { from, to, control } of ways) {
+for (const { from, to, control } of DIRECTIONS) {
   test(`etcdctl ${control} make-mirror from ${from} to ${to}`, async t => {
     const binaries = await requireEtcd(t, control);
     for (const peer of ['3.4', '3.5'] as const) if ((await requireEtcd(t, peer)) === undefined) return;
     if (binaries === undefined) return;
     const [source, target] = await Promise.all([startSubject(from, { members: 1 }), startSubject(to, { members: 1 })]);
     const clients = await Promise.all([source, target].map(subject => GrpcClient.connect(subject.endpoints[0]!)));
-    const [here, there] = clients.map(client => new Store(client)) as [Store, Store];
+    const [sourceStore, targetStore] = clients.map(client => new Store(client)) as [Store, Store];
     const destination = target.endpoints[0]!;
     const sessions: ControlSession[] = [];
     const mirror = (...flags: string[]) => {
@@ -40,39 +40,44 @@ for (const { from, to, control } of ways) {
       return session;
     };
     try {
-      await here.putMany(copied);
-      await here.put('other/key', 'not mirrored');
+      await sourceStore.putMany(KEY_COUNT);
+      await sourceStore.put('other/key', 'not mirrored');
       mirror('--prefix=app/');
       mirror('--prefix=app/', '--dest-prefix=copy/of/');
       mirror('--prefix=app/00', '--no-dest-prefix');
-      const copies = async (count: number) => {
-        const source = await here.pairs('app/');
+      const assertMirrored = async (count: number) => {
+        const source = await sourceStore.pairs('app/');
         assert.equal(source.size, count);
         const first = new Map([...source].filter(([key]) => key.startsWith('app/00')));
-        await there.becomes('app/', source);
-        await there.becomes(
+        await targetStore.waitForPairs('app/', source);
+        await targetStore.waitForPairs(
           'copy/of/',
           renamed(source, key => `copy/of/${key.slice('app/'.length)}`),
         );
-        await there.becomes(
+        await targetStore.waitForPairs(
           '0',
           renamed(first, key => key.slice('app/00'.length)),
           ':',
         );
       };
-      await copies(copied);
-      await here.put('app/0001', 'changed');
-      await here.txn([
+      await assertMirrored(KEY_COUNT);
+      await sourceStore.put('app/0001', 'changed');
+      await sourceStore.txn([
         { request_put: { key: Buffer.from('app/0002'), value: Buffer.from('of the transaction') } },
         { request_delete_range: { key: Buffer.from('app/0003') } },
         { request_put: { key: Buffer.from('app/new'), value: Buffer.from('of the transaction') } },
       ]);
-      await copies(copied);
-      const [changed, added] = await Promise.all([there.modRevision('app/0002'), there.modRevision('app/new')]);
-      assert.equal(changed, added, 'one transaction here is one there');
-      await here.txn([{ request_delete_range: { key: Buffer.from('app/01'), range_end: Buffer.from('app/02') } }]);
-      await copies(copied - 100);
-      assert.equal((await there.pairs('other/')).size, 0);
+      await assertMirrored(KEY_COUNT);
+      const [changed, added] = await Promise.all([
+        targetStore.modRevision('app/0002'),
+        targetStore.modRevision('app/new'),
+      ]);
+      assert.equal(changed, added, 'a transaction is mirrored as one revision');
+      await sourceStore.txn([
+        { request_delete_range: { key: Buffer.from('app/01'), range_end: Buffer.from('app/02') } },
+      ]);
+      await assertMirrored(KEY_COUNT - 100);
+      assert.equal((await targetStore.pairs('other/')).size, 0);
     } finally {
       await Promise.all(sessions.map(session => session.end('SIGKILL')));
       for (const client of clients) client.close();
@@ -81,7 +86,7 @@ for (const { from, to, control } of ways) {
   });
 }
 
-/** The few calls this test makes of one cluster. */
+/** The KV calls that this test makes on one cluster. */
 class Store {
   readonly #client: GrpcClient;
 
@@ -112,8 +117,8 @@ class Store {
     return (kvs as Message[])[0]?.mod_revision;
   }
 
-  /** Asks until the pairs below the prefix are those. */
-  async becomes(prefix: string, expected: ReadonlyMap<string, string>, end?: string): Promise<void> {
+  /** Polls until the pairs under the prefix equal `expected`. */
+  async waitForPairs(prefix: string, expected: ReadonlyMap<string, string>, end?: string): Promise<void> {
     const deadline = performance.now() + patienceMs;
     for (;;) {
       const found = await this.pairs(prefix, end);

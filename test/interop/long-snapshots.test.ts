@@ -1,6 +1,4 @@
-/**
- * Data moves between kvorum and real etcd in both directions with nothing but a snapshot file.
- */
+/** Moves data between kvorum and a real etcd in both directions with a snapshot file. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
@@ -14,61 +12,61 @@ import { formatStatus, snapshotStatus } from '../../src/snapshot/snapshot-status
 import { createSnapshotFixture, restoreAndRead, runEtcdctl } from '../snapshot/etcd-fixture.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { ownDirectory } from '../support/server-process.js';
-import { goAround } from './round-trip-steps.js';
+import { runRoundTrip } from './round-trip-steps.js';
 
 const run = promisify(execFile);
 const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
 
 for (const release of ['3.4', '3.5'] as const) {
-  test(`etcd ${release} -> kvorum -> etcd ${release}: keys, revisions, leases, users and roles; HashKV equal`, async t => {
-    const made = await createSnapshotFixture(t, release);
-    if (made === undefined) return;
-    const dataDir = join(made.directory, 'kvorum.data');
-    const cluster = await startCluster({ dataDir, fromSnapshot: made.snapshot });
+  test(`a snapshot round trip from etcd ${release} through kvorum preserves keys, leases, auth and HashKV`, async t => {
+    const fixture = await createSnapshotFixture(t, release);
+    if (fixture === undefined) return;
+    const dataDir = join(fixture.directory, 'kvorum.data');
+    const cluster = await startCluster({ dataDir, fromSnapshot: fixture.snapshot });
     t.after(() => cluster.close());
     const [endpoint] = cluster.endpoints as [string];
-    const etcdctl = (...args: string[]) => runEtcdctl(made.binaries, ['--endpoints', endpoint, ...args]);
+    const etcdctl = (...args: string[]) => runEtcdctl(fixture.binaries, ['--endpoints', endpoint, ...args]);
 
-    // Every member by itself: HashKV is of the member that is asked.
+    // Query each member separately, because HashKV is local to a member.
     for (const each of cluster.endpoints) {
-      const answer = await runEtcdctl(made.binaries, ['--endpoints', each, 'endpoint', 'hashkv', '-w', 'json']);
-      const [{ HashKV }] = JSON.parse(answer.replace(/:(\d{16,})/g, ':"$1"'));
-      assert.equal(JSON.stringify([HashKV.hash, HashKV.compact_revision, HashKV.header.revision]), made.hashKv);
+      const output = await runEtcdctl(fixture.binaries, ['--endpoints', each, 'endpoint', 'hashkv', '-w', 'json']);
+      const [{ HashKV }] = JSON.parse(output.replace(/:(\d{16,})/g, ':"$1"'));
+      assert.equal(JSON.stringify([HashKV.hash, HashKV.compact_revision, HashKV.header.revision]), fixture.hashKv);
     }
-    const ofCluster = /^"(ClusterID|MemberID|RaftTerm)" : .*$/gm;
-    const keys = (await etcdctl('get', '--prefix', '', '-w', 'fields')).replace(ofCluster, '');
-    assert.ok(made.values.startsWith(keys), 'keys, values, versions and revisions are the ones of the file');
+    const clusterFields = /^"(ClusterID|MemberID|RaftTerm)" : .*$/gm;
+    const keys = (await etcdctl('get', '--prefix', '', '-w', 'fields')).replace(clusterFields, '');
+    assert.ok(fixture.values.startsWith(keys), 'keys, values, versions and revisions match the snapshot');
     const leases = await etcdctl('lease', 'list');
-    assert.ok(made.values.includes(leases) && leases.includes('found 1 leases'), leases);
+    assert.ok(fixture.values.includes(leases) && leases.includes('found 1 leases'), leases);
 
-    const file = join(made.directory, 'back.db');
+    const file = join(fixture.directory, 'back.db');
     await etcdctl('snapshot', 'save', file);
     const snapshot = SnapshotFile.open(file);
     t.after(() => snapshot.close());
     assert.deepEqual(checkSnapshot(snapshot).problems, []);
     assert.equal(snapshot.verifyDigest(), true);
-    const status = await runEtcdctl(made.binaries, ['snapshot', 'status', file, '-w', 'json']);
+    const status = await runEtcdctl(fixture.binaries, ['snapshot', 'status', file, '-w', 'json']);
     const ours = snapshotStatus(snapshot);
     assert.equal(JSON.parse(status).hash, ours.hash);
     assert.equal(JSON.parse(status).revision, ours.revision);
     assert.match(formatStatus(ours, 'table'), /3\.6\.0/);
 
-    const server = await restoreAndRead(t, made, file);
-    assert.equal(server.hashKv, made.hashKv);
-    assert.equal(server.values, made.values);
+    const server = await restoreAndRead(t, fixture, file);
+    assert.equal(server.hashKv, fixture.hashKv);
+    assert.equal(server.values, fixture.values);
     await server.end();
   });
 }
 
-test('20,000 keys go around: kvorum -> etcd -> kvorum, the same at every stop (any size: round-trip.ts)', async t => {
+test('20,000 keys survive a snapshot round trip from kvorum to etcd and back', async t => {
   const binaries = await requireEtcd(t, '3.5');
   if (binaries === undefined) return;
   const { path, remove } = await ownDirectory('kvorum-round-trip-');
   t.after(remove);
-  await goAround({ binaries, directory: path, keys: 20_000, valueBytes: 300, say: line => t.diagnostic(line) });
+  await runRoundTrip({ binaries, directory: path, keys: 20_000, valueBytes: 300, log: line => t.diagnostic(line) });
 });
 
-test('the client and the command save the snapshot of a real etcd', async t => {
+test('client.snapshot() and kvorum snapshot save download the snapshot of a real etcd', async t => {
   const binaries = await requireEtcd(t, '3.5');
   if (binaries === undefined) return;
   const cluster = await startEtcd({ members: 1, version: '3.5' });
@@ -77,11 +75,11 @@ test('the client and the command save the snapshot of a real etcd', async t => {
   await client.put('greeting', 'hello');
   let bytes = 0;
   let last = 0;
-  for await (const piece of client.snapshot()) {
-    last = piece.bytes.length;
+  for await (const chunk of client.snapshot()) {
+    last = chunk.bytes.length;
     bytes += last;
   }
-  assert.equal(last, 32, 'the digest is a message of its own');
+  assert.equal(last, 32, 'the digest is a separate message');
   assert.equal(bytes % 512, 32);
 
   const directory = await ownDirectory('kvorum-save-');

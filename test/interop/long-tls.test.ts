@@ -1,11 +1,10 @@
 /**
- * TLS as etcd has it: the same certificates given to real servers of both releases and to kvorum, and etcdctl let in or
- * turned away by each.
+ * Gives the same certificates to both etcd releases and to kvorum, and compares whether each accepts etcdctl.
  *
- * What etcdctl itself finds wrong with a server is compared word by word. What a server finds wrong with etcdctl is not:
- * Go's server sends an alert and closes, the client may read the alert, fail to write first or see the end, and between
- * two runs against the same etcd says now this and now that; OpenSSL's server closes, with an alert only if there was no
- * certificate at all. That all of them turn it away is compared, and the exit code.
+ * When etcdctl rejects a server's certificate, its message is compared exactly. When a server rejects etcdctl, only the
+ * rejection and the exit code are compared, because the message varies even between runs against the same etcd: Go's
+ * server sends an alert and closes, and the client may read the alert, fail to write first, or see EOF. OpenSSL's
+ * server closes the connection, and sends an alert only if there was no certificate at all.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -26,31 +25,31 @@ interface Outcome {
   readonly output: string;
 }
 
-const turnedAway: Outcome = { code: 1, output: 'turned away by the server' };
-const families: readonly Family[] = ['etcd-3.4', 'etcd-3.5', 'kvorum'];
+const REJECTED: Outcome = { code: 1, output: 'rejected by the server' };
+const FAMILIES: readonly Family[] = ['etcd-3.4', 'etcd-3.5', 'kvorum'];
 
-/** Runs etcdctl and says what it printed, or what it had against the server. */
+/** Runs etcdctl and returns its output, or the reason why the TLS connection failed. */
 function control(program: string, endpoints: readonly string[], flags: readonly string[]): Promise<Outcome> {
-  const patience = ['--dial-timeout=5s', '--command-timeout=5s'];
-  const given = ['--endpoints', endpoints.join(','), ...patience, ...flags];
+  const timeouts = ['--dial-timeout=5s', '--command-timeout=5s'];
+  const args = ['--endpoints', endpoints.join(','), ...timeouts, ...flags];
   const env = { ...environmentWithout('ETCDCTL_'), ETCDCTL_API: '3' };
   return new Promise(resolve => {
-    execFile(program, given, { env }, (error, stdout, stderr) => {
+    execFile(program, args, { env }, (error, stdout, stderr) => {
       if (error === null) return resolve({ code: 0, output: stdout.trim() });
-      const reason = /x509: [^"\\]*/.exec(stderr)?.[0] ?? turnedAway.output;
+      const reason = /x509: [^"\\]*/.exec(stderr)?.[0] ?? REJECTED.output;
       resolve({ code: error.code ?? null, output: reason });
     });
   });
 }
 
-async function peers(t: TestContext): Promise<EtcdBinaries[] | undefined> {
+async function requireBothReleases(t: TestContext): Promise<EtcdBinaries[] | undefined> {
   const found = [await requireEtcd(t, '3.4'), await requireEtcd(t, '3.5')];
   return found.every(one => one !== undefined) ? found : undefined;
 }
 
 async function startAll(t: TestContext, tls: readonly string[]): Promise<Subject[]> {
   const subjects = await Promise.all(
-    families.map(family => startSubject(family, { members: family === 'kvorum' ? 3 : 1, tls })),
+    FAMILIES.map(family => startSubject(family, { members: family === 'kvorum' ? 3 : 1, tls })),
   );
   t.after(() => Promise.all(subjects.map(subject => subject.stop())));
   return subjects;
@@ -64,13 +63,13 @@ function serverFlags({ of }: Certificates, name: CertificateName = 'server'): st
   return ['--cert-file', of[name].certFile, '--key-file', of[name].keyFile];
 }
 
-/** The same command everywhere; every outcome has to be that of the first. */
+/** Runs each case against every server, and asserts that the outcomes agree. */
 async function compare(
   programs: readonly EtcdBinaries[],
   subjects: readonly Subject[],
   cases: Readonly<Record<string, readonly string[]>>,
 ): Promise<Record<string, Outcome>> {
-  const seen: Record<string, Outcome> = {};
+  const results: Record<string, Outcome> = {};
   const remaining = Object.entries(cases);
   const next = async (): Promise<void> => {
     const one = remaining.shift();
@@ -83,63 +82,63 @@ async function compare(
       ),
     );
     const outcomes = await Promise.all(runs);
-    // The older etcdctl does not say why: it has to fail, or not, like the newer.
+    // The older etcdctl reports no reason, so only its exit code is compared.
     const newer = outcomes.slice(subjects.length);
     for (const outcome of newer) assert.deepEqual(outcome, newer[0], name);
     for (const outcome of outcomes) assert.equal(outcome.code, newer[0]?.code, name);
-    seen[name] = newer[0] as Outcome;
+    results[name] = newer[0] as Outcome;
     await next();
   };
-  // Whoever is turned away tries until its patience ends, and uses no CPU for it.
+  // A rejected client retries idly until its timeout, so run several cases concurrently.
   await Promise.all(Array.from({ length: 3 }, next));
-  return seen;
+  return results;
 }
 
-test('client certificates: let in and turned away as by etcd', async t => {
-  const programs = await peers(t);
+test('kvorum accepts and rejects the same client certificates as etcd', async t => {
+  const programs = await requireBothReleases(t);
   if (programs === undefined) return;
-  const made = await certificates();
-  const { ca, otherCa, directory, of } = made;
-  // Numbers are unique per issuer only: that of the authority may be some revoked client's.
+  const certs = await certificates();
+  const { ca, otherCa, directory, of } = certs;
+  // Serial numbers are unique only per issuer, so the CA's may equal that of a revoked client.
   const crlFile = join(directory, 'revoked-and-authority.pem');
   writeFileSync(crlFile, await issueRevocationList(ca, [of.other.cert, ca.cert]));
-  const wanted = ['--client-cert-auth', '--trusted-ca-file', ca.certFile, '--client-crl-file', crlFile];
-  const subjects = await startAll(t, [...serverFlags(made), ...wanted]);
-  const trusting = ['--cacert', ca.certFile];
-  const seen = await compare(programs, subjects, {
-    good: [...trusting, ...as(made, 'client')],
-    'no usage said': [...trusting, ...as(made, 'anyUsage')],
-    'any server will do': ['--insecure-skip-tls-verify', ...as(made, 'client')],
-    'no certificate': trusting,
-    'certificate of another authority': [...trusting, ...as(made, 'stranger')],
-    expired: [...trusting, ...as(made, 'expired')],
-    'not valid yet': [...trusting, ...as(made, 'early')],
-    revoked: [...trusting, ...as(made, 'other')],
-    'certificate for servers': [...trusting, ...as(made, 'serverOnly')],
-    'without an authority': as(made, 'client'),
-    'server of another authority': ['--cacert', otherCa.certFile, ...as(made, 'client')],
+  const clientAuthFlags = ['--client-cert-auth', '--trusted-ca-file', ca.certFile, '--client-crl-file', crlFile];
+  const subjects = await startAll(t, [...serverFlags(certs), ...clientAuthFlags]);
+  const trustFlags = ['--cacert', ca.certFile];
+  const results = await compare(programs, subjects, {
+    good: [...trustFlags, ...as(certs, 'client')],
+    'no key usage': [...trustFlags, ...as(certs, 'anyUsage')],
+    'skipped server verification': ['--insecure-skip-tls-verify', ...as(certs, 'client')],
+    'no certificate': trustFlags,
+    'certificate of another authority': [...trustFlags, ...as(certs, 'stranger')],
+    expired: [...trustFlags, ...as(certs, 'expired')],
+    'not valid yet': [...trustFlags, ...as(certs, 'early')],
+    revoked: [...trustFlags, ...as(certs, 'other')],
+    'certificate for servers': [...trustFlags, ...as(certs, 'serverOnly')],
+    'without an authority': as(certs, 'client'),
+    'server of another authority': ['--cacert', otherCa.certFile, ...as(certs, 'client')],
     plaintext: ['--insecure-transport=true'],
   });
   const ok = { code: 0, output: 'OK' };
   const unknown = { code: 1, output: 'x509: certificate signed by unknown authority' };
-  assert.deepEqual(seen, {
+  assert.deepEqual(results, {
     good: ok,
-    'no usage said': ok,
-    'any server will do': ok,
-    'no certificate': turnedAway,
-    'certificate of another authority': turnedAway,
-    expired: turnedAway,
-    'not valid yet': turnedAway,
-    revoked: turnedAway,
-    'certificate for servers': turnedAway,
+    'no key usage': ok,
+    'skipped server verification': ok,
+    'no certificate': REJECTED,
+    'certificate of another authority': REJECTED,
+    expired: REJECTED,
+    'not valid yet': REJECTED,
+    revoked: REJECTED,
+    'certificate for servers': REJECTED,
     'without an authority': unknown,
     'server of another authority': unknown,
-    plaintext: turnedAway,
+    plaintext: REJECTED,
   });
-  // All three members, at once and one by one.
+  // Use all three members, together and individually.
   const { endpoints } = subjects[2] as Subject;
   const urls = endpoints.map(endpoint => `https://${endpoint}`);
-  const flags = [...trusting, ...as(made, 'client')];
+  const flags = [...trustFlags, ...as(certs, 'client')];
   for (const { control: program } of programs) {
     for (const some of [urls, ...urls.map(url => [url])]) {
       assert.deepEqual(await control(program, some, [...flags, 'get', 'greeting']), {
@@ -152,24 +151,24 @@ test('client certificates: let in and turned away as by etcd', async t => {
   }
 });
 
-test('a trusted authority alone asks for certificates, and a certificate changes under a running server', async t => {
-  const programs = await peers(t);
+test('a trusted CA alone makes client certificates mandatory, and the server certificate is reloaded', async t => {
+  const programs = await requireBothReleases(t);
   if (programs === undefined) return;
-  const made = await certificates();
+  const certs = await certificates();
   const directory = await ownDirectory('kvorum-tls-');
   t.after(() => directory.remove());
   const [certFile, keyFile] = [join(directory.path, 'cert.pem'), join(directory.path, 'key.pem')];
   const serve = (name: CertificateName): void => {
-    copyFileSync(made.of[name].certFile, certFile);
-    copyFileSync(made.of[name].keyFile, keyFile);
+    copyFileSync(certs.of[name].certFile, certFile);
+    copyFileSync(certs.of[name].keyFile, keyFile);
   };
   serve('server');
-  const files = ['--cert-file', certFile, '--key-file', keyFile, '--trusted-ca-file', made.ca.certFile];
+  const files = ['--cert-file', certFile, '--key-file', keyFile, '--trusted-ca-file', certs.ca.certFile];
   const subjects = await startAll(t, files);
-  const trusting = ['--cacert', made.ca.certFile];
-  const good = { good: [...trusting, ...as(made, 'client')] };
-  const first = await compare(programs, subjects, { ...good, 'no certificate': trusting });
-  assert.deepEqual(first, { good: { code: 0, output: 'OK' }, 'no certificate': turnedAway });
+  const trustFlags = ['--cacert', certs.ca.certFile];
+  const good = { good: [...trustFlags, ...as(certs, 'client')] };
+  const first = await compare(programs, subjects, { ...good, 'no certificate': trustFlags });
+  assert.deepEqual(first, { good: { code: 0, output: 'OK' }, 'no certificate': REJECTED });
   serve('elsewhere');
   const wrong = await compare(programs, subjects, good);
   assert.equal(wrong.good?.code, 1);
@@ -178,14 +177,14 @@ test('a trusted authority alone asks for certificates, and a certificate changes
   assert.deepEqual(await compare(programs, subjects, good), { good: { code: 0, output: 'OK' } });
 });
 
-test('npm etcd3 with a client certificate, and kvorum’s own client', async () => {
+test("npm's etcd3 and kvorum's client connect with a client certificate", async () => {
   const { ca, of } = await certificates();
   const { certFile, keyFile } = of.server;
   await using cluster = await startCluster({
     tls: { certFile, keyFile, trustedCaFile: ca.certFile },
     logLevel: 'error',
   });
-  assert.equal(cluster.tls, undefined, 'the certificates are the user’s');
+  assert.equal(cluster.tls, undefined, 'user-provided certificates are not exposed as cluster.tls');
   const { cert, key } = of.client;
   const credentials = {
     rootCertificate: Buffer.from(ca.cert),
@@ -203,14 +202,14 @@ test('npm etcd3 with a client certificate, and kvorum’s own client', async () 
   client.close();
   using own = connect({ endpoints: cluster.endpoints, tls: { ca: ca.cert, cert, key } });
   assert.equal((await own.get('greeting'))?.value.toString(), 'again');
-  using anyone = connect({ endpoints: cluster.endpoints, tls: { ca: ca.cert }, connectTimeoutMs: 500 });
-  await assert.rejects(anyone.get('greeting'), { code: 14 });
-  using careless = connect({ endpoints: cluster.endpoints, tls: { cert, key, insecureSkipVerify: true } });
-  assert.equal((await careless.get('greeting'))?.value.toString(), 'again');
+  using withoutCertificate = connect({ endpoints: cluster.endpoints, tls: { ca: ca.cert }, connectTimeoutMs: 500 });
+  await assert.rejects(withoutCertificate.get('greeting'), { code: 14 });
+  using insecure = connect({ endpoints: cluster.endpoints, tls: { cert, key, insecureSkipVerify: true } });
+  assert.equal((await insecure.get('greeting'))?.value.toString(), 'again');
 });
 
-test('http and https side by side', async t => {
-  const programs = await peers(t);
+test('a cluster serves http and https endpoints at the same time', async t => {
+  const programs = await requireBothReleases(t);
   if (programs === undefined) return;
   const { ca, of } = await certificates();
   const listenClientUrls = ['http://127.0.0.1:0', 'https://127.0.0.1:0', 'https://localhost:0'];

@@ -1,4 +1,4 @@
-/** A watch that catches up with large values gets them in the same responses from real etcd and from kvorum. */
+/** A watch that catches up on large values receives the same responses from a real etcd and from kvorum. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { Family } from '../support/differential.js';
@@ -7,17 +7,17 @@ import { GrpcClient } from '../support/grpc-client.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
 import { startSubject } from '../support/subject.js';
 
-const values = 10;
-const valueBytes = 1024 * 1024;
+const VALUE_COUNT = 10;
+const VALUE_BYTES = 1024 * 1024;
 
-/** The number of events in each response, with a mark at those that are no response's end. */
+/** Returns the number of events in each watch response, and marks the fragments that are not the last. */
 async function responses(t: TestContext, family: Family): Promise<string[][]> {
   const subject = await startSubject(family, { members: 1 });
   t.after(() => subject.stop());
   const client = await GrpcClient.connect(subject.endpoints[0] as string);
   t.after(() => client.close());
-  const value = Buffer.alloc(valueBytes, 'v');
-  for (let at = 0; at < values; at += 1) {
+  const value = Buffer.alloc(VALUE_BYTES, 'v');
+  for (let at = 0; at < VALUE_COUNT; at += 1) {
     const put = encodeMessage('PutRequest', { key: Buffer.from(`k${at % 3}`), value });
     assert.equal((await client.unary('/etcdserverpb.KV/Put', put)).grpcStatus, 0);
   }
@@ -27,7 +27,7 @@ async function responses(t: TestContext, family: Family): Promise<string[][]> {
     const range = { key: Buffer.from('k'), range_end: Buffer.from('l') };
     stream.send(encodeMessage('WatchRequest', { create_request: { ...range, start_revision: 1n, fragment } }));
     const counts: string[] = [];
-    for (let seen = 0; seen < values; ) {
+    for (let seen = 0; seen < VALUE_COUNT; ) {
       const { value: bytes } = await stream.next();
       const response = decodeMessage('WatchResponse', bytes as Uint8Array);
       const { length } = response.events as Message[];
@@ -39,9 +39,9 @@ async function responses(t: TestContext, family: Family): Promise<string[][]> {
   return watched;
 }
 
-test('a history of large values', async t => {
+test('a watch on a history of large values is split into the same responses as in etcd', async t => {
   if ((await requireEtcd(t, '3.5')) === undefined) return;
   const [theirs, ours] = [await responses(t, 'etcd-3.5'), await responses(t, 'kvorum')];
   assert.deepEqual(ours, theirs);
-  assert.deepEqual(ours[0], [`${values}`], 'all in one');
+  assert.deepEqual(ours[0], ['without fragment, all events are in one response'], 'all in one');
 });

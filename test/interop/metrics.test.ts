@@ -1,6 +1,6 @@
 /**
- * /metrics beside a real etcd's: the same program runs against both, and whatever etcd then shows, kvorum shows too, by
- * the same name, type, labels and buckets. What counts the program's own doing has the same value.
+ * Compares /metrics with a real etcd after the same workload. kvorum must export every metric of etcd with the same
+ * name, type, labels and buckets. Counters that depend only on the workload must have the same value.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -11,14 +11,14 @@ import { type Exposition, scrape } from '../support/exposition.js';
 import { requirePeer } from '../support/peers.js';
 import { startSubject } from '../support/subject.js';
 
-/** What of etcd's is not shown, and why. */
-const missing: readonly (readonly [names: RegExp, reason: string])[] = [
-  [/^go_/, 'there is no Go runtime; nodejs_* tells of the one there is'],
-  [/^promhttp_/, "the handler is not Go's; kvorum_scrape_duration_seconds tells what a scrape costs"],
+/** The metrics of etcd that kvorum does not export, with the reason. */
+const OMITTED_METRICS: readonly (readonly [names: RegExp, reason: string])[] = [
+  [/^go_/, 'there is no Go runtime; nodejs_* describes the Node.js runtime'],
+  [/^promhttp_/, "the handler is not Go's; kvorum_scrape_duration_seconds measures the cost of a scrape"],
 ];
 
-/** Whose values are the program's own doing. */
-const counted = [
+/** The series whose values depend only on the workload. */
+const DETERMINISTIC_SERIES = [
   'etcd_mvcc_put_total',
   'etcd_mvcc_delete_total',
   'etcd_debugging_mvcc_total_put_size_in_bytes',
@@ -43,12 +43,12 @@ const counted = [
   ),
 ];
 
-const puts = 20;
-const attemptsMax = 100;
+const PUTS = 20;
+const ATTEMPTS_MAX = 100;
 
 async function runProgram(endpoint: string): Promise<Exposition> {
   const client = connect({ endpoints: endpoint });
-  for (let at = 0; at < puts; at += 1) await client.put(`key-${at}`, 'value');
+  for (let at = 0; at < PUTS; at += 1) await client.put(`key-${at}`, 'value');
   await client.get('key-1');
   await client.delete('key-2');
   await client.delete('nothing');
@@ -66,20 +66,20 @@ async function runProgram(endpoint: string): Promise<Exposition> {
   await client.close();
   for (let attempt = 1; ; attempt += 1) {
     const found = await scrape(`http://${endpoint}`);
-    // Gauges of kvorum follow within a tick.
-    if (valueIn(found, 'etcd_debugging_mvcc_keys_total') === puts - 1 || attempt === attemptsMax) return found;
+    // kvorum updates its gauges within a tick.
+    if (valueIn(found, 'etcd_debugging_mvcc_keys_total') === PUTS - 1 || attempt === ATTEMPTS_MAX) return found;
   }
 }
 
-/** Labels in one order: the order in which they stand means nothing. */
-function ordered(series: string): string {
+/** Sorts the labels of a series, because their order is not significant. */
+function sortLabels(series: string): string {
   const [, name = series, labels = ''] = /^([^{]+)\{(.*)\}$/.exec(series) ?? [];
   return labels === '' ? name : `${name}{${labels.split(',').sort().join(',')}}`;
 }
 
 function valueIn(exposition: Exposition, series: string): number | undefined {
   const family = exposition.families.get(series.split('{')[0] as string);
-  for (const [key, value] of family?.series ?? []) if (ordered(key) === series) return value;
+  for (const [key, value] of family?.series ?? []) if (sortLabels(key) === series) return value;
   return undefined;
 }
 
@@ -93,22 +93,22 @@ async function compare(t: TestContext, version: EtcdVersion): Promise<void> {
   const ours = await runProgram(kvorum.endpoints[0] as string);
   const differences: string[] = [];
   for (const [name, { type }] of theirs.families) {
-    if (missing.some(([names]) => names.test(name))) continue;
+    if (OMITTED_METRICS.some(([names]) => names.test(name))) continue;
     const family = ours.families.get(name);
     if (family === undefined) differences.push(`${name} is missing`);
     else if (family.type !== type) differences.push(`${name} is a ${family.type}, not a ${type}`);
     else if (family.series.size > 0 && ours.shape(name) !== theirs.shape(name)) {
-      differences.push(`${name} is labelled ${ours.shape(name)}, not ${theirs.shape(name)}`);
+      differences.push(`${name} is labeled ${ours.shape(name)}, not ${theirs.shape(name)}`);
     }
   }
   assert.deepEqual(differences, []);
-  for (const series of counted) {
-    const wanted = valueIn(theirs, series);
+  for (const series of DETERMINISTIC_SERIES) {
+    const expected = valueIn(theirs, series);
     // Some are newer than etcd 3.4.
-    if (wanted !== undefined) assert.equal(valueIn(ours, series), wanted, series);
+    if (expected !== undefined) assert.equal(valueIn(ours, series), expected, series);
   }
   const grpcSeries = (of: Exposition) =>
-    [...(of.families.get('grpc_server_handled_total')?.series.keys() ?? [])].map(ordered);
+    [...(of.families.get('grpc_server_handled_total')?.series.keys() ?? [])].map(sortLabels);
   const known = new Set(grpcSeries(ours));
   assert.deepEqual(
     grpcSeries(theirs).filter(series => !known.has(series)),
@@ -116,10 +116,10 @@ async function compare(t: TestContext, version: EtcdVersion): Promise<void> {
   );
 }
 
-test('whatever etcd 3.4 shows is shown', t => compare(t, '3.4'));
-test('whatever etcd 3.5 shows is shown', t => compare(t, '3.5'));
+test('/metrics has every metric of etcd 3.4', t => compare(t, '3.4'));
+test('/metrics has every metric of etcd 3.5', t => compare(t, '3.5'));
 
-test("promtool finds nothing but what it finds in etcd's own names", async t => {
+test("promtool reports no problems except in etcd's own metric names", async t => {
   const promtool = requirePeer(t, 'promtool');
   if (promtool === undefined) return;
   const kvorum = await startSubject('kvorum', { members: 3, kvorumFlags: ['--metrics', 'extensive'] });
@@ -132,7 +132,7 @@ test("promtool finds nothing but what it finds in etcd's own names", async t => 
   }
 });
 
-/** What promtool has to say, by line; it ends with an error when that is anything. */
+/** Returns promtool's findings, one per line. It exits with an error if there are any. */
 function lint(promtool: string, input: string): string[] {
   try {
     execFileSync(promtool, ['check', 'metrics'], { input, stdio: ['pipe', 'pipe', 'pipe'] });

@@ -1,7 +1,7 @@
 /**
- * Python programs written for etcd (test/interop/python) run unchanged: the client of Debian's python3-etcd3, which
- * speaks gRPC through the C core, and that of python3-etcd3gw, which speaks to the JSON gateway. What they print has to
- * be the same with every server; ids, times and sizes they do not print.
+ * Runs unmodified Python programs for etcd (test/interop/python): one uses Debian's python3-etcd3 (gRPC's C core), the
+ * other python3-etcd3gw (the JSON gateway). Their output must be the same for every server. They print no ids, times or
+ * sizes.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -15,8 +15,8 @@ import { patienceMs } from '../support/patience.js';
 import { requirePython } from '../support/peers.js';
 import { startSubject } from '../support/subject.js';
 
-const reference: Family = 'etcd-3.4';
-const compared: readonly Family[] = ['kvorum'];
+const REFERENCE: Family = 'etcd-3.4';
+const COMPARED: readonly Family[] = ['kvorum'];
 
 test('Python programs print the same with every server', { concurrency: true }, async t => {
   const python = requirePython(t);
@@ -24,15 +24,15 @@ test('Python programs print the same with every server', { concurrency: true }, 
   if ((await requireEtcd(t, '3.4')) === undefined) return;
   const scripts = ['grpc_client.py', 'gateway_client.py'].map(script =>
     t.test(script, async () => {
-      const transcripts = [reference, ...compared].map(family => transcript(python, script, family));
+      const transcripts = [REFERENCE, ...COMPARED].map(family => transcript(python, script, family));
       const [expected, ...others] = await Promise.all(transcripts);
-      for (const [i, lines] of others.entries()) assert.deepEqual(lines, expected, `${compared[i]} and ${reference}`);
+      for (const [i, lines] of others.entries()) assert.deepEqual(lines, expected, `${COMPARED[i]} and ${REFERENCE}`);
     }),
   );
   await Promise.all(scripts);
 });
 
-/** What the script prints with a new cluster of one member: there the servers' revisions are the same. */
+/** Returns the script's output for a new single-member cluster, in which all servers have the same revisions. */
 async function transcript(python: string, script: string, family: Family): Promise<string[]> {
   const subject = await startSubject(family, { members: 1 });
   try {

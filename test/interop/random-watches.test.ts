@@ -1,6 +1,6 @@
 /**
- * The same random watch programs on two servers: every watcher sees the same events, every control is answered alike
- * (test/support/watch-run.ts says what is compared). Releases of etcd are compared with each other first.
+ * Runs the same random watch programs on two servers. Every watcher must see the same events, and every control request
+ * must get the same response (see test/support/watch-run.ts). The etcd releases are compared with each other first.
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
@@ -21,21 +21,21 @@ import {
 } from '../support/watch-programs.js';
 import { runWatchProgram, type WatchObservation, type WatchSide, type WatchWire } from '../support/watch-run.js';
 
-const programs = seeds(4, 20);
-/** So many programs from any seed have a certain number of events. */
-const programsForAll = 15;
-const shrinkTrialsMax = 100;
+const SEEDS = seeds(4, 20);
+/** This many programs produce a minimum number of events, for any starting seed. */
+const SEEDS_FOR_FULL_COVERAGE = 15;
+const SHRINK_TRIALS_MAX = 100;
 
-const pairs: readonly { left: Family; right: Family; members: 1 | 3 }[] = [
+const PAIRS: readonly { left: Family; right: Family; members: 1 | 3 }[] = [
   { left: 'etcd-3.4', right: 'etcd-3.5', members: 1 },
   { left: 'kvorum', right: 'etcd-3.5', members: 3 },
   { left: 'kvorum', right: 'etcd-3.4', members: 1 },
 ];
 
-// Side by side: most of the time they wait for the rounds in which real etcd catches up its watchers.
-test(`watchers of ${programs.length} random programs see the same on two servers`, { concurrency: true }, t =>
+// Run concurrently, because the tests mostly wait for etcd's periodic sync of unsynced watchers.
+test(`watchers of ${SEEDS.length} random programs see the same events on two servers`, { concurrency: true }, t =>
   Promise.all(
-    (isThorough ? pairs : pairs.slice(1, 2)).map(({ left, right, members }) =>
+    (isThorough ? PAIRS : PAIRS.slice(1, 2)).map(({ left, right, members }) =>
       t.test(`${left} and ${right} with ${members} member(s)`, one => comparePair(one, left, right, members)),
     ),
   ).then(() => {}),
@@ -45,25 +45,27 @@ async function comparePair(t: TestContext, left: Family, right: Family, members:
   for (const peer of ['3.4', '3.5'] as const) if ((await requireEtcd(t, peer)) === undefined) return;
   await using sides = await startSides(left, right, members);
   const met = new Map<string, number>();
-  const seen = { events: 0, controls: 0, refused: new Set<string>() };
-  for (const seed of programs) {
+  const seen = { events: 0, controls: 0, cancelReasons: new Set<string>() };
+  for (const seed of SEEDS) {
     const result = await compareOnce(seed, sides.both, met);
-    if (result.difference !== undefined) assert.fail(await shrunk(seed, sides.both, result));
+    if (result.difference !== undefined) assert.fail(await shrinkAndDescribe(seed, sides.both, result));
     for (const { controls, watchers } of result.observation.streams) {
       seen.controls += controls.length;
       for (const { events } of watchers) seen.events += events.length;
-      for (const { response } of controls) seen.refused.add(response.cancel_reason as string);
+      for (const { response } of controls) seen.cancelReasons.add(response.cancel_reason as string);
     }
   }
-  t.diagnostic(`${seen.events} events of watchers, ${seen.controls} controls, refused: ${[...seen.refused]}`);
+  t.diagnostic(
+    `${seen.events} events of watchers, ${seen.controls} controls, cancel reasons: ${[...seen.cancelReasons]}`,
+  );
   for (const [name, count] of met) t.diagnostic(`known difference "${name}": ${count} times`);
-  if (programs.length < programsForAll) return;
-  assert.ok(seen.events > 20 * programs.length, 'the programs make events');
+  if (SEEDS.length < SEEDS_FOR_FULL_COVERAGE) return;
+  assert.ok(seen.events > 20 * SEEDS.length, 'the programs produce events');
 }
 
-test('a response that is too large for one message is cut where that was asked for, on every server', async t => {
+test('every server fragments an oversized watch response in the same way when fragment is set', async t => {
   for (const peer of ['3.4', '3.5'] as const) if ((await requireEtcd(t, peer)) === undefined) return;
-  // Two values are one request; three, or two with the pairs before them, are more than one message.
+  // Two values fit into one request. Three, or two with their previous values, exceed one message.
   const put = (key: string) => ({ key: Buffer.from(key), value: Buffer.alloc(700 * 1024, key) });
   const write = (method: 'Put' | 'Txn', request: Message) =>
     ({ kind: 'write', operation: operation(method, request) }) as const;
@@ -86,30 +88,30 @@ test('a response that is too large for one message is cut where that was asked f
   const seen = await Promise.all(
     servers.map(async family => {
       let observation = await observe(family);
-      // etcd notes a watcher's options after it has started the watcher, so on a busy machine its first events lack them.
+      // etcd stores a watcher's options after starting it, so on a busy machine its first events may ignore them.
       if (family !== 'kvorum' && observation.complaints.length > 0) observation = await observe(family);
       assert.deepEqual(observation.complaints, []);
-      assert.ok(observation.fragments > 0, `${family} cuts responses`);
+      assert.ok(observation.fragments > 0, `${family} fragments responses`);
       return comparableWatches(observation, family, new Map());
     }),
   );
   for (const other of seen.slice(1)) assert.equal(firstDifference(seen[0], other), undefined);
 });
 
-// These two judge the judge.
+// The next two tests check the harness itself.
 if (isThorough)
-  test('a falsified event is found and shrunk to the few steps that show it', async () => {
+  test('the harness detects a falsified event and shrinks it to the steps that show it', async () => {
     await using sides = await startSides('kvorum', 'kvorum', 1);
     const [left, right] = sides.both;
-    // A server that forgets the pair before a delete.
-    const forgetful: WatchSide = {
+    // A server that omits prev_kv in delete events.
+    const faulty: WatchSide = {
       ...left,
-      openWatch: stream => changed(left.openWatch(stream), withoutPairBeforeDelete),
+      openWatch: stream => withModifiedEvents(left.openWatch(stream), withoutPrevKvOnDelete),
     };
     for (let seed = 1; ; seed++) {
-      const result = await compareOnce(seed, [forgetful, right], new Map());
+      const result = await compareOnce(seed, [faulty, right], new Map());
       if (result.difference === undefined) continue;
-      const text = await shrunk(seed, [forgetful, right], result);
+      const text = await shrinkAndDescribe(seed, [faulty, right], result);
       assert.match(text, /\.prev_kv:/);
       const steps = text.split('\n').filter(line => /^ +\d+\. /.test(line));
       assert.ok(steps.length <= 4, `a watcher, a pair, a delete:\n${text}`);
@@ -118,7 +120,7 @@ if (isThorough)
   });
 
 if (isThorough)
-  test('an event that is delivered twice or out of order is found', async () => {
+  test('the harness detects an event that is delivered twice or out of order', async () => {
     await using sides = await startSides('kvorum', 'kvorum', 1);
     const [left, right] = sides.both;
     const twice = (response: Message) => ({ ...response, events: (response.events as Message[]).flatMap(e => [e, e]) });
@@ -127,17 +129,17 @@ if (isThorough)
       ['twice', twice],
       ['backwards', backwards],
     ] as const) {
-      const wrong: WatchSide = { ...left, openWatch: stream => changed(left.openWatch(stream), change) };
+      const wrong: WatchSide = { ...left, openWatch: stream => withModifiedEvents(left.openWatch(stream), change) };
       let found: string | undefined;
-      for (let seed = 1; found === undefined && seed <= programsForAll; seed++) {
+      for (let seed = 1; found === undefined && seed <= SEEDS_FOR_FULL_COVERAGE; seed++) {
         found = (await compareOnce(seed, [wrong, right], new Map())).difference;
       }
       assert.ok(found !== undefined, name);
     }
   });
 
-/** A stream on which the responses with events of a program's watchers are changed. */
-function changed(wire: WatchWire, change: (response: Message) => Message): WatchWire {
+/** Wraps a stream and applies `change` to the responses that contain events for the program's watchers. */
+function withModifiedEvents(wire: WatchWire, change: (response: Message) => Message): WatchWire {
   return {
     send: message => wire.send(message),
     cancel: () => wire.cancel(),
@@ -145,25 +147,25 @@ function changed(wire: WatchWire, change: (response: Message) => Message): Watch
     async *[Symbol.asyncIterator]() {
       for await (const message of wire) {
         const response = decodeMessage('WatchResponse', message);
-        const concerns = (response.events as Message[]).length > 0 && (response.watch_id as bigint) < 1_000_000n;
-        yield concerns ? encodeMessage('WatchResponse', change(response)) : message;
+        const isAffected = (response.events as Message[]).length > 0 && (response.watch_id as bigint) < 1_000_000n;
+        yield isAffected ? encodeMessage('WatchResponse', change(response)) : message;
       }
     },
   };
 }
 
-function withoutPairBeforeDelete(response: Message): Message {
+function withoutPrevKvOnDelete(response: Message): Message {
   const events = (response.events as Message[]).map(event =>
     event.type === 1 ? { ...event, prev_kv: undefined } : event,
   );
   return { ...response, events };
 }
 
-test('a difference between watches is known only with its reason', () => {
+test('every known watch difference has a reason', () => {
   for (const { name, reason } of watchDifferences) assert.ok(reason.length > 20, `${name} has a reason`);
 });
 
-interface Compared {
+interface Comparison {
   readonly difference: string | undefined;
   readonly observation: WatchObservation;
   readonly steps: readonly string[];
@@ -175,7 +177,7 @@ async function compareOnce(
   sides: readonly [WatchSide, WatchSide],
   met: Map<string, number>,
   keep?: ReadonlySet<number>,
-): Promise<Compared> {
+): Promise<Comparison> {
   const options = optionsOf(seed);
   let steps: string[] = [];
   const program = (base: bigint) => {
@@ -198,15 +200,19 @@ async function compareOnce(
   return { difference, observation: left, steps };
 }
 
-/** The failing program, made as short as a few dozen trials can, as text. */
-async function shrunk(seed: number, sides: readonly [WatchSide, WatchSide], found: Compared): Promise<string> {
+/** Shrinks a failing program within a limited number of trials, and returns its description. */
+async function shrinkAndDescribe(
+  seed: number,
+  sides: readonly [WatchSide, WatchSide],
+  found: Comparison,
+): Promise<string> {
   const [left, right] = [sides[0].side, sides[1].side];
-  const alignment = { ...{ undefinedSortTargets: false, leases: true }, revisionsInTxns: true };
+  const alignment = { undefinedSortTargets: false, leases: true, revisionsInTxns: true };
   let smallest = found;
   let kept = generateWatchProgram(seed, 0n, optionsOf(seed)).map((_, index) => index);
   let trials = 0;
   const deadline = performance.now() + patienceMs;
-  const more = () => trials < shrinkTrialsMax && performance.now() < deadline;
+  const more = () => trials < SHRINK_TRIALS_MAX && performance.now() < deadline;
   for (let size = Math.ceil(kept.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
     for (let from = 0; from < kept.length && more(); trials++) {
       const candidate = [...kept.slice(0, from), ...kept.slice(from + size)];
@@ -230,7 +236,7 @@ function optionsOf(seed: number): WatchProgramOptions {
   return { streams: 1 + (seed % 3), stepsMax: 60 };
 }
 
-/** The value at a path that firstDifference gave. */
+/** Formats the value at a path that `firstDifference` has returned. */
 function valueAt(root: Message, path: string): string {
   let value: Value = root;
   for (const name of path.split(/[.[\]]+/).filter(step => step !== '')) value = (value as Message | undefined)?.[name];

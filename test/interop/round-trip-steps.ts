@@ -1,13 +1,13 @@
 /**
- * Data of any size goes around: kvorum -> file -> real etcd -> file -> kvorum, and is the same at every stop.
+ * Moves data of any size from kvorum through a snapshot to a real etcd and back, and compares it at every stage.
  *
  *     kvorum (filled) --etcdctl snapshot save--> etcdctl snapshot restore --> etcd
  *     etcd --etcdctl snapshot save--> kvorum snapshot restore --> kvorum
  *
- * The same means: every key with its value, lease and revisions; the leases; an old revision that is still there; one
- * that is compacted; and HashKV at the same revision. (What etcdctl waits for that by itself is five seconds: the time
- * is told.) Of every process the greatest memory of its own is taken: RssAnon, for pages of mapped files are the
- * system's to drop.
+ * It compares every key with its value, lease and revisions; the leases; an old revision that is still readable; one
+ * that is compacted; and HashKV at the same revision. The duration of HashKV is logged, because etcdctl's default
+ * timeout is five seconds. The peak memory of each process is measured as RssAnon, because the kernel can drop mapped
+ * file pages.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -28,103 +28,126 @@ export interface RoundTrip {
   readonly directory: string;
   readonly keys: number;
   readonly valueBytes: number;
-  /** Hears what happens, one line each. */
-  readonly say: (line: string) => void;
+  /** Receives progress messages, one line each. */
+  readonly log: (line: string) => void;
 }
 
-interface Served {
+interface Server {
   readonly endpoint: string;
   readonly client: EtcdClient;
   end(): Promise<void>;
 }
 
 const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
-const outstanding = 8;
-const batchKeys = 100;
-const pageKeys = 1_000;
-const sampleMs = 50;
-const leaseEvery = 100;
-const quota = ['--quota-backend-bytes', String(16 * 2 ** 30)];
+const WRITERS = 8;
+const BATCH_KEYS = 100;
+const PAGE_KEYS = 1_000;
+const SAMPLE_INTERVAL_MS = 50;
+const LEASE_INTERVAL = 100;
+const QUOTA_FLAGS = ['--quota-backend-bytes', String(16 * 2 ** 30)];
 
-/** The whole way. Rejects at the first difference. */
-export async function goAround(trip: RoundTrip): Promise<void> {
-  const { say } = trip;
+/** Runs the round trip. Rejects at the first difference. */
+export async function runRoundTrip(trip: RoundTrip): Promise<void> {
+  const { log } = trip;
   const first = await startKvorum(trip, 'kvorum', join(trip.directory, 'data-1'), 1);
-  await timed(say, 'fill', () => fill(first.client, trip));
-  const origin = await contentOf(first, trip);
-  say(`content: ${JSON.stringify(origin)}`);
+  await timed(log, 'fill', () => fill(first.client, trip));
+  const origin = await readContent(first, trip);
+  log(`content: ${JSON.stringify(origin)}`);
   const fromKvorum = join(trip.directory, 'from-kvorum.db');
   await run(trip, 'etcdctl save from kvorum', trip.binaries.control, [
-    ...['--endpoints', first.endpoint, ...controlPatience, 'snapshot', 'save', fromKvorum],
+    '--endpoints',
+    first.endpoint,
+    ...controlPatience,
+    'snapshot',
+    'save',
+    fromKvorum,
   ]);
   await first.end();
-  say(`file: ${megabytes(statSync(fromKvorum).size)}`);
+  log(`file: ${megabytes(statSync(fromKvorum).size)}`);
 
   const second = await restoreEtcd(trip, fromKvorum);
-  assert.deepEqual(await contentOf(second, trip), origin, 'etcd serves what kvorum did');
+  assert.deepEqual(await readContent(second, trip), origin, 'etcd serves what kvorum did');
   const late = await second.client.put('late', 'written to etcd');
-  const grown = await contentOf(second, trip);
+  const grown = await readContent(second, trip);
   assert.equal(grown.revision, late.revision);
   const fromEtcd = join(trip.directory, 'from-etcd.db');
   await run(trip, 'etcdctl save from etcd', trip.binaries.control, [
-    ...['--endpoints', second.endpoint, ...controlPatience, 'snapshot', 'save', fromEtcd],
+    '--endpoints',
+    second.endpoint,
+    ...controlPatience,
+    'snapshot',
+    'save',
+    fromEtcd,
   ]);
   await second.end();
 
   const data = join(trip.directory, 'data-2');
   const progress = await run(trip, 'kvorum restore', process.execPath, [
-    ...[command, 'snapshot', 'restore', fromEtcd, '--data-dir', data, '--members', '1'],
+    command,
+    'snapshot',
+    'restore',
+    fromEtcd,
+    '--data-dir',
+    data,
+    '--members',
+    '1',
   ]);
-  const told = progress.filter(line => line.includes(' % of '));
-  say(`progress of the restore: ${told.length} lines, the last: ${told.at(-1) ?? 'none'}`);
+  const progressLines = progress.filter(line => line.includes(' % of '));
+  log(`progress of the restore: ${progressLines.length} lines, the last: ${progressLines.at(-1) ?? 'none'}`);
   const third = await startKvorum(trip, 'kvorum restored', data, 1);
-  assert.deepEqual(await contentOf(third, trip), grown, 'kvorum serves what etcd did');
+  assert.deepEqual(await readContent(third, trip), grown, 'kvorum serves what etcd did');
   await third.client.put('later', 'written to kvorum');
   await third.end();
 }
 
-/** Keys in order and again, most of them a hundred at a time; deletions, leases, a compaction. */
+/** Writes the keys in batches, some with leases, then overwrites and deletes a few, and compacts. */
 async function fill(client: EtcdClient, { keys, valueBytes }: RoundTrip): Promise<void> {
   const leases = await Promise.all(Array.from({ length: 10 }, () => client.leaseGrant({ ttlSeconds: 100_000 })));
   let next = 0;
   const writer = async (): Promise<void> => {
     for (let from = next; from < keys; from = next) {
-      next += batchKeys;
-      const length = Math.min(batchKeys, keys - from);
-      await client.txn({ success: Array.from({ length }, (_, more) => putOf(from + more, valueBytes, leases)) });
+      next += BATCH_KEYS;
+      const length = Math.min(BATCH_KEYS, keys - from);
+      await client.txn({ success: Array.from({ length }, (_, more) => createPut(from + more, valueBytes, leases)) });
     }
   };
-  await Promise.all(Array.from({ length: outstanding }, writer));
-  for (let at = 0; at < keys; at += Math.ceil(keys / 50)) await client.put(nameOf(at), `again ${at}`);
-  const { revision } = await client.delete({ prefix: nameOf(1).slice(0, -1) });
+  await Promise.all(Array.from({ length: WRITERS }, writer));
+  for (let at = 0; at < keys; at += Math.ceil(keys / 50)) await client.put(keyOf(at), `again ${at}`);
+  const { revision } = await client.delete({ prefix: keyOf(1).slice(0, -1) });
   await client.put('after', 'the deletion');
   await client.compact(revision - 20, { physical: true });
 }
 
-/** Every hundredth key hangs on one of the leases. */
-function putOf(at: number, bytes: number, leases: readonly LeaseGrant[]) {
+/** Returns the put for key `at`. Every hundredth key is attached to one of the leases. */
+function createPut(at: number, bytes: number, leases: readonly LeaseGrant[]) {
   const value = `${at} `.padEnd(bytes, String.fromCharCode(97 + (at % 26)));
-  const put = { put: nameOf(at), value };
-  return at % leaseEvery === 0 ? { ...put, lease: leases[(at / leaseEvery) % leases.length]! } : put;
+  const put = { put: keyOf(at), value };
+  return at % LEASE_INTERVAL === 0 ? { ...put, lease: leases[(at / LEASE_INTERVAL) % leases.length]! } : put;
 }
 
-function nameOf(at: number): string {
+function keyOf(at: number): string {
   return `/registry/things/${String(at).padStart(9, '0')}`;
 }
 
-/** What a server holds, told so that it can be compared. */
-async function contentOf(served: Served, trip: RoundTrip) {
+/** Returns a comparable summary of a server's content. */
+async function readContent(served: Server, trip: RoundTrip) {
   const { client, endpoint } = served;
-  const [newest, older] = await timed(trip.say, 'read all, twice', async () => {
+  const [newest, older] = await timed(trip.log, 'read all, twice', async () => {
     const { revision } = await client.getAll('nothing');
     return [await digestAt(client, revision), await digestAt(client, revision - 10)] as const;
   });
   await assert.rejects(client.getAll('after', { revision: newest.revision - 40 }), /compacted/);
   const leases = (await client.leases()).map(String).sort();
   const attached = await client.leaseTimeToLive(BigInt(leases[0]!), { keys: true });
-  const hash = await timed(trip.say, 'etcdctl endpoint hashkv', async () => {
+  const hash = await timed(trip.log, 'etcdctl endpoint hashkv', async () => {
     const lines = await run(trip, 'etcdctl hashkv', trip.binaries.control, [
-      ...['--endpoints', endpoint, ...controlPatience, 'endpoint', 'hashkv', '-w', 'json'],
+      '--endpoints',
+      endpoint,
+      ...controlPatience,
+      'endpoint',
+      'hashkv',
+      '-w',
+      'json',
     ]);
     const [{ HashKV }] = JSON.parse(lines.join('').replace(/:(\d{16,})/g, ':"$1"'));
     return [HashKV.hash, HashKV.compact_revision, HashKV.header.revision];
@@ -132,12 +155,12 @@ async function contentOf(served: Served, trip: RoundTrip) {
   return { revision: newest.revision, newest, older, leases, attached: attached?.keys?.length, hash };
 }
 
-/** A digest of every key as of a revision, with all that etcd says of it. */
+/** Returns a digest of all keys, values and metadata at a revision. */
 async function digestAt(client: EtcdClient, revision: number) {
   const hash = createHash('sha256');
   let keys = 0;
   for (let from = ''; ; ) {
-    const { kvs, more } = await client.getAll({ from }, { revision, limit: pageKeys });
+    const { kvs, more } = await client.getAll({ from }, { revision, limit: PAGE_KEYS });
     for (const { keyBytes, valueBytes, createRevision, modRevision, version, lease } of kvs) {
       hash.update(keyBytes).update(valueBytes).update(`${createRevision} ${modRevision} ${version} ${lease}`);
     }
@@ -147,17 +170,17 @@ async function digestAt(client: EtcdClient, revision: number) {
   }
 }
 
-async function startKvorum(trip: RoundTrip, name: string, data: string, members: number): Promise<Served> {
+async function startKvorum(trip: RoundTrip, name: string, data: string, members: number): Promise<Server> {
   const urls = Array.from({ length: members }, () => 'http://127.0.0.1:0').join(',');
-  const flags = [command, '--data-dir', data, '--listen-client-urls', urls, ...quota];
-  const { server, ready } = await timed(trip.say, `${name} starts`, () =>
+  const flags = [command, '--data-dir', data, '--listen-client-urls', urls, ...QUOTA_FLAGS];
+  const { server, ready } = await timed(trip.log, `${name} starts`, () =>
     startServer(name, process.execPath, flags, line => /"endpoint":"http:\/\/([^"]+)"/.exec(line)?.[1]),
   );
-  return serving(trip, name, server, ready);
+  return connectAndMonitor(trip, name, server, ready);
 }
 
-/** Restores a file with etcd's own program and serves it. */
-async function restoreEtcd(trip: RoundTrip, file: string): Promise<Served> {
+/** Restores a file with etcdctl and starts etcd on it. */
+async function restoreEtcd(trip: RoundTrip, file: string): Promise<Server> {
   const { binaries, directory } = trip;
   const data = join(directory, 'etcd');
   const [clientPort, peerPort] = await freePorts(2);
@@ -166,28 +189,33 @@ async function restoreEtcd(trip: RoundTrip, file: string): Promise<Served> {
   const names = ['--name', 'm1', '--initial-cluster', `m1=${peer}`, '--initial-advertise-peer-urls', peer];
   await run(trip, 'etcdctl restore', binaries.control, ['snapshot', 'restore', file, '--data-dir', data, ...names]);
   const urls = ['--listen-client-urls', client, '--advertise-client-urls', client, '--listen-peer-urls', peer];
-  const flags = ['--data-dir', data, '--logger', 'zap', ...names, ...urls, ...quota];
+  const flags = ['--data-dir', data, '--logger', 'zap', ...names, ...urls, ...QUOTA_FLAGS];
   const name = `etcd ${binaries.version}`;
-  const { server } = await timed(trip.say, `${name} starts`, () =>
+  const { server } = await timed(trip.log, `${name} starts`, () =>
     startServer(name, binaries.server, flags, line =>
       line.includes('serving client traffic insecurely') ? true : undefined,
     ),
   );
-  return serving(trip, name, server, `127.0.0.1:${clientPort}`);
+  return connectAndMonitor(trip, name, server, `127.0.0.1:${clientPort}`);
 }
 
-function serving(trip: RoundTrip, name: string, server: { pid: number; end(): Promise<void> }, endpoint: string) {
+function connectAndMonitor(
+  trip: RoundTrip,
+  name: string,
+  server: { pid: number; end(): Promise<void> },
+  endpoint: string,
+) {
   const memory = watchMemory(server.pid);
   const client = connect({ endpoints: endpoint });
   const end = async (): Promise<void> => {
     client.close();
-    trip.say(`${name}: greatest memory ${megabytes(memory())}`);
+    trip.log(`${name}: peak memory ${megabytes(memory())}`);
     await server.end();
   };
   return { endpoint, client, end };
 }
 
-/** Runs a command to its end; resolves with the lines it wrote. */
+/** Runs a command to completion and resolves with its output lines. */
 async function run(trip: RoundTrip, name: string, program: string, args: readonly string[]): Promise<string[]> {
   const env = { ...environmentWithout('ETCDCTL_'), ETCDCTL_API: '3' };
   const startedMs = performance.now();
@@ -197,34 +225,36 @@ async function run(trip: RoundTrip, name: string, program: string, args: readonl
   for (const output of [child.stdout, child.stderr]) createInterface({ input: output }).on('line', l => lines.push(l));
   const [code] = await once(child, 'close');
   const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
-  trip.say(`${name}: ${seconds} s, greatest memory ${megabytes(memory())}`);
+  trip.log(`${name}: ${seconds} s, peak memory ${megabytes(memory())}`);
   assert.equal(code, 0, `${name}: ${lines.join('\n')}`);
   return lines;
 }
 
-/** Samples a process's own memory; ends it and tells the greatest, in bytes (0 where the system does not say). */
+/**
+ * Samples a process's RssAnon. The returned function stops sampling and returns the peak in bytes (0 if unavailable).
+ */
 function watchMemory(pid: number): () => number {
-  let greatest = 0;
+  let peak = 0;
   const sample = (): void => {
     try {
       const [, kilobytes] = /^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? [];
-      greatest = Math.max(greatest, Number(kilobytes ?? 0) * 1024);
+      peak = Math.max(peak, Number(kilobytes ?? 0) * 1024);
     } catch {
-      // It has ended, or the system keeps no such files.
+      // The process has exited, or the system has no /proc.
     }
   };
-  const timer = setInterval(sample, sampleMs);
+  const timer = setInterval(sample, SAMPLE_INTERVAL_MS);
   sample();
   return () => {
     clearInterval(timer);
-    return greatest;
+    return peak;
   };
 }
 
-async function timed<T>(say: (line: string) => void, what: string, work: () => Promise<T>): Promise<T> {
+async function timed<T>(log: (line: string) => void, what: string, work: () => Promise<T>): Promise<T> {
   const startedMs = performance.now();
   const result = await work();
-  say(`${what}: ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
+  log(`${what}: ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
   return result;
 }
 

@@ -1,14 +1,14 @@
 /**
- * The round trip by hand, at any size:
+ * Runs the snapshot round trip manually, at any size:
  *
  *   node dist/test/interop/round-trip.js [--keys 1000000] [--value-bytes 1024] [--releases 3.4,3.5] [--directory DIR]
  *
- * Prints times and the greatest memory of every process; ends with code 1 at the first difference.
+ * Prints the durations and the peak memory of every process. Exits with code 1 at the first difference.
  */
 import { parseArgs } from 'node:util';
 import { type EtcdVersion, findEtcd } from '../support/etcd.js';
 import { ownDirectory } from '../support/server-process.js';
-import { goAround } from './round-trip-steps.js';
+import { runRoundTrip } from './round-trip-steps.js';
 
 const { values } = parseArgs({
   options: {
@@ -26,7 +26,7 @@ for (const release of values.releases.split(',') as EtcdVersion[]) {
   console.log(`${values.keys} keys with values of ${values['value-bytes']} bytes, etcd ${binaries.version}`);
   const keys = Number(values.keys);
   const valueBytes = Number(values['value-bytes']);
-  await goAround({ binaries, directory: directory.path, keys, valueBytes, say: line => console.log(`  ${line}`) });
+  await runRoundTrip({ binaries, directory: directory.path, keys, valueBytes, log: line => console.log(`  ${line}`) });
   await directory.remove();
-  console.log('  everything is the same at every stop');
+  console.log('  the data is identical at every stage');
 }

@@ -1,6 +1,4 @@
-/**
- * The same flags and variables start real etcd of both releases and kvorum, and etcdctl finds each of them there.
- */
+/** The same flags and environment variables start both etcd releases and kvorum, and etcdctl can reach each of them. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
@@ -14,7 +12,7 @@ const run = promisify(execFile);
 const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
 
 interface Options {
-  /** Releases that know such flags; etcdctl is of both always. */
+  /** The etcd releases that support the flags. Both releases of etcdctl are always used. */
   readonly servers?: readonly EtcdVersion[];
   readonly variables?: NodeJS.ProcessEnv;
 }
@@ -25,8 +23,8 @@ interface Program {
   readonly flags: readonly string[];
 }
 
-/** Starts them all with the same flags, and has both releases' etcdctl write and read at `endpointOf` their directory. */
-async function play(
+/** Starts each server with the same flags, and writes and reads a key at `endpointOf` with both etcdctl releases. */
+async function checkStartup(
   t: TestContext,
   flagsOf: (directory: string, port: number) => readonly string[],
   endpointOf: (directory: string, port: number) => string,
@@ -52,37 +50,41 @@ async function play(
     const peers = ['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl];
     const etcdOnly = ['--logger', 'zap', ...peers, '--initial-cluster', `default=${peerUrl}`];
     const all = [...flags, '--data-dir', join(directory.path, 'data'), ...flagsOf(directory.path, port)];
-    const given = name === 'kvorum' ? all : [...all, ...etcdOnly];
+    const serverFlags = name === 'kvorum' ? all : [...all, ...etcdOnly];
     const isReady = (line: string) => /serving client traffic|ready to serve client requests/.test(line) || undefined;
-    const { server } = await startServer(name, program, given, isReady, variables);
+    const { server } = await startServer(name, program, serverFlags, isReady, variables);
     t.after(() => server.end());
     const env = { ...environmentWithout('ETCDCTL_'), ETCDCTL_API: '3' };
     for (const { control } of releases) {
-      const ask = async (...args: string[]) =>
+      const etcdctl = async (...args: string[]) =>
         (await run(control, ['--endpoints', endpointOf(directory.path, port), ...args], { env })).stdout;
-      assert.equal(await ask('put', 'greeting', name), 'OK\n', name);
-      assert.equal(await ask('get', 'greeting'), `greeting\n${name}\n`, name);
+      assert.equal(await etcdctl('put', 'greeting', name), 'OK\n', name);
+      assert.equal(await etcdctl('get', 'greeting'), `greeting\n${name}\n`, name);
     }
   }
 }
 
-test('on a unix socket, with the flags that Kubernetes’ tests give', t =>
-  play(
+test("etcd and kvorum listen on a Unix socket with the flags of Kubernetes' tests", t =>
+  checkStartup(
     t,
     directory => [
-      ...['--listen-client-urls', `unix://${directory}/client.sock`],
-      ...['--advertise-client-urls', 'http://127.0.0.111:0'],
+      '--listen-client-urls',
+      `unix://${directory}/client.sock`,
+      '--advertise-client-urls',
+      'http://127.0.0.111:0',
     ],
     directory => `unix://${directory}/client.sock`,
     { servers: ['3.5'] },
   ));
 
-test('on localhost, which is 127.0.0.1, and with variables that are empty', t =>
-  play(
+test('etcd and kvorum treat localhost as 127.0.0.1 and ignore empty environment variables', t =>
+  checkStartup(
     t,
     (_directory, port) => [
-      ...['--listen-client-urls', `http://localhost:${port}`],
-      ...['--advertise-client-urls', `http://localhost:${port}`],
+      '--listen-client-urls',
+      `http://localhost:${port}`,
+      '--advertise-client-urls',
+      `http://localhost:${port}`,
     ],
     (_directory, port) => `127.0.0.1:${port}`,
     { variables: { ETCD_LOG_LEVEL: '', ETCD_SNAPSHOT_COUNT: '', ETCD_CERT_FILE: '' } },

@@ -34,7 +34,7 @@ def header(answer):
     return sorted(answer["header"]), answer["header"].get("revision")
 
 
-def refused(title, call):
+def print_error(title, call):
     try:
         show(title, "answered", call())
     except etcd3gw.exceptions.Etcd3Exception as error:
@@ -105,9 +105,9 @@ def transactions(client):
     )
     show("failed", sorted(failed), failed.get("succeeded"))
     put_twice = [{"request_put": {"key": encode("t"), "value": encode(value)}} for value in "ab"]
-    refused("one key twice", lambda: client.transaction({"success": put_twice}))
-    refused("empty key", lambda: client.put("", "value"))
-    refused("future", lambda: client.get("key", revision=100000))
+    print_error("one key twice", lambda: client.transaction({"success": put_twice}))
+    print_error("empty key", lambda: client.put("", "value"))
+    print_error("future", lambda: client.get("key", revision=100000))
 
 
 def watches(client):
@@ -143,7 +143,7 @@ def leases(client):
     show("refreshed", lease.refresh())
     seen = Watched(client, "l/", range_end="l0")
     show("revoked", lease.revoke(), seen.events(2))
-    refused("revoke again", lease.revoke)
+    print_error("revoke again", lease.revoke)
     show("none", lease.ttl(), lease.refresh(), lease.keys())
     short = client.lease(1)
     client.put("l/y", "short", short)
@@ -165,7 +165,7 @@ def locks(client):
 
 
 def services(client):
-    """The lock and election services, which the library does not know, over its own connection."""
+    """Calls the lock and election services, which the library does not support, over its connection."""
     lease = client.lease(60)
     ask = lambda path, body: client.post(client.get_url(path), json=body)
     locked = ask("/lock/lock", {"name": encode("service"), "lease": lease.id})
@@ -177,7 +177,7 @@ def services(client):
     leader = ask("/election/leader", {"name": encode("office")})
     show("leader", base64.b64decode(leader["kv"]["value"]), leader["kv"]["create_revision"])
     show("resigned", header(ask("/election/resign", {"leader": won["leader"]})))
-    refused("no leader", lambda: ask("/election/leader", {"name": encode("office")}))
+    print_error("no leader", lambda: ask("/election/leader", {"name": encode("office")}))
     lease.revoke()
 
 
@@ -188,7 +188,7 @@ def cluster(client):
 
 
 def errors(client):
-    """What the gateway answers to requests that are none."""
+    """Prints how the gateway responds to invalid requests."""
     url = client.get_url("/kv/range")
     for title, body in (("no JSON", "{"), ("bad type", '{"limit": {}}')):
         answer = requests.post(url, data=body)

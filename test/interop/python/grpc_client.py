@@ -30,7 +30,7 @@ def event(one):
     return (type(one).__name__, one.key, one.value, one.version, one.create_revision, one.mod_revision, previous)
 
 
-def refused(title, call):
+def print_error(title, call):
     try:
         show(title, "answered", call())
     except grpc.RpcError as error:
@@ -54,7 +54,7 @@ class Watched:
             self.arrived.notify_all()
 
     def events(self, count):
-        """The first `count` events and removes them; a failure stands for an event."""
+        """Removes and returns the first `count` events. A failure counts as an event."""
         with self.arrived:
             found = self.arrived.wait_for(lambda: len(self.flat()) >= count, WAIT_SECONDS)
             assert found, "%s instead of %s events" % (len(self.flat()), count)
@@ -94,7 +94,7 @@ def keys_and_values(client):
     show("delete", client.delete("key"), client.delete("key"))
     show("delete with pair", client.delete("fresh", prev_kv=True, return_response=True).prev_kvs[0].value)
     show("delete prefix", client.delete_prefix("many/").deleted)
-    refused("empty key", lambda: client.put("", "value"))
+    print_error("empty key", lambda: client.put("", "value"))
 
 
 def transactions(client):
@@ -113,7 +113,7 @@ def transactions(client):
         failure=[t.txn(compare=[t.value("t/b") == "2"], success=[t.get("t/b")], failure=[])],
     )
     show("nested", done, len(answers))
-    refused(
+    print_error(
         "one key twice",
         lambda: client.transaction(compare=[], success=[t.put("t/c", "1"), t.put("t/c", "2")], failure=[]),
     )
@@ -138,7 +138,7 @@ def watches(client):
     past.cancel()
     last = client.get("w/b")[1].mod_revision
     client.compact(last)
-    refused("compact again", lambda: client.compact(last))
+    print_error("compact again", lambda: client.compact(last))
     compacted = Watched(client, "w/b", start_revision=2)
     show("compacted", compacted.events(1))
     events, cancel = client.watch_prefix("w/", start_revision=last)
@@ -157,7 +157,7 @@ def leases(client):
     client.put("l/a", "1", lease=12345)
     show("attached", sorted(lease.keys), pair(*client.get("l/a")))
     show("refreshed", [(answer.ID, answer.TTL) for answer in lease.refresh()])
-    refused("same id", lambda: client.lease(60, lease_id=12345))
+    print_error("same id", lambda: client.lease(60, lease_id=12345))
     chosen = client.lease(30)
     show("chosen by the server", chosen.id > 0, chosen.ttl)
     chosen.revoke()
@@ -165,10 +165,10 @@ def leases(client):
     seen = Watched(client, "l/", range_end="l0", start_revision=start + 1)
     lease.revoke()
     show("revoked", seen.events(2))
-    refused("revoke again", lease.revoke)
+    print_error("revoke again", lease.revoke)
     show("refresh of none", [answer.TTL for answer in lease.refresh()])
     show("time of none", lease.remaining_ttl, lease.granted_ttl)
-    refused("put with none", lambda: client.put("l/a", "1", lease=12345))
+    print_error("put with none", lambda: client.put("l/a", "1", lease=12345))
     short = client.lease(1)
     client.put("l/y", "short", lease=short)
     client.put("l/x", "short", lease=short)
@@ -178,8 +178,8 @@ def leases(client):
 
 
 def attempt(lock):
-    """One short attempt. The library misses a release between its try and its watch; that, or what it throws then, is
-    an attempt that failed."""
+    """Makes one short attempt. The library can miss a release between its try and its watch. That, or the exception
+    that it then raises, counts as a failed attempt."""
     try:
         return lock.acquire(timeout=1)
     except Exception:
