@@ -151,7 +151,7 @@ export class EtcdError extends Error {
    * @param options - The cause of the error.
    */
   constructor(
-    /** The gRPC status code: a value of {@link GrpcCode}, unless the server sends a number that gRPC does not define. */
+    /** The gRPC status code: a {@link GrpcCode}, unless the server sends a number that gRPC does not define. */
     readonly code: GrpcCode | (number & {}),
     message: string,
     options?: ErrorOptions,

@@ -240,8 +240,8 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   }
 
   /**
-   * The watch has resumed at a server whose revision is lower than one seen before. Either that member lags, or the store
-   * was restored while the watch was disconnected, and the watch would miss events. A linearizable read tells which.
+   * The watch has resumed at a server whose revision is lower than one seen before. Either that member lags, or the
+   * store was restored while the watch was disconnected, and the watch would miss events. A linearizable read tells which.
    */
   async #failIfRestored(): Promise<void> {
     const seenRevision = this.#seenRevision;

@@ -14,7 +14,7 @@ const CLIENTS: Readonly<Record<string, (cluster: Cluster) => EtcdClient>> = {
 };
 
 for (const [kind, open] of Object.entries(CLIENTS)) {
-  test(`${kind}: a watch delivers every event once and in order, and a lease survives, when leaders are killed`, async () => {
+  test(`${kind}: a watch sees each event once and in order, and a lease survives, across leader kills`, async () => {
     await using cluster = await startCluster({ members: 3, logLevel: 'silent' });
     const client = open(cluster);
     const lease = await client.lease({ ttlSeconds: 30 });

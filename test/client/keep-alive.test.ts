@@ -124,7 +124,7 @@ test('LeaseKeeper reopens an ended stream after a backoff', context => {
   assert.deepEqual(lost, []);
 });
 
-test('LeaseKeeper reports a lease as lost immediately if the server does not have it or the client is closed', context => {
+test('LeaseKeeper reports a loss immediately if the server lacks the lease or the client is closed', context => {
   const { channel, lost, keep, advance } = start(context);
   keep(1n, 9);
   keep(2n, 9);
