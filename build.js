@@ -48,7 +48,7 @@ const standIns = {
   'workers/member': 'src/loader/member-entry',
 };
 const cachedEntries = Object.keys(standIns);
-const rehearsalMsMax = 120_000;
+const WARM_UP_TIMEOUT_MS = 120_000;
 /**
  * comlink and jose come as ES modules only, which some test runners cannot load. lmdb and pino are some thirty files that
  * every start would have to find and compile.
@@ -66,7 +66,8 @@ function newest(path) {
 }
 
 function isCurrent() {
-  const sources = ['src', 'workers', 'build.js', 'package.json', 'tsconfig.json'].map(name => newest(join(root, name)));
+  const inputs = ['src', 'workers', 'scripts/code-cache', 'build.js', 'package.json', 'tsconfig.json'];
+  const sources = inputs.map(name => newest(join(root, name)));
   const made = statSync(stamp, { throwIfNoEntry: false })?.mtimeMs ?? 0;
   return Math.max(...sources) < made;
 }
@@ -125,13 +126,13 @@ const lightLmdb = {
 };
 
 /**
- * For the rehearsal: the small entries record bytecode instead of reading it.
+ * For the warm-up run: the small entries record bytecode instead of reading it.
  * @type {import('esbuild').Plugin}
  */
 const recording = {
   name: 'recording',
   setup(builder) {
-    const path = join(root, 'src/loader/recording.ts');
+    const path = join(root, 'scripts/code-cache/recording.ts');
     builder.onResolve({ filter: /\/code-cache\.js$/ }, ({ importer }) => (importer === path ? undefined : { path }));
   },
 };
@@ -196,12 +197,16 @@ function bundleOf(entry) {
 }
 
 /** Runs a cluster for a second, which leaves the bytecode behind. A machine on which none starts gets a package without. */
-async function rehearse() {
-  const program = 'src/loader/rehearsal';
-  await Promise.all([bundle(program), ...cachedEntries.map(entry => bundle(standIns[entry], entry, [recording]))]);
+async function warmUp() {
+  // The program loads the library and the CLI by relative paths.
+  const program = 'src/warm-up/main';
+  await Promise.all([
+    bundle('scripts/code-cache/warm-up', program),
+    ...cachedEntries.map(entry => bundle(standIns[entry], entry, [recording])),
+  ]);
   // Settings of Node and of etcd would change what runs, or how.
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(NODE|ETCD|KVORUM)_/.test(name)));
-  const options = { env, encoding: 'utf8', timeout: rehearsalMsMax };
+  const options = { env, encoding: 'utf8', timeout: WARM_UP_TIMEOUT_MS };
   const { status, stderr } = spawnSync(process.execPath, [join(library, `${program}.js`)], options);
   if (status !== 0) console.warn(`no cluster ran during the build, so starts may take longer:\n${stderr}`);
   rmSync(join(library, dirname(program)), { recursive: true });
@@ -285,7 +290,7 @@ if (!isCurrent()) {
   const commonJs = `${JSON.stringify({ type: 'commonjs' })}\n`;
   for (const folder of [library, types]) writeFileSync(join(folder, 'package.json'), commonJs);
   utimesSync(stamp, 0, 0);
-  await rehearse();
+  await warmUp();
   await Promise.all([bundleForVitest(), bundlePage(), ...cachedEntries.map(bundleStandIn)]);
   // Links lead to them.
   const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));

@@ -6,7 +6,7 @@ WORKDIR /opt/kvorum
 COPY . .
 # This builds it, too; only what the package lists stays.
 RUN npm ci --no-audit --no-fund && npm prune --omit=dev --ignore-scripts \
-  && rm -rf src test bench workers docs image dist/types
+  && rm -rf src test bench scripts workers docs image dist/types
 
 FROM ${BASE}
 COPY --from=build /opt/kvorum /opt/kvorum

@@ -19,7 +19,7 @@ interface SourceFile {
   readonly imports: readonly string[];
 }
 
-const files = ['src', 'workers', 'test', 'bench'].flatMap(folder => readFolder(folder));
+const files = ['src', 'workers', 'test', 'bench', 'scripts'].flatMap(folder => readFolder(folder));
 const byPath = new Map(files.map(file => [file.path, file]));
 
 /** Folder -> what it may import, nearest folder first. A file's rule is the longest folder that contains it. */
@@ -196,8 +196,6 @@ test('every source file is reachable from an entry', () => {
         'src/cli/entry.ts',
         'src/loader/library-entry.ts',
         'src/loader/member-entry.ts',
-        'src/loader/recording.ts',
-        'src/loader/rehearsal.ts',
         'src/runtime/bundle-globals.ts',
       ].includes(path) || /^(workers|bench)\/|^src\/testing\/(index|vitest|playwright|jest-[a-z]+)\.ts$/.test(path),
   );

@@ -5,8 +5,8 @@
  *     x.bundle.js             the code
  *     x.bundle.js.<runtime>   its bytecode, for the release of Node and the machine that built the package
  *
- * The bytecode is that of the functions which a start and the usual calls need (rehearsal.ts). Reading the others' would
- * take longer than compiling the few that a process comes to use.
+ * The bytecode is that of the functions which a start and the usual calls need (scripts/code-cache/warm-up.ts).
+ * Reading the others' would take longer than compiling the few that a process comes to use.
  *
  * V8 trusts bytecode as it trusts code. Only the build writes it, therefore, and only beside the code. Where it is missing
  * or V8 refuses it, the code is compiled as usual.

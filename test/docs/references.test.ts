@@ -24,7 +24,7 @@ test('links lead somewhere', () => {
 
 test('paths and scripts that are named exist', () => {
   const missing = pages.flatMap(({ path, text }) =>
-    [...text.matchAll(/(?<![\w./-])(?:src|test|bench|workers|dashboards|docs|dist)\/[\w./-]*\w/g)]
+    [...text.matchAll(/(?<![\w./-])(?:src|test|bench|scripts|workers|dashboards|docs|dist)\/[\w./-]*\w/g)]
       // What is run was compiled.
       .map(([name]) => name.replace(/^dist\/(.*)\.js$/, '$1.ts').replace(/^dist\//, ''))
       .filter(name => !existsSync(join(packageRoot, name)))
@@ -53,9 +53,9 @@ const othersFlags = new Set([
   ],
   ...['enable-v2', 'config.file', 'test', 'test-name-pattern'],
 ]);
-/** Of programs in bench/ and test/, which read their own. */
+/** Of programs in bench/, scripts/ and test/, which read their own. */
 const programFlags = new Set(
-  ['bench', 'test'].flatMap(folder =>
+  ['bench', 'scripts', 'test'].flatMap(folder =>
     readdirSync(join(packageRoot, folder), { recursive: true, encoding: 'utf8' })
       .filter(name => name.endsWith('.ts'))
       .flatMap(name => [

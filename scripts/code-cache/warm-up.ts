@@ -1,6 +1,9 @@
 /**
- * The program that the build runs to learn which functions a start and the usual calls need (recording.ts): a cluster of
- * the library, then one of the command. All members share a thread, so that it has been a leader and a follower.
+ * The warm-up run for the code cache. The build runs it to record which functions startup and common requests need
+ * (recording.ts): first a cluster through the library, then one through the CLI. All members share one thread, so that
+ * this thread runs both leader and follower code.
+ *
+ * The build bundles this file into a temporary folder next to the bundled CLI.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,10 +14,10 @@ import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { connect, type EtcdClient, startCluster } from 'kvorum';
 
-/** The command is killed after this time, and the rehearsal fails. */
-const commandMsMax = 60_000;
+/** The CLI is killed after this time, and the warm-up run fails. */
+const CLI_TIMEOUT_MS = 60_000;
 
-async function makeUsualCalls(client: EtcdClient): Promise<void> {
+async function sendCommonRequests(client: EtcdClient): Promise<void> {
   const { id } = await client.leaseGrant({ ttlSeconds: 60 });
   const { revision } = await client.put('key', 'value'.repeat(100), { lease: id });
   await client.get('key');
@@ -23,20 +26,20 @@ async function makeUsualCalls(client: EtcdClient): Promise<void> {
   client.close();
 }
 
-async function rehearseLibrary(): Promise<void> {
+async function warmUpLibrary(): Promise<void> {
   const cluster = await startCluster({ threads: 'one', logLevel: 'silent' });
-  await makeUsualCalls(cluster.client());
-  await makeUsualCalls(connect({ endpoints: cluster.endpoints }));
+  await sendCommonRequests(cluster.client());
+  await sendCommonRequests(connect({ endpoints: cluster.endpoints }));
   await cluster.close();
 }
 
-async function rehearseCommand(): Promise<void> {
-  const dataDir = mkdtempSync(join(tmpdir(), 'kvorum-rehearsal-'));
+async function warmUpCli(): Promise<void> {
+  const dataDir = mkdtempSync(join(tmpdir(), 'kvorum-warm-up-'));
   const flags = [join(__dirname, '../cli/main.js'), '--data-dir', dataDir, '--port', '0', '--threads', 'one'];
-  const server = spawn(process.execPath, flags, { stdio: ['ignore', 'ignore', 'pipe'], timeout: commandMsMax });
+  const server = spawn(process.execPath, flags, { stdio: ['ignore', 'ignore', 'pipe'], timeout: CLI_TIMEOUT_MS });
   const closed = once(server, 'close');
   try {
-    await makeUsualCalls(connect({ endpoints: await endpointsIn(server.stderr) }));
+    await sendCommonRequests(connect({ endpoints: await readEndpoints(server.stderr) }));
   } finally {
     server.stderr.resume();
     server.kill();
@@ -45,8 +48,8 @@ async function rehearseCommand(): Promise<void> {
   }
 }
 
-/** Rejects with the last line of the log if that ends before the server is ready. */
-async function endpointsIn(log: Readable): Promise<string[]> {
+/** Rejects with the last line of the log if the log ends before the server is ready. */
+async function readEndpoints(log: Readable): Promise<string[]> {
   let line = '';
   for await (line of createInterface({ input: log })) {
     if (!line.includes('ready to serve client requests')) continue;
@@ -55,4 +58,4 @@ async function endpointsIn(log: Readable): Promise<string[]> {
   throw new Error(line);
 }
 
-void rehearseLibrary().then(rehearseCommand);
+void warmUpLibrary().then(warmUpCli);

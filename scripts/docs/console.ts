@@ -1,7 +1,7 @@
 /**
  * The pictures of the console in the guide and the README, of a real run:
  *
- *     npm run build && node dist/bench/pictures/console.js [--out docs/console]
+ *     npm run build && node dist/scripts/docs/console.js [--out docs/console]
  *
  * A shop is open on three members (shop.ts). Its leader is cut off by clicks, another is elected, and what the first one
  * took in meanwhile is discarded when it is back.

@@ -1,7 +1,7 @@
 /**
  * The README's picture: writes a second while the leader is killed under load and comes back.
  *
- *     npm run build && node dist/bench/pictures/killed-leader.js --out docs/killed-leader.svg
+ *     npm run build && node dist/scripts/docs/killed-leader.js --out docs/killed-leader.svg
  *
  * Three members with durable data, a hundred puts under way all the time; what fails is put again. Every acknowledged put
  * is counted in its tenth of a second, and who leads is looked up as often. Prints how long nobody led, and how many puts

@@ -1,7 +1,7 @@
 /**
  * The README's pictures of the dashboards, from a real run:
  *
- *     npm run build && node dist/bench/pictures/main.js --out dashboards/pictures
+ *     npm run build && node dist/scripts/docs/main.js --out dashboards/pictures
  *
  *   three members with durable data   puts from 10, then 200 outstanding calls, and a little of everything else;
  *                                     the leader is killed and comes back
@@ -104,7 +104,7 @@ async function eventfulMinute(cluster: Cluster): Promise<{ span: Span; victim: s
 
 /** The load generator as its own process; calls that fail in the election are part of the picture. */
 function putLoad(endpoints: readonly string[], outstanding: number, seconds: number): Promise<void> {
-  const program = fileURLToPath(new URL('../load/main.js', import.meta.url));
+  const program = fileURLToPath(new URL('../../bench/load/main.js', import.meta.url));
   const hosts = endpoints.map(endpoint => new URL(endpoint).host).join(',');
   const flags = ['--endpoints', hosts, '--outstanding', String(outstanding), '--seconds', String(seconds)];
   const child = spawn(process.execPath, [program, ...flags, '--warmup', '0'], { stdio: ['ignore', 'pipe', 'inherit'] });
