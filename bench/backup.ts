@@ -28,7 +28,7 @@ const quietMs = 2_000;
 
 const directory = await ownDirectory('kvorum-bench-', process.argv[4]);
 const binaries = await findEtcd('3.5');
-if (binaries === undefined) throw new Error('etcd 3.5 is not available on this machine');
+if (binaries === undefined) throw new Error('etcd 3.5 is not available; run `npm run peers` to install it');
 console.log(`${records} records with values of ${value.length} bytes`);
 
 for (const family of ['kvorum', 'etcd-3.5'] as const) {

@@ -21,7 +21,7 @@ const { values } = parseArgs({
 
 for (const release of values.releases.split(',') as EtcdVersion[]) {
   const binaries = await findEtcd(release);
-  if (binaries === undefined) throw new Error(`etcd ${release} is not available on this machine`);
+  if (binaries === undefined) throw new Error(`etcd ${release} is not available; run \`npm run peers\` to install it`);
   const directory = await ownDirectory('kvorum-round-trip-', values.directory);
   console.log(`${values.keys} keys with values of ${values['value-bytes']} bytes, etcd ${binaries.version}`);
   const keys = Number(values.keys);

@@ -2,9 +2,9 @@
  * Real etcd servers as peers of the tests and the benchmarks.
  *
  * Two releases are used. 3.4 is what the machine's package manager installs (Debian: etcd-server, etcd-client) and is
- * looked up on the PATH. 3.5 is fetched once by fetch-etcd-35.sh into node_modules/.cache and never installed. A peer
- * that is missing is a failure under CI and a loud skip elsewhere: that decision is made here (`requireEtcd`) and
- * nowhere else.
+ * looked up on the PATH. 3.5 is looked up in node_modules/.cache, where `npm run peers` puts it, and then on the PATH.
+ * This module downloads nothing. `requireEtcd` fails a test whose peer is missing under CI, and skips it with a notice
+ * elsewhere.
  *
  * A cluster started here is gone when `stop()` returned or when this process ends, whichever comes first.
  */
@@ -16,6 +16,7 @@ import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { packageRoot } from './package-root.js';
+import { PEERS_HINT } from './peers.js';
 import { environmentWithout, ownDirectory, startServer } from './server-process.js';
 
 export { freePorts };
@@ -66,11 +67,11 @@ const startAttemptsMax = 5;
 
 const found = new Map<EtcdVersion, Promise<EtcdBinaries | undefined>>();
 
-/** The programs of a release, fetched when the release is 3.5 and not there yet; undefined when they cannot be had. */
+/** Finds the programs of a release. Resolves to undefined if they are not installed. */
 export function findEtcd(release: EtcdVersion): Promise<EtcdBinaries | undefined> {
   let binaries = found.get(release);
   if (binaries === undefined) {
-    binaries = release === '3.4' ? findInstalled() : fetchRelease35();
+    binaries = release === '3.4' ? findOnPath(release) : findRelease35();
     found.set(release, binaries);
   }
   return binaries;
@@ -88,8 +89,8 @@ export async function requireEtcd(test: TestContext, release: EtcdVersion): Prom
 
 /** Reports a peer program that is not there: failure under CI, loud skip elsewhere. */
 export function missingPeer(test: TestContext, program: string): void {
-  const text = `${program} is not available on this machine`;
-  if (process.env.CI) throw new Error(`${text}, and under CI every peer must be`);
+  const text = `${program} is not available on this machine; ${PEERS_HINT}`;
+  if (process.env.CI) throw new Error(`${text} (CI requires every peer)`);
   process.stderr.write(`\n*** SKIPPED, NOT TESTED: "${test.name}": ${text} ***\n\n`);
   test.skip(text);
 }
@@ -97,7 +98,7 @@ export function missingPeer(test: TestContext, program: string): void {
 /** Starts a cluster and resolves when every member serves clients. Throws when the release is not available. */
 export async function startEtcd(options: StartEtcdOptions): Promise<EtcdCluster> {
   const binaries = await findEtcd(options.version);
-  if (binaries === undefined) throw new Error(`etcd ${options.version} is not available on this machine`);
+  if (binaries === undefined) throw new Error(`etcd ${options.version} is not available; ${PEERS_HINT}`);
   for (let attempt = 1; ; attempt++) {
     try {
       return await startOnce(binaries, options);
@@ -171,26 +172,18 @@ function serverFlags(plan: MemberPlan, initialCluster: string, { flags = [], tls
   ];
 }
 
-async function findInstalled(): Promise<EtcdBinaries | undefined> {
+async function findOnPath(release: EtcdVersion): Promise<EtcdBinaries | undefined> {
   const server = await onPath('etcd');
   const control = await onPath('etcdctl');
   if (server === undefined || control === undefined) return undefined;
-  return describeBinaries('3.4', server, control);
+  return describeBinaries(release, server, control);
 }
 
-async function fetchRelease35(): Promise<EtcdBinaries | undefined> {
-  const target = join(packageRoot, 'node_modules', '.cache', 'etcd-3.5');
-  const server = join(target, 'usr', 'bin', 'etcd');
-  const control = join(target, 'usr', 'bin', 'etcdctl');
-  if (!existsSync(server)) {
-    try {
-      await run(join(packageRoot, 'test', 'support', 'fetch-etcd-35.sh'), [target], { timeout: 600_000 });
-    } catch (error) {
-      process.stderr.write(`etcd 3.5 could not be fetched: ${error instanceof Error ? error.message : error}\n`);
-      return undefined;
-    }
-  }
-  return describeBinaries('3.5', server, control);
+/** Prefers the copy that `npm run peers` has downloaded. */
+function findRelease35(): Promise<EtcdBinaries | undefined> {
+  const folder = join(packageRoot, 'node_modules', '.cache', 'etcd-3.5', 'usr', 'bin');
+  const server = join(folder, 'etcd');
+  return existsSync(server) ? describeBinaries('3.5', server, join(folder, 'etcdctl')) : findOnPath('3.5');
 }
 
 /** Reads the version from the program itself: a PATH that holds another release must not pass for the wanted one. */

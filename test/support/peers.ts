@@ -11,9 +11,12 @@ import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { packageRoot } from './package-root.js';
 
+/** The remedy in messages about a missing peer. */
+export const PEERS_HINT = 'run `npm run peers` to install the real peers';
+
 /** Skips a test that lacks something, and says what; throws in CI. */
 function goWithout(t: TestContext, lacking: string): undefined {
-  if (process.env.CI !== undefined) throw new Error(`${lacking}, and CI may not go without it`);
+  if (process.env.CI !== undefined) throw new Error(`${lacking} (CI requires it)`);
   t.skip(lacking);
   return undefined;
 }
@@ -23,7 +26,7 @@ export function requirePeer(t: TestContext, command: string): string | undefined
   try {
     return execFileSync('/bin/sh', ['-c', `command -v ${command}`], { encoding: 'utf8' }).trim();
   } catch {
-    return goWithout(t, `${command} is not installed`);
+    return goWithout(t, `${command} is not installed; ${PEERS_HINT}`);
   }
 }
 
@@ -34,13 +37,14 @@ export function requirePython(t: TestContext): string | undefined {
     execFileSync(python, ['-c', 'import etcd3, etcd3gw'], { stdio: 'ignore' });
     return python;
   } catch {
-    return goWithout(t, `${python} has not both of python3-etcd3 and python3-etcd3gw`);
+    return goWithout(t, `${python} lacks python3-etcd3 or python3-etcd3gw; ${PEERS_HINT}`);
   }
 }
 
 /**
  * A program of an npm package that this project does not install for everybody: fetched once into a cache below
  * node_modules, next to the packages `companions`. Its path, or undefined after the test has been skipped. Throws in CI.
+ * Only long tests may call this function, because `npm test` must not download anything.
  */
 export async function requirePackage(
   t: TestContext,
@@ -97,5 +101,8 @@ export function packageName(spec: string): string {
 /** Returns the path of Node 22 or later, or undefined after the test has been skipped. Throws in CI. */
 export function requireRecentNode(t: TestContext): string | undefined {
   if (Number.parseInt(process.versions.node, 10) >= 22) return process.execPath;
-  return process.env.RECENT_NODE ?? goWithout(t, 'RECENT_NODE is not set to the path of Node 22 or later');
+  if (process.env.RECENT_NODE) return process.env.RECENT_NODE;
+  const downloaded = join(packageRoot, 'node_modules', '.cache', 'node24', 'bin', 'node');
+  if (existsSync(downloaded)) return downloaded;
+  return goWithout(t, `Node 22 or later is not available; set RECENT_NODE to its path, or ${PEERS_HINT}`);
 }

@@ -1,0 +1,120 @@
+/**
+ * Installs the real peers: the programs that the interoperability tests and the benchmarks run against.
+ *
+ *     npm run peers
+ *
+ * | What                                      | From                     | Into                         |
+ * | ----------------------------------------- | ------------------------ | ---------------------------- |
+ * | etcd 3.4, h2load, Prometheus, Chromium, … | apt, as root or via sudo | the system                   |
+ * | etcd 3.5                                  | a newer Debian suite     | node_modules/.cache/etcd-3.5 |
+ * | Node.js 24, if this one is older than 22  | micromamba (conda-forge) | node_modules/.cache/node24   |
+ *
+ * Skips what is already installed. Attempts every step, and exits with code 1 if any of them failed. `npm ci` deletes
+ * node_modules/.cache, so run this script after it.
+ */
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+const ROOT = fileURLToPath(new URL('..', import.meta.url));
+const CACHE = join(ROOT, 'node_modules', '.cache');
+
+/** Each group is installed unless all of its shell `checks` succeed. */
+const DEBIAN_GROUPS = [
+  {
+    checks: [
+      'command -v etcd',
+      'command -v etcdctl',
+      'command -v h2load',
+      'command -v promtool',
+      'command -v gcc',
+      'command -v chromium',
+      'command -v javac',
+      "/usr/bin/python3 -c 'import etcd3, etcd3gw'",
+    ],
+    flags: [],
+    packages: [
+      'etcd-server',
+      'etcd-client',
+      'nghttp2-client',
+      'prometheus',
+      'gcc',
+      'libc6-dev',
+      'python3-etcd3',
+      'python3-etcd3gw',
+      'chromium',
+      'default-jdk-headless',
+    ],
+  },
+  {
+    checks: ['command -v go', 'test -d /usr/share/gocode/src/go.etcd.io/etcd'],
+    flags: ['--no-install-recommends'],
+    packages: ['golang-go', 'golang-etcd-server-dev'],
+  },
+];
+
+/** @param {string} check a shell command */
+function succeeds(check) {
+  return spawnSync(check, { shell: true, stdio: 'ignore' }).status === 0;
+}
+
+/**
+ * Prints a command and runs it. Its standard output is discarded. Throws if it fails.
+ * @param {string[]} command
+ */
+function run(command) {
+  const [program = '', ...args] = command;
+  console.log(`$ ${command.join(' ')}`);
+  const { error, status, signal } = spawnSync(program, args, { stdio: ['inherit', 'ignore', 'inherit'] });
+  if (error !== undefined) throw new Error(`cannot run ${program}: ${error.message}`);
+  if (status !== 0) throw new Error(`${program} exited with ${status ?? signal}`);
+}
+
+function checkApt() {
+  if (process.platform === 'linux' && succeeds('command -v apt-get')) return;
+  throw new Error('this system has no apt; see "Real peers" in CONTRIBUTING.md for the programs to install manually');
+}
+
+function installDebianPackages() {
+  checkApt();
+  const missing = DEBIAN_GROUPS.filter(({ checks }) => !checks.every(succeeds));
+  if (missing.length === 0) return;
+  const apt = [...(process.getuid?.() === 0 ? [] : ['sudo']), 'env', 'DEBIAN_FRONTEND=noninteractive', 'apt-get'];
+  run([...apt, 'update', '-qq']);
+  for (const { flags, packages } of missing) run([...apt, 'install', '-y', '-qq', ...flags, ...packages]);
+}
+
+function fetchEtcd35() {
+  const target = join(CACHE, 'etcd-3.5');
+  if (existsSync(join(target, 'usr', 'bin', 'etcd'))) return;
+  checkApt();
+  run(['sh', join(ROOT, 'scripts', 'fetch-etcd-35.sh'), target]);
+}
+
+/** The tests with vitest 5 need Node.js 22 or later. */
+function fetchRecentNode() {
+  const target = join(CACHE, 'node24');
+  if (Number.parseInt(process.versions.node, 10) >= 22 || process.env.RECENT_NODE) return;
+  if (existsSync(join(target, 'bin', 'node'))) return;
+  if (!succeeds('micromamba --version')) {
+    throw new Error('micromamba is not installed; install it, or set RECENT_NODE to the path of Node.js 22 or later');
+  }
+  run(['micromamba', 'create', '-q', '-y', '-p', target, '-c', 'conda-forge', 'nodejs=24']);
+}
+
+const STEPS = {
+  'Debian packages': installDebianPackages,
+  'etcd 3.5': fetchEtcd35,
+  'Node.js 22 or later': fetchRecentNode,
+};
+
+for (const [name, step] of Object.entries(STEPS)) {
+  try {
+    step();
+    console.log(`${name}: ready`);
+  } catch (error) {
+    console.error(`${name}: ${error instanceof Error ? error.message : error}`);
+    process.exitCode = 1;
+  }
+}
