@@ -12,7 +12,7 @@
  *
  * Ends with the files that took longest, and with the commands that run what failed once more.
  */
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { basename, join, relative } from 'node:path';
 import { run } from 'node:test';
@@ -20,7 +20,7 @@ import { spec } from 'node:test/reporters';
 import { packageRoot } from './support/package-root.js';
 
 /** Nothing in them needs a cluster, another program, or time to pass. */
-const pureFolders = ['base', 'wire', 'transport', 'member', 'http2', 'snapshot/bbolt', 'console/words'];
+const pureFolders = JSON.parse(readFileSync(join(packageRoot, 'test', 'unit-folders.json'), 'utf8')) as string[];
 /** They begin first, so that none is left alone at the end. */
 const longest = [
   ...['simulator/random-lives', 'host/leases/leases', 'cli/etcdctl-verbs', 'console/keys'],
