@@ -37,7 +37,9 @@ export interface Page {
 
 const guides = readdirSync(join(packageRoot, 'docs')).filter(name => name.endsWith('.md'));
 
-export const pages: readonly Page[] = ['README.md', ...guides.sort().map(name => `docs/${name}`)].map(readPage);
+const ROOT_PAGES = ['README.md', 'CONTRIBUTING.md', 'SECURITY.md'];
+
+export const pages: readonly Page[] = [...ROOT_PAGES, ...guides.sort().map(name => `docs/${name}`)].map(readPage);
 
 /** Whether a link of a page leads somewhere: to a file of the repository, and there to a heading if it names one. */
 export function leadsSomewhere(page: Page, link: string): boolean {

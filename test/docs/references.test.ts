@@ -40,6 +40,10 @@ const othersFlags = new Set([
   // vitest
   'pool',
   'no-isolate',
+  // npm version
+  'no-git-tag-version',
+  // scripts/test-file.js
+  'no-bundle',
   ...[
     'prefix',
     'user',
