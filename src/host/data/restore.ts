@@ -4,9 +4,10 @@
  * A task thread builds the stores in a staging directory (staging.ts). If the process is killed, the data directory has
  * either no cluster or a complete one, and the restore can be repeated.
  */
-import { existsSync, lstatSync, rmSync } from 'node:fs';
+import { existsSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { MessageChannel } from 'node:worker_threads';
+import { STAMP_FILE } from '../../base/format.js';
 import type { RestoredSnapshot, RestoreProgress, RestoreTask } from '../../transport/tasks.js';
 import { bootstrapIds, idToHex } from '../../wire/ids.js';
 import { prepareStoreThreads } from '../process.js';
@@ -91,7 +92,9 @@ function checkImportTarget(dataDir: string, cluster: NewCluster): void {
   if (existsSync(join(dataDir, 'cluster.json'))) {
     throw new StartError('KVORUM_DATA_DIR_IN_USE', `another process has just imported ${dataDir}; start again`);
   }
-  for (const folder of storeFolders(cluster)) {
+  // A store under any name shows an earlier import, whose later writes a new one would hide.
+  const stores = readdirSync(dataDir).filter(name => existsSync(join(dataDir, name, STAMP_FILE)));
+  for (const folder of [...storeFolders(cluster), ...stores]) {
     const path = join(dataDir, folder);
     if (lstatSync(path, { throwIfNoEntry: false }) === undefined) continue;
     throw new StartError(

@@ -59,6 +59,6 @@ function rollBack(dataDir: string, staging: string): void {
     if (!existsSync(staged) && existsSync(published)) renameSync(published, staged);
   }
   syncPath(dataDir);
-  rmSync(join(staging, 'cluster.json'));
+  rmSync(join(staging, 'cluster.json'), { force: true });
   syncPath(staging);
 }

@@ -126,11 +126,16 @@ test("an imported directory does not ignore later changes to etcd's files", asyn
   assert.equal((await cluster.client().get('key'))?.value, 'saved');
 });
 
-test("an import does not replace a folder with the member's name", async () => {
-  const dataDir = restored('occupied');
-  mkdirSync(join(dataDir, RESTORED.name));
-  copyFileSync(snapshot, join(dataDir, RESTORED.name, 'mine'));
-  const files = treeOf(dataDir);
-  await assert.rejects(startCluster({ dataDir }), { code: 'KVORUM_FILE_EXISTS' });
-  assert.deepEqual(treeOf(dataDir), files);
+test("an import rejects a directory that has a store, or a folder with the member's name", async () => {
+  for (const [folder, file] of [
+    [RESTORED.name, 'mine'],
+    ['m4', 'stamp'],
+  ] as const) {
+    const dataDir = restored(`occupied-${folder}`);
+    mkdirSync(join(dataDir, folder));
+    copyFileSync(snapshot, join(dataDir, folder, file));
+    const files = treeOf(dataDir);
+    await assert.rejects(startCluster({ dataDir }), { code: 'KVORUM_FILE_EXISTS' });
+    assert.deepEqual(treeOf(dataDir), files);
+  }
 });
