@@ -1,36 +1,36 @@
 /**
- * One connection to one endpoint through @grpc/grpc-js, with the tests' own codec: nothing of the product is in it, so
- * it speaks to a real etcd and to kvorum alike.
+ * A connection to one endpoint through @grpc/grpc-js, with the tests' own codec. It uses no product code, so it works
+ * with both a real etcd and kvorum.
  *
- * A failed call is a result, not an exception: under faults most of a client's work is to look at failures.
+ * A failed call returns a result instead of throwing, because failures are routine under fault injection.
  */
 import { Client, type ClientDuplexStream, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
 import type { KeyValue, WatchEvent, WatchRequest, WatchResponse } from './records.js';
 
-const methods = {
+const METHODS = {
   Range: '/etcdserverpb.KV/Range',
   Txn: '/etcdserverpb.KV/Txn',
   Compaction: '/etcdserverpb.KV/Compact',
   LeaseGrant: '/etcdserverpb.Lease/LeaseGrant',
 } as const;
 
-export type Method = keyof typeof methods;
+export type Method = keyof typeof METHODS;
 
-export type Answer =
+export type CallResult =
   | { readonly ok: true; readonly message: Message; readonly revision: number }
   | { readonly ok: false; readonly code: number; readonly details: string };
 
 export type WatchCall = ClientDuplexStream<Buffer, Buffer>;
 
-const same = (bytes: Buffer) => bytes;
+const identity = (bytes: Buffer) => bytes;
 
 export class EtcdConnection {
   readonly endpoint: string;
   readonly #client: Client;
   readonly #deadlineMs: number;
 
-  /** `endpoint` is `host:port`. Connects when it is first used and again whenever it was lost. */
+  /** `endpoint` is `host:port`. Connects on first use and reconnects automatically. */
   constructor(endpoint: string, deadlineMs: number) {
     this.endpoint = endpoint;
     this.#deadlineMs = deadlineMs;
@@ -42,24 +42,24 @@ export class EtcdConnection {
     });
   }
 
-  call(method: Method, request: Message): Promise<Answer> {
+  call(method: Method, request: Message): Promise<CallResult> {
     const bytes = encodeMessage(`${method}Request`, request);
     const options = { deadline: Date.now() + this.#deadlineMs };
     return new Promise(resolve => {
-      const answered = (error: ServiceError | null, response?: Buffer) => {
+      const onResponse = (error: ServiceError | null, response?: Buffer) => {
         if (error !== null) return resolve({ ok: false, code: error.code, details: error.details });
         const message = decodeMessage(`${method}Response`, response!);
         resolve({ ok: true, message, revision: Number((message.header as Message).revision) });
       };
-      this.#client.makeUnaryRequest(methods[method], same, same, bytes, new Metadata(), options, answered);
+      this.#client.makeUnaryRequest(METHODS[method], identity, identity, bytes, new Metadata(), options, onResponse);
     });
   }
 
-  /** Opens a watch stream; with `requireLeader` the server ends it when its member has had no leader for a while. */
+  /** Opens a watch stream. With `requireLeader`, the server closes it once its member has had no leader for a while. */
   watch(requireLeader: boolean): WatchCall {
     const metadata = new Metadata();
     if (requireLeader) metadata.set('hasleader', 'true');
-    return this.#client.makeBidiStreamRequest('/etcdserverpb.Watch/Watch', same, same, metadata);
+    return this.#client.makeBidiStreamRequest('/etcdserverpb.Watch/Watch', identity, identity, metadata);
   }
 
   close(): void {
@@ -90,14 +90,14 @@ export function encodeProgress(): Buffer {
   return encodeMessage('WatchRequest', { progress_request: {} });
 }
 
-/** The text of a failure without what is another one every time. */
-export function shortened(details: string): string {
+/** Strips the variable parts from an error text. */
+export function normalizeDetails(details: string): string {
   return details.replace(/^(Deadline exceeded) after .*/, '$1').replace(/ (connect ECONNREFUSED) .*/, ' $1');
 }
 
 /**
- * Decodes pairs and keeps each only once: every watcher gets the same pairs, and a run of minutes keeps them all.
- * What differs from the pair known by its revision and key is kept as it is, for the validators to find.
+ * Decodes and interns pairs, because every watcher receives the same ones and a long run retains them all. A pair that
+ * differs from the interned one for its revision and key is kept as is, so that the validators find it.
  */
 export class PairDecoder {
   readonly #known = new Map<string, KeyValue>();
@@ -121,7 +121,7 @@ export class PairDecoder {
     return (messages as readonly Message[]).map(message => this.pair(message));
   }
 
-  response(bytes: Uint8Array, compactionAsked: number): WatchResponse {
+  response(bytes: Uint8Array, compactionRequested: number): WatchResponse {
     const message = decodeMessage('WatchResponse', bytes);
     if (message.unknown !== undefined) throw new Error(`unknown fields in a watch response: ${message.unknown}`);
     return {
@@ -133,7 +133,7 @@ export class PairDecoder {
       cancelReason: message.cancel_reason as string,
       fragment: message.fragment as boolean,
       events: (message.events as readonly Message[]).map(event => this.#event(event)),
-      compactionAsked,
+      compactionRequested,
     };
   }
 

@@ -1,53 +1,58 @@
 /**
- * Members of a running cluster are killed or cut off and come back, one at a time, all the time, the leader more often
- * than the others.
+ * Continuously kills or isolates one member of a running cluster at a time and then restores it. The leader is chosen
+ * more often than the others.
  */
 
 import type { Cluster, ClusterOptions } from 'kvorum';
 import type { Prng } from '../../src/base/prng.js';
 import { pause } from './load.js';
 
-/** Small limits make rare paths common: a member that was away for a second comes back by snapshot. */
-export const loadedCluster: ClusterOptions = {
-  ...{ members: 3, logLevel: 'warn', watchProgressNotifyIntervalMs: 500 },
-  ...{ snapshotCount: 200, snapshotCatchUpEntries: 20 },
+/** Small limits make rare paths common: a member that was down for a second catches up by snapshot. */
+export const CLUSTER_OPTIONS: ClusterOptions = {
+  members: 3,
+  logLevel: 'warn',
+  watchProgressNotifyIntervalMs: 500,
+  snapshotCount: 200,
+  snapshotCatchUpEntries: 20,
 };
 
-/** A call that a member without a leader does not answer is given up soon: the load goes on elsewhere. */
-export const callDeadlineMs = 2_000;
+/** A short deadline, so that the load moves on from a member without a leader. */
+export const CALL_DEADLINE_MS = 2_000;
 
-const betweenMs = { min: 300, max: 2_500 } as const;
-const downMs = { min: 50, max: 2_500 } as const;
-/** Three election timeouts without a leader end the streams that require one. */
-const isolatedMs = { min: 200, max: 6_000 } as const;
+const BETWEEN_MS = { min: 300, max: 2_500 } as const;
+const DOWN_MS = { min: 50, max: 2_500 } as const;
+/** After three election timeouts without a leader, streams that require one are closed. */
+const ISOLATED_MS = { min: 200, max: 6_000 } as const;
 
 export interface FaultCounts {
   kills: number;
   isolations: number;
 }
 
-/** Kills, starts and isolates members until the signal comes; then all is well. */
-export function disturb(cluster: Cluster, counts: FaultCounts) {
+/**
+ * Returns a function that kills, restarts and isolates members until `stop` is aborted. It leaves the cluster healthy.
+ */
+export function createFaultInjector(cluster: Cluster, counts: FaultCounts) {
   const { members } = cluster;
   return async (prng: Prng, stop: AbortSignal): Promise<void> => {
     const wait = ({ min, max }: { min: number; max: number }) => pause(min + prng.nextBelow(max - min), stop);
     for (;;) {
-      await wait(betweenMs);
+      await wait(BETWEEN_MS);
       if (stop.aborted) return;
-      const anyone = members[prng.nextBelow(members.length)]!;
-      const member = prng.nextBelow(3) === 0 ? (cluster.leader() ?? anyone) : anyone;
+      const randomMember = members[prng.nextBelow(members.length)]!;
+      const member = prng.nextBelow(3) === 0 ? (cluster.leader() ?? randomMember) : randomMember;
       if (prng.nextBelow(2) === 0) {
         counts.isolations += 1;
-        const isDeaf = prng.nextBelow(4) === 0;
+        const isInboundOnly = prng.nextBelow(4) === 0;
         const others = members.filter(other => other !== member);
-        if (isDeaf) for (const other of others) cluster.disturb(other, member, { cut: true });
+        if (isInboundOnly) for (const other of others) cluster.disturb(other, member, { cut: true });
         else cluster.partition([member]);
-        await wait(isolatedMs);
+        await wait(ISOLATED_MS);
         cluster.heal();
       } else {
         counts.kills += 1;
         await member.kill();
-        await wait(downMs);
+        await wait(DOWN_MS);
         await member.start();
       }
     }

@@ -1,20 +1,20 @@
 /**
- * The reference history: every change of a store from revision 1 on, in the order of the log.
+ * The reference history: every change to the store from revision 1 on, in log order.
  *
- * It is put together from whole-keyspace watches on several members, which must agree on every revision that more than
- * one of them saw. It is then trusted only after `flaws` has replayed it: no revision may be missing, and every version,
- * create revision and deletion must follow from what came before.
+ * It is merged from whole-keyspace watches on several members, which must agree on every revision that more than one of
+ * them saw. It is trusted only after `validate` has replayed it: no revision may be missing, and every version, create
+ * revision and deletion must follow from the earlier events.
  */
 import { inRange, type KeyRange, type KeyValue, type Violation, type WatchEvent } from './records.js';
 
 export class History {
-  /** Events by revision; a revision nobody saw is an empty place. */
+  /** Events by revision, with a hole for each revision that no watch saw. */
   readonly #revisions: (readonly WatchEvent[] | undefined)[] = [];
   /** Puts and deletes of each key, ascending. */
   readonly #keys = new Map<string, WatchEvent[]>();
   readonly #disagreements: Violation[] = [];
 
-  /** `sources`: what each of the watches saw, in order, whole revisions. */
+  /** `sources` holds the events of each watch, in order and in complete revisions. */
   constructor(sources: readonly (readonly WatchEvent[])[]) {
     for (const source of sources) {
       for (const group of byRevision(source)) this.#add(group);
@@ -73,11 +73,11 @@ export class History {
     return keys.map(key => this.pairAt(key, revision)).filter(pair => pair !== undefined);
   }
 
-  /** What forbids to trust this history. */
-  flaws(): Violation[] {
-    const flaws = [...this.#disagreements];
+  /** Returns the inconsistencies that make this history untrustworthy. */
+  validate(): Violation[] {
+    const violations = [...this.#disagreements];
     const add = (revision: number, text: string) =>
-      flaws.push({ rule: 'history', where: `revision ${revision}`, text: `${text}` });
+      violations.push({ rule: 'history', where: `revision ${revision}`, text: `${text}` });
     const state = new Map<string, KeyValue>();
     for (let revision = 2; revision < this.#revisions.length; revision++) {
       const events = this.at(revision);
@@ -86,7 +86,7 @@ export class History {
         const { kv } = event;
         const before = state.get(kv.key);
         if (event.type === 'delete') {
-          if (before === undefined) add(revision, `${kv.key} is deleted and was not there`);
+          if (before === undefined) add(revision, `${kv.key} was deleted but did not exist`);
           state.delete(kv.key);
           continue;
         }
@@ -97,11 +97,11 @@ export class History {
         state.set(kv.key, kv);
       }
     }
-    return flaws;
+    return violations;
   }
 }
 
-/** Cuts events into their revisions. */
+/** Groups events by revision. */
 export function byRevision(events: readonly WatchEvent[]): WatchEvent[][] {
   const groups: WatchEvent[][] = [];
   for (const event of events) {
@@ -120,7 +120,7 @@ export function samePair(a: KeyValue | undefined, b: KeyValue | undefined): bool
   return sameNumbers && a.lease === b.lease && a.key === b.key && a.value === b.value;
 }
 
-/** Whether two events tell of the same change; what prev_kv says depends on who asked. */
+/** Returns whether two events describe the same change. Ignores prev_kv, which depends on the request. */
 export function sameChange(a: WatchEvent, b: WatchEvent): boolean {
   return a.type === b.type && samePair(a.kv, b.kv);
 }

@@ -1,12 +1,12 @@
 /**
- * What the writers and readers of a run were told, and whether the history agrees.
+ * Records the responses that writers and readers received, and checks them against the history.
  *
- *   acknowledged write   its revision holds exactly its operations, in their order, and its guard was true before
- *   refused write        no trace of it
- *   unknown outcome      happened at most once; its values are unique, so the history says whether
- *   read                 equals the state at its revision, and sees all that was acknowledged before it was asked
+ *   acknowledged write   its revision holds exactly its operations, in order, and its guard was true before it
+ *   rejected write       left no trace
+ *   unknown outcome      applied at most once; its values are unique, so the history shows whether it was
+ *   read                 equals the state at its revision, and includes every write acknowledged before it was sent
  *
- * Everything in the history must come from one of the writes, except deletions by the end of a lease.
+ * Everything in the history must come from one of the writes, except deletions caused by lease expiry.
  */
 import type { History } from './history.js';
 import type { KeyRange, KeyValue, Violation } from './records.js';
@@ -18,7 +18,7 @@ export interface Operation {
   readonly lease: bigint;
 }
 
-/** A write is done only while `key` was last modified at `modRevision` (0: while it is not there). */
+/** A write is applied only if `key` was last modified at `modRevision` (0 if it must not exist). */
 export interface Guard {
   readonly key: string;
   readonly modRevision: number;
@@ -28,9 +28,9 @@ export interface WriteRecord {
   readonly client: string;
   readonly guard: Guard | undefined;
   readonly operations: readonly Operation[];
-  /** The highest revision anybody had been told of when it was asked for. */
+  /** The highest revision that any client had observed when the write was sent. */
   readonly floor: number;
-  outcome: 'acknowledged' | 'refused' | 'unknown';
+  outcome: 'acknowledged' | 'rejected' | 'unknown';
   revision: number;
 }
 
@@ -45,17 +45,17 @@ export interface ReadRecord {
 export class Ledger {
   readonly writes: WriteRecord[] = [];
   readonly reads: ReadRecord[] = [];
-  /** The highest revision that anybody was told of by a linearizable answer. */
+  /** The highest revision that any client has observed in a linearizable response. */
   floor = 0;
-  /** The highest revision whose compaction was asked for, whether it was answered or not. */
-  compactionAsked = 0;
+  /** The highest revision for which a compaction was requested, with or without a response. */
+  compactionRequested = 0;
   compactions = 0;
   /** The longest time in which no write was acknowledged. */
   longestPauseMs = 0;
   #acknowledgedAt: number | undefined;
   #values = 0;
 
-  /** A value that no other write of the run has. */
+  /** Returns a value that is unique within the run. */
   uniqueValue(bytes: number): string {
     const name = `value-${++this.#values}-`;
     return name.padEnd(bytes, 'x');
@@ -65,14 +65,14 @@ export class Ledger {
     if (revision > this.floor) this.floor = revision;
   }
 
-  /** A write was acknowledged. */
+  /** Records that a write was acknowledged. */
   acknowledged(): void {
     const now = performance.now();
     this.longestPauseMs = Math.max(this.longestPauseMs, now - (this.#acknowledgedAt ?? now));
     if (this.#acknowledgedAt !== Number.POSITIVE_INFINITY) this.#acknowledgedAt = now;
   }
 
-  /** From here on nobody writes all the time. */
+  /** Stops measuring pauses between writes, because the continuous writers have stopped. */
   writersStopped(): void {
     this.acknowledged();
     this.#acknowledgedAt = Number.POSITIVE_INFINITY;
@@ -86,18 +86,18 @@ export class Ledger {
   check(history: History): Violation[] {
     const violations: Violation[] = [];
     for (const write of this.writes) {
-      for (const text of write.outcome === 'acknowledged' ? acknowledgedWrite(write, history) : [])
+      for (const text of write.outcome === 'acknowledged' ? checkAcknowledgedWrite(write, history) : [])
         violations.push({ rule: 'write', where: write.client, text });
     }
     for (const read of this.reads) {
-      for (const text of readFlaws(read, history)) violations.push({ rule: 'read', where: read.client, text });
+      for (const text of checkRead(read, history)) violations.push({ rule: 'read', where: read.client, text });
     }
-    for (const text of this.#origins(history)) violations.push({ rule: 'write', where: 'history', text });
+    for (const text of this.#checkOrigins(history)) violations.push({ rule: 'write', where: 'history', text });
     return violations;
   }
 
-  /** Every put of the history comes from one write that was not refused, and comes once. */
-  *#origins(history: History): Generator<string> {
+  /** Checks that every put in the history comes from a write that was not rejected, and appears only once. */
+  *#checkOrigins(history: History): Generator<string> {
     const writers = new Map<string, WriteRecord>();
     for (const write of this.writes) {
       for (const { type, value } of write.operations) if (type === 'put') writers.set(value, write);
@@ -108,8 +108,8 @@ export class Ledger {
       if (type === 'delete') continue;
       const write = writers.get(kv.value);
       const name = kv.value.slice(0, 24);
-      if (write === undefined) yield `nobody wrote ${name} of revision ${kv.modRevision}`;
-      else if (write.outcome === 'refused') yield `${name} was refused and is revision ${kv.modRevision}`;
+      if (write === undefined) yield `no client wrote ${name} of revision ${kv.modRevision}`;
+      else if (write.outcome === 'rejected') yield `${name} was rejected but is revision ${kv.modRevision}`;
       else if (write.outcome === 'acknowledged' && write.revision !== kv.modRevision)
         yield `${name} was acknowledged as revision ${write.revision} and is revision ${kv.modRevision}`;
       else if (write.outcome === 'unknown' && kv.modRevision <= write.floor)
@@ -118,11 +118,13 @@ export class Ledger {
       if (first !== undefined) yield `${name} is revision ${first} and revision ${kv.modRevision}`;
       seen.set(kv.value, kv.modRevision);
     }
-    yield* this.#deletions(history, acknowledged);
+    yield* this.#checkDeletions(history, acknowledged);
   }
 
-  /** A revision of nothing but deletions that nobody was told of: a guarded delete whose answer was lost, or a lease. */
-  *#deletions(history: History, acknowledged: ReadonlySet<number>): Generator<string> {
+  /**
+   * Checks that each unacknowledged deletion-only revision is a guarded delete with a lost response or a lease expiry.
+   */
+  *#checkDeletions(history: History, acknowledged: ReadonlySet<number>): Generator<string> {
     const unknown = new Set(
       this.writes.filter(write => write.outcome === 'unknown' && write.operations.length === 1).map(keyOfDelete),
     );
@@ -134,7 +136,7 @@ export class Ledger {
       const inOrder = events.every(({ kv }, at) => at === 0 || events[at - 1]!.kv.key < kv.key);
       if (byLease && inOrder) continue;
       if (events.length === 1 && unknown.has(events[0]!.kv.key)) continue;
-      yield `nobody deleted ${events.map(({ kv }) => kv.key).join(', ')} in revision ${revision}`;
+      yield `no client deleted ${events.map(({ kv }) => kv.key).join(', ')} in revision ${revision}`;
     }
   }
 }
@@ -144,7 +146,7 @@ function keyOfDelete(write: WriteRecord): string {
   return operation.type === 'delete' ? operation.key : '';
 }
 
-function* acknowledgedWrite(write: WriteRecord, history: History): Generator<string> {
+function* checkAcknowledgedWrite(write: WriteRecord, history: History): Generator<string> {
   const { guard, operations, revision, floor } = write;
   const what = `${operations.map(({ type, key }) => `${type} ${key}`).join(', ')} at revision ${revision}`;
   if (revision <= floor) yield `${what}, and revision ${floor} was known before`;
@@ -161,21 +163,21 @@ function* acknowledgedWrite(write: WriteRecord, history: History): Generator<str
   if (before !== guard.modRevision) yield `${what}, guarded by ${guard.modRevision}, and it was ${before}`;
 }
 
-function* readFlaws(read: ReadRecord, history: History): Generator<string> {
+function* checkRead(read: ReadRecord, history: History): Generator<string> {
   const { range, revision, floor } = read;
   const what = `${range.key} at revision ${revision}`;
   if (revision < floor) yield `read ${what}, and revision ${floor} was known before`;
   yield* differences(history.stateAt(revision, range), read.pairs, what);
 }
 
-/** What `found` lacks or has too much, key by key, in comparison with `expected`. */
+/** Yields the missing, different and extra keys of `found` compared with `expected`. */
 export function* differences(
   expected: readonly KeyValue[],
   found: readonly KeyValue[],
   what: string,
 ): Generator<string> {
   const pairs = new Map(found.map(pair => [pair.key, pair]));
-  if (pairs.size !== found.length) yield `${what}: a key comes twice`;
+  if (pairs.size !== found.length) yield `${what}: duplicate key`;
   for (const pair of expected) {
     const other = pairs.get(pair.key);
     pairs.delete(pair.key);

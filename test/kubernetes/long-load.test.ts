@@ -1,59 +1,70 @@
 /**
- * A Kubernetes-shaped load with every promise of watches checked on everything that was delivered. Against a real etcd,
- * which shows that the checks ask for nothing that etcd does not do, and find what this etcd is known to do wrong.
- * Against kvorum, while one member after the other is killed or cut off and comes back.
+ * Runs a Kubernetes-like load and checks every watch guarantee on everything delivered. The run against a real etcd
+ * shows that the checks demand no more than etcd provides, and that they find its known bugs. The run against kvorum
+ * kills or isolates one member after another.
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { newSeed } from '../support/seeds.js';
-import { callDeadlineMs, disturb, loadedCluster } from './faults.js';
-import { type Evidence, judge } from './judge.js';
-import { etcdFlags, type LoadOptions, runLoad } from './load.js';
-import { etcd34, strict } from './validators.js';
+import { checkRun, type Recording } from './checker.js';
+import { CALL_DEADLINE_MS, CLUSTER_OPTIONS, createFaultInjector } from './faults.js';
+import { ETCD_FLAGS, type LoadOptions, runLoad } from './load.js';
+import { ETCD34, STRICT } from './validators.js';
 
-const durationMs = 30_000;
-/** Of each of three servers: slow readers and resumed watches are overtaken now and then, not always. */
-const compactAnywhereEveryMs = 2_000;
+const DURATION_MS = 30_000;
+/** Per server, of three. Slow readers and resumed watches are then overtaken sometimes, but not always. */
+const COMPACT_ANYWHERE_EVERY_MS = 2_000;
 
-/** What has to be there to be judged, in each run. */
-const leastCounts: Readonly<Record<string, number>> = {
-  ...{ acknowledged: 500, reads: 50, compactions: 2, watches: 150, events: 10_000, progress: 50 },
+/** Minimum counts for a run to be meaningful. */
+const MIN_COUNTS: Readonly<Record<string, number>> = {
+  acknowledged: 500,
+  reads: 50,
+  compactions: 2,
+  watches: 150,
+  events: 10_000,
+  progress: 50,
 };
 
-async function loaded(t: TestContext, options: Omit<LoadOptions, 'seed' | 'durationMs'>): Promise<Evidence> {
+async function runAndCheck(t: TestContext, options: Omit<LoadOptions, 'seed' | 'durationMs'>): Promise<Recording> {
   const seed = newSeed(t);
-  const evidence = await runLoad({ seed, durationMs, ...options });
-  const report = judge(evidence, options.rules);
+  const recording = await runLoad({ seed, durationMs: DURATION_MS, ...options });
+  const report = checkRun(recording, options.rules);
   t.diagnostic(JSON.stringify({ ...report.counts, ...report.failures }));
   assert.deepEqual(report.violations.slice(0, 20), []);
-  for (const [name, least] of Object.entries(leastCounts))
-    assert.ok(report.counts[name]! >= least, `only ${report.counts[name]} ${name}`);
-  return evidence;
+  for (const [name, min] of Object.entries(MIN_COUNTS))
+    assert.ok(report.counts[name]! >= min, `only ${report.counts[name]} ${name}`);
+  return recording;
 }
 
-test('three members of a real etcd under the load of Kubernetes', async t => {
+test('a three-member etcd under a Kubernetes load shows only its known watch violations', async t => {
   if ((await requireEtcd(t, '3.4')) === undefined) return;
-  const cluster = await startEtcd({ members: 3, version: '3.4', flags: etcdFlags });
+  const cluster = await startEtcd({ members: 3, version: '3.4', flags: ETCD_FLAGS });
   try {
-    const evidence = await loaded(t, { endpoints: cluster.endpoints, rules: etcd34 });
-    assert.deepEqual(judge(evidence, etcd34).failures, {});
-    // 3.4.23 answers manual progress requests before it has sent the events, and before a start revision to come.
-    const found = new Set(judge(evidence, strict).violations.map(({ rule }) => rule));
+    const recording = await runAndCheck(t, { endpoints: cluster.endpoints, rules: ETCD34 });
+    assert.deepEqual(checkRun(recording, ETCD34).failures, {});
+    // 3.4.23 responds to manual progress requests before it has sent the events, and before a future start revision.
+    const found = new Set(checkRun(recording, STRICT).violations.map(({ rule }) => rule));
     assert.deepEqual([found.has('W6'), found.has('W12')], [true, true]);
-    for (const rule of found) assert.ok(['W6', 'W8', 'W12'].includes(rule), `${rule} too`);
+    for (const rule of found) assert.ok(['W6', 'W8', 'W12'].includes(rule), `unexpected violation of ${rule}`);
   } finally {
     await cluster.stop();
   }
 });
 
-test('three members of kvorum under the load of Kubernetes, one killed or cut off every few seconds', async t => {
-  await using cluster = await startCluster({ ...loadedCluster, logLevel: 'silent' });
+test('kvorum keeps all watch guarantees under a Kubernetes load while members are killed or isolated', async t => {
+  await using cluster = await startCluster({ ...CLUSTER_OPTIONS, logLevel: 'silent' });
   const endpoints = cluster.endpoints.map(url => url.replace('http://', ''));
   const counts = { kills: 0, isolations: 0 };
-  const faults = disturb(cluster, counts);
-  await loaded(t, { endpoints, rules: strict, faults, callDeadlineMs, compactAnywhereEveryMs });
+  const faults = createFaultInjector(cluster, counts);
+  await runAndCheck(t, {
+    endpoints,
+    rules: STRICT,
+    faults,
+    callDeadlineMs: CALL_DEADLINE_MS,
+    compactAnywhereEveryMs: COMPACT_ANYWHERE_EVERY_MS,
+  });
   t.diagnostic(JSON.stringify(counts));
-  assert.ok(counts.kills + counts.isolations >= 2, 'hardly anything was disturbed');
+  assert.ok(counts.kills + counts.isolations >= 2, 'too few faults were injected');
 });

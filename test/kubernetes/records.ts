@@ -1,8 +1,8 @@
 /**
- * What a watch client and the server said to each other, written down for the validators.
+ * Recordings of the messages between a watch client and the server, for the validators.
  *
- * A stream is kept as it happened, one list of exchanges in the client's order; `watchesOf` takes it apart into the
- * lives of its watches. Keys and values are latin1 strings: their order is the order of the bytes.
+ * A stream is recorded as one list of exchanges in the client's order; `splitWatches` splits it into its watches. Keys
+ * and values are latin1 strings, so they sort in byte order.
  */
 export interface KeyValue {
   readonly key: string;
@@ -21,7 +21,7 @@ export interface WatchEvent {
 
 export interface WatchResponse {
   readonly watchId: number;
-  /** Of the response's header. */
+  /** The revision in the response header. */
   readonly revision: number;
   readonly created: boolean;
   readonly canceled: boolean;
@@ -29,13 +29,13 @@ export interface WatchResponse {
   readonly cancelReason: string;
   readonly fragment: boolean;
   readonly events: readonly WatchEvent[];
-  /** The highest revision whose compaction anybody had asked for when this arrived: what lies below may be missing. */
-  readonly compactionAsked: number;
+  /** The highest revision for which a compaction had been requested when this arrived. Older ones may be missing. */
+  readonly compactionRequested: number;
 }
 
 export interface KeyRange {
   readonly key: string;
-  /** Exclusive; empty: `key` alone; one zero byte: every key from `key` on. */
+  /** Exclusive end. Empty for `key` alone; one zero byte for every key from `key` on. */
   readonly rangeEnd: string;
 }
 
@@ -46,7 +46,7 @@ export interface WatchRequest extends KeyRange {
   readonly fragment: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
-  /** 0: the server chooses. */
+  /** 0 lets the server choose. */
   readonly watchId: number;
 }
 
@@ -65,8 +65,8 @@ export interface WatchRecord {
   readonly name: string;
   readonly request: WatchRequest;
   readonly responses: readonly WatchResponse[];
-  /** How many responses there were when the client cancelled it. */
-  readonly cancelAskedAt?: number;
+  /** The number of responses received when the client canceled the watch. */
+  readonly cancelRequestedAt?: number;
 }
 
 export interface Violation {
@@ -79,15 +79,15 @@ export interface Violation {
 
 type Mutable<T> = { -readonly [P in keyof T]: T[P] };
 
-/** The id of a response to a manual progress request: it speaks for all watches of the stream. */
-export const streamWatchId = -1;
+/** The watch id in the response to a manual progress request, which applies to all watches of the stream. */
+export const STREAM_WATCH_ID = -1;
 
 export function inRange(key: string, range: KeyRange): boolean {
   if (range.rangeEnd === '') return key === range.key;
   return key >= range.key && (range.rangeEnd === '\0' || key < range.rangeEnd);
 }
 
-/** Whether the watch asked for events like this one. */
+/** Returns whether the event matches the request's range and filters. */
 export function isWanted(event: WatchEvent, request: WatchRequest): boolean {
   if (event.type === 'put' ? request.noPut : request.noDelete) return false;
   return inRange(event.kv.key, request);
@@ -104,49 +104,52 @@ export function isProgress(response: WatchResponse): boolean {
 }
 
 /**
- * Takes a stream apart. What cannot belong to any watch of it is a violation of W10: a response for an id that was not
- * created, was cancelled, or was created without having been asked for.
+ * Splits a stream into its watches. A response that belongs to none violates W10: its id was never created, was
+ * canceled, or was created without a request.
  */
-export function watchesOf(stream: StreamRecord): { watches: WatchRecord[]; violations: Violation[] } {
+export function splitWatches(stream: StreamRecord): { watches: WatchRecord[]; violations: Violation[] } {
   const watches: WatchRecord[] = [];
   const violations: Violation[] = [];
-  const asked: WatchRequest[] = [];
+  const pendingCreates: WatchRequest[] = [];
   const live = new Map<number, Mutable<WatchRecord> & { readonly responses: WatchResponse[] }>();
-  const cancelsAsked = new Map<number, number>();
-  const found = (response: WatchResponse, text: string) =>
+  const pendingCancels = new Map<number, number>();
+  const report = (response: WatchResponse, text: string) =>
     violations.push({
       rule: 'W10',
       where: stream.name,
       text: `${text}: watch ${response.watchId}, revision ${response.revision}, ${response.events.length} events`,
     });
   const create = (response: WatchResponse) => {
-    const byId = asked.findIndex(request => request.watchId !== 0 && request.watchId === response.watchId);
-    const request = asked.splice(byId === -1 ? asked.findIndex(({ watchId }) => watchId === 0) : byId, 1)[0];
-    if (request === undefined) return found(response, 'created without having been asked for');
-    if (live.has(response.watchId)) found(response, 'created while a watch of that id lives');
+    const byId = pendingCreates.findIndex(request => request.watchId !== 0 && request.watchId === response.watchId);
+    const request = pendingCreates.splice(
+      byId === -1 ? pendingCreates.findIndex(({ watchId }) => watchId === 0) : byId,
+      1,
+    )[0];
+    if (request === undefined) return report(response, 'created without a request');
+    if (live.has(response.watchId)) report(response, 'created while a watch with that id is active');
     const watch = { name: `${stream.name} watch ${response.watchId}`, request, responses: [response] };
     watches.push(watch);
     if (!response.canceled) live.set(response.watchId, watch);
   };
   for (const exchange of stream.exchanges) {
-    if ('create' in exchange) asked.push(exchange.create);
+    if ('create' in exchange) pendingCreates.push(exchange.create);
     else if ('cancel' in exchange) {
-      cancelsAsked.set(exchange.cancel, (cancelsAsked.get(exchange.cancel) ?? 0) + 1);
+      pendingCancels.set(exchange.cancel, (pendingCancels.get(exchange.cancel) ?? 0) + 1);
       const watch = live.get(exchange.cancel);
-      if (watch !== undefined) watch.cancelAskedAt = watch.responses.length;
+      if (watch !== undefined) watch.cancelRequestedAt = watch.responses.length;
     } else {
       const { received } = exchange;
-      const cancels = cancelsAsked.get(received.watchId) ?? 0;
+      const cancels = pendingCancels.get(received.watchId) ?? 0;
       const watch = live.get(received.watchId);
       if (received.created) create(received);
-      else if (received.watchId === streamWatchId && isProgress(received)) {
+      else if (received.watchId === STREAM_WATCH_ID && isProgress(received)) {
         for (const { responses } of live.values()) responses.push(received);
       } else if (watch !== undefined) watch.responses.push(received);
-      else if (!received.canceled || cancels === 0) found(received, 'a response for an id that does not live');
-      // A compaction's cancel and the client's may cross: the client's is answered all the same.
+      else if (!received.canceled || cancels === 0) report(received, 'a response for an inactive id');
+      // A compaction may race with the client's cancel request, which still gets its own response.
       if (!received.canceled || received.created) continue;
       live.delete(received.watchId);
-      if (received.compactRevision === 0) cancelsAsked.set(received.watchId, cancels - 1);
+      if (received.compactRevision === 0) pendingCancels.set(received.watchId, cancels - 1);
     }
   }
   return { watches, violations };

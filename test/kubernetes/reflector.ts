@@ -1,9 +1,9 @@
 /**
- * A cache of one prefix, kept as Kubernetes keeps it: list, watch from the list's revision, list again only when
+ * A cache of one prefix, maintained as in Kubernetes: list, watch from the list's revision, and relist only when
  * compaction has overtaken the watch.
  *
- * Each list begins a life. A life's events, over all streams that it took, must be the history's from the list on, each
- * once and in order; and the cache that they make must be the store.
+ * Each list starts a cycle. A cycle's events, across all streams that it used, must equal the history's from the list
+ * on, each once and in order. The resulting cache must equal the store.
  */
 import { describe, type History, sameChange } from './history.js';
 import { differences } from './ledger.js';
@@ -22,7 +22,7 @@ export interface Listing {
   readonly pairs: readonly KeyValue[];
 }
 
-interface Life {
+interface Cycle {
   readonly listed: Listing;
   readonly events: WatchEvent[];
 }
@@ -31,16 +31,16 @@ export interface ReflectorOptions {
   readonly name: string;
   readonly range: KeyRange;
   readonly client: WatchClient;
-  /** Lists the range; undefined: it failed and is to be tried again. */
+  /** Lists the range. Returns undefined on failure, and is then retried. */
   readonly list: () => Promise<Listing | undefined>;
   readonly watch?: Partial<WatchRequest>;
 }
 
-const listAgainMs = 50;
+const RELIST_DELAY_MS = 50;
 
 export class Reflector {
   readonly cache = new Map<string, KeyValue>();
-  readonly lives: Life[] = [];
+  readonly cycles: Cycle[] = [];
   readonly #options: ReflectorOptions;
   readonly #request: WatchRequest;
   #seen = 0;
@@ -50,8 +50,14 @@ export class Reflector {
     this.#options = options;
     this.#request = {
       ...options.range,
-      ...{ startRevision: 0, prevKv: true, progressNotify: true, fragment: false, noPut: false, noDelete: false },
-      ...{ watchId: 0, ...options.watch },
+      startRevision: 0,
+      prevKv: true,
+      progressNotify: true,
+      fragment: false,
+      noPut: false,
+      noDelete: false,
+      watchId: 0,
+      ...options.watch,
     };
   }
 
@@ -74,17 +80,17 @@ export class Reflector {
     while (listed === undefined) {
       if (this.#isStopped) return;
       listed = await this.#options.list();
-      if (listed === undefined) await new Promise(resolve => setTimeout(resolve, listAgainMs));
+      if (listed === undefined) await new Promise(resolve => setTimeout(resolve, RELIST_DELAY_MS));
     }
     this.cache.clear();
     for (const pair of listed.pairs) this.cache.set(pair.key, pair);
-    const life: Life = { listed, events: [] };
-    this.lives.push(life);
-    this.#saw(listed.revision);
+    const cycle: Cycle = { listed, events: [] };
+    this.cycles.push(cycle);
+    this.#advance(listed.revision);
     this.#options.client.add(
       { ...this.#request, startRevision: listed.revision + 1 },
       {
-        events: events => this.#apply(life, events),
+        events: events => this.#apply(cycle, events),
         compacted: () => void this.start(),
       },
     );
@@ -94,20 +100,20 @@ export class Reflector {
     this.#isStopped = true;
   }
 
-  /** What is wrong with the lives and, with the cache, which must have seen `revision`. */
+  /** Checks every cycle and the cache, which must have seen `revision`. */
   check(history: History, revision: number): Violation[] {
     const violations: Violation[] = [];
     const add = (text: string) => violations.push({ rule: 'reflector', where: this.name, text });
-    for (const life of this.lives) {
-      const flaw = this.#flaw(life, history);
-      if (flaw !== undefined) add(flaw);
+    for (const cycle of this.cycles) {
+      const mismatch = this.#findMismatch(cycle, history);
+      if (mismatch !== undefined) add(mismatch);
     }
     for (const text of differences(history.stateAt(revision, this.range), [...this.cache.values()], 'cache')) add(text);
     return violations;
   }
 
-  /** The first place at which a life's events are not the history's. */
-  #flaw({ listed, events }: Life, history: History): string | undefined {
+  /** Describes the first difference between a cycle's events and the history. */
+  #findMismatch({ listed, events }: Cycle, history: History): string | undefined {
     let at = 0;
     for (const change of history.between(listed.revision + 1, events.at(-1)?.kv.modRevision ?? 0)) {
       if (!isWanted(change, this.#request)) continue;
@@ -115,19 +121,19 @@ export class Reflector {
       if (event === undefined || !sameChange(event, change))
         return `event ${at} after the list of ${listed.revision} is ${event && describe(event)}, not ${describe(change)}`;
     }
-    return at === events.length ? undefined : `${events.length - at} events too much after ${describe(events[at]!)}`;
+    return at === events.length ? undefined : `${events.length - at} extra events after ${describe(events[at]!)}`;
   }
 
-  #apply(life: Life, events: readonly WatchEvent[]): void {
+  #apply(cycle: Cycle, events: readonly WatchEvent[]): void {
     for (const event of events) {
-      life.events.push(event);
+      cycle.events.push(event);
       if (event.type === 'put') this.cache.set(event.kv.key, event.kv);
       else this.cache.delete(event.kv.key);
     }
-    this.#saw(events.at(-1)?.kv.modRevision ?? 0);
+    this.#advance(events.at(-1)?.kv.modRevision ?? 0);
   }
 
-  #saw(revision: number): void {
+  #advance(revision: number): void {
     this.#seen = Math.max(this.#seen, revision);
   }
 }

@@ -1,22 +1,22 @@
 /**
- * The Kubernetes load by hand, for minutes:
+ * Runs the Kubernetes load manually, for minutes:
  *
  *   node dist/test/kubernetes/run.js [--minutes N] [--seed S] [--server kvorum|etcd-3.4|etcd-3.5] [--members 1|3]
  *       [--no-faults] [--compact-anywhere-ms N] [--target http://host:port,…] [--rules kvorum|etcd-3.4|etcd-3.5]
  *
- * kvorum runs in this process, and its members are killed, started again and cut off. Real etcd and servers elsewhere
- * (--target: empty ones) are left alone. Compaction to revisions of any kind finds deletions that etcd 3.4 loses, and
- * is therefore not the default. Prints the seed first, what was judged last, and ends with code 1 when anything was
- * violated.
+ * kvorum runs in this process, and its members are killed, restarted and isolated. No faults are injected into a real
+ * etcd or external servers (--target, which must be empty). Compaction to arbitrary revisions exposes deletions that
+ * etcd 3.4 loses, so it is off by default. Prints the seed first and the counts last, and exits with code 1 if there
+ * was any violation.
  */
 import { randomInt } from 'node:crypto';
 import { parseArgs } from 'node:util';
 import { startCluster } from 'kvorum';
 import { type EtcdVersion, startEtcd } from '../support/etcd.js';
-import { callDeadlineMs, disturb, loadedCluster } from './faults.js';
-import { type Evidence, judge } from './judge.js';
-import { etcdFlags, runLoad } from './load.js';
-import { etcd34, etcd35, strict } from './validators.js';
+import { checkRun, type Recording } from './checker.js';
+import { CALL_DEADLINE_MS, CLUSTER_OPTIONS, createFaultInjector } from './faults.js';
+import { ETCD_FLAGS, runLoad } from './load.js';
+import { ETCD34, ETCD35, STRICT } from './validators.js';
 
 const { values } = parseArgs({
   options: {
@@ -31,17 +31,17 @@ const { values } = parseArgs({
   },
 });
 
-const violationsShown = 40;
+const VIOLATIONS_SHOWN = 40;
 const anywhere = values['compact-anywhere-ms'];
 const load = {
   seed: Number(values.seed),
   durationMs: Number(values.minutes) * 60_000,
   ...(anywhere === undefined ? {} : { compactAnywhereEveryMs: Number(anywhere) }),
 };
-const rules = { kvorum: strict, 'etcd-3.4': etcd34, 'etcd-3.5': etcd35 }[values.rules ?? values.server] ?? strict;
+const rules = { kvorum: STRICT, 'etcd-3.4': ETCD34, 'etcd-3.5': ETCD35 }[values.rules ?? values.server] ?? STRICT;
 const members = Number(values.members) as 1 | 3;
 
-async function runOnce(): Promise<Evidence> {
+async function runOnce(): Promise<Recording> {
   if (values.target !== undefined) {
     const endpoints = values.target.split(',').map(url => url.replace('http://', ''));
     return runLoad({ ...load, endpoints, rules });
@@ -50,7 +50,7 @@ async function runOnce(): Promise<Evidence> {
     const cluster = await startEtcd({
       members,
       version: values.server.replace('etcd-', '') as EtcdVersion,
-      flags: etcdFlags,
+      flags: ETCD_FLAGS,
     });
     try {
       return await runLoad({ ...load, endpoints: cluster.endpoints, rules });
@@ -58,18 +58,20 @@ async function runOnce(): Promise<Evidence> {
       await cluster.stop();
     }
   }
-  await using cluster = await startCluster({ ...loadedCluster, members });
+  await using cluster = await startCluster({ ...CLUSTER_OPTIONS, members });
   const endpoints = cluster.endpoints.map(url => url.replace('http://', ''));
   const counts = { kills: 0, isolations: 0 };
-  const faults = values['no-faults'] ? {} : { faults: disturb(cluster, counts), callDeadlineMs };
-  const evidence = await runLoad({ ...load, endpoints, rules, ...faults });
+  const faults = values['no-faults']
+    ? {}
+    : { faults: createFaultInjector(cluster, counts), callDeadlineMs: CALL_DEADLINE_MS };
+  const recording = await runLoad({ ...load, endpoints, rules, ...faults });
   process.stdout.write(`${JSON.stringify(counts)}\n`);
-  return evidence;
+  return recording;
 }
 
 process.stdout.write(`seed ${values.seed}\n`);
-const { violations, counts, failures } = judge(await runOnce(), rules);
-for (const { rule, where, text } of violations.slice(0, violationsShown)) {
+const { violations, counts, failures } = checkRun(await runOnce(), rules);
+for (const { rule, where, text } of violations.slice(0, VIOLATIONS_SHOWN)) {
   process.stdout.write(`${rule} ${where}: ${text}\n`);
 }
 process.stdout.write(`${JSON.stringify({ failures })}\n${JSON.stringify(counts)}\n`);

@@ -4,38 +4,40 @@
  *   W1 ordered       revisions never go down           W7  filters          NOPUT, NODELETE and the range hold
  *   W2 unique        no (revision, key) twice          W8  prev_kv          the state one revision before
  *   W3 atomic        a revision is in one response     W9  creation         version 1 iff the key was not there
- *   W4 reliable      nothing missing, nothing made up  W10 created first    and nothing after cancelled
+ *   W4 reliable      nothing missing, nothing invented W10 created first    and nothing after canceled
  *   W5 resumable     from the start revision on        W11 order            of a transaction's operations
  *   W6 bookmarkable  progress p: all <= p were sent    W12 future start     nothing comes from before it
  *
- * A predicate yields one text for each thing that is wrong. They are independent: a broken stream may break several.
- * Pure: records in, violations out.
+ * A predicate yields one message per violation. Predicates are pure and independent, so one broken stream may violate
+ * several.
  */
 import { describe, type History, sameChange, samePair } from './history.js';
-import { isProgress, isWanted, streamWatchId, type Violation, type WatchEvent, type WatchRecord } from './records.js';
+import { isProgress, isWanted, STREAM_WATCH_ID, type Violation, type WatchEvent, type WatchRecord } from './records.js';
 
-/** What the server under test is known not to keep. */
+/** The guarantees that the server under test is known to violate. */
 export interface Rules {
-  /** etcd before 3.4.25 and 3.5.8 answers manual progress requests at once, whatever is still to be sent. */
+  /** etcd before 3.4.25 and 3.5.8 responds to manual progress requests immediately, even if events are still unsent. */
   readonly manualProgressMayOverrun: boolean;
   /** etcd before 3.5.22 sends progress responses before a start revision that lies in the future. */
   readonly progressMayPrecedeStart: boolean;
   /**
-   * etcd notes that a watch wants prev_kv after it has created the watch, and forgets it before it has sent what lies
-   * before the cancellation.
+   * etcd records that a watch wants prev_kv only after creating it, and forgets this before it has sent the events that
+   * precede the cancellation.
    */
-  readonly prevKvMayLackAtEnds: boolean;
+  readonly prevKvMayBeMissingAtEnds: boolean;
 }
 
-export const strict: Rules = {
-  ...{ manualProgressMayOverrun: false, progressMayPrecedeStart: false, prevKvMayLackAtEnds: false },
+export const STRICT: Rules = {
+  manualProgressMayOverrun: false,
+  progressMayPrecedeStart: false,
+  prevKvMayBeMissingAtEnds: false,
 };
-export const etcd35: Rules = { ...strict, progressMayPrecedeStart: true, prevKvMayLackAtEnds: true };
-export const etcd34: Rules = { ...etcd35, manualProgressMayOverrun: true };
+export const ETCD35: Rules = { ...STRICT, progressMayPrecedeStart: true, prevKvMayBeMissingAtEnds: true };
+export const ETCD34: Rules = { ...ETCD35, manualProgressMayOverrun: true };
 
 type Predicate = (watch: WatchRecord, history: History, rules: Rules) => Iterable<string>;
 
-export const predicates: Readonly<Record<string, Predicate>> = {
+export const PREDICATES: Readonly<Record<string, Predicate>> = {
   W1: ordered,
   W2: unique,
   W3: atomic,
@@ -50,17 +52,17 @@ export const predicates: Readonly<Record<string, Predicate>> = {
   W12: futureStart,
 };
 
-/** A watch that is wrong in one place is often wrong in thousands. */
-const violationsMax = 3;
+/** Limits the output per predicate, because one bug often causes thousands of violations. */
+const VIOLATIONS_MAX = 3;
 
-/** Everything that is wrong with one watch, a few texts for each predicate. */
+/** Returns the violations of one watch, at most a few per predicate. */
 export function validateWatch(watch: WatchRecord, history: History, rules: Rules): Violation[] {
   const violations: Violation[] = [];
-  for (const [rule, predicate] of Object.entries(predicates)) {
+  for (const [rule, predicate] of Object.entries(PREDICATES)) {
     let count = 0;
     for (const text of predicate(watch, history, rules)) {
       violations.push({ rule, where: watch.name, text });
-      if (++count === violationsMax) break;
+      if (++count === VIOLATIONS_MAX) break;
     }
   }
   return violations;
@@ -74,7 +76,7 @@ function identity(event: WatchEvent): string {
   return `${event.kv.modRevision} ${event.kv.key}`;
 }
 
-/** The first revision the watch is to tell of. */
+/** Returns the first revision that the watch must report. */
 function startOf(watch: WatchRecord): number {
   return watch.request.startRevision || (watch.responses[0]?.revision ?? 0) + 1;
 }
@@ -90,7 +92,7 @@ function* ordered(watch: WatchRecord): Generator<string> {
 function* unique(watch: WatchRecord): Generator<string> {
   const seen = new Set<string>();
   for (const event of eventsOf(watch)) {
-    if (seen.has(identity(event))) yield `${describe(event)} came twice`;
+    if (seen.has(identity(event))) yield `${describe(event)} is duplicated`;
     seen.add(identity(event));
   }
 }
@@ -99,7 +101,7 @@ function* atomic(watch: WatchRecord): Generator<string> {
   let last = 0;
   let open = false;
   for (const { events, fragment } of watch.responses) {
-    if (fragment && !watch.request.fragment) yield 'a fragment for a watch that did not ask for fragments';
+    if (fragment && !watch.request.fragment) yield 'a fragment for a watch that did not request fragments';
     const first = events[0];
     if (first === undefined) continue;
     if (first.kv.modRevision === last && !open) yield `revision ${last} is in two responses`;
@@ -112,7 +114,7 @@ function* reliable(watch: WatchRecord, history: History): Generator<string> {
   const events = eventsOf(watch);
   const first = events[0]?.kv.modRevision ?? 0;
   const lastResponse = watch.responses.findLast(response => response.events.length > 0);
-  // The end of a response that was cut and never completed may be the middle of a revision.
+  // An incomplete fragmented response may end in the middle of a revision.
   const last = (events.at(-1)?.kv.modRevision ?? 0) - (lastResponse?.fragment === true ? 1 : 0);
   const received = new Map(events.map(event => [identity(event), event]));
   for (const change of history.between(first, last)) {
@@ -130,17 +132,20 @@ function* resumable(watch: WatchRecord, history: History): Generator<string> {
   const first = watch.responses.find(response => response.events.length > 0)?.events[0];
   if (first !== undefined) {
     for (const change of history.between(start, first.kv.modRevision - 1)) {
-      if (isWanted(change, watch.request)) yield `${describe(change)} is missing, asked for from ${start} on`;
+      if (isWanted(change, watch.request))
+        yield `${describe(change)} is missing although the start revision is ${start}`;
     }
   }
   let next = start;
   for (const response of watch.responses) {
-    const { compactRevision, compactionAsked } = response;
+    const { compactRevision, compactionRequested } = response;
     const last = response.events.at(-1)?.kv.modRevision ?? 0;
     if (last >= next) next = last + 1;
     if (!response.canceled || compactRevision === 0) continue;
-    if (next >= compactRevision) yield `cancelled by compaction ${compactRevision}, and all from ${next} on was there`;
-    if (compactRevision > compactionAsked) yield `cancelled by compaction ${compactRevision}, which nobody asked for`;
+    if (next >= compactRevision)
+      yield `canceled by compaction ${compactRevision} although ${next} and later still existed`;
+    if (compactRevision > compactionRequested)
+      yield `canceled by compaction ${compactRevision}, which was never requested`;
   }
 }
 
@@ -157,7 +162,7 @@ function* bookmarkable(watch: WatchRecord, history: History, rules: Rules): Gene
       received += 1;
     }
     if (!isProgress(response)) continue;
-    if (rules.manualProgressMayOverrun && response.watchId === streamWatchId) continue;
+    if (rules.manualProgressMayOverrun && response.watchId === STREAM_WATCH_ID) continue;
     if (response.revision < bookmark) yield `progress ${response.revision} after progress ${bookmark}`;
     if (response.revision < last) yield `progress ${response.revision} after an event of revision ${last}`;
     bookmark = Math.max(bookmark, response.revision);
@@ -171,27 +176,27 @@ function* bookmarkable(watch: WatchRecord, history: History, rules: Rules): Gene
 
 function* filtered(watch: WatchRecord): Generator<string> {
   for (const event of eventsOf(watch)) {
-    if (!isWanted(event, watch.request)) yield `${describe(event)} was not asked for`;
+    if (!isWanted(event, watch.request)) yield `${describe(event)} does not match the request`;
   }
 }
 
 function* previous(watch: WatchRecord, history: History, rules: Rules): Generator<string> {
   const firstOfAll = watch.responses.findIndex(({ events }) => events.length > 0);
-  const cancelAskedAt = watch.cancelAskedAt ?? Number.POSITIVE_INFINITY;
-  for (const [at, { events, compactionAsked }] of watch.responses.entries()) {
-    const isExcused = rules.prevKvMayLackAtEnds && (at === firstOfAll || at >= cancelAskedAt);
+  const cancelRequestedAt = watch.cancelRequestedAt ?? Number.POSITIVE_INFINITY;
+  for (const [at, { events, compactionRequested }] of watch.responses.entries()) {
+    const isExcused = rules.prevKvMayBeMissingAtEnds && (at === firstOfAll || at >= cancelRequestedAt);
     for (const event of events) {
       const { key, modRevision } = event.kv;
       if (event.prevKv === undefined) {
-        const mayLack = isExcused || modRevision - 1 < compactionAsked;
+        const mayBeMissing = isExcused || modRevision - 1 < compactionRequested;
         const before = history.pairAt(key, modRevision - 1);
-        if (watch.request.prevKv && before !== undefined && !mayLack) yield `${describe(event)} has no prev_kv`;
+        if (watch.request.prevKv && before !== undefined && !mayBeMissing) yield `${describe(event)} has no prev_kv`;
         continue;
       }
-      if (!watch.request.prevKv) yield `${describe(event)} has a prev_kv nobody asked for`;
+      if (!watch.request.prevKv) yield `${describe(event)} has an unrequested prev_kv`;
       const before = history.pairAt(key, modRevision - 1);
       if (samePair(before, event.prevKv)) continue;
-      yield `${describe(event)} says version ${event.prevKv.version} of revision ${event.prevKv.modRevision} was before`;
+      yield `${describe(event)} has wrong prev_kv version ${event.prevKv.version}, revision ${event.prevKv.modRevision}`;
     }
   }
 }
@@ -215,20 +220,20 @@ function* createdFirst(watch: WatchRecord): Generator<string> {
   for (const [at, response] of watch.responses.entries()) {
     if (response.created !== (at === 0)) yield at === 0 ? 'the first response is not created' : 'created twice';
     if (response.created && response.events.length > 0) yield 'created with events';
-    if (canceled) yield `a response of revision ${response.revision} after cancelled`;
+    if (canceled) yield `a response of revision ${response.revision} after canceled`;
     canceled ||= response.canceled;
   }
 }
 
 function* transactionOrder(watch: WatchRecord, history: History): Generator<string> {
-  let place = -1;
+  let position = -1;
   let revision = 0;
   for (const event of eventsOf(watch)) {
-    if (event.kv.modRevision !== revision) place = -1;
+    if (event.kv.modRevision !== revision) position = -1;
     revision = event.kv.modRevision;
     const found = history.at(revision).findIndex(({ kv }) => kv.key === event.kv.key);
-    if (found < place) yield `${describe(event)} is out of its transaction's order`;
-    place = found;
+    if (found < position) yield `${describe(event)} is out of its transaction's order`;
+    position = found;
   }
 }
 

@@ -1,11 +1,11 @@
 /**
- * Many watchers on one stream, as a Kubernetes API server's etcd client has them: after any error of the stream they are
- * created anew, each behind the last revision it saw; only compaction is told to the watcher's owner.
+ * Multiplexes watchers on one stream, like the etcd client of a Kubernetes API server. After any stream error each
+ * watcher is recreated after the last revision it saw. Only compaction is reported to its owner.
  *
- *   open ─► create for every watcher ─► created, events, progress … ─► stream ends ─► open (home first, then the others)
+ *   open ─► create every watcher ─► created, events, progress … ─► stream ends ─► open (preferred endpoint first)
  *
- * Everything that was said on each stream is recorded for the validators. Fragments are handed over when they are
- * complete: what a broken stream leaves of a response is forgotten and comes again.
+ * All messages of each stream are recorded for the validators. Fragments are delivered once they are complete; a
+ * partial response from a broken stream is discarded and received again.
  */
 import type { ServiceError } from '@grpc/grpc-js';
 import {
@@ -13,16 +13,16 @@ import {
   encodeCancel,
   encodeCreate,
   encodeProgress,
+  normalizeDetails,
   type PairDecoder,
-  shortened,
   type WatchCall,
 } from './etcd-client.js';
 import type { Ledger } from './ledger.js';
 import {
   type Exchange,
   isProgress,
+  STREAM_WATCH_ID,
   type StreamRecord,
-  streamWatchId,
   type WatchEvent,
   type WatchRequest,
   type WatchResponse,
@@ -30,29 +30,29 @@ import {
 
 export interface WatchListener {
   events(events: readonly WatchEvent[]): void;
-  /** What the watcher still had to see is gone; it has been removed. */
+  /** Called when revisions that the watcher still needed were compacted. The watcher has been removed. */
   compacted(compactRevision: number): void;
 }
 
 export interface WatchClientOptions {
   readonly name: string;
-  /** Home first. */
+  /** The preferred endpoint comes first. */
   readonly connections: readonly EtcdConnection[];
   readonly decoder: PairDecoder;
   readonly ledger: Ledger;
   readonly requireLeader: boolean;
-  /** Whether a response to a manual progress request may be taken for a bookmark. */
+  /** Whether a response to a manual progress request counts as a bookmark. */
   readonly trustManualProgress: boolean;
 }
 
-const reopenMs = 20;
-const nextEndpointMs = 50;
+const REOPEN_MS = 20;
+const NEXT_ENDPOINT_MS = 50;
 
-/** One watch, however many times it has to be created. */
+/** One logical watch, which survives being recreated on new streams. */
 export class Watcher {
   readonly spec: WatchRequest;
   readonly listener: WatchListener;
-  /** What it waits for: 0 until it is created when it asked for what is new. */
+  /** The next revision to receive. For a watch without a start revision it is 0 until the watch is created. */
   nextRevision: number;
   id: number | undefined;
   fragments: WatchEvent[] = [];
@@ -68,20 +68,20 @@ export class Watcher {
 interface OpenStream {
   readonly call: WatchCall;
   readonly exchanges: Exchange[];
-  /** Watchers whose create request has no answer yet, in the order of the requests. */
-  readonly asked: Watcher[];
+  /** Watchers whose create request has no response yet, in request order. */
+  readonly pendingCreates: Watcher[];
   readonly live: Map<number, Watcher>;
 }
 
 export class WatchClient {
   readonly records: StreamRecord[] = [];
-  /** How streams ended, with the number of times: code and text. */
-  readonly ends = new Map<string, number>();
+  /** Number of closed streams by status code and text. */
+  readonly endReasons = new Map<string, number>();
   readonly #options: WatchClientOptions;
   readonly #watchers = new Set<Watcher>();
   #stream: OpenStream | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #place = 0;
+  #endpointIndex = 0;
   #isPaused = false;
   #isClosed = false;
 
@@ -90,7 +90,7 @@ export class WatchClient {
     this.#open();
   }
 
-  /** How many watchers there are, whether they are created yet or not. */
+  /** The number of watchers, including those not yet created. */
   get size(): number {
     return this.#watchers.size;
   }
@@ -102,7 +102,7 @@ export class WatchClient {
     return watcher;
   }
 
-  /** Cancels a watch; what still comes for it is recorded and not handed over. */
+  /** Cancels a watch. Its remaining responses are recorded but not delivered. */
   remove(watcher: Watcher): void {
     watcher.isRemoved = true;
     this.#watchers.delete(watcher);
@@ -133,9 +133,9 @@ export class WatchClient {
 
   #open(): void {
     const { connections, name, decoder, ledger, requireLeader } = this.#options;
-    const connection = connections[this.#place]!;
+    const connection = connections[this.#endpointIndex]!;
     const call = connection.watch(requireLeader);
-    const stream: OpenStream = { call, exchanges: [], asked: [], live: new Map() };
+    const stream: OpenStream = { call, exchanges: [], pendingCreates: [], live: new Map() };
     this.#stream = stream;
     this.records.push({ name: `${name} stream ${this.records.length} (${connection.endpoint})`, ...stream });
     let end = '0 OK';
@@ -144,33 +144,33 @@ export class WatchClient {
     });
     call.on('data', (bytes: Buffer) => {
       if (stream !== this.#stream) return;
-      const received = decoder.response(bytes, ledger.compactionAsked);
+      const received = decoder.response(bytes, ledger.compactionRequested);
       stream.exchanges.push({ received });
-      this.#received(stream, received);
+      this.#onResponse(stream, received);
     });
-    // Not at the status: what had arrived before it is still to be read.
-    call.on('end', () => this.#ended(stream, end));
+    // Wait for 'end', not 'status': messages that arrived before the status must still be read.
+    call.on('end', () => this.#onEnd(stream, end));
     for (const watcher of this.#watchers) this.#create(stream, watcher);
     if (this.#isPaused) call.pause();
   }
 
-  #ended(stream: OpenStream, end: string): void {
+  #onEnd(stream: OpenStream, end: string): void {
     if (this.#isClosed || stream !== this.#stream) return;
     this.#stream = undefined;
     const wasServed = stream.exchanges.some(exchange => 'received' in exchange);
-    const counted = `${wasServed ? 'stream' : 'new stream'}: ${shortened(end)}`;
-    this.ends.set(counted, (this.ends.get(counted) ?? 0) + 1);
+    const counted = `${wasServed ? 'stream' : 'new stream'}: ${normalizeDetails(end)}`;
+    this.endReasons.set(counted, (this.endReasons.get(counted) ?? 0) + 1);
     for (const watcher of this.#watchers) {
       watcher.id = undefined;
       watcher.fragments = [];
     }
-    this.#place = wasServed ? 0 : (this.#place + 1) % this.#options.connections.length;
-    this.#timer = setTimeout(() => this.#open(), wasServed ? reopenMs : nextEndpointMs);
+    this.#endpointIndex = wasServed ? 0 : (this.#endpointIndex + 1) % this.#options.connections.length;
+    this.#timer = setTimeout(() => this.#open(), wasServed ? REOPEN_MS : NEXT_ENDPOINT_MS);
   }
 
   #create(stream: OpenStream, watcher: Watcher): void {
     const create = { ...watcher.spec, startRevision: watcher.nextRevision };
-    stream.asked.push(watcher);
+    stream.pendingCreates.push(watcher);
     stream.exchanges.push({ create });
     stream.call.write(encodeCreate(create));
   }
@@ -180,16 +180,16 @@ export class WatchClient {
     stream.call.write(encodeCancel(id));
   }
 
-  #received(stream: OpenStream, response: WatchResponse): void {
-    if (response.created) return this.#created(stream, response);
-    if (isProgress(response)) return this.#progress(stream, response);
+  #onResponse(stream: OpenStream, response: WatchResponse): void {
+    if (response.created) return this.#onCreated(stream, response);
+    if (isProgress(response)) return this.#onProgress(stream, response);
     const watcher = stream.live.get(response.watchId);
-    if (watcher === undefined) return; // The validators will say so.
+    if (watcher === undefined) return; // The validators report this.
     if (response.canceled) {
       stream.live.delete(response.watchId);
       watcher.id = undefined;
       if (watcher.isRemoved) return;
-      // Cancelled without a reason that the watcher could do something about: it asks again.
+      // Canceled for a reason other than compaction, so create it again.
       if (response.compactRevision === 0) return this.#create(stream, watcher);
       this.#watchers.delete(watcher);
       watcher.isRemoved = true;
@@ -205,14 +205,14 @@ export class WatchClient {
     if (!watcher.isRemoved) watcher.listener.events(events);
   }
 
-  #created(stream: OpenStream, response: WatchResponse): void {
-    const { asked, live } = stream;
-    const byId = asked.findIndex(({ spec }) => spec.watchId !== 0 && spec.watchId === response.watchId);
-    const place = byId === -1 ? asked.findIndex(({ spec }) => spec.watchId === 0) : byId;
-    const watcher = asked.splice(place, 1)[0];
-    if (watcher === undefined || place === -1 || response.canceled) {
-      const text = `watch refused: ${response.cancelReason}`;
-      this.ends.set(text, (this.ends.get(text) ?? 0) + 1);
+  #onCreated(stream: OpenStream, response: WatchResponse): void {
+    const { pendingCreates, live } = stream;
+    const byId = pendingCreates.findIndex(({ spec }) => spec.watchId !== 0 && spec.watchId === response.watchId);
+    const index = byId === -1 ? pendingCreates.findIndex(({ spec }) => spec.watchId === 0) : byId;
+    const watcher = pendingCreates.splice(index, 1)[0];
+    if (watcher === undefined || index === -1 || response.canceled) {
+      const text = `watch rejected: ${response.cancelReason}`;
+      this.endReasons.set(text, (this.endReasons.get(text) ?? 0) + 1);
       return;
     }
     if (watcher.nextRevision === 0) watcher.nextRevision = response.revision + 1;
@@ -221,13 +221,13 @@ export class WatchClient {
     if (watcher.isRemoved) this.#cancel(stream, response.watchId);
   }
 
-  #progress(stream: OpenStream, response: WatchResponse): void {
-    const isManual = response.watchId === streamWatchId;
+  #onProgress(stream: OpenStream, response: WatchResponse): void {
+    const isManual = response.watchId === STREAM_WATCH_ID;
     if (isManual && !this.#options.trustManualProgress) return;
     const watchers = isManual ? [...stream.live.values()] : [stream.live.get(response.watchId)];
     for (const watcher of watchers) {
       if (watcher === undefined) continue;
-      // A resumed watch begins behind its last bookmark: a bookmark that came too early then loses events for good.
+      // A resumed watch starts after its last bookmark, so a premature bookmark loses events permanently.
       watcher.nextRevision = Math.max(watcher.nextRevision, response.revision + 1);
     }
   }

@@ -1,41 +1,41 @@
 /**
- * The judgement of a run: everything that was recorded against the reference history, and the history against
- * itself and against what writers and readers were told.
+ * Checks a run: all recordings against the reference history, and the history against itself and against the responses
+ * that writers and readers received.
  */
 import type { ApiServer } from './api-server.js';
 import { History } from './history.js';
 import type { Ledger } from './ledger.js';
-import { type Violation, type WatchEvent, watchesOf } from './records.js';
+import { splitWatches, type Violation, type WatchEvent } from './records.js';
 import type { Reflector } from './reflector.js';
 import { type Rules, validateWatch } from './validators.js';
 import type { WatchClient } from './watch-client.js';
 
-export interface Evidence {
+export interface Recording {
   readonly ledger: Ledger;
   readonly reflectors: readonly Reflector[];
   readonly clients: readonly WatchClient[];
   readonly servers: readonly ApiServer[];
-  /** What the watches of all keys saw. */
+  /** The events of the whole-keyspace watches. */
   readonly sources: readonly (readonly WatchEvent[])[];
   readonly lastRevision: number;
-  /** Who had not seen the last revision when time was up. */
-  readonly late: readonly string[];
+  /** Descriptions of everything that had not caught up when the run timed out. */
+  readonly lagging: readonly string[];
 }
 
 export interface Report {
   readonly violations: readonly Violation[];
-  /** How much was judged: a run that judged little proves little. */
+  /** How much was checked. A run with low counts proves little. */
   readonly counts: Readonly<Record<string, number>>;
-  /** How streams and calls failed, with the number of times. */
+  /** Number of stream and call failures by reason. */
   readonly failures: Readonly<Record<string, number>>;
 }
 
-/** Judges what a run left; it may be judged by several rules. */
-export function judge(evidence: Evidence, rules: Rules): Report {
-  const { ledger, reflectors, clients, sources, lastRevision } = evidence;
+/** Checks the recordings of a run. It can be called again with different rules. */
+export function checkRun(recording: Recording, rules: Rules): Report {
+  const { ledger, reflectors, clients, sources, lastRevision } = recording;
   const history = new History(sources);
-  const violations: Violation[] = evidence.late.map(text => ({ rule: 'liveness', where: 'end', text }));
-  violations.push(...history.flaws());
+  const violations: Violation[] = recording.lagging.map(text => ({ rule: 'liveness', where: 'end', text }));
+  violations.push(...history.validate());
   if (history.lastRevision !== lastRevision) {
     const text = `the history ends with ${history.lastRevision}, the last write was ${lastRevision}`;
     violations.push({ rule: 'history', where: 'end', text });
@@ -44,8 +44,8 @@ export function judge(evidence: Evidence, rules: Rules): Report {
   for (const reflector of reflectors) violations.push(...reflector.check(history, lastRevision));
   const counts = { watches: 0, events: 0, progress: 0, compactionCancels: 0 };
   for (const stream of clients.flatMap(({ records }) => records)) {
-    const { watches, violations: strays } = watchesOf(stream);
-    violations.push(...strays);
+    const { watches, violations: streamViolations } = splitWatches(stream);
+    violations.push(...streamViolations);
     for (const watch of watches) {
       violations.push(...validateWatch(watch, history, rules));
       counts.watches += 1;
@@ -59,13 +59,21 @@ export function judge(evidence: Evidence, rules: Rules): Report {
   return {
     violations,
     counts: {
-      ...{ revisions: history.lastRevision, acknowledged: ledger.count('acknowledged') },
-      ...{ refused: ledger.count('refused'), unknown: ledger.count('unknown'), reads: ledger.reads.length },
-      ...{ compactions: ledger.compactions, streams: sum(clients.map(({ records }) => records.length)), ...counts },
+      revisions: history.lastRevision,
+      acknowledged: ledger.count('acknowledged'),
+      rejected: ledger.count('rejected'),
+      unknown: ledger.count('unknown'),
+      reads: ledger.reads.length,
+      compactions: ledger.compactions,
+      streams: sum(clients.map(({ records }) => records.length)),
+      ...counts,
       longestWritePauseMs: Math.round(ledger.longestPauseMs),
-      lists: sum(reflectors.map(({ lives }) => lives.length)),
+      lists: sum(reflectors.map(({ cycles }) => cycles.length)),
     },
-    failures: merged([...clients.map(({ ends }) => ends), ...evidence.servers.map(({ failures }) => failures)]),
+    failures: mergeCounts([
+      ...clients.map(({ endReasons }) => endReasons),
+      ...recording.servers.map(({ failures }) => failures),
+    ]),
   };
 }
 
@@ -73,7 +81,7 @@ function sum(numbers: readonly number[]): number {
   return numbers.reduce((a, b) => a + b, 0);
 }
 
-function merged(maps: readonly ReadonlyMap<string, number>[]): Record<string, number> {
+function mergeCounts(maps: readonly ReadonlyMap<string, number>[]): Record<string, number> {
   const all: Record<string, number> = {};
   for (const [text, count] of maps.flatMap(map => [...map])) all[text] = (all[text] ?? 0) + count;
   return all;
