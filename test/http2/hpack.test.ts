@@ -190,7 +190,7 @@ describe('HPACK decoder', () => {
     assert.equal(decoder.tableSizeBytes, 68);
     assert.deepEqual(decode(decoder, hex('3f15be')), ['c: d'], 'a table of 52 bytes keeps the newest');
     assert.equal(decoder.tableSizeBytes, 34);
-    assert.deepEqual(decode(decoder, hex('emptied, then enlarged again')), [], 'emptied, then wide again');
+    assert.deepEqual(decode(decoder, hex('203fe11f')), [], 'emptied, then enlarged again');
     assert.equal(decoder.tableSizeBytes, 0);
     assert.deepEqual(decode(decoder, hex('4001650166be')), ['e: f', 'e: f']);
   });
