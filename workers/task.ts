@@ -9,9 +9,12 @@ import type {
   EncodedSnapshot,
   EncodeTask,
   HashPasswordTask,
+  InspectedMember,
   IssuedCertificates,
+  RebuildTask,
   RestoredSnapshot,
   RestoreTask,
+  StoredMember,
   TaskOutcome,
 } from '../src/transport/tasks.js';
 
@@ -22,6 +25,16 @@ export async function encodeSnapshot(task: EncodeTask): Promise<TaskOutcome<Enco
 export async function restoreSnapshot(task: RestoreTask): Promise<TaskOutcome<RestoredSnapshot>> {
   const { restoreSnapshot: restore } = await import('../src/tasks/restore-snapshot.js');
   return await StoreGate.ofThisThread().inside(() => restore(task));
+}
+
+export async function inspectMember(task: StoredMember): Promise<TaskOutcome<InspectedMember>> {
+  const { inspectMember: inspect } = await import('../src/tasks/rebuild-members.js');
+  return await StoreGate.ofThisThread().inside(() => inspect(task));
+}
+
+export async function rebuildMembers(task: RebuildTask): Promise<TaskOutcome<undefined>> {
+  const { rebuildMembers: rebuild } = await import('../src/tasks/rebuild-members.js');
+  return await StoreGate.ofThisThread().inside(() => rebuild(task));
 }
 
 export async function issueCertificates(task: CertificateTask): Promise<TaskOutcome<IssuedCertificates>> {

@@ -362,6 +362,11 @@ export function readFlags(args: readonly string[], environment: NodeJS.ProcessEn
     const match = /^--?([a-z][a-z0-9-]*)(?:=(.*))?$/s.exec(argument);
     if (match === null) throw invalidOption(`unexpected argument ${argument}; see kvorum --help`);
     const flag = flags.find(candidate => candidate.name === match[1]);
+    if (match[1] === 'force-new-cluster') {
+      throw invalidOption(
+        'unknown flag --force-new-cluster; after a lost quorum, run: kvorum member recover --data-dir DIR',
+      );
+    }
     if (flag === undefined)
       throw invalidOption(`unknown flag --${match[1]}${suggestion(match[1] as string)}; see kvorum --help`);
     let value = match[2];

@@ -15,6 +15,8 @@
 export interface Flag {
   readonly type: 'string' | 'boolean';
   readonly short?: string;
+  /** The flag may be repeated. */
+  readonly multiple?: boolean;
   readonly default?: string | boolean;
   /** What stands behind it: `FILE`. */
   readonly placeholder?: string;

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
  * The `kvorum` command: `kvorum [start] [flags]`, `kvorum exec [flags] -- COMMAND`,
- * `kvorum member add|remove|promote|list`, `kvorum snapshot save|status|check|restore FILE`,
+ * `kvorum member add|remove|replace|…`, `kvorum snapshot save|status|check|restore FILE`,
  * `kvorum lab VERB`, `kvorum bench OPERATION`, `kvorum dashboards --out DIR`, `kvorum move-out`, and etcdctl's verbs for
  * keys: get, put, del, txn, watch, lease, lock.
  *

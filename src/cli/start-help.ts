@@ -9,7 +9,7 @@ const commands: readonly Row[] = [
   ['exec', 'run a command beside a cluster of its own'],
   ['get, put, del, txn', 'read and write keys, as etcdctl does'],
   ['watch, lease, lock', 'the same of changes, leases and locks'],
-  ['member', 'list, add, remove and promote members'],
+  ['member', 'list, add, remove, promote, replace and recover members'],
   ['snapshot', 'save, check and restore snapshots, of etcd too'],
   ['lab', 'break and mend a cluster that was started with --lab'],
   ['move-out', 'move to etcd on machines of its own'],

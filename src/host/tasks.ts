@@ -6,13 +6,17 @@
  * while. None is terminated from outside, because it may have a store open.
  */
 import type { Piscina } from 'piscina';
+import type { KvorumErrorCode } from '../base/errors.js';
 import type {
   CertificateTask,
   EncodedSnapshot,
   EncodeTask,
+  InspectedMember,
   IssuedCertificates,
+  RebuildTask,
   RestoredSnapshot,
   RestoreTask,
+  StoredMember,
   TaskOutcome,
 } from '../transport/tasks.js';
 import { bundledPath } from './bundled.js';
@@ -27,7 +31,17 @@ interface Tasks {
   readonly encodeSnapshot: readonly [EncodeTask, EncodedSnapshot];
   readonly restoreSnapshot: readonly [RestoreTask, RestoredSnapshot];
   readonly issueCertificates: readonly [CertificateTask, IssuedCertificates];
+  readonly inspectMember: readonly [StoredMember, InspectedMember];
+  readonly rebuildMembers: readonly [RebuildTask, undefined];
 }
+
+const FAILURE_CODES: Readonly<Record<keyof Tasks, KvorumErrorCode>> = {
+  encodeSnapshot: 'KVORUM_SNAPSHOT_FAILED',
+  restoreSnapshot: 'KVORUM_SNAPSHOT_FAILED',
+  issueCertificates: 'KVORUM_INVALID_CERTIFICATE',
+  inspectMember: 'KVORUM_FILE_ACCESS',
+  rebuildMembers: 'KVORUM_FILE_ACCESS',
+};
 
 let pool: Promise<Piscina> | undefined;
 
@@ -39,8 +53,7 @@ export async function runTask<Name extends keyof Tasks>(name: Name, task: Tasks[
   pool ??= taskPool(threadsMax, idleMs);
   const transferList = 'port' in task ? [task.port] : [];
   const outcome: TaskOutcome<Tasks[Name][1]> = await (await pool).run(task, { name, transferList });
-  const code = name === 'issueCertificates' ? 'KVORUM_INVALID_CERTIFICATE' : 'KVORUM_SNAPSHOT_FAILED';
-  if ('problem' in outcome) throw new StartError(code, outcome.problem);
+  if ('problem' in outcome) throw new StartError(FAILURE_CODES[name], outcome.problem);
   return outcome.value;
 }
 

@@ -245,12 +245,18 @@ export function exportState(open: OpenMember): { exporter: StateExporter; metada
 /**
  * Creates the stores of a forked cluster from the state, which must have nothing uncommitted. Throws like forkState.
  */
-export function forkMember(open: OpenMember, members: ForkOptions['members'], image: IndexImage | undefined): void {
+export function forkMember(
+  open: OpenMember,
+  members: ForkOptions['members'],
+  image: IndexImage | undefined,
+  rebuiltTerm = 0,
+): void {
   const { boot, disk, log, state } = open;
   forkState({
     from: stateDirectory(boot.directory, log.stateGeneration),
     metadata: log.metadataAt(state.store.appliedIndex),
     image,
+    rebuilt: rebuiltTerm === 0 ? undefined : { term: rebuiltTerm, log },
     clusterId: boot.clusterId,
     members,
     mapSizeBytes: mapSizeBytes(boot),

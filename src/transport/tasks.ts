@@ -91,6 +91,35 @@ export interface RestoredSnapshot {
   readonly bytes: number;
 }
 
+/** The files of a member that is not running. */
+export interface StoredMember {
+  readonly clusterId: bigint;
+  readonly id: bigint;
+  readonly name: string;
+  readonly directory: string;
+}
+
+/** The log of a member whose files open. */
+export interface IntactMember {
+  readonly term: number;
+  readonly lastTerm: number;
+  readonly lastIndex: number;
+  /** The log may have lost acknowledged entries of terms up to this one; 0 for none. */
+  readonly uncertainTerm: number;
+  readonly voterIds: readonly bigint[];
+}
+
+export type InspectedMember = IntactMember | { readonly damage: string };
+
+/** Members get a copy of another member's state and log. */
+export interface RebuildTask {
+  readonly source: StoredMember;
+  /** The directories must not exist. */
+  readonly targets: readonly { readonly id: bigint; readonly directory: string }[];
+  /** The term in which the copies start. */
+  readonly term: number;
+}
+
 /** A certificate and its key, in PEM. */
 export interface CredentialsPem {
   readonly cert: string;

@@ -84,12 +84,17 @@ export const Method = {
 } as const;
 export type Method = (typeof Method)[keyof typeof Method];
 
+/** kvorum's own method, which the host serves. It is not in `Method`, because it is not part of the public API. */
+export const MEMBER_REPLACE = 62 as Method;
+
 type Row = readonly [method: Method, name: string, kind: MethodKind, request: string, response: string];
 
 /** A row whose messages are `<prefix><Name>Request` and `<prefix><Name>Response`. */
 function row(method: Method, name: string, kind: MethodKind = 'U', prefix = ''): Row {
   return [method, name, kind, `${prefix}${name}Request`, `${prefix}${name}Response`];
 }
+
+const OWN_SERVICE = 'kvorumpb.Cluster';
 
 const SERVICES: readonly (readonly [service: string, rows: readonly Row[]])[] = [
   [
@@ -178,6 +183,7 @@ const SERVICES: readonly (readonly [service: string, rows: readonly Row[]])[] = 
       [Method.HealthList, 'List', 'U', 'HealthListRequest', 'HealthListResponse'],
     ],
   ],
+  [OWN_SERVICE, [row(MEMBER_REPLACE, 'MemberReplace')]],
 ];
 
 const byNumber: (MethodInfo | undefined)[] = [];
@@ -202,8 +208,10 @@ for (const [service, rows] of SERVICES) {
   }
 }
 
-/** Every method, ascending by number. */
-export const methods: readonly MethodInfo[] = byNumber.filter(info => info !== undefined);
+/** Every method that etcd has, ascending by number. */
+export const methods: readonly MethodInfo[] = byNumber
+  .filter(info => info !== undefined)
+  .filter(({ service }) => service !== OWN_SERVICE);
 
 /** The method of a request's `:path`, or undefined: then unknownMethodText says what to answer. */
 export function methodByPath(path: string): MethodInfo | undefined {

@@ -42,6 +42,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     anyMember(context).disk(pick(context, [{ full: true }, { failNextSync: true }, { delayMs: 60_000 }])),
   addMember: context => context.cluster.addMember({ learner: pick(context, [true, false]) }),
   removeMember: context => context.cluster.removeMember(anyMember(context)),
+  replaceMember: context => context.cluster.replaceMember(anyMember(context)),
   auth: async ({ client }) => {
     await client.user.add('root', 'secret');
     await client.role.add('root');

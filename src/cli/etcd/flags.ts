@@ -207,9 +207,10 @@ export const flagGroups: Readonly<Record<string, readonly EtcdFlag[]>> = {
   ],
   'Unsafe feature': [
     ...honour(['unsafe-no-fsync', 'boolean', 'false', 'sync nothing: data survive the end of the process only']),
-    ...refuse(": use 'kvorum snapshot restore FILE --data-dir DIR --members 1'", [
-      ...(['force-new-cluster', 'boolean', 'false', 'refused: a snapshot does that'] as const),
-    ]),
+    ...refuse(
+      ": use 'kvorum snapshot restore FILE --data-dir DIR --members 1', or after a lost quorum 'kvorum member recover --data-dir DIR'",
+      [...(['force-new-cluster', 'boolean', 'false', 'refused: see kvorum member recover'] as const)],
+    ),
   ],
 };
 

@@ -14,12 +14,13 @@
 import { type InspectOptions, inspect } from 'node:util';
 import type { Logger } from 'pino';
 import type { CallOptions } from '../../client/channel.js';
-import { ClosedError, type EtcdClient } from '../../client/client.js';
+import { ClosedError, type EtcdClient, EtcdError } from '../../client/client.js';
 import { nextRound } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { MemberIdentity } from '../../transport/control.js';
 import { createDoorbell, Doorbell, type DoorbellBuffer } from '../../transport/doorbell.js';
+import { GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
 import { type HostAuth, prepareAuth } from '../auth/host-auth.js';
@@ -51,13 +52,21 @@ import { type Checkpoint, Checkpoints } from './checkpoints.js';
 import { DamageReport } from './damage-report.js';
 import { forkedOptions, forkStores } from './fork.js';
 import { prepareInitialData, withRestoredMemberCount } from './initial-data.js';
+import { initialDescription } from './initial-description.js';
 import { LabRequests } from './lab-requests.js';
 import { Mesh } from './mesh.js';
 import { type Faults, Partitions } from './partitions.js';
+import { Replacer } from './replacer.js';
 import { ResourceScope } from './resource-scope.js';
 import { type AddMemberOptions, Roster } from './roster.js';
 import { startMembers } from './start-members.js';
-import { type ClusterMember, closeGraceMs, type MemberRef, Supervised } from './supervised.js';
+import {
+  type ClusterMember,
+  closeGraceMs,
+  type MemberRef,
+  Supervised,
+  type SupervisorCallbacks,
+} from './supervised.js';
 import { Topology } from './topology.js';
 
 export type { Advanced, AdvanceOptions, AdvanceResult } from './advance.js';
@@ -114,6 +123,7 @@ export class Cluster {
   readonly #topology: Topology;
   readonly #labRequests: LabRequests;
   readonly #checkpoints: Checkpoints;
+  readonly #replacer: Replacer;
   readonly #clock: ClusterClock;
   readonly #log: Log;
   #scope: ResourceScope | undefined;
@@ -131,7 +141,7 @@ export class Cluster {
     const seat = (identity: MemberIdentity, endpoint: Endpoint): Supervised => {
       const clockOffset = this.#clock.offset.buffer;
       const seating = { directory, resolved, founding, mesh, hostDoorbell, clockOffset, logger, roster, threads };
-      return seatMember({ ...seating, damage: this.#damage }, identity, endpoint);
+      return seatMember({ ...seating, damage: this.#damage, replacer: this.#replacer }, identity, endpoint);
     };
     const roster = new Roster(
       { directory, resolved, auth, mesh, logger, tls, client: this.#clientWith(serverContext), seat },
@@ -156,6 +166,15 @@ export class Cluster {
     this.#labRequests = new LabRequests(this.#topology, electionTimeoutMs, this.#confirmApplied.bind(this));
     this.#checkpoints = new Checkpoints(this.#labRequests, roster, auth, founding.session);
     this.#clock = new ClusterClock(this.#labRequests, roster.members, auth);
+    const { durable } = resolved.settings;
+    this.#replacer = new Replacer({
+      roster,
+      requests: this.#labRequests,
+      damage: this.#damage,
+      directory,
+      durable,
+      logger,
+    });
     for (const { identity, endpoint } of founding.seats) seat(identity, endpoint);
   }
 
@@ -188,6 +207,8 @@ export class Cluster {
       });
       if (directory.warning !== undefined) logger.warn(directory.warning);
       await parent?.fill(directory);
+      const repaired = directory.repair(initialDescription(resolved));
+      if (repaired !== undefined) logger.warn(repaired);
       const places = placesOf(resolved, directory.describe());
       const addresses = places.map(({ address }) => address);
       const tls = await tlsFor(resolved, addresses, directory, logger);
@@ -203,7 +224,8 @@ export class Cluster {
       const starting = cluster.#supervised.filter(member => !later.some(({ name }) => name === member.name));
       await cluster.#boot(starting);
       await threads.abandon();
-      if (starting.length === cluster.members.length) cluster.#roster.founded();
+      if (later.length === 0) cluster.#roster.founded();
+      cluster.#replacer.watchRequests();
       if (cluster.exposure !== undefined) logger.warn(cluster.exposure);
       if (resolved.backup !== undefined) cluster.#backUp(resolved.backup, founding.description.clusterId);
       if (options.keepProcessAlive === true) cluster.#keepProcessAlive();
@@ -306,6 +328,34 @@ export class Cluster {
    */
   removeMember(member: MemberRef): Promise<void> {
     return awaited(this.#roster.remove(member));
+  }
+
+  /**
+   * Rebuilds a member from the data of the others and starts it. The member keeps its name, id and endpoint. Its
+   * previous files are kept next to its directory. The other members must have a quorum.
+   *
+   * @param member - The member, its name or its hexadecimal id. It may be damaged, stopped or running.
+   * @returns The member, once it runs again.
+   * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`, `KVORUM_NO_LEADER`, `KVORUM_DATA_DIR_CORRUPT` if too many
+   * members are damaged, or `KVORUM_FILE_ACCESS` if the copy cannot be written.
+   * @example
+   * for (const member of cluster.members) {
+   *   if (member.damage !== undefined) await cluster.replaceMember(member);
+   * }
+   */
+  async replaceMember(member: MemberRef): Promise<ClusterMember> {
+    const found = findMember(this.#supervised, member);
+    await this.#replacer.replace(found);
+    return found;
+  }
+
+  /**
+   * Replaces a member if `kvorum member replace` has left a request in its data directory.
+   *
+   * @internal
+   */
+  replaceIfRequested(member: MemberRef): Promise<void> {
+    return this.#replacer.serveRequest(findMember(this.#supervised, member));
   }
 
   /**
@@ -533,8 +583,9 @@ export class Cluster {
   async #boot(members: readonly Supervised[]): Promise<void> {
     this.#draining = this.#drainLoop();
     try {
-      await startMembers(members, this.#supervised, this.#damage);
+      await startMembers(members, this.#damage, this.#topology, this.#roster);
     } catch (error) {
+      await this.#roster.close();
       await this.#stopMembers();
       throw error instanceof StartError ? error : new StartError('KVORUM_START_FAILED', (error as Error).message);
     }
@@ -584,6 +635,7 @@ export class Cluster {
   }
 
   async #close(): Promise<void> {
+    this.#replacer.close();
     await this.#backups?.stop();
     await this.#roster.close();
     await Promise.all(this.#supervised.map(member => member.endpointClose(closeGraceMs)));
@@ -637,6 +689,7 @@ interface Seating {
   readonly logger: Logger;
   readonly roster: Roster;
   readonly damage: DamageReport;
+  readonly replacer: Replacer;
   readonly threads: MemberThreads;
 }
 
@@ -645,7 +698,7 @@ function seatMember(seating: Seating, identity: MemberIdentity, endpoint: Endpoi
   const { directory, resolved, founding, mesh, hostDoorbell, clockOffset, logger, roster, threads } = seating;
   const { description } = founding;
   const isFounding = founding.identities.some(({ id }) => id === identity.id);
-  const known = description.added?.find(({ id }) => id === identity.id.toString(16));
+  const known = roster.description.added?.find(({ id }) => id === identity.id.toString(16));
   const position = mesh.join(identity.id);
   const recipe = {
     position,
@@ -661,15 +714,21 @@ function seatMember(seating: Seating, identity: MemberIdentity, endpoint: Endpoi
     clockOffset,
     peers: () => mesh.peersOf(position),
   };
-  const callbacks = {
+  const callbacks: SupervisorCallbacks = {
     gone: () => {
       for (const { handle } of roster.members) if (handle.position !== position) handle.port.peerGone(position);
     },
     members: (appliedIndex: number, list: Uint8Array) => roster.heard(identity.id, appliedIndex, list),
-    describeDamage: (): string => seating.damage.errorFor(member).message,
+    describeDamage: () => seating.damage.errorFor(member).message,
+    replaceMember: (name: string) => {
+      const target = findMember(roster.members, name);
+      if (target !== member) return seating.replacer.replace(target);
+      // The member's endpoint would close before the response.
+      throw new EtcdError(GrpcCode.FailedPrecondition, `member ${name} cannot replace itself; call another member`);
+    },
   };
   const createHandle = (all: HandleCallbacks) => new MemberHandle(recipe, threads, all);
-  const member = new Supervised(identity, endpoint, logger, callbacks, createHandle);
+  const member: Supervised = new Supervised(identity, endpoint, logger, callbacks, createHandle);
   for (const { handle } of roster.members) handle.connect(mesh.between(handle.position, position));
   roster.members.push(member);
   return member;

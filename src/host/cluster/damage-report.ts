@@ -1,6 +1,8 @@
 /** Describes members that are down because their files are damaged, with the command that recovers them. */
 import type { DataDirectory } from '../data/directory.js';
 import { inShell } from '../data/files.js';
+import { dataDirOf } from '../data/member-directory.js';
+import { RESTORE_REMEDY, recoverCommand } from '../data/stopped-cluster.js';
 import { StartError } from '../start-error.js';
 import type { Roster } from './roster.js';
 import type { Supervised } from './supervised.js';
@@ -23,13 +25,13 @@ export class DamageReport {
         ? voterIds.includes(id)
         : damage === undefined || description.members.some(initial => initial.id === id);
     const voters = members.filter(mayVote);
-    return 2 * voters.filter(({ damage }) => damage !== undefined).length >= Math.max(1, voters.length);
+    return 2 * voters.filter(({ damage }) => damage !== undefined).length >= Math.max(1, voters.length, voterIds.length);
   }
 
   /** Returns the error for a damaged member: one line with its name, the file and the remedy. */
   errorFor(member: Supervised): StartError {
     if (this.isQuorumLost) return this.noQuorumError();
-    const command = `kvorum member replace ${inShell(member.name)} --data-dir ${inShell(this.#directory.path)}`;
+    const command = `kvorum member replace ${inShell(member.name)} --data-dir ${inShell(this.#dataDirOf(member))}`;
     return new StartError(
       'KVORUM_MEMBER_DAMAGED',
       `member ${member.name} is damaged and stays down: ${member.damage}; to rebuild it from the others, run: ${command}`,
@@ -41,11 +43,20 @@ export class DamageReport {
     const { members } = this.#roster;
     const damaged = members.filter(({ damage }) => damage !== undefined);
     const causes = damaged.map(({ name, damage }) => `member ${name} is damaged: ${damage}`).join('; ');
+    const stuck = this.isQuorumLost ? '' : '; the others elect no leader, because one may have lost its last entries';
+    // A member whose process has not joined may have the most recent data, so the command is left to find out.
+    const isKnown = members.every(({ handle }) => handle.starts > 0);
+    const kept = isKnown ? members.filter(member => !damaged.includes(member)).map(({ name }) => name) : [];
+    const started = members.filter(({ handle }) => handle.starts > 0);
+    const command = recoverCommand(kept, [...new Set(started.map(member => this.#dataDirOf(member)))]);
     const remedy =
       damaged.length === members.length
-        ? 'put the files back, or restore a backup into a new directory with: kvorum snapshot restore FILE --data-dir DIR'
-        : 'put the files back, or keep only the data of the remaining members: with kvorum stopped, run: ' +
-          `kvorum member recover --data-dir ${inShell(this.#directory.path)}`;
-    return new StartError('KVORUM_DATA_DIR_CORRUPT', `the cluster has no quorum: ${causes}; ${remedy}`);
+        ? RESTORE_REMEDY
+        : `put the files back, or to keep only the data of the other members, stop kvorum and run: ${command}`;
+    return new StartError('KVORUM_DATA_DIR_CORRUPT', `the cluster has no quorum: ${causes}${stuck}; ${remedy}`);
+  }
+
+  #dataDirOf({ name }: Supervised): string {
+    return dataDirOf(this.#directory.memberDirectory(name));
   }
 }

@@ -59,9 +59,7 @@ export function forkStores(requests: LabRequests, roster: Roster, directory: Dat
     const members = roster.members
       .filter(({ removed }) => !removed)
       .map(({ id, name }) => ({ id: BigInt(`0x${id}`), directory: directory.memberDirectory(name) }));
-    // The member makes no turn while it copies, which the cluster tolerates best in a follower.
-    const source = requests.topology.keepingUpWith(leader).find(member => member !== leader) ?? leader;
-    return requests.send(source, { fork: { members } }, {});
+    return requests.send(requests.topology.copySource(leader), { fork: { members } }, {});
   };
   return requests.enqueue(async () => {
     const { refusal } = await requests.withLeader(copy);

@@ -1,5 +1,5 @@
 /**
- * Sends the requests of checkpoints, forks and `advance` to the members.
+ * Sends the requests of checkpoints, forks, `advance` and `replaceMember` to the members.
  *
  * Operations run one at a time. A request goes to a leader that has a quorum, and is retried if that leader fails.
  */

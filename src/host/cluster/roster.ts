@@ -27,7 +27,7 @@ import type { HostAuth } from '../auth/host-auth.js';
 import type { ClusterDescription } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import { Endpoint } from '../endpoint/endpoint.js';
-import type { ListenAddress } from '../listen-address.js';
+import { type ListenAddress, parseClientUrl } from '../listen-address.js';
 import type { OptionTypes } from '../option-types.js';
 import { addedMetricsAddresses, freePeerUrl, memberName, type ResolvedOptions } from '../options.js';
 import { invalidOption, StartError } from '../start-error.js';
@@ -124,9 +124,17 @@ export class Roster {
     return this.#listed.filter(({ isLearner }) => !isLearner).map(({ id }) => id.toString(16));
   }
 
-  /** Every founding member has created its store. */
+  /** Every member has created its store. */
   founded(): void {
-    if (!this.#description.complete) this.#record({ ...this.#description, complete: true });
+    const { complete, added } = this.#description;
+    if (complete && (added ?? []).every(member => member.complete)) return;
+    const completed = added && { added: added.map(member => ({ ...member, complete: true })) };
+    this.#record({ ...this.#description, ...completed, complete: true });
+  }
+
+  /** Resolves when the members that the latest configuration has added are started. */
+  get reconciled(): Promise<void> {
+    return this.#work;
   }
 
   /**
@@ -231,8 +239,8 @@ export class Roster {
       if (!listed && !member.removed) this.#retire(member).catch(error => this.#report(error, member.id));
     }
     for (const listed of this.#listed) {
-      // A member with a name has run before. With an empty store it would break its promises to Raft.
-      if (listed.name !== '' || this.members.some(({ id }) => id === listed.id.toString(16))) continue;
+      const known = [...this.members, ...this.#description.members];
+      if (known.some(({ id }) => id === listed.id.toString(16))) continue;
       const isReserved = sameTexts(this.#reservation?.peerUrls ?? [], listed.peerUrls);
       const reservation = isReserved ? this.#reservation : undefined;
       if (reservation === undefined && !this.#context.resolved.startAddedMembers) continue;
@@ -251,13 +259,13 @@ export class Roster {
 
   async #start(listed: Member, reservation: Reservation | undefined): Promise<void> {
     if (reservation !== undefined) reservation.taken = true;
-    const name = reservation?.name ?? this.#freeName();
-    const endpoint =
-      reservation?.endpoint ??
-      (await this.#bind({ host: '127.0.0.1', port: 0, secure: this.#context.resolved.secureAdded }));
+    // A member with a name has run before, so cluster.json has lost it. It must not start with an empty store.
+    const complete = listed.name !== '';
+    const name = complete ? listed.name : (reservation?.name ?? this.#freeName());
+    const endpoint = reservation?.endpoint ?? (await this.#bindListed(listed));
     const id = listed.id.toString(16);
     const metrics = endpoint.metricsUrl === undefined ? {} : { metricsUrl: endpoint.metricsUrl };
-    const entry = { id, name, peerUrls: listed.peerUrls, clientUrl: endpoint.url, ...metrics, complete: false };
+    const entry = { id, name, peerUrls: listed.peerUrls, clientUrl: endpoint.url, ...metrics, complete };
     const others = (this.#description.added ?? []).filter(other => other.id !== id);
     this.#record({ ...this.#description, added: [...others, entry], membersIndex: this.#membersIndex });
     const identity = { id: listed.id, name, peerUrls: listed.peerUrls, clientUrls: [endpoint.url] };
@@ -310,6 +318,13 @@ export class Roster {
   #idOf(member: MemberRef): bigint {
     const listed = this.#listed.find(({ id }) => id.toString(16) === member);
     return listed?.id ?? BigInt(`0x${findMember(this.members, member).id}`);
+  }
+
+  /** Binds the port that the member has published, or a free one. */
+  async #bindListed({ clientUrls: [url] }: Member): Promise<Endpoint> {
+    const anyPort = { host: '127.0.0.1', port: 0, secure: this.#context.resolved.secureAdded };
+    if (url === undefined) return await this.#bind(anyPort);
+    return await this.#bind({ ...anyPort, port: parseClientUrl(url).port, orNextFree: true });
   }
 
   #bind(address: ListenAddress): Promise<Endpoint> {

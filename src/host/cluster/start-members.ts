@@ -5,22 +5,28 @@ import type { MemberReport } from '../../transport/control.js';
 import { nameOf } from '../cluster-options.js';
 import { StartError } from '../start-error.js';
 import type { DamageReport } from './damage-report.js';
+import type { Roster } from './roster.js';
+import type { Topology } from './topology.js';
 import type { Supervised } from './supervised.js';
 
 /** How long a start waits for a leader and for the published attributes of every member. */
 const READY_TIMEOUT_MS = 30_000;
 /** How often a start that is waiting checks for damaged members. */
 const POLL_MS = 20;
+/** How long to wait for the first member table, which may show that a damaged member is no voter. */
+const MEMBER_TABLE_TIMEOUT_MS = 2_000;
 
-/** Starts `starting`, which are all `members` except those whose process joins later. Rejects with StartError. */
+/** Starts `starting`, which are all members except those whose process joins later. Rejects with StartError. */
 export async function startMembers(
   starting: readonly Supervised[],
-  members: readonly Supervised[],
   damage: DamageReport,
+  topology: Topology,
+  roster: Roster,
 ): Promise<void> {
   const deferredLogs = starting.map(member => member.deferDamageLog());
-  await openMembers(starting, Math.floor(members.length / 2) + 1);
-  await waitUntilReady(starting, members, damage);
+  await openMembers(starting, Math.floor(roster.members.length / 2) + 1);
+  await waitUntilReady(starting, damage, topology, roster);
+  await roster.reconciled;
   for (const log of deferredLogs) log();
 }
 
@@ -48,25 +54,36 @@ function compareCandidates(a: MemberReport, b: MemberReport): number {
 
 async function waitUntilReady(
   starting: readonly Supervised[],
-  members: readonly Supervised[],
   damage: DamageReport,
+  topology: Topology,
+  roster: Roster,
 ): Promise<void> {
-  const deadlineMs = realClock.nowMs() + READY_TIMEOUT_MS;
+  const startMs = realClock.nowMs();
+  const hasAbsent = roster.members.some(member => !starting.includes(member) && member.handle.starts === 0);
+  const majority = Math.floor(roster.members.length / 2) + 1;
   const waiting = new Set(starting);
   for (;;) {
-    if (damage.isQuorumLost) throw damage.noQuorumError();
+    const elapsedMs = realClock.nowMs() - startMs;
     const intact = starting.filter(member => member.damage === undefined);
+    const knowsVoters = roster.voterIds.length > 0 || intact.length === 0 || elapsedMs >= MEMBER_TABLE_TIMEOUT_MS;
+    if (knowsVoters && damage.isQuorumLost) throw damage.noQuorumError();
     // The quorum needs a member that can only join once this start has returned.
-    if (starting.length < members.length && intact.length <= members.length / 2) return;
+    if (hasAbsent && intact.length < majority && !damage.isQuorumLost) return;
     const pending = intact.filter(member => waiting.has(member));
-    if (pending.length === 0) return;
-    if (realClock.nowMs() >= deadlineMs) throw intact.length < starting.length ? damage.noQuorumError() : noLeader();
+    if (pending.length === 0 && !damage.isQuorumLost) return;
+    // A member that may have lost its last entries needs the votes of all others, including the damaged ones.
+    const isStuck = intact.length < starting.length && topology.leader() === undefined;
+    if (isStuck && elapsedMs >= topology.timeoutMs) {
+      if (hasAbsent) return;
+      throw damage.noQuorumError();
+    }
+    if (elapsedMs >= READY_TIMEOUT_MS) throw noLeader();
     const poll = new AbortController();
     // A member that was removed just before the last stop learns of it now, and is not waited for.
     const ready = pending.map(member =>
       Promise.race([member.handle.ready, member.retired]).then(() => waiting.delete(member)),
     );
-    await Promise.race([Promise.all(ready), sleep(realClock, POLL_MS, { signal: poll.signal })]);
+    await Promise.race([...ready, sleep(realClock, POLL_MS, { signal: poll.signal })]);
     poll.abort();
   }
 }

@@ -20,6 +20,7 @@ import { Cell, type MemberIdentity, type MemberReport } from '../../transport/co
 import { isDamagedFilesError } from '../../transport/damaged-files.js';
 import type { DiskFaults } from '../../transport/disk-faults.js';
 import { Scalar } from '../../transport/metric-cells.js';
+import type { ReplaceMember } from '../api/replace-member.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { GatewayContext } from '../gateway/gateway.js';
 import { logMemberRecord } from '../logger.js';
@@ -106,6 +107,8 @@ const ROLE_NAMES = ['follower', 'pre-candidate', 'candidate', 'leader'];
 export interface SupervisorCallbacks extends Pick<HandleCallbacks, 'gone' | 'members'> {
   /** Returns one line that describes the member's damage and the remedy. */
   readonly describeDamage: () => string;
+  /** Serves a client's request to replace a member. */
+  readonly replaceMember: ReplaceMember;
 }
 
 export class Supervised implements ClusterMember {
@@ -116,6 +119,8 @@ export class Supervised implements ClusterMember {
   readonly retired: Promise<void>;
   /** The member was removed from the cluster, or is being removed. */
   removed = false;
+  /** The member belongs to a `kvorum-etcd` process that is not running. */
+  isAbsent = false;
   damage: string | undefined;
   readonly #describeDamage: () => string;
   readonly #endpoint: Endpoint;
@@ -135,7 +140,7 @@ export class Supervised implements ClusterMember {
     identity: MemberIdentity,
     endpoint: Endpoint,
     logger: Logger,
-    { describeDamage, ...callbacks }: SupervisorCallbacks,
+    { describeDamage, replaceMember, ...callbacks }: SupervisorCallbacks,
     createHandle: (callbacks: HandleCallbacks) => MemberHandle,
   ) {
     this.name = identity.name;
@@ -151,7 +156,7 @@ export class Supervised implements ClusterMember {
     this.retired = new Promise(resolve => {
       this.#hasRetired = resolve;
     });
-    endpoint.serve(this.handle);
+    endpoint.serve(this.handle, replaceMember);
   }
 
   get endpoint(): string {
@@ -178,6 +183,18 @@ export class Supervised implements ClusterMember {
   /** The member's Raft term, as it last published it. */
   get term(): number {
     return this.handle.cells.get(Cell.term);
+  }
+
+  /** Resolves when the running member is ready. Rejects with StartError if it finds damage first. */
+  async waitUntilReady(): Promise<void> {
+    const { ready, exited } = this.handle;
+    await Promise.race([ready, exited]);
+    this.#rejectIfDamaged();
+    await ready;
+  }
+
+  #rejectIfDamaged(): void {
+    if (this.damage !== undefined) throw new StartError('KVORUM_MEMBER_DAMAGED', this.#describeDamage());
   }
 
   /** Does not log damage until the returned function is called. The remedy depends on the other members' starts. */
@@ -213,7 +230,7 @@ export class Supervised implements ClusterMember {
     if (this.running && !this.paused) {
       await Promise.race([this.handle.ready, this.handle.exited, sleep(realClock, startedReadyMs, { ref: false })]);
     }
-    if (this.damage !== undefined) throw new StartError('KVORUM_MEMBER_DAMAGED', this.#describeDamage());
+    this.#rejectIfDamaged();
   }
 
   stop(): Promise<void> {
@@ -225,6 +242,25 @@ export class Supervised implements ClusterMember {
     });
     // An earlier start may be in a delayed sync.
     return awaited(this.handle.diskFaults.withoutDelay(stopped));
+  }
+
+  /**
+   * Stops the member, runs `work` and starts the member. Other starts wait for `work`. If `work` fails, only a member
+   * that was running is started.
+   */
+  async restartAfter<Result>(work: () => Promise<Result>): Promise<Result> {
+    const wasRunning = this.running;
+    const stopped = this.stop();
+    // A stop or kill from now on cancels the start.
+    this.#wanted = true;
+    const done = this.#transitions.run(() => stopped.then(work));
+    const result = await done.catch(async error => {
+      if (wasRunning && this.#wanted) await this.#start().catch(() => undefined);
+      throw error;
+    });
+    this.damage = undefined;
+    if (this.#wanted) await this.#start();
+    return result;
   }
 
   kill(): Promise<void> {
@@ -331,8 +367,9 @@ export class Supervised implements ClusterMember {
   }
 
   #setDamage({ message }: Error): void {
+    const isNew = this.damage !== message;
     this.damage = message;
-    if (this.#logsDamage) this.#logDamage();
+    if (isNew && this.#logsDamage) this.#logDamage();
   }
 
   #logDamage(): void {

@@ -81,6 +81,11 @@ export class Topology {
     });
   }
 
+  /** The member that is to copy its state. It makes no turn meanwhile, which the cluster tolerates best in a follower. */
+  copySource(leader: Supervised): Supervised {
+    return this.keepingUpWith(leader).find(member => member !== leader) ?? leader;
+  }
+
   /**
    * Waits for a leader with a quorum that `isWanted` accepts, until the members that keep up with it follow it: a member
    * that learns of a new leader fails its pending reads. Resolves with undefined at `deadlineMs` of the real clock.

@@ -1,97 +1,168 @@
 /** `cluster.json`, which describes the cluster of a data directory, and the check that the members' files match it. */
-import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { currentFolder, decodeStamp, FORMAT_VERSION, STAMP_FILE, type Stamp, stampFault } from '../../base/format.js';
 import { sha1 } from '../../base/sha1.js';
 import { StartError } from '../start-error.js';
-import { reason, syncPath } from './files.js';
+import { bootstrapIds } from '../../wire/ids.js';
+import { nameOf } from '../cluster-options.js';
+import { COPY_FILE, DESCRIPTION_FILE, readCopy, readDescriptionFile, writeDescription, type ClusterDescription } from './description-file.js';
+import { isSetAside, setAside } from './member-directory.js';
 import { migrationShortage } from './migration-room.js';
 
-/** A member that was added after the founding. */
-export interface AddedMember {
-  readonly id: string;
-  readonly name: string;
-  readonly peerUrls: readonly string[];
-  /** The address of its endpoint. */
-  readonly clientUrl: string;
-  /** The additional address for its metrics; undefined if the cluster had no metrics URLs when it was added. */
-  readonly metricsUrl?: string;
-  /** The member has created its store. */
-  readonly complete: boolean;
+export { type ClusterDescription, writeDescription } from './description-file.js';
+
+/** A description, or what is wrong with `cluster.json`, or both if the copy has replaced it. Neither: a new directory. */
+interface FoundDescription {
+  readonly description?: ClusterDescription | undefined;
+  readonly problem?: string;
 }
 
-/** The cluster of a data directory. Ids are lower-case hexadecimal without leading zeros, as etcd prints them. */
-export interface ClusterDescription {
-  /** No member's files have a newer format (base/format.ts). */
-  readonly formatVersion: number;
-  readonly clusterId: string;
-  readonly token: string;
-  readonly members: readonly { readonly id: string; readonly name: string; readonly peerUrls: readonly string[] }[];
-  /** The ids of founding members that were removed. */
-  readonly removed?: readonly string[];
-  readonly added?: readonly AddedMember[];
-  /** The log index up to which membership changes are included. */
-  readonly membersIndex?: number;
-  /** Every member has created its store. If one is missing after that, it was lost and is not created again. */
-  readonly complete: boolean;
-  /** The name of the only member whose store is here. The others have their own directories and processes. */
-  readonly standsFor?: string;
-  /**
-   * Present if the cluster was imported from the output of etcd's restore, which does not record its token. The ids
-   * then cannot be derived from `token`.
-   */
-  readonly imported?: ImportedDatabase;
-}
-
-/** The database of etcd from which a cluster was imported. */
-interface ImportedDatabase {
-  readonly revision: number;
-  readonly records: number;
-  /** The file's fingerprint (etcd-files.ts). */
-  readonly digest: string;
-  readonly modifiedMs: number;
-}
-
-/** Reads and checks the description; undefined for a new directory. Throws StartError. */
+/** Reads and checks the description; undefined if there is no `cluster.json` and no copy. Throws StartError. */
 export function readDescription(dataDir: string): ClusterDescription | undefined {
-  const path = join(dataDir, 'cluster.json');
-  if (!existsSync(path)) return undefined;
-  let description: ClusterDescription;
-  try {
-    description = JSON.parse(readFileSync(path, 'utf8')) as ClusterDescription;
-  } catch (error) {
-    throw new StartError(
-      'KVORUM_DATA_DIR_CORRUPT',
-      `${path} is not readable as a cluster description: ${reason(error)}; restore or remove it`,
-    );
+  const { description, problem } = findDescription(dataDir);
+  const path = join(dataDir, DESCRIPTION_FILE);
+  if (description !== undefined) checkMembers(dataDir, description);
+  else if (problem !== undefined && existsSync(path)) {
+    throw new StartError('KVORUM_DATA_DIR_CORRUPT', `${path} ${problem}; start the cluster, which repairs it`);
   }
-  if (description.formatVersion > FORMAT_VERSION) {
-    const versions = `format ${description.formatVersion}, this kvorum knows up to ${FORMAT_VERSION}`;
-    throw new StartError(
-      'KVORUM_DATA_DIR_MISMATCH',
-      `data directory ${dataDir} was written by a newer kvorum (${versions}); upgrade kvorum`,
-    );
-  }
-  checkMembers(dataDir, description);
   return description;
 }
 
-/** Replaces the description atomically. */
-export function writeDescription(
+/**
+ * Replaces a missing or damaged `cluster.json` with its copy, or else with `initial` if the members' files belong to
+ * that cluster. Later membership changes are then learned from the members. Returns a warning if it has replaced the
+ * file. Throws StartError if it cannot.
+ *
+ * @param initial - The cluster that the caller's options would create.
+ */
+export function repairDescription(
   dataDir: string,
-  description: Omit<ClusterDescription, 'formatVersion'>,
+  initial: Omit<ClusterDescription, 'formatVersion'>,
   durable: boolean,
-): void {
-  const path = join(dataDir, 'cluster.json');
-  const text = `${JSON.stringify({ ...description, formatVersion: FORMAT_VERSION }, undefined, 2)}\n`;
-  writeFileSync(`${path}.new`, text, { mode: 0o600, flush: durable });
-  renameSync(`${path}.new`, path);
-  if (durable) syncPath(dataDir);
+): string | undefined {
+  const { description, problem } = findDescription(dataDir, initial);
+  if (problem === undefined) return undefined;
+  const path = join(dataDir, DESCRIPTION_FILE);
+  const stores = storesIn(dataDir);
+  if (description === undefined && !stores.some(({ stamp }) => stamp?.clusterId === fromHex(initial.clusterId))) {
+    const folders = stores.map(({ folder }) => folder).join(', ');
+    const remedy =
+      stores.length === 0
+        ? 'the directory has no member data: put the files back, or remove that file to create an empty cluster'
+        : `the data in ${folders} are untouched: put the file back, or start once with the ${nameOf('members')}, ` +
+          `names, peer URLs and ${nameOf('token')} with which the cluster was created`;
+    throw new StartError('KVORUM_DATA_DIR_CORRUPT', `${path} ${problem}; ${remedy}`);
+  }
+  const repaired = description ?? { ...initial, formatVersion: FORMAT_VERSION };
+  checkMembers(dataDir, repaired);
+  const previous = setAside(path);
+  writeDescription(dataDir, repaired, durable);
+  const source = description === undefined ? "the options and the members' data" : COPY_FILE;
+  return `${path} ${problem}; restored it from ${source}${previous === undefined ? '' : `, and kept it as ${previous}`}`;
 }
 
-function checkMembers(dataDir: string, { clusterId, members, removed = [], added = [] }: ClusterDescription): void {
+/** Chooses between `cluster.json` and its copy. Throws StartError for a newer format. */
+function findDescription(dataDir: string, initial?: Omit<ClusterDescription, 'formatVersion'>): FoundDescription {
+  const file = readDescriptionFile(dataDir);
+  const copy = readCopy(dataDir);
+  if ('newerFormat' in file) throw newerFormat(dataDir, file.newerFormat, copy !== undefined);
+  if ('description' in file && isDeepStrictEqual(file.description, copy)) return file;
+  const stores = storesIn(dataDir);
+  const hasData = ({ clusterId }: ClusterDescription) =>
+    stores.some(({ stamp }) => stamp?.clusterId === fromHex(clusterId));
+  if ('problem' in file) {
+    if (file.isMissing && stores.length === 0) return {};
+    const isUsable = copy !== undefined && (hasData(copy) || stores.every(({ stamp }) => stamp === undefined));
+    return { description: isUsable ? copy : undefined, problem: file.problem };
+  }
+  if (copy !== undefined && hasData(copy)) {
+    return succeeds(file.description, copy) ? file : { description: copy, problem: `differs from ${COPY_FILE}` };
+  }
+  const isWrong =
+    stores.some(({ stamp }) => stamp !== undefined) &&
+    (!hasData(file.description) || !hasDerivedIds(file.description) || isMisnamed(file.description, initial, stores));
+  return isWrong ? { problem: "does not match the members' data" } : file;
+}
+
+/** Whether `description` was written after `copy`: before a power cut, or by a release that writes no copy. */
+function succeeds(description: ClusterDescription, copy: ClusterDescription): boolean {
+  const identity = ({ clusterId, token, members }: ClusterDescription) => [clusterId, token, members];
+  const membership = (each: ClusterDescription) => presentMembers(each).map(({ id }) => id);
+  const created = ({ complete, added = [] }: ClusterDescription) =>
+    Number(complete) + added.filter(member => member.complete).length;
+  if (!isDeepStrictEqual(identity(description), identity(copy))) return false;
+  return isDeepStrictEqual(membership(description), membership(copy))
+    ? created(description) > created(copy)
+    : (description.membersIndex ?? 0) > (copy.membersIndex ?? 0);
+}
+
+/** Whether the ids are those that the peer URLs and the token give. This finds most changed bits without a copy. */
+function hasDerivedIds(description: ClusterDescription): boolean {
+  if (description.imported !== undefined) return true;
+  const { clusterId, token, members } = description;
+  const ids = bootstrapIds(
+    members.map(({ peerUrls }) => peerUrls),
+    token,
+  );
+  return ids.clusterId === fromHex(clusterId) && members.every(({ id }, at) => ids.memberIds[at] === fromHex(id));
+}
+
+/** Whether a member's files are under the name that the options give it, while `description` has another name. */
+function isMisnamed(
+  description: ClusterDescription,
+  initial: Omit<ClusterDescription, 'formatVersion'> | undefined,
+  stores: readonly Store[],
+): boolean {
+  return (initial?.members ?? []).some(
+    ({ id, name }) =>
+      description.members.some(member => member.id === id && member.name !== name) &&
+      stores.some(({ folder, stamp }) => folder === folderOf(name) && stamp?.memberId === fromHex(id)),
+  );
+}
+
+function newerFormat(dataDir: string, format: number, hasCopy: boolean): StartError {
+  const versions = `format ${format}, this kvorum knows up to ${FORMAT_VERSION}`;
+  const isDoubtful = hasCopy || storesIn(dataDir).some(({ stamp }) => stamp && stamp.formatVersion <= FORMAT_VERSION);
+  const ifDamaged = `; if no newer kvorum has used it, ${DESCRIPTION_FILE} is damaged: move it away and start again`;
+  return new StartError(
+    'KVORUM_DATA_DIR_MISMATCH',
+    `data directory ${dataDir} was written by a newer kvorum (${versions}); upgrade kvorum${isDoubtful ? ifDamaged : ''}`,
+  );
+}
+
+/** A folder with a member's files. */
+interface Store {
+  readonly folder: string;
+  readonly stamp: Stamp | undefined;
+}
+
+function storesIn(dataDir: string): Store[] {
+  let folders: string[];
+  try {
+    folders = readdirSync(dataDir).filter(folder => !folder.startsWith('.') && !isSetAside(folder));
+  } catch {
+    return [];
+  }
+  return folders
+    .map(folder => ({ folder, stamp: memberStamp(join(dataDir, folder)) }))
+    .filter(({ folder, stamp }) => stamp !== undefined || existsSync(join(dataDir, folder, 'wal-1')));
+}
+
+/** Returns the members that have a directory: the remaining founding members, then those that were added. */
+export function presentMembers({
+  members,
+  removed = [],
+  added = [],
+}: ClusterDescription): ClusterDescription['members'] {
+  return [...members.filter(member => !removed.includes(member.id)), ...added];
+}
+
+function checkMembers(dataDir: string, description: ClusterDescription): void {
+  const { clusterId } = description;
   const older: string[] = [];
-  for (const { id, name } of [...members.filter(member => !removed.includes(member.id)), ...added]) {
+  for (const { id, name } of presentMembers(description)) {
     const expected = { clusterId: fromHex(clusterId), memberId: fromHex(id), formatVersion: FORMAT_VERSION };
     const directory = join(dataDir, folderOf(name));
     const found = memberStamp(directory);
@@ -113,8 +184,8 @@ export function foundingMembers(path: string): number | undefined {
 /** The description of the cluster in a data directory, without opening the directory; undefined likewise. */
 export function clusterIn(path: string): ClusterDescription | undefined {
   try {
-    const description = JSON.parse(readFileSync(join(path, 'cluster.json'), 'utf8')) as ClusterDescription;
-    return description.members.length > 0 ? description : undefined;
+    const { description } = findDescription(path);
+    return description?.members.length ? description : undefined;
   } catch {
     return undefined;
   }
@@ -123,7 +194,7 @@ export function clusterIn(path: string): ClusterDescription | undefined {
 /** The directory of a member: its name, if that can be a directory and is not used for something else here. */
 export function folderOf(name: string): string {
   const isPlain =
-    /^[\w-][\w.-]{0,63}$/.test(name) && !['lock', 'tls', 'cluster.json', 'cluster.json.new'].includes(name);
+    /^[\w-][\w.-]{0,63}$/.test(name) && !['lock', 'tls', DESCRIPTION_FILE, `${DESCRIPTION_FILE}.new`, COPY_FILE].includes(name);
   return isPlain ? name : `member.${Buffer.from(sha1(Buffer.from(name))).toString('hex')}`;
 }
 

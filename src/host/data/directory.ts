@@ -5,6 +5,7 @@
  *       lock           held by the host that uses the directory (lock.ts)
  *       cluster.json   cluster id, token and founding members; written before any member exists, and again whenever a
  *                      member was added or removed
+ *       cluster.json.copy  the same with a checksum, from which a start repairs it (description-file.ts)
  *       tls/           certificates made by --auto-tls (tls/auto.ts)
  *       m1/ m2/ m3/    the store of each member; deleted when the member is removed, because its id can never come back
  *       member/        etcd's files, if the cluster was imported from them (etcd-files.ts)
@@ -18,7 +19,7 @@ import { dirname, join } from 'node:path';
 import { FORMAT_VERSION, STAMP_FILE } from '../../base/format.js';
 import { nameOf } from '../cluster-options.js';
 import { StartError } from '../start-error.js';
-import { type ClusterDescription, folderOf, readDescription, writeDescription } from './description.js';
+import { type ClusterDescription, folderOf, readDescription, repairDescription, writeDescription } from './description.js';
 import { checkEtcdFiles } from './etcd-files.js';
 import { LOST_AND_FOUND, makeDirectories, reason, syncPath } from './files.js';
 import { DirectoryLock } from './lock.js';
@@ -140,6 +141,14 @@ export class DataDirectory {
    */
   describe(): ClusterDescription | undefined {
     return readDescription(this.path);
+  }
+
+  /**
+   * Replaces a missing or damaged description, and returns a warning if it has. `initial` is the cluster that the
+   * caller's options would create. Throws StartError if the directory has data that neither it nor the copy describes.
+   */
+  repair(initial: Omit<ClusterDescription, 'formatVersion'>): string | undefined {
+    return repairDescription(this.path, initial, !this.#isEphemeral);
   }
 
   /**

@@ -32,7 +32,7 @@ export function etcdDatabasePath(dataDir: string): string {
  * any other directory. Throws StartError if etcd's files are not readable.
  */
 export function pendingEtcdRestore(dataDir: string, walDir?: string): EtcdIdentity | undefined {
-  return existsSync(join(dataDir, 'cluster.json')) ? undefined : readEtcdRestore(dataDir, walDir);
+  return hasCluster(dataDir) ? undefined : readEtcdRestore(dataDir, walDir);
 }
 
 /** Whether the restore ran without `--name` and `--initial-cluster`, so that its member is etcd's placeholder. */
@@ -66,7 +66,7 @@ export function fingerprintEtcdDatabase(dataDir: string): { readonly digest: str
  */
 export function checkEtcdFiles(dataDir: string, members?: number): string | undefined {
   if (!hasDatabase(dataDir)) return undefined;
-  if (!existsSync(join(dataDir, 'cluster.json'))) {
+  if (!hasCluster(dataDir)) {
     throw mismatch(`${dataDir} belongs to an etcd${importAdvice(dataDir, members)}`);
   }
   const description = clusterIn(dataDir);
@@ -89,6 +89,11 @@ export function checkEtcdFiles(dataDir: string, members?: number): string | unde
   throw mismatch(
     `${dataDir} was imported, but has since been used by an etcd${importAdvice(dataDir, members)}; ${toContinue}`,
   );
+}
+
+/** A missing `cluster.json` is restored from its copy. */
+function hasCluster(dataDir: string): boolean {
+  return existsSync(join(dataDir, 'cluster.json')) || clusterIn(dataDir) !== undefined;
 }
 
 function readEtcdRestore(dataDir: string, walDir = join(dataDir, 'member', 'wal')): EtcdIdentity | undefined {

@@ -11,6 +11,7 @@ import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, writ
 import { dirname, join } from 'node:path';
 import { StartError } from '../start-error.js';
 import { type ClusterDescription, clusterIn, writeDescription } from './description.js';
+import { COPY_FILE } from './description-file.js';
 import { DataDirectory } from './directory.js';
 import { LOST_AND_FOUND, makeDirectories, syncPath } from './files.js';
 import { DirectoryLock } from './lock.js';
@@ -53,7 +54,7 @@ export function stageInside(dataDir: string, check: () => void): Staging {
     publish(description) {
       writeDescription(path, description, true);
       syncPath(dataDir);
-      for (const names of [storeFolders(description), ['cluster.json']]) {
+      for (const names of [storeFolders(description), ['cluster.json', COPY_FILE]]) {
         for (const name of names) renameSync(join(path, name), join(dataDir, name));
         syncPath(dataDir);
         syncPath(path);
@@ -77,6 +78,7 @@ export function discardRestoredCluster(dataDir: string): void {
   if (clusterIn(dataDir) === undefined) return;
   const staging = stageInside(dataDir, () => {});
   try {
+    rmSync(join(dataDir, COPY_FILE), { force: true });
     // From here on it is an unfinished restore.
     renameSync(join(dataDir, 'cluster.json'), join(staging.path, 'cluster.json'));
     // The directory was empty, so the failed start has created these certificates.

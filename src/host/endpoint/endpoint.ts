@@ -11,6 +11,7 @@
 import { assert } from '../../base/assert.js';
 import type { Http2Limits } from '../../http2/limits.js';
 import { grpcOverheadBytes, type MemberSettings } from '../../transport/control.js';
+import type { ReplaceMember } from '../api/replace-member.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { isLoopback, reachableHost } from '../edge.js';
 import type { GatewayContext } from '../gateway/gateway.js';
@@ -142,10 +143,10 @@ export class Endpoint {
   }
 
   /** From now on calls go to this member. */
-  serve(handle: MemberHandle): void {
+  serve(handle: MemberHandle, replaceMember: ReplaceMember): void {
     this.#handle = handle;
     this.#view = new MemberView(handle);
-    this.#service = memberService(handle, this.#auth);
+    this.#service = memberService(handle, this.#auth, replaceMember);
     this.#begin(this.#service);
   }
 

@@ -9,10 +9,18 @@
  */
 import { SOURCES_HASHED } from '../../transport/envelope.js';
 import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
-import { Method, type MethodInfo, MethodKind, methodByPath, unknownMethodText } from '../../wire/methods.js';
+import {
+  MEMBER_REPLACE,
+  Method,
+  type MethodInfo,
+  MethodKind,
+  methodByPath,
+  unknownMethodText,
+} from '../../wire/methods.js';
 import { isConcurrency, openConcurrency } from '../api/concurrency.js';
 import { openHealth } from '../api/health.js';
 import { openRangeStream } from '../api/range-stream.js';
+import { type ReplaceMember, replaceMemberCall } from '../api/replace-member.js';
 import { openSnapshot } from '../api/snapshot.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { isPasswordMethod, passwordCall } from '../auth/password-calls.js';
@@ -30,7 +38,7 @@ import { StreamCall } from './stream-call.js';
 type ServedMember = Pick<MemberHandle, 'port' | 'serving' | 'door'>;
 
 /** The gRPC service of one member's endpoint. */
-export function memberService({ port, serving, door }: ServedMember, auth: HostAuth): Service {
+export function memberService({ port, serving, door }: ServedMember, auth: HostAuth, replace?: ReplaceMember): Service {
   const principals = new Principals(auth);
   return call => {
     const info = methodByPath(call.path);
@@ -42,9 +50,10 @@ export function memberService({ port, serving, door }: ServedMember, auth: HostA
     }
     const principal = principals.of(call);
     const { opened } = door;
-    if (opened === undefined && !(principal instanceof Promise)) return open(call, info, port, auth, principal);
+    if (opened === undefined && !(principal instanceof Promise))
+      return open(call, info, port, auth, principal, replace);
     const known = Promise.all([principal, opened]).then(([identity]) => identity);
-    return openLater(call, known, identity => open(call, info, port, auth, identity));
+    return openLater(call, known, identity => open(call, info, port, auth, identity, replace));
   };
 }
 
@@ -54,6 +63,7 @@ function open(
   port: MemberPort,
   auth: HostAuth,
   principal: EncodedPrincipal,
+  replace: ReplaceMember | undefined,
 ): CallListener {
   const { method } = info;
   if (isConcurrency(info))
@@ -63,6 +73,9 @@ function open(
       inProcessClient(() => port, { context: { principal }, auth }),
     );
   if (method === Method.Snapshot) return openSnapshot(call, port, { principal });
+  if (method === MEMBER_REPLACE && replace !== undefined) {
+    return new PromisedCall(call, request => replaceMemberCall(replace, port, request, { principal }));
+  }
   if (method === Method.KvRangeStream) {
     return openRangeStream(call, port, { principal, requireLeader: requiresLeader(call), source: sourceOf(call.peer) });
   }

@@ -58,7 +58,7 @@ export class MemberProcess {
   static async open(standing: Standing): Promise<MemberProcess> {
     const member = new MemberProcess(DataDirectory.open(standing.dataDir, { ephemeral: false }));
     try {
-      if (member.#directory.describe() === undefined) member.#directory.checkMemberDirectory(standing.name);
+      if (member.#describe() === undefined) member.#directory.checkMemberDirectory(standing.name);
       for (const url of standing.listenClientUrls) {
         const address = parseClientUrl(url);
         member.urls.push((await member.#listen(address, address.secure ? 'secure' : 'plain')).advertisedUrl);
@@ -81,6 +81,16 @@ export class MemberProcess {
     this.#directory.close();
   }
 
+  /** A damaged description counts as none, because the host replaces it with that of the other members. */
+  #describe(): Join['known'] {
+    try {
+      return this.#directory.describe();
+    } catch (error) {
+      if (error instanceof StartError && error.code === 'KVORUM_DATA_DIR_CORRUPT') return undefined;
+      throw error;
+    }
+  }
+
   async #listen(address: ListenAddress, kind: keyof Sockets): Promise<FurtherAddress> {
     const own = new FurtherAddress(address);
     await own.open(undefined, socket => this.#passOn(socket, kind).catch(() => socket.destroy()));
@@ -101,7 +111,7 @@ export class MemberProcess {
 
   async #join({ name, dataDir, founders, options, host, ...standing }: Standing): Promise<Started> {
     const [program, ...args] = host;
-    const known = this.#directory.describe();
+    const known = this.#describe();
     const wish: Join = {
       ...{ pid: process.pid, name, dataDir, founders, options, known },
       clientUrls: standing.advertiseClientUrls ?? this.urls,

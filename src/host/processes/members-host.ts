@@ -17,7 +17,6 @@ import {
   existsSync,
   mkdirSync,
   readFileSync,
-  renameSync,
   rmSync,
   symlinkSync,
   truncateSync,
@@ -31,7 +30,7 @@ import { realClock } from '../../runtime/real-clock.js';
 import { Cluster } from '../cluster/cluster.js';
 import type { Supervised } from '../cluster/supervised.js';
 import type { Founder } from '../cluster-options.js';
-import { clusterIn, folderOf } from '../data/description.js';
+import { clusterIn, folderOf, writeDescription } from '../data/description.js';
 import type { MemberRecord } from '../logger.js';
 import { StartError } from '../start-error.js';
 import { Channel, type FromHost, type Join, type Sockets, type ToHost } from './channel.js';
@@ -156,9 +155,12 @@ class MembersHost {
       if (!member.running) {
         this.#link(wish);
         member.handle.advertise(wish.clientUrls);
-        await member.start();
       }
-      await member.handle.ready;
+      member.isAbsent = false;
+      await cluster.replaceIfRequested(member);
+      if (seat.isLeaving) return;
+      if (!member.running) await member.start();
+      await member.waitUntilReady();
       this.#started.add(name);
       this.#describe();
       channel.send({ started: { id: member.id, sockets: this.#socketsOf(wish, name) } });
@@ -177,7 +179,8 @@ class MembersHost {
     if (name === undefined || seat === undefined || seat.isLeaving) return;
     seat.isLeaving = true;
     const cluster = await this.#cluster?.catch(() => undefined);
-    const member = cluster?.members.find(each => each.name === name);
+    const member = cluster?.members.find(each => each.name === name) as Supervised | undefined;
+    if (member !== undefined) member.isAbsent = true;
     await (inOrder ? member?.stop() : member?.kill())?.catch(() => undefined);
     if (cluster !== undefined) this.#describe();
     this.#passOnLog();
@@ -217,7 +220,7 @@ class MembersHost {
     }
     const isSecure = wishes.some(wish => wish.isSecure);
     const { tls, ...others } = options;
-    return await Cluster.start({
+    const cluster = await Cluster.start({
       ...others,
       ...(isSecure && tls !== undefined ? { tls } : {}),
       dataDir: this.#data,
@@ -236,6 +239,8 @@ class MembersHost {
       logOutputs: [hostLog(this.#place)],
       keepProcessAlive: true,
     });
+    for (const member of cluster.members as Supervised[]) member.isAbsent = !this.#seats.has(member.name);
+    return cluster;
   }
 
   /**
@@ -264,17 +269,15 @@ class MembersHost {
     const isComplete = description.complete || description.members.every(({ name }) => this.#started.has(name));
     for (const { join: wish } of this.#seats.values()) {
       if (!hasOrigin(wish, description)) continue;
-      const path = join(wish.dataDir, 'cluster.json');
       // Each directory keeps the fingerprint of its own copy of etcd's database.
+      const imported = wish.known?.imported ?? description.imported;
       const own = {
         complete: isComplete,
         standsFor: wish.name,
-        imported: wish.known?.imported ?? description.imported,
+        ...(imported && { imported }),
       };
-      const text = JSON.stringify({ ...description, ...own }, undefined, 2);
       try {
-        writeFileSync(`${path}.new`, `${text}\n`);
-        renameSync(`${path}.new`, path);
+        writeDescription(wish.dataDir, { ...description, ...own }, false);
       } catch {
         // A test may remove the directories before the processes have ended.
       }

@@ -100,7 +100,7 @@ export class LabCalls {
   }
 
   /** Creates the forked cluster's stores with everything that was committed until now. */
-  fork(call: OpenCall, { members }: Message<'kvorumpb.Fork'>): void {
+  fork(call: OpenCall, { members, rebuilt_term }: Message<'kvorumpb.Fork'>): void {
     const { open, reads, indexImages } = this.#context;
     const fork = (): void => {
       if (!open.state.store.commitIfRoom()) {
@@ -109,7 +109,7 @@ export class LabCalls {
       }
       const image = indexImages.take();
       try {
-        forkMember(open, members, image);
+        forkMember(open, members, image, Number(rebuilt_term));
         call.reply(EMPTY_BYTES);
       } catch (error) {
         // An error of the forked cluster's disk. This member is not affected.

@@ -14,6 +14,8 @@ import { ImageFile } from '../store/image-file.js';
 import { stateDirectory } from '../store/state-directory.js';
 import { StateStore, type StateStoreOptions } from '../store/state-store.js';
 
+const COPY_BYTES_MAX = 1 << 20;
+
 export interface ForkOptions {
   /** The directory of the state, which must have no uncommitted changes. */
   readonly from: string;
@@ -21,6 +23,8 @@ export interface ForkOptions {
   readonly metadata: SnapshotMetadata;
   /** An image of the current key index; undefined if the state is too small to need one. */
   readonly image: IndexImage | undefined;
+  /** For members that are rebuilt within this cluster: the term in which they start, and the log to copy. */
+  readonly rebuilt?: { readonly term: number; readonly log: RaftLog } | undefined;
   readonly clusterId: bigint;
   readonly members: readonly { readonly id: bigint; readonly directory: string }[];
   readonly mapSizeBytes: number;
@@ -28,7 +32,16 @@ export interface ForkOptions {
 }
 
 /** Throws StorageError, and errors of the operating system. */
-export function forkState({ from, metadata, image, clusterId, members, mapSizeBytes, disk }: ForkOptions): void {
+export function forkState({
+  from,
+  metadata,
+  image,
+  rebuilt,
+  clusterId,
+  members,
+  mapSizeBytes,
+  disk,
+}: ForkOptions): void {
   let source = from;
   for (const { id: memberId, directory } of members) {
     const stamp = { clusterId, memberId, formatVersion: FORMAT_VERSION };
@@ -40,10 +53,22 @@ export function forkState({ from, metadata, image, clusterId, members, mapSizeBy
       if (source === from && image !== undefined) addImage({ disk, directory: to, stamp, mapSizeBytes }, image);
       source = to;
       log.installSnapshot(metadata, generation, { term: metadata.term, vote: NO_MEMBER, commit: metadata.index });
+      if (rebuilt !== undefined) copyLog(rebuilt.log, log, rebuilt.term);
     } finally {
       void log.close();
     }
   }
+}
+
+/** Copies the entries that `to` lacks. The member may have voted in `term`, so its vote there is used up. */
+function copyLog(from: RaftLog, to: RaftLog, term: number): void {
+  const source = from.initialState().hardState;
+  // The source may have entered a later term since the caller chose one.
+  const hardState = { term: Math.max(term, source.term), vote: to.stamp.memberId, commit: to.lastIndex() };
+  while (to.lastIndex() < from.lastIndex()) {
+    to.append(from.entries(to.lastIndex() + 1, from.lastIndex() + 1, COPY_BYTES_MAX), hardState, true);
+  }
+  to.append([], { ...hardState, commit: Math.max(hardState.commit, source.commit) }, true);
 }
 
 /** Adds the image, so that the new members start without reading every record. */

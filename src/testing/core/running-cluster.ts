@@ -193,9 +193,12 @@ export class RunningCluster {
         this.#pendingMembershipChanges -= 1;
       });
     }
-    observe(this.cluster, 'moveLeader', settled => {
-      this.#pendingLeaderTransfers = Promise.all([this.#pendingLeaderTransfers, settled]);
-    });
+    // Replacing the leader transfers its leadership, too.
+    for (const name of ['moveLeader', 'replaceMember'] as const) {
+      observe(this.cluster, name, settled => {
+        this.#pendingLeaderTransfers = Promise.all([this.#pendingLeaderTransfers, settled]);
+      });
+    }
   }
 }
 

@@ -22,8 +22,11 @@ export const kvorumpb = {
   },
   /** How long each lease has left, in milliseconds; less than 0: its end is under way. */
   'kvorumpb.LeaseTimes': { ids: [1, 'int64', 'packed'], left_ms: [2, 'int64', 'packed'] },
-  /** Where the members of a second cluster are to have their data. */
-  'kvorumpb.Fork': { members: [1, 'kvorumpb.ForkMember', 'repeated'] },
+  /** Where the members of a second cluster are to have their data; with `rebuilt_term`, members of this cluster. */
+  'kvorumpb.Fork': { members: [1, 'kvorumpb.ForkMember', 'repeated'], rebuilt_term: [2, 'uint64'] },
+  /** `member` is a name or a hexadecimal id. */
+  'kvorumpb.MemberReplaceRequest': { member: [1, 'string'] },
+  'kvorumpb.MemberReplaceResponse': { previous_files: [1, 'string'] },
   'kvorumpb.ForkMember': { id: [1, 'uint64'], directory: [2, 'string'] },
   /** The leader is to advance the clock offset towards `until_ms`. Clients of other members keep `held` alive. */
   'kvorumpb.PassTime': { until_ms: [1, 'int64'], held: [3, 'int64', 'packed'] },

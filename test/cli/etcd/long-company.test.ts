@@ -8,9 +8,11 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect } from 'kvorum';
+import { memberCommand } from '../../../src/cli/member.js';
 import { freePorts } from '../../support/etcd.js';
 import { type Started, startEtcdCommand } from '../../support/kvorum-etcd.js';
 import { ownDirectory } from '../../support/server-process.js';
+import { runVerb } from '../../support/verb.js';
 
 const ready = 'ready to serve client requests';
 
@@ -90,6 +92,35 @@ test('end-to-end tests of etcd: three processes, each ends and comes back by its
   const lost = start(0);
   assert.match(await lost.line('failed to start etcd'), /the data of member test-0 is gone/);
   assert.equal(await lost.end(), 1);
+});
+
+test('a damaged member is replaced, and the last intact member recovers the others', async t => {
+  const { urls, start, hostEnded, directory } = await company(t);
+  const dataDirs = [0, 1, 2].map(at => join(directory, `test-${at}.etcd`)) as [string, string, string];
+  const processes = [start(0), start(1), start(2)];
+  await Promise.all(processes.map(each => each.line(ready)));
+  await using client = connect({ endpoints: urls });
+  await client.put('greeting', 'hello');
+  await processes[0]?.end('SIGTERM');
+  rmSync(dataDirs[0], { recursive: true });
+  const lost = start(0);
+  assert.ok((await lost.line('failed to start etcd')).includes(`member replace test-0 --data-dir ${dataDirs[0]}`));
+  await lost.end();
+  await runVerb(memberCommand, 'replace', 'test-0', '--data-dir', dataDirs[0]);
+  processes[0] = start(0);
+  await processes[0].line(ready);
+  assert.equal(await read(urls[0], 'greeting'), 'hello');
+  assert.match((await runVerb(memberCommand, 'replace', 'test-1', '--data-dir', dataDirs[1])).out, /^rebuilt test-1/);
+
+  await Promise.all(processes.map(each => each.end('SIGTERM')));
+  await hostEnded();
+  for (const lostDir of dataDirs.slice(1)) rmSync(lostDir, { recursive: true });
+  await runVerb(memberCommand, 'recover', ...dataDirs.map(path => `--data-dir=${path}`));
+  const recovered = [start(1), start(2)];
+  await Promise.all(recovered.map(each => each.line(ready)));
+  assert.equal(await read(urls[2], 'greeting'), 'hello');
+  await Promise.all(recovered.map(each => each.end('SIGTERM')));
+  await hostEnded();
 });
 
 test('pifpaf --cluster: the next process is started when the one before says where it listens', async t => {

@@ -1,0 +1,14 @@
+/** The description of the cluster that a start's options would create. */
+import { bootstrapIds, idToHex } from '../../wire/ids.js';
+import type { ClusterDescription } from '../data/description.js';
+import type { ResolvedOptions } from '../options.js';
+
+/** Returns the description after every initial member has created its store. */
+export function initialDescription({ founders, token }: ResolvedOptions): Omit<ClusterDescription, 'formatVersion'> {
+  const { clusterId, memberIds } = bootstrapIds(
+    founders.map(({ peerUrls }) => peerUrls),
+    token,
+  );
+  const members = founders.map(({ name, peerUrls }, at) => ({ id: idToHex(memberIds[at] as bigint), name, peerUrls }));
+  return { clusterId: idToHex(clusterId), token, members, complete: true };
+}

@@ -1,0 +1,145 @@
+/**
+ * Rebuilds a member of a running cluster from the others. The member keeps its id, so the membership does not change.
+ *
+ *     stop the member ──> commit a no-op entry ──> another member copies its state ──> exchange the directory ──> start
+ *
+ * Raft forbids a member to forget what it has acknowledged and how it has voted. The copy forgets neither:
+ *   - The no-op entry is created after the member has stopped, and the copy has applied it. So the copy has every entry
+ *     for which a leader can still count the member's acknowledgement.
+ *   - The copy starts in the highest term of any member in this process, and has voted for itself in that term. So it
+ *     does not vote twice, and follows no leader older than a candidate that can still count its earlier vote.
+ */
+import type { Logger } from 'pino';
+import { ClosedError } from '../../client/client.js';
+import type { Timer } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
+import type { DataDirectory } from '../data/directory.js';
+import { clearStaging, installStaging } from '../data/member-directory.js';
+import { ReplaceRequest, type ReplaceResult } from '../data/replace-request.js';
+import { StartError } from '../start-error.js';
+import type { DamageReport } from './damage-report.js';
+import type { LabRequests } from './lab-requests.js';
+import type { Roster } from './roster.js';
+import type { Supervised } from './supervised.js';
+
+/** How often the data directory is checked for requests. File events are not reliable on mounted volumes. */
+const POLL_MS = 500;
+
+/** The parts of the cluster that a replacement needs. */
+export interface ReplacerContext {
+  readonly roster: Roster;
+  readonly requests: LabRequests;
+  readonly damage: DamageReport;
+  readonly directory: DataDirectory;
+  readonly durable: boolean;
+  readonly logger: Logger;
+}
+
+export class Replacer {
+  readonly #context: ReplacerContext;
+  /** The last request from the data directory for each member. */
+  readonly #requested = new WeakMap<Supervised, Promise<void>>();
+  #poll: Timer | undefined;
+  #isClosed = false;
+
+  constructor(context: ReplacerContext) {
+    this.#context = context;
+  }
+
+  /** Rebuilds and starts `member`. Returns the path of its previous files. Rejects with StartError or ClosedError. */
+  replace(member: Supervised): Promise<string | undefined> {
+    return this.#context.requests.enqueue(async () => {
+      this.#check(member);
+      return await member.restartAfter(() => this.#rebuild(member));
+    });
+  }
+
+  /** Serves requests in the data directory until `close`. */
+  watchRequests(): void {
+    const poll = (): void => {
+      for (const member of this.#context.roster.members) void this.serveRequest(member);
+      this.#poll?.refresh();
+    };
+    this.#poll = realClock.setTimeout(poll, POLL_MS).unref();
+  }
+
+  /** Serves the request for `member` in the data directory, if there is one. Never rejects. */
+  async serveRequest(member: Supervised): Promise<void> {
+    const request = new ReplaceRequest(this.#context.directory.memberDirectory(member.name));
+    if (!member.isAbsent && request.isPending) this.#requested.set(member, this.#serve(member, request));
+    await this.#requested.get(member);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#poll?.close();
+  }
+
+  async #serve(member: Supervised, request: ReplaceRequest): Promise<void> {
+    const logFailure = ({ message }: Error): void => {
+      if (!this.#isClosed) this.#context.logger.error({ member: member.name }, message);
+    };
+    try {
+      request.remove();
+      const result = await this.replace(member).then(
+        (previousFiles): ReplaceResult => ({ previousFiles }),
+        (error: Error): ReplaceResult => {
+          logFailure(error);
+          return { code: error instanceof StartError ? error.code : 'KVORUM_CLUSTER_CLOSED', message: error.message };
+        },
+      );
+      request.respond(result);
+    } catch (error) {
+      logFailure(error as Error);
+    }
+  }
+
+  #check(member: Supervised): void {
+    const { roster, damage } = this.#context;
+    const { name } = member;
+    if (this.#isClosed) throw new ClosedError();
+    if (member.removed) throw new StartError('KVORUM_MEMBER_REMOVED', `member ${name} was removed from the cluster`);
+    if (member.isAbsent) {
+      const remedy = 'run kvorum member replace with its --data-dir, then start the process';
+      throw new StartError('KVORUM_MEMBER_NOT_RUNNING', `the process of member ${name} is not running; ${remedy}`);
+    }
+    if (damage.isQuorumLost) throw damage.noQuorumError();
+    const { voterIds, members } = roster;
+    const others = members.filter(other => other !== member && voterIds.includes(other.id));
+    if (others.filter(({ running, paused }) => running && !paused).length > voterIds.length / 2) return;
+    const roles = members.map(other => `${other.name} ${other.role}`).join(', ');
+    throw new StartError(
+      'KVORUM_NO_LEADER',
+      `cannot replace member ${name}: the other members have no quorum without it (${roles}); start or replace them first`,
+    );
+  }
+
+  async #rebuild(member: Supervised): Promise<string | undefined> {
+    const { requests, directory, durable, logger } = this.#context;
+    const path = directory.memberDirectory(member.name);
+    try {
+      const source = await requests.withLeader(leader => this.#copy(leader, member, path));
+      const previousFiles = installStaging(path, durable);
+      logger.warn({ member: member.name, from: source.name, 'previous-files': previousFiles }, 'rebuilt the member');
+      return previousFiles;
+    } catch (cause) {
+      if (cause instanceof StartError || cause instanceof ClosedError) throw cause;
+      const message = `cannot replace member ${member.name}: ${(cause as Error).message}`;
+      throw new StartError('KVORUM_FILE_ACCESS', message, { cause });
+    }
+  }
+
+  /** Creates the member's new files. Returns the member that has copied them. */
+  async #copy(leader: Supervised, member: Supervised, path: string): Promise<Supervised> {
+    const { requests, roster } = this.#context;
+    // No checkpoint has the number 0, so this entry changes nothing.
+    await requests.send(leader, { release: 0 });
+    const term = Math.max(...roster.members.map(other => other.term));
+    const members = [{ id: BigInt(`0x${member.id}`), directory: clearStaging(path) }];
+    const source = requests.topology.copySource(leader);
+    const { refusal } = await requests.send(source, { fork: { members, rebuilt_term: BigInt(term) } }, {});
+    if (refusal === '') return source;
+    clearStaging(path);
+    throw new Error(refusal);
+  }
+}

@@ -1,0 +1,143 @@
+/** The files of a cluster's description: `cluster.json`, and a copy with a checksum that replaces a damaged one. */
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { crc32c } from '../../base/crc32c.js';
+import { FORMAT_VERSION } from '../../base/format.js';
+import { reason, syncPath } from './files.js';
+
+export const DESCRIPTION_FILE = 'cluster.json';
+export const COPY_FILE = 'cluster.json.copy';
+
+/** A member that was added after the founding. */
+interface AddedMember {
+  readonly id: string;
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  /** The address of its endpoint. */
+  readonly clientUrl: string;
+  /** The additional address for its metrics; undefined if the cluster had no metrics URLs when it was added. */
+  readonly metricsUrl?: string;
+  /** The member has created its store. */
+  readonly complete: boolean;
+}
+
+/** The cluster of a data directory. Ids are lower-case hexadecimal without leading zeros, as etcd prints them. */
+export interface ClusterDescription {
+  /** No member's files have a newer format (base/format.ts). */
+  readonly formatVersion: number;
+  readonly clusterId: string;
+  readonly token: string;
+  readonly members: readonly { readonly id: string; readonly name: string; readonly peerUrls: readonly string[] }[];
+  /** The ids of founding members that were removed. */
+  readonly removed?: readonly string[];
+  readonly added?: readonly AddedMember[];
+  /** The log index up to which membership changes are included. */
+  readonly membersIndex?: number;
+  /** Every member has created its store. If one is missing after that, it was lost and is not created again. */
+  readonly complete: boolean;
+  /** The name of the only member whose store is here. The others have their own directories and processes. */
+  readonly standsFor?: string;
+  /**
+   * Present if the cluster was imported from the output of etcd's restore, which does not record its token. The ids
+   * then cannot be derived from `token`.
+   */
+  readonly imported?: ImportedDatabase;
+}
+
+/** The database of etcd from which a cluster was imported. */
+interface ImportedDatabase {
+  readonly revision: number;
+  readonly records: number;
+  /** The file's fingerprint (etcd-files.ts). */
+  readonly digest: string;
+  readonly modifiedMs: number;
+}
+
+/** The content of `cluster.json`: a description, a newer format, or the reason why it is neither. */
+export type DescriptionFile =
+  | { readonly description: ClusterDescription }
+  | { readonly newerFormat: number }
+  | { readonly problem: string; readonly isMissing: boolean };
+
+export function readDescriptionFile(dataDir: string): DescriptionFile {
+  let value: unknown;
+  try {
+    value = JSON.parse(readFileSync(join(dataDir, DESCRIPTION_FILE), 'utf8'));
+  } catch (error) {
+    if (error instanceof SyntaxError) return { problem: 'is not valid JSON', isMissing: false };
+    const isMissing = ['ENOENT', 'ENOTDIR'].includes(reason(error));
+    return { problem: isMissing ? 'is missing' : `cannot be read (${reason(error)})`, isMissing };
+  }
+  const { formatVersion } = Object(value);
+  if (Number.isInteger(formatVersion) && formatVersion > FORMAT_VERSION) return { newerFormat: formatVersion };
+  return isDescription(value) ? { description: value } : { problem: 'does not describe a cluster', isMissing: false };
+}
+
+/** Returns the description in the copy; undefined if the copy is missing or damaged. */
+export function readCopy(dataDir: string): ClusterDescription | undefined {
+  try {
+    const { checksum, description } = JSON.parse(readFileSync(join(dataDir, COPY_FILE), 'utf8'));
+    return checksum === checksumOf(description) && isDescription(description) ? description : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Replaces both files, each atomically. */
+export function writeDescription(
+  dataDir: string,
+  current: Omit<ClusterDescription, 'formatVersion'>,
+  durable: boolean,
+): void {
+  const description = { ...current, formatVersion: FORMAT_VERSION };
+  const write = (name: string, value: object, flush: boolean): void => {
+    const temporary = join(dataDir, `${DESCRIPTION_FILE}.new`);
+    writeFileSync(temporary, `${JSON.stringify(value, undefined, 2)}\n`, { mode: 0o600, flush });
+    renameSync(temporary, join(dataDir, name));
+  };
+  write(DESCRIPTION_FILE, description, durable);
+  // The copy needs no sync: a reader recognizes a torn one by its checksum, and an old one by its content.
+  write(COPY_FILE, { checksum: checksumOf(description), description }, false);
+  if (durable) syncPath(dataDir);
+}
+
+function checksumOf(description: unknown): number {
+  return crc32c(Buffer.from(JSON.stringify(description)));
+}
+
+function isDescription(value: unknown): value is ClusterDescription {
+  const { formatVersion, clusterId, token, members, complete, ...optional } = Object(value);
+  const { removed = [], added = [], membersIndex = 0, standsFor = '' } = optional;
+  return (
+    [formatVersion, membersIndex].every(Number.isInteger) &&
+    [token, standsFor].every(isString) &&
+    typeof complete === 'boolean' &&
+    isId(clusterId) &&
+    isListOf(members, isMember) &&
+    isListOf(removed, isId) &&
+    isListOf(added, isAddedMember)
+  );
+}
+
+function isMember(value: unknown): boolean {
+  const { id, name, peerUrls } = Object(value);
+  return isId(id) && isString(name) && isListOf(peerUrls, isString);
+}
+
+function isAddedMember(value: unknown): boolean {
+  const { clientUrl, metricsUrl = clientUrl, complete } = Object(value);
+  const hasUrls = [clientUrl, metricsUrl].every(url => isString(url) && /^(https?|unixs?):/.test(url));
+  return isMember(value) && hasUrls && typeof complete === 'boolean';
+}
+
+function isId(value: unknown): boolean {
+  return isString(value) && /^[0-9a-f]{1,16}$/.test(value);
+}
+
+function isString(value: unknown): value is string {
+  return typeof value === 'string';
+}
+
+function isListOf(value: unknown, isItem: (item: unknown) => boolean): boolean {
+  return Array.isArray(value) && value.every(isItem);
+}

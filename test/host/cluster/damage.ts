@@ -1,0 +1,42 @@
+/** Damages the files of members, and checks that a cluster has recovered. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, readdirSync, rmSync, truncateSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after } from 'node:test';
+import { type Cluster, type ClusterOptions, startCluster } from 'kvorum';
+
+const base = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
+after(() => rmSync(base, { recursive: true, force: true }));
+
+/** Returns a new directory, whose name needs quotes in a shell. It outlives the clusters of a test. */
+export function newDirectory(): string {
+  return mkdtempSync(join(base, "it's data-"));
+}
+
+/** Returns the directory of a stopped cluster that has the key `k` with the value `v`. */
+export async function stoppedCluster(options: ClusterOptions = {}): Promise<string> {
+  const dataDir = newDirectory();
+  await using cluster = await startCluster({ dataDir, logLevel: 'silent', ...options });
+  await cluster.client().put('k', 'v');
+  return dataDir;
+}
+
+/** Empties a write-ahead file of each of the members. */
+export function damage(dataDir: string, ...names: string[]): void {
+  for (const name of names) truncateSync(join(dataDir, name, 'wal-0'), 0);
+}
+
+/** Returns the paths of the files that were set aside for `name`. */
+export function previousFiles(dataDir: string, name: string): string[] {
+  return readdirSync(dataDir).flatMap(each => (each.startsWith(`${name}.damaged-`) ? join(dataDir, each) : []));
+}
+
+/** Asserts that every member runs, has `k` = `value`, and has the same hash. */
+export async function assertIntact(cluster: Cluster, value = 'v'): Promise<void> {
+  for (const member of cluster.members) {
+    assert.deepEqual([member.name, member.running, member.damage], [member.name, true, undefined]);
+    assert.equal((await cluster.client({ member }).get('k'))?.value, value);
+  }
+  assert.equal(new Set((await cluster.hashes()).values()).size, 1);
+}
