@@ -141,7 +141,7 @@ function clusterOf(text: string): Members {
     if (!/^[A-Za-z0-9][A-Za-z0-9._-]*$/.test(name) || !/^https?:\/\/[^/\s]+:\d+$/.test(url)) {
       throw invalidOption(`--initial-cluster: "${part}" is not NAME=URL; write m1=http://127.0.0.1:2380,m2=…`);
     }
-    if (['lock', 'cluster.json', 'tls'].includes(name)) {
+    if (['lock', 'cluster.json', 'cluster.json.copy', 'tls'].includes(name)) {
       throw invalidOption(`--initial-cluster: no member can be ${name}`);
     }
     urlsByName.set(name, [...(urlsByName.get(name) ?? []), url]);

@@ -9,7 +9,6 @@ import { promisify } from 'node:util';
 import { type Cluster, startCluster } from 'kvorum';
 import { memberCommand } from '../../src/cli/member.js';
 import type { Supervised } from '../../src/host/cluster/supervised.js';
-import { Scalar } from '../../src/transport/metric-cells.js';
 import { assertIntact, damage, newDirectory, previousFiles, stoppedCluster } from '../host/cluster/damage.js';
 import { leaderOf, startFor, until } from '../host/maintenance/stage.js';
 import { runVerb } from '../support/verb.js';
@@ -78,20 +77,20 @@ test("replace --endpoints needs root, and also works at the replaced member's ow
 
 test('the remedy for a lost quorum keeps the entries that are only in the log of the last member', async t => {
   const dataDir = newDirectory();
-  const cluster = await startFor(t, { dataDir, electionTimeoutMs: 10_000 });
+  const cluster = await startFor(t, { dataDir, electionTimeoutMs: 10_000, keepProcessAlive: true });
   const survivor = leaderOf(cluster) as Supervised;
   const others = cluster.members.filter(each => each !== survivor);
   await cluster.client().put('k', 'committed');
   await Promise.all(others.map(each => each.pause()));
   const value = 'v'.repeat(700_000);
-  const written = () => survivor.handle.metrics.get(Scalar.walWriteBytes);
+  const lastIndex = async () => (await survivor.handle.ask(control => control.entries(1, 100)))?.[0]?.index ?? 0;
   for (const key of ['a', 'b', 'k']) {
-    const before = written();
+    const before = await lastIndex();
     cluster
       .client()
       .put(key, value)
       .catch(() => undefined);
-    await until(() => written() > before + value.length);
+    await until(async () => (await lastIndex()) > before);
   }
   await Promise.all(cluster.members.map(each => each.kill()));
   await cluster.close();

@@ -21,6 +21,7 @@ import type { Block } from './pages.js';
 /** Why blocks that say `not-run` are not: the only reasons there are. */
 export const reasonsNotToRun: Readonly<Record<string, string>> = {
   ci: 'a recipe for a CI service',
+  damage: 'needs damaged members; test/cli/member-rebuild.test.ts runs these commands',
   docker: 'needs a Docker daemon',
   file: 'a file, which another test reads',
   long: 'measures for minutes',

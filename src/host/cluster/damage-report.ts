@@ -25,7 +25,9 @@ export class DamageReport {
         ? voterIds.includes(id)
         : damage === undefined || description.members.some(initial => initial.id === id);
     const voters = members.filter(mayVote);
-    return 2 * voters.filter(({ damage }) => damage !== undefined).length >= Math.max(1, voters.length, voterIds.length);
+    return (
+      2 * voters.filter(({ damage }) => damage !== undefined).length >= Math.max(1, voters.length, voterIds.length)
+    );
   }
 
   /** Returns the error for a damaged member: one line with its name, the file and the remedy. */

@@ -6,8 +6,8 @@ import { nameOf } from '../cluster-options.js';
 import { StartError } from '../start-error.js';
 import type { DamageReport } from './damage-report.js';
 import type { Roster } from './roster.js';
-import type { Topology } from './topology.js';
 import type { Supervised } from './supervised.js';
+import type { Topology } from './topology.js';
 
 /** How long a start waits for a leader and for the published attributes of every member. */
 const READY_TIMEOUT_MS = 30_000;

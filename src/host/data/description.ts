@@ -4,10 +4,17 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { currentFolder, decodeStamp, FORMAT_VERSION, STAMP_FILE, type Stamp, stampFault } from '../../base/format.js';
 import { sha1 } from '../../base/sha1.js';
-import { StartError } from '../start-error.js';
 import { bootstrapIds } from '../../wire/ids.js';
 import { nameOf } from '../cluster-options.js';
-import { COPY_FILE, DESCRIPTION_FILE, readCopy, readDescriptionFile, writeDescription, type ClusterDescription } from './description-file.js';
+import { StartError } from '../start-error.js';
+import {
+  type ClusterDescription,
+  COPY_FILE,
+  DESCRIPTION_FILE,
+  readCopy,
+  readDescriptionFile,
+  writeDescription,
+} from './description-file.js';
 import { isSetAside, setAside } from './member-directory.js';
 import { migrationShortage } from './migration-room.js';
 
@@ -194,7 +201,8 @@ export function clusterIn(path: string): ClusterDescription | undefined {
 /** The directory of a member: its name, if that can be a directory and is not used for something else here. */
 export function folderOf(name: string): string {
   const isPlain =
-    /^[\w-][\w.-]{0,63}$/.test(name) && !['lock', 'tls', DESCRIPTION_FILE, `${DESCRIPTION_FILE}.new`, COPY_FILE].includes(name);
+    /^[\w-][\w.-]{0,63}$/.test(name) &&
+    !['lock', 'tls', DESCRIPTION_FILE, `${DESCRIPTION_FILE}.new`, COPY_FILE].includes(name);
   return isPlain ? name : `member.${Buffer.from(sha1(Buffer.from(name))).toString('hex')}`;
 }
 

@@ -19,7 +19,13 @@ import { dirname, join } from 'node:path';
 import { FORMAT_VERSION, STAMP_FILE } from '../../base/format.js';
 import { nameOf } from '../cluster-options.js';
 import { StartError } from '../start-error.js';
-import { type ClusterDescription, folderOf, readDescription, repairDescription, writeDescription } from './description.js';
+import {
+  type ClusterDescription,
+  folderOf,
+  readDescription,
+  repairDescription,
+  writeDescription,
+} from './description.js';
 import { checkEtcdFiles } from './etcd-files.js';
 import { LOST_AND_FOUND, makeDirectories, reason, syncPath } from './files.js';
 import { DirectoryLock } from './lock.js';

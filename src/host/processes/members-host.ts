@@ -13,18 +13,10 @@
  * Invariant: a member only runs while its process is connected.
  */
 import { once } from 'node:events';
-import {
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  truncateSync,
-  watch,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, truncateSync, watch, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { Cluster } from '../cluster/cluster.js';
@@ -48,6 +40,8 @@ interface Seat {
   readonly over: Promise<void>;
   readonly end: () => void;
   isLeaving: boolean;
+  /** The description that was last written to the process's data directory. */
+  written?: object;
 }
 
 /**
@@ -267,17 +261,21 @@ class MembersHost {
     const description = clusterIn(this.#data);
     if (description === undefined) return;
     const isComplete = description.complete || description.members.every(({ name }) => this.#started.has(name));
-    for (const { join: wish } of this.#seats.values()) {
+    for (const seat of this.#seats.values()) {
+      const { join: wish } = seat;
       if (!hasOrigin(wish, description)) continue;
       // Each directory keeps the fingerprint of its own copy of etcd's database.
       const imported = wish.known?.imported ?? description.imported;
       const own = {
+        ...description,
         complete: isComplete,
         standsFor: wish.name,
         ...(imported && { imported }),
       };
+      if (isDeepStrictEqual(own, seat.written)) continue;
       try {
-        writeDescription(wish.dataDir, { ...description, ...own }, false);
+        writeDescription(wish.dataDir, own, false);
+        seat.written = own;
       } catch {
         // A test may remove the directories before the processes have ended.
       }
