@@ -1,0 +1,76 @@
+/** Copies of a running directory, and kills during `kvorum member recover`: each starts, or names a remedy. */
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { type Cluster, startCluster } from 'kvorum';
+import { memberCommand } from '../../src/cli/member.js';
+import { assertIntact, damage, newDirectory, stoppedCluster } from '../host/cluster/damage.js';
+import { startFor } from '../host/maintenance/stage.js';
+import { runVerb } from '../support/verb.js';
+
+const MAIN = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
+const COPIES = 8;
+
+/** Starts the cluster, and does what its messages say until every member runs. */
+async function startAndRepair(dataDir: string): Promise<Cluster> {
+  const start = () => startCluster({ dataDir, logLevel: 'silent' });
+  const cluster = await start().catch(async (error: Error) => {
+    const [, names = assert.fail(error)] = /kvorum member recover (.*) --data-dir/.exec(error.message) ?? [];
+    await runVerb(memberCommand, 'recover', ...names.split(' '), '--data-dir', dataDir);
+    return await start();
+  });
+  for (const member of cluster.members) if (member.damage !== undefined) await cluster.replaceMember(member);
+  return cluster;
+}
+
+test('a copy of a directory under load starts, or names the remedy', async t => {
+  const dataDir = await stoppedCluster();
+  const source = await startFor(t, { dataDir });
+  const client = source.client();
+  let isCopying = true;
+  const writers = Array.from({ length: 8 }, async (_, writer) => {
+    for (let count = 0; isCopying; count++) await client.put(`${writer}/${count % 100}`, 'x'.repeat(1_000));
+  });
+  const copies = Array.from({ length: COPIES }, () => join(newDirectory(), 'copy'));
+  for (const copy of copies) {
+    for (let count = 0; count < 50; count++) await client.put('k', 'v');
+    // cp fails for a file that disappears, and copies the rest.
+    await promisify(execFile)('cp', ['-r', dataDir, copy]).catch(() => undefined);
+  }
+  isCopying = false;
+  await Promise.all(writers);
+  await source.close();
+  for (const copy of copies) {
+    const outcome = await startAndRepair(copy).catch((error: Error) => error);
+    if (outcome instanceof Error) {
+      // No member of this copy is intact.
+      assert.match(outcome.message, /kvorum snapshot restore/);
+      t.diagnostic('no intact member');
+      continue;
+    }
+    await using cluster = outcome;
+    await assertIntact(cluster);
+    t.diagnostic(`${readdirSync(copy).filter(name => name.includes('.damaged-')).length} members rebuilt`);
+  }
+});
+
+for (const step of ['.m2.rebuilding', '.m3.rebuilding', 'm2.damaged-', 'm3.damaged-']) {
+  test(`recover is killed when ${step} appears, and the data are still recovered`, async () => {
+    const dataDir = await stoppedCluster();
+    damage(dataDir, 'm2', 'm3');
+    const child = spawn(process.execPath, [MAIN, 'member', 'recover', '--data-dir', dataDir], { stdio: 'ignore' });
+    const exited = once(child, 'exit');
+    while (child.exitCode === null && !readdirSync(dataDir).some(name => name.startsWith(step))) {
+      await new Promise(setImmediate);
+    }
+    child.kill('SIGKILL');
+    await exited;
+    await using cluster = await startAndRepair(dataDir);
+    await assertIntact(cluster);
+  });
+}
