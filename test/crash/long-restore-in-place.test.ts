@@ -38,7 +38,10 @@ async function isKilledAt(call: number, args: readonly string[]): Promise<boolea
 async function checkData(options: ClusterOptions, entries: readonly string[]): Promise<void> {
   await using cluster = await startCluster({ ...options, members: 2, logLevel: 'silent' });
   for (const member of cluster.members) assert.equal((await cluster.client({ member }).get('key'))?.value, 'saved');
-  assert.deepEqual(readdirSync(cluster.dataDir).sort(), ['cluster.json', 'lock', ...entries].sort());
+  assert.deepEqual(
+    readdirSync(cluster.dataDir).sort(),
+    ['cluster.json', 'cluster.json.copy', 'lock', ...entries].sort(),
+  );
 }
 
 test("an import that is killed at any step is completed by the next start, and keeps etcd's files", async () => {

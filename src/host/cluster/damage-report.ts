@@ -1,4 +1,5 @@
 /** Describes members that are down because their files are damaged, with the command that recovers them. */
+import { resolve } from 'node:path';
 import type { DataDirectory } from '../data/directory.js';
 import { inShell } from '../data/files.js';
 import { dataDirOf } from '../data/member-directory.js';
@@ -59,6 +60,7 @@ export class DamageReport {
   }
 
   #dataDirOf({ name }: Supervised): string {
-    return dataDirOf(this.#directory.memberDirectory(name));
+    // An absolute path, because the command may be run in another directory.
+    return resolve(dataDirOf(this.#directory.memberDirectory(name)));
   }
 }

@@ -57,7 +57,7 @@ export function repairDescription(
     const folders = stores.map(({ folder }) => folder).join(', ');
     const remedy =
       stores.length === 0
-        ? 'the directory has no member data: put the files back, or remove that file to create an empty cluster'
+        ? 'the directory has no member data: put the files back, or move that file away to create an empty cluster'
         : `the data in ${folders} are untouched: put the file back, or start once with the ${nameOf('members')}, ` +
           `names, peer URLs and ${nameOf('token')} with which the cluster was created`;
     throw new StartError('KVORUM_DATA_DIR_CORRUPT', `${path} ${problem}; ${remedy}`);

@@ -249,8 +249,7 @@ export class CorruptionCheck {
 function inconsistent(name: string, id: MemberId, revision: number): StorageError {
   return new StorageError(
     StorageErrorKind.Inconsistent,
-    `member ${name} (${hex(id)}) found data inconsistency with peers at revision ${revision}; remove its data and add ` +
-      'it anew, or restore the cluster from a snapshot',
+    `member ${name} (${hex(id)}) found data inconsistency with peers at revision ${revision}`,
   );
 }
 

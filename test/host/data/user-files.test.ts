@@ -64,7 +64,7 @@ test('a restore into a volume keeps the directory and lost+found, also if the st
   assert.deepEqual(treeOf(dataDir), files);
   await using cluster = await startCluster({ dataDir, members: 1, from });
   assert.equal((await cluster.client().get('key'))?.value, 'saved');
-  assert.deepEqual(readdirSync(dataDir).sort(), ['cluster.json', 'lock', 'lost+found', 'm1']);
+  assert.deepEqual(readdirSync(dataDir).sort(), ['cluster.json', 'cluster.json.copy', 'lock', 'lost+found', 'm1']);
   assert.equal(statSync(dataDir).ino, inode);
 });
 
@@ -74,7 +74,7 @@ test("snapshot restore ignores etcdctl's connection flags, before and after the 
   const rest = ['--cacert', 'no.pem', '--cert=no.pem', '--key=no.pem', '--user', 'root', '-w', 'json', '--debug'];
   const own = ['--data-dir', dataDir, '--members', '1', '--skip-hash-check=false'];
   assert.equal((await runVerb(snapshotCommand, ...before, 'restore', snapshot, ...rest, ...own)).code, 0);
-  assert.deepEqual(readdirSync(dataDir).sort(), ['cluster.json', 'm1']);
+  assert.deepEqual(readdirSync(dataDir).sort(), ['cluster.json', 'cluster.json.copy', 'm1']);
   await assert.rejects(runVerb(snapshotCommand, 'restore', snapshot, '--endpoint=x'), {
     code: 'KVORUM_INVALID_OPTION',
   });
