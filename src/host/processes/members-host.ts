@@ -13,25 +13,16 @@
  * Invariant: a member only runs while its process is connected.
  */
 import { once } from 'node:events';
-import {
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  truncateSync,
-  watch,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, truncateSync, watch, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { Cluster } from '../cluster/cluster.js';
 import type { Supervised } from '../cluster/supervised.js';
 import type { Founder } from '../cluster-options.js';
-import { clusterIn, folderOf } from '../data/description.js';
+import { clusterIn, folderOf, writeDescription } from '../data/description.js';
 import type { MemberRecord } from '../logger.js';
 import { StartError } from '../start-error.js';
 import { Channel, type FromHost, type Join, type Sockets, type ToHost } from './channel.js';
@@ -49,6 +40,8 @@ interface Seat {
   readonly over: Promise<void>;
   readonly end: () => void;
   isLeaving: boolean;
+  /** The description that was last written to the process's data directory. */
+  written?: object;
 }
 
 /**
@@ -156,9 +149,12 @@ class MembersHost {
       if (!member.running) {
         this.#link(wish);
         member.handle.advertise(wish.clientUrls);
-        await member.start();
       }
-      await member.handle.ready;
+      member.isAbsent = false;
+      await cluster.replaceIfRequested(member);
+      if (seat.isLeaving) return;
+      if (!member.running) await member.start();
+      await member.waitUntilReady();
       this.#started.add(name);
       this.#describe();
       channel.send({ started: { id: member.id, sockets: this.#socketsOf(wish, name) } });
@@ -177,7 +173,8 @@ class MembersHost {
     if (name === undefined || seat === undefined || seat.isLeaving) return;
     seat.isLeaving = true;
     const cluster = await this.#cluster?.catch(() => undefined);
-    const member = cluster?.members.find(each => each.name === name);
+    const member = cluster?.members.find(each => each.name === name) as Supervised | undefined;
+    if (member !== undefined) member.isAbsent = true;
     await (inOrder ? member?.stop() : member?.kill())?.catch(() => undefined);
     if (cluster !== undefined) this.#describe();
     this.#passOnLog();
@@ -217,7 +214,7 @@ class MembersHost {
     }
     const isSecure = wishes.some(wish => wish.isSecure);
     const { tls, ...others } = options;
-    return await Cluster.start({
+    const cluster = await Cluster.start({
       ...others,
       ...(isSecure && tls !== undefined ? { tls } : {}),
       dataDir: this.#data,
@@ -236,6 +233,8 @@ class MembersHost {
       logOutputs: [hostLog(this.#place)],
       keepProcessAlive: true,
     });
+    for (const member of cluster.members as Supervised[]) member.isAbsent = !this.#seats.has(member.name);
+    return cluster;
   }
 
   /**
@@ -262,19 +261,21 @@ class MembersHost {
     const description = clusterIn(this.#data);
     if (description === undefined) return;
     const isComplete = description.complete || description.members.every(({ name }) => this.#started.has(name));
-    for (const { join: wish } of this.#seats.values()) {
+    for (const seat of this.#seats.values()) {
+      const { join: wish } = seat;
       if (!hasOrigin(wish, description)) continue;
-      const path = join(wish.dataDir, 'cluster.json');
       // Each directory keeps the fingerprint of its own copy of etcd's database.
+      const imported = wish.known?.imported ?? description.imported;
       const own = {
+        ...description,
         complete: isComplete,
         standsFor: wish.name,
-        imported: wish.known?.imported ?? description.imported,
+        ...(imported && { imported }),
       };
-      const text = JSON.stringify({ ...description, ...own }, undefined, 2);
+      if (isDeepStrictEqual(own, seat.written)) continue;
       try {
-        writeFileSync(`${path}.new`, `${text}\n`);
-        renameSync(`${path}.new`, path);
+        writeDescription(wish.dataDir, own, false);
+        seat.written = own;
       } catch {
         // A test may remove the directories before the processes have ended.
       }

@@ -22,8 +22,11 @@ export const kvorumpb = {
   },
   /** The remaining time of each lease in milliseconds. A negative value means that its expiry is in progress. */
   'kvorumpb.LeaseTimes': { ids: [1, 'int64', 'packed'], left_ms: [2, 'int64', 'packed'] },
-  /** The data directories for the members of a forked cluster. */
-  'kvorumpb.Fork': { members: [1, 'kvorumpb.ForkMember', 'repeated'] },
+  /** The data directories for the members of a forked cluster; with `rebuilt_term`, for members of this cluster. */
+  'kvorumpb.Fork': { members: [1, 'kvorumpb.ForkMember', 'repeated'], rebuilt_term: [2, 'uint64'] },
+  /** `member` is a name or a hexadecimal id. */
+  'kvorumpb.MemberReplaceRequest': { member: [1, 'string'] },
+  'kvorumpb.MemberReplaceResponse': { previous_files: [1, 'string'] },
   'kvorumpb.ForkMember': { id: [1, 'uint64'], directory: [2, 'string'] },
   /** Asks the leader to advance the clock offset toward `until_ms`. Clients of other members keep `held` alive. */
   'kvorumpb.PassTime': { until_ms: [1, 'int64'], held: [3, 'int64', 'packed'] },
