@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 
 /** Equal to package.json's (a test compares them). */
-export const lmdbVersion = '3.5.6';
+export const lmdbVersion = '3.5.9';
 
 /** The name of the addon's path in the environment data. */
 export const lmdbAddonKey = `kvorum: addon of lmdb ${lmdbVersion}`;
