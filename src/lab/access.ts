@@ -1,40 +1,45 @@
 /**
- * Who may use the lab: programs and pages of this machine that were given the token of its printed URL.
+ * Access control for the lab: only local programs and pages that have the token from the printed URL may use it.
  *
- *     Host      must be this very address     a page that binds its own name to 127.0.0.1 is turned away (DNS rebinding)
- *     Origin    if any, the lab's own page    other pages can do nothing, whatever they send; there are no CORS headers
- *     token     Bearer TOKEN, or Basic with the user `lab`, which is what programs make of http://lab:TOKEN@127.0.0.1:PORT
+ *     Host      must be the lab's address     rejects a page that resolves its own name to 127.0.0.1 (DNS rebinding)
+ *     Origin    if present, the lab's origin  rejects every request from other pages; no CORS headers are sent
+ *     token     Bearer TOKEN, or Basic with the user `lab`, which clients derive from http://lab:TOKEN@127.0.0.1:PORT
  *
- * Basic is taken but never asked for (no WWW-Authenticate), so no browser stores the token and sends it by itself.
+ * Basic authentication is accepted but never requested (no WWW-Authenticate), so browsers do not cache the token and
+ * send it automatically.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { LabError } from './error.js';
 
-/** Throws LabError unless the request is for this address. */
+/** Throws LabError unless the Host header names the lab's address. */
 export function checkHost({ host = '' }: IncomingHttpHeaders, port: number): void {
   if (host === `127.0.0.1:${port}` || host === `localhost:${port}`) return;
-  throw new LabError(421, 'host', `this is the lab of 127.0.0.1:${port}, not of ${host || 'nobody'}`);
+  throw new LabError(421, 'host', `invalid Host header ${host || '(missing)'}: expected 127.0.0.1:${port}`);
 }
 
-/** Throws LabError for a page of another origin, and for whoever has not the token. The host has been checked. */
-export function checkAsker({ host, origin, authorization }: IncomingHttpHeaders, token: string): void {
+/** Throws LabError for a cross-origin request, or a missing or wrong token. Call {@link checkHost} first. */
+export function checkCredentials({ host, origin, authorization }: IncomingHttpHeaders, token: string): void {
   if (origin !== undefined && origin !== `http://${host}`) {
-    throw new LabError(403, 'origin', `pages of ${origin} may not use the lab`);
+    throw new LabError(403, 'origin', `cross-origin requests from ${origin} are not allowed`);
   }
-  const given = tokenOf(authorization);
+  const given = parseToken(authorization);
   if (given !== undefined && timingSafeEqual(digest(given), digest(token))) return;
-  throw new LabError(401, 'token', 'send the token of the printed URL: Authorization: Bearer TOKEN');
+  throw new LabError(
+    401,
+    'token',
+    'missing or invalid token; send the token from the printed URL as Authorization: Bearer TOKEN',
+  );
 }
 
-function tokenOf(header = ''): string | undefined {
+function parseToken(header = ''): string | undefined {
   const [, scheme, value = ''] = /^(bearer|basic) +(\S+)$/i.exec(header) ?? [];
   if (scheme?.toLowerCase() !== 'basic') return scheme === undefined ? undefined : value;
   const [, password] = /^lab:(.*)$/s.exec(Buffer.from(value, 'base64').toString()) ?? [];
   return password;
 }
 
-/** All of one length, as the comparison wants them. */
+/** Hashes a token, because `timingSafeEqual` requires inputs of equal length. */
 function digest(text: string): Buffer {
   return createHash('sha256').update(text).digest();
 }

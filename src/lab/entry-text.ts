@@ -1,13 +1,11 @@
-/**
- * What is in a log entry, in a line: the request's name in etcd's InternalRaftRequest, and what it is about.
- */
+/** Summarizes a log entry in one line: the request's field name in etcd's InternalRaftRequest, and its arguments. */
 import type { LogEntry } from '../transport/control.js';
 import { InternalField } from '../wire/internal.js';
 import { ProtoReader } from '../wire/proto.js';
 import { decode } from '../wire/schema.js';
-import { textOf } from './texts.js';
+import { decodeUtf8 } from './encoding.js';
 
-const valueCharactersMax = 80;
+const VALUE_LENGTH_MAX = 80;
 
 export interface EntryText {
   readonly type: string;
@@ -15,12 +13,12 @@ export interface EntryText {
 }
 
 export function describeEntry({ type, data }: LogEntry): EntryText {
-  if (type !== 0) return { type: 'conf_change', text: 'a change of the membership' };
-  if (data.length === 0) return { type: 'empty', text: 'a new leader begins its term' };
+  if (type !== 0) return { type: 'conf_change', text: 'membership change' };
+  if (data.length === 0) return { type: 'empty', text: 'no-op entry of a new leader' };
   try {
     return describeRequest(decode('etcdserverpb.InternalRaftRequest', Buffer.from(data)));
   } catch {
-    return describeBeginning(data);
+    return describeTruncated(data);
   }
 }
 
@@ -28,13 +26,13 @@ type Request = ReturnType<typeof decode<'etcdserverpb.InternalRaftRequest'>>;
 
 function describeRequest({ ID, header, ...request }: Request): EntryText {
   const type = Object.entries(request).find(([, value]) => value !== undefined)?.[0] ?? 'empty';
-  return { type, text: subjectOf(request) };
+  return { type, text: describeArguments(request) };
 }
 
-function subjectOf(request: Omit<Request, 'ID' | 'header'>): string {
+function describeArguments(request: Omit<Request, 'ID' | 'header'>): string {
   const { put, delete_range: deletion, txn, lease_grant: grant, lease_revoke: revocation, compaction } = request;
-  if (put !== undefined) return `${shown(put.key)} = ${shown(put.value)}`;
-  if (deletion !== undefined) return shown(deletion.key) + (deletion.range_end.length > 0 ? ' …' : '');
+  if (put !== undefined) return `${formatBytes(put.key)} = ${formatBytes(put.value)}`;
+  if (deletion !== undefined) return formatBytes(deletion.key) + (deletion.range_end.length > 0 ? ' …' : '');
   if (txn !== undefined) {
     return `${txn.compare.length} compare, ${txn.success.length} then, ${txn.failure.length} else`;
   }
@@ -43,27 +41,30 @@ function subjectOf(request: Omit<Request, 'ID' | 'header'>): string {
   if (compaction !== undefined) return `up to revision ${compaction.revision}`;
   const { cluster_member_attr_set: attributes, cluster_version_set: version } = request;
   if (attributes !== undefined) return attributes.member_attributes?.name ?? '';
-  return version?.ver ?? whose(request);
+  return version?.ver ?? describeAuthRequest(request);
 }
 
-/** Of changes to users and roles, whom they are about: the rest is passwords and rights. */
-function whose(request: object): string {
+/** Returns the user and role that an auth request names. Passwords and permissions are omitted. */
+function describeAuthRequest(request: object): string {
   const { user, name, role } = Object.values(request).find(value => value !== undefined) ?? {};
   return [user ?? name, role].filter(word => typeof word === 'string').join(', ');
 }
 
-/** Of a large entry there is only the beginning: a put's key stands in it. */
-function describeBeginning(data: Uint8Array): EntryText {
-  const request = fieldAt(data, 0);
+/** Describes a large entry, of which only a prefix is available. For a put, that prefix includes the key. */
+function describeTruncated(data: Uint8Array): EntryText {
+  const request = readField(data, 0);
   if (request.field !== InternalField.Put)
     return { type: request.field === InternalField.Txn ? 'txn' : 'large', text: '' };
-  const key = fieldAt(data, request.from);
-  const value = fieldAt(data, key.to);
-  return { type: 'put', text: `${shown(data.subarray(key.from, key.to))} = ${value.to - value.from} bytes` };
+  const key = readField(data, request.from);
+  const value = readField(data, key.to);
+  return { type: 'put', text: `${formatBytes(data.subarray(key.from, key.to))} = ${value.to - value.from} bytes` };
 }
 
-/** A field that begins at `at`, and where its bytes would lie. */
-function fieldAt(data: Uint8Array, at: number): { readonly field: number; readonly from: number; readonly to: number } {
+/** Returns the number and byte range of the field at offset `at`. The range may extend past the end of `data`. */
+function readField(
+  data: Uint8Array,
+  at: number,
+): { readonly field: number; readonly from: number; readonly to: number } {
   const reader = new ProtoReader(data, Math.min(at, data.length));
   if (!reader.more()) return { field: 0, from: at, to: at };
   const field = reader.tag() >>> 3;
@@ -71,7 +72,7 @@ function fieldAt(data: Uint8Array, at: number): { readonly field: number; readon
   return { field, from: reader.offset, to: reader.offset + reader.lowHalf };
 }
 
-function shown(bytes: Uint8Array): string {
-  const text = textOf(bytes) ?? `${bytes.length} bytes`;
-  return text.length > valueCharactersMax ? `${text.slice(0, valueCharactersMax)}…` : text;
+function formatBytes(bytes: Uint8Array): string {
+  const text = decodeUtf8(bytes) ?? `${bytes.length} bytes`;
+  return text.length > VALUE_LENGTH_MAX ? `${text.slice(0, VALUE_LENGTH_MAX)}…` : text;
 }

@@ -1,11 +1,10 @@
 /**
- * What happens in the cluster, for `GET /lab/events`: looked for in shared memory while somebody listens, and not at all
- * while nobody does.
+ * Cluster events for `GET /lab/events`. Shared memory is polled only while there are subscribers.
  *
- *     state    at the beginning, and when something has changed, at most four a second; always whole
- *     raft     a vote or a change of roles, as it happens
- *     lab      a verb, whoever sent it: begun, then done or failed
- *     writes   once a second, while somebody leads
+ *     state    the complete state: on subscription, and after a change at most four times per second
+ *     raft     a vote or a role change, immediately
+ *     lab      an action from any client: `begun`, then `done` or `failed`
+ *     writes   write statistics, once per second while there is a leader
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Timer } from '../runtime/clock.js';
@@ -13,10 +12,11 @@ import { realClock } from '../runtime/real-clock.js';
 import type { ClusterState, MemberState } from './state.js';
 import type { Writes } from './writes.js';
 
-/** How often the cells are looked at, and how often a state is told at most. */
-const lookMs = 50;
-const stateMs = 250;
-const writesMs = 1_000;
+/** Interval at which shared memory is polled. */
+const POLL_INTERVAL_MS = 50;
+/** Minimum interval between state events, except after a vote or a role change. */
+const STATE_INTERVAL_MS = 250;
+const WRITES_INTERVAL_MS = 1_000;
 
 export type Send = (event: string, data: unknown) => void;
 
@@ -25,9 +25,9 @@ export class Events {
   readonly #writes: () => Writes | undefined;
   readonly #listeners = new Set<Send>();
   #timer: Timer | undefined;
-  #told: ClusterState | undefined;
-  #toldMs = 0;
-  #writesMs = 0;
+  #lastState: ClusterState | undefined;
+  #lastStateMs = 0;
+  #lastWritesMs = 0;
   #members = new Map<string, MemberState>();
 
   constructor(state: () => ClusterState, writes: () => Writes | undefined) {
@@ -35,10 +35,10 @@ export class Events {
     this.#writes = writes;
   }
 
-  /** Tells `send` everything from now on, until the returned function is called. */
+  /** Sends the current state and all later events to `send`. Returns a function that unsubscribes. */
   subscribe(send: Send): () => void {
     const state = this.#state();
-    if (this.#listeners.size === 0) this.#begin(state);
+    if (this.#listeners.size === 0) this.#startPolling(state);
     this.#listeners.add(send);
     send('state', state);
     return () => {
@@ -47,7 +47,7 @@ export class Events {
     };
   }
 
-  tell(event: string, data: unknown): void {
+  emit(event: string, data: unknown): void {
     for (const send of this.#listeners) send(event, data);
   }
 
@@ -56,46 +56,46 @@ export class Events {
     this.#timer = undefined;
   }
 
-  #begin(state: ClusterState): void {
-    this.#told = state;
-    // The first figures need a second to compare with.
+  #startPolling(state: ClusterState): void {
+    this.#lastState = state;
+    // Take a baseline sample, from which the first rates are computed.
     this.#writes();
-    this.#writesMs = realClock.nowMs();
+    this.#lastWritesMs = realClock.nowMs();
     this.#members = new Map(state.members.map(member => [member.name, member]));
-    this.#timer ??= realClock.setInterval(() => this.#look(), lookMs).unref();
+    this.#timer ??= realClock.setInterval(() => this.#poll(), POLL_INTERVAL_MS).unref();
   }
 
-  #look(): void {
+  #poll(): void {
     const state = this.#state();
-    const isUrgent = this.#tellRaft(state);
+    const isUrgent = this.#emitRaftEvents(state);
     const nowMs = realClock.nowMs();
-    if (nowMs - this.#writesMs >= writesMs) {
-      this.#writesMs = nowMs;
+    if (nowMs - this.#lastWritesMs >= WRITES_INTERVAL_MS) {
+      this.#lastWritesMs = nowMs;
       const writes = this.#writes();
-      if (writes !== undefined) this.tell('writes', writes);
+      if (writes !== undefined) this.emit('writes', writes);
     }
-    if (!isUrgent && nowMs - this.#toldMs < stateMs) return;
-    if (isDeepStrictEqual(state, this.#told)) return;
-    this.#told = state;
-    this.#toldMs = nowMs;
-    this.tell('state', state);
+    if (!isUrgent && nowMs - this.#lastStateMs < STATE_INTERVAL_MS) return;
+    if (isDeepStrictEqual(state, this.#lastState)) return;
+    this.#lastState = state;
+    this.#lastStateMs = nowMs;
+    this.emit('state', state);
   }
 
-  /** Votes and roles that changed; whether there were any. */
-  #tellRaft({ members }: ClusterState): boolean {
+  /** Emits an event for each new vote and role change. Returns true if there was one. */
+  #emitRaftEvents({ members }: ClusterState): boolean {
     let changed = false;
-    const tell = (data: object): void => {
+    const emit = (data: object): void => {
       changed = true;
-      this.tell('raft', { at: realClock.wallMs(), ...data });
+      this.emit('raft', { at: realClock.wallMs(), ...data });
     };
     for (const member of members) {
       const { name, role, state, term, vote, voteTerm } = member;
-      const before = this.#members.get(name);
+      const previous = this.#members.get(name);
       this.#members.set(name, member);
-      if (before === undefined) continue;
-      const hasVoted = vote !== null && (vote !== before.vote || voteTerm !== before.voteTerm);
-      if (hasVoted) tell({ type: 'vote', member: name, for: vote, term: voteTerm });
-      if (role !== before.role || state !== before.state) tell({ type: 'role', member: name, role, state, term });
+      if (previous === undefined) continue;
+      const hasVoted = vote !== null && (vote !== previous.vote || voteTerm !== previous.voteTerm);
+      if (hasVoted) emit({ type: 'vote', member: name, for: vote, term: voteTerm });
+      if (role !== previous.role || state !== previous.state) emit({ type: 'role', member: name, role, state, term });
     }
     return changed;
   }

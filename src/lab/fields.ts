@@ -1,21 +1,21 @@
 /**
- * Named values of a request, each of a kind: what may stand in its JSON, and how a command line spells it.
+ * Typed request fields: their validation in JSON and their syntax on the command line.
  *
  *     {"from":"m1","to":"m2","ms":200}    m1 m2 200ms
  *
- * Imports nothing: browsers load it, too.
+ * This module has no imports, because the console bundles it too.
  */
 
-/** What fields hold. */
+/** The value type of each kind of field. */
 interface Values {
   /** A member's name or hexadecimal id. */
   member: string;
-  /** Members on the same side, for each side of a partition. */
+  /** The members on each side of a partition. */
   groups: readonly (readonly string[])[];
   milliseconds: number;
   seconds: number;
   permille: number;
-  /** Hexadecimal. */
+  /** Lease ID in hexadecimal. */
   lease: string;
   text: string;
   count: number;
@@ -26,32 +26,32 @@ export type FieldKind = keyof Values;
 
 export interface Field {
   readonly kind: FieldKind;
-  readonly about: string;
+  readonly description: string;
   readonly isOptional?: true;
-  /** On the command line it is this flag; undefined: its place says what it is. */
+  /** Name of the command-line flag. Undefined for a positional argument. */
   readonly flag?: string;
 }
 
 export type Fields = Readonly<Record<string, Field>>;
 
-/** The object that fields describe. */
-export type BodyOf<Named extends Fields> = {
-  readonly [Name in keyof Named as Named[Name] extends { isOptional: true }
+/** The request body type that a set of fields describes. */
+export type BodyOf<FieldSet extends Fields> = {
+  readonly [Name in keyof FieldSet as FieldSet[Name] extends { isOptional: true }
     ? never
-    : Name]: Values[Named[Name]['kind']];
+    : Name]: Values[FieldSet[Name]['kind']];
 } & {
-  readonly [Name in keyof Named as Named[Name] extends { isOptional: true }
+  readonly [Name in keyof FieldSet as FieldSet[Name] extends { isOptional: true }
     ? Name
-    : never]?: Values[Named[Name]['kind']];
+    : never]?: Values[FieldSet[Name]['kind']];
 };
 
 interface Kind<Value> {
-  readonly about: string;
+  readonly description: string;
   isValid(value: unknown): boolean;
-  /** As it stands on a command line. */
-  write(value: Value): string;
-  /** What words of a command line say; undefined: no such value. */
-  read(words: readonly string[]): Value | undefined;
+  /** Formats a value for the command line. */
+  format(value: Value): string;
+  /** Parses command-line arguments. Returns undefined if they are invalid. */
+  parse(args: readonly string[]): Value | undefined;
 }
 
 const isText = (value: unknown): value is string => typeof value === 'string' && value !== '';
@@ -59,75 +59,84 @@ const isCount = (value: unknown): value is number => typeof value === 'number' &
 /** Maximum length of a list in a request; far more than a cluster has members. */
 export const LIST_ITEMS_MAX = 100;
 const isShortList = (value: unknown): value is unknown[] => Array.isArray(value) && value.length <= LIST_ITEMS_MAX;
-const secondsOf: Readonly<Record<string, number>> = { ms: 0.001, s: 1, m: 60, h: 3600, d: 86_400 };
+const SECONDS_PER_UNIT: Readonly<Record<string, number>> = { ms: 0.001, s: 1, m: 60, h: 3600, d: 86_400 };
 
-/** Seconds of `30s`, `1m30s`, `200ms`. */
-function readSeconds(text = ''): number | undefined {
+/** Parses a duration such as `30s`, `1m30s` or `200ms` into seconds. */
+function parseSeconds(text = ''): number | undefined {
   if (!/^(\d+(\.\d+)?(ms|s|m|h|d))+$/.test(text)) return undefined;
   const parts = [...text.matchAll(/([\d.]+)(ms|s|m|h|d)/g)];
-  return parts.reduce((sum, [, number, unit]) => sum + Number(number) * (secondsOf[unit as string] as number), 0);
+  return parts.reduce(
+    (sum, [, number, unit]) => sum + Number(number) * (SECONDS_PER_UNIT[unit as string] as number),
+    0,
+  );
 }
 
-/** Each kind of value: what may stand in a body, and how a command line spells it. */
-export const kinds: { readonly [Name in FieldKind]: Kind<Values[Name]> } = {
-  member: { about: 'the name of a member', isValid: isText, write: text => text, read: ([word]) => word },
-  text: { about: 'a text', isValid: isText, write: text => text, read: ([word]) => word },
+/** Validation and command-line syntax for each kind of field. */
+export const FIELD_KINDS: { readonly [Name in FieldKind]: Kind<Values[Name]> } = {
+  member: { description: 'a member name or ID', isValid: isText, format: text => text, parse: ([arg]) => arg },
+  text: { description: 'a non-empty string', isValid: isText, format: text => text, parse: ([arg]) => arg },
   lease: {
-    about: 'the hexadecimal id of a lease',
+    description: 'a hexadecimal lease ID',
     isValid: value => isText(value) && /^[0-9a-f]{1,16}$/i.test(value),
-    write: text => text,
-    read: ([word]) => word,
+    format: text => text,
+    parse: ([arg]) => arg,
   },
   count: {
-    about: 'a whole number',
+    description: 'a non-negative integer',
     isValid: value => isCount(value) && Number.isInteger(value),
-    write: String,
-    read: ([word = '']) => (/^\d{1,15}$/.test(word) ? Number(word) : undefined),
+    format: String,
+    parse: ([arg = '']) => (/^\d{1,15}$/.test(arg) ? Number(arg) : undefined),
   },
-  boolean: { about: 'true or false', isValid: value => typeof value === 'boolean', write: String, read: () => true },
+  boolean: {
+    description: 'true or false',
+    isValid: value => typeof value === 'boolean',
+    format: String,
+    parse: () => true,
+  },
   milliseconds: {
-    about: 'a whole number of milliseconds',
+    description: 'a non-negative integer number of milliseconds',
     isValid: value => isCount(value) && Number.isInteger(value),
-    write: ms => `${ms}ms`,
-    read: ([word]) => {
-      const seconds = readSeconds(word);
+    format: ms => `${ms}ms`,
+    parse: ([arg]) => {
+      const seconds = parseSeconds(arg);
       return seconds === undefined ? undefined : Math.round(seconds * 1000);
     },
   },
   seconds: {
-    about: 'a number of seconds above 0',
+    description: 'a positive number of seconds',
     isValid: value => isCount(value) && value > 0,
-    write: seconds => `${seconds}s`,
-    read: ([word]) => readSeconds(word),
+    format: seconds => `${seconds}s`,
+    parse: ([arg]) => parseSeconds(arg),
   },
   permille: {
-    about: 'a whole number from 0 to 1000',
+    description: 'an integer from 0 to 1000',
     isValid: value => isCount(value) && Number.isInteger(value) && value <= 1000,
-    write: permille => `${permille / 10}%`,
-    read: ([word = '']) => (/^\d+(\.\d)?%$/.test(word) ? Math.round(Number.parseFloat(word) * 10) : undefined),
+    format: permille => `${permille / 10}%`,
+    parse: ([arg = '']) => (/^\d+(\.\d)?%$/.test(arg) ? Math.round(Number.parseFloat(arg) * 10) : undefined),
   },
   groups: {
-    about: 'lists of members: [["m1"], ["m2", "m3"]]',
+    description: 'a list of member lists, such as [["m1"], ["m2", "m3"]]',
     isValid: value =>
       isShortList(value) && value.every(group => isShortList(group) && group.every(name => isText(name))),
-    write: groups => groups.map(group => group.join(',')).join(' '),
-    read: words => words.map(word => word.split(',')),
+    format: groups => groups.map(group => group.join(',')).join(' '),
+    parse: args => args.map(arg => arg.split(',')),
   },
 };
 
-/** Any such object, as it comes over the network. */
+/** A request body that has not been validated. */
 export type AnyBody = Readonly<Record<string, unknown>>;
 
-/** What is wrong with a body of `name`, in one line; undefined: nothing. */
-export function problemOf(name: string, fields: Fields, body: AnyBody): string | undefined {
+/** Validates the body of the request `name`. Returns a one-line error message, or undefined if the body is valid. */
+export function validateBody(name: string, fields: Fields, body: AnyBody): string | undefined {
   for (const [field, { kind, isOptional }] of Object.entries(fields)) {
     const value = body[field];
     if (value === undefined && isOptional === true) continue;
-    if (!kinds[kind].isValid(value)) return `${name}: ${field} is ${kinds[kind].about}, not ${quote(value)}`;
+    if (!FIELD_KINDS[kind].isValid(value))
+      return `${name}: ${field} must be ${FIELD_KINDS[kind].description}, got ${quote(value)}`;
   }
   const unknown = Object.keys(body).find(key => !Object.hasOwn(fields, key));
   if (unknown === undefined) return undefined;
-  return `${name} takes ${Object.keys(fields).join(', ') || 'nothing'}; there is no ${unknown}`;
+  return `${name}: unknown field ${unknown}; valid fields: ${Object.keys(fields).join(', ') || 'none'}`;
 }
 
 function quote(value: unknown): string {
@@ -138,24 +147,24 @@ function quote(value: unknown): string {
   }
 }
 
-/** A body in which other words stand for the members. */
-export function withMembers(fields: Fields, body: AnyBody, word: (member: string) => string): AnyBody {
+/** Returns a copy of `body` in which every member reference is replaced by the result of `mapMember`. */
+export function mapMembers(fields: Fields, body: AnyBody, mapMember: (member: string) => string): AnyBody {
   const entries = Object.entries(body).map(([name, value]) => {
     const kind = fields[name]?.kind;
-    if (kind === 'member') return [name, word(value as string)];
-    if (kind === 'groups') return [name, (value as Values['groups']).map(group => group.map(word))];
+    if (kind === 'member') return [name, mapMember(value as string)];
+    if (kind === 'groups') return [name, (value as Values['groups']).map(group => group.map(mapMember))];
     return [name, value];
   });
   return Object.fromEntries(entries);
 }
 
-/** A body as words of a command line. */
-export function wordsOf(fields: Fields, body: AnyBody): string[] {
+/** Formats a request body as command-line arguments. */
+export function formatArguments(fields: Fields, body: AnyBody): string[] {
   return Object.entries(fields).flatMap(([field, { kind, flag }]) => {
     const value = body[field];
     if (value === undefined) return [];
     if (kind === 'boolean') return value === true ? [`--${flag}`] : [];
-    const written = kinds[kind].write(value as never);
-    return flag === undefined ? [written] : [`--${flag}`, written];
+    const formatted = FIELD_KINDS[kind].format(value as never);
+    return flag === undefined ? [formatted] : [`--${flag}`, formatted];
   });
 }

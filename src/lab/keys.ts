@@ -1,40 +1,38 @@
-/**
- * Keys as folders in pages, and a key's past. The answer takes as long with a hundred keys as with a million.
- */
+/** Paginated key listings by folder, and key history. Response time does not depend on the total number of keys. */
 import { compareBytes, isOpenEnded, successorKey } from '../base/bytes.js';
 import type { EtcdClient } from '../client/client.js';
 import { parseRange } from '../client/ranges.js';
 import type { Supervised } from '../host/cluster/supervised.js';
 import type { KeyRevision } from '../transport/control.js';
 import { EtcdErrorCode, etcdError } from '../wire/errors.js';
+import { decodeField, encodeField, formatLeaseId } from './encoding.js';
 import { LabError } from './error.js';
-import { limitOf, PageBudget } from './page-budget.js';
-import type { Asked } from './queries.js';
-import { answerOf } from './state.js';
-import { bytesOf, leaseHex, named } from './texts.js';
+import { clampLimit, PageBudget } from './page-budget.js';
+import type { QueryParams } from './queries.js';
+import { queryMember } from './state.js';
 
 /** A longer key is shortened for `next`, so that it fits in a URL. */
 const NEXT_BYTES_MAX = 1_000;
 const BATCH_KEYS_MAX = 64;
 
-/** The keys below a prefix. What lies deeper than the next delimiter is one item with its number of keys. */
-export async function listKeys(client: EtcdClient, asked: Asked<'keys'>): Promise<object> {
-  const prefix = bytesOf('prefix', asked.prefix, asked.prefix64) ?? Buffer.alloc(0);
-  const delimiter = Buffer.from(asked.delimiter ?? '/');
-  const limit = limitOf(asked.limit);
+/** Lists the keys with a prefix. Keys that share a folder, up to the next delimiter, become one item with a count. */
+export async function listKeys(client: EtcdClient, params: QueryParams<'keys'>): Promise<object> {
+  const prefix = decodeField('prefix', params.prefix, params.prefix64) ?? Buffer.alloc(0);
+  const delimiter = Buffer.from(params.delimiter ?? '/');
+  const limit = clampLimit(params.limit);
   const { count, revision } = await client.getAll({ prefix }, { countOnly: true, serializable: true });
-  const then = { revision, serializable: true };
-  const end = behind(prefix);
+  const readOptions = { revision, serializable: true };
+  const end = prefixEnd(prefix);
   const items: object[] = [];
-  const start = bytesOf('from', asked.from, asked.from64) ?? prefix;
+  const start = decodeField('from', params.from, params.from64) ?? prefix;
   let from: Uint8Array | undefined = compareBytes(start, prefix) < 0 ? prefix : start;
-  const budget = new PageBudget(named('prefix', prefix));
+  const budget = new PageBudget(encodeField('prefix', prefix));
   let previous: Uint8Array = from;
   let next: Uint8Array | undefined;
   // Key sizes are not known in advance, so the batches start small.
   for (let batch = 1; from !== undefined && next === undefined; ) {
     const range: { from: Uint8Array; to?: Uint8Array } = end === undefined ? { from } : { from, to: end };
-    const options = { ...then, keysOnly: true, limit: Math.min(batch, limit + 1 - items.length) };
+    const options = { ...readOptions, keysOnly: true, limit: Math.min(batch, limit + 1 - items.length) };
     const { kvs, more } = await client.getAll(range, options);
     const last = kvs.at(-1);
     from = more && last !== undefined ? successorKey(last.keyBytes) : undefined;
@@ -45,8 +43,13 @@ export async function listKeys(client: EtcdClient, asked: Asked<'keys'>): Promis
       const folder = cut === -1 ? undefined : key.subarray(0, cut + delimiter.length);
       const item =
         folder === undefined
-          ? { ...named('key', key), version, modRevision, ...(lease === 0n ? {} : { lease: leaseHex(lease) }) }
-          : { ...named('prefix', folder), count: await countKeys(client, folder, revision) };
+          ? {
+              ...encodeField('key', key),
+              version,
+              modRevision,
+              ...(lease === 0n ? {} : { lease: formatLeaseId(lease) }),
+            }
+          : { ...encodeField('prefix', folder), count: await countKeys(client, folder, revision) };
       if (items.length === limit || !budget.take(item)) {
         next = cursorBetween(previous, key);
         break;
@@ -54,12 +57,18 @@ export async function listKeys(client: EtcdClient, asked: Asked<'keys'>): Promis
       items.push(item);
       previous = key;
       if (folder === undefined) continue;
-      // The rest of this batch may lie in the folder, too.
-      from = behind(folder);
+      // The rest of this batch may be in the same folder, so continue after the folder.
+      from = prefixEnd(folder);
       break;
     }
   }
-  return { ...named('prefix', prefix), count, revision, items, ...(next === undefined ? {} : named('next', next)) };
+  return {
+    ...encodeField('prefix', prefix),
+    count,
+    revision,
+    items,
+    ...(next === undefined ? {} : encodeField('next', next)),
+  };
 }
 
 async function countKeys(client: EtcdClient, prefix: Uint8Array, revision: number): Promise<number> {
@@ -74,24 +83,24 @@ function cursorBetween(previous: Uint8Array, key: Uint8Array): Uint8Array {
 }
 
 /** Returns a page of a key's revisions since the last compaction, deletions too, newest first. */
-export async function history(
+export async function readHistory(
   client: EtcdClient,
-  seat: Supervised,
+  member: Supervised,
   compactRevision: number,
-  asked: Asked<'history'>,
+  params: QueryParams<'history'>,
 ): Promise<object> {
-  const key = bytesOf('key', asked.key, asked.key64);
-  if (key === undefined || key.length === 0) throw new LabError(400, 'key', 'say which key: /lab/history?key=NAME');
-  // Who may not read it is refused here.
+  const key = decodeField('key', params.key, params.key64);
+  if (key === undefined || key.length === 0) throw new LabError(400, 'key', 'missing key; use /lab/history?key=NAME');
+  // This read also checks that the user has permission to read the key.
   const { revision: current } = await client.getAll(key, { serializable: true, countOnly: true });
-  const before = asked.before ?? Number.MAX_SAFE_INTEGER;
-  const limit = limitOf(asked.limit);
-  const known = await answerOf(seat, control => control.revisions(key, before, limit + 1));
-  if (known === undefined) throw new LabError(503, 'no-answer', `${seat.name} does not answer; try again`);
-  const page = { ...named('key', key), compactRevision, revisions: [] as Revision[] };
+  const before = params.before ?? Number.MAX_SAFE_INTEGER;
+  const limit = clampLimit(params.limit);
+  const revisions = await queryMember(member, control => control.revisions(key, before, limit + 1));
+  if (revisions === undefined) throw new LabError(503, 'no-answer', `${member.name} did not respond; try again`);
+  const page = { ...encodeField('key', key), compactRevision, revisions: [] as Revision[] };
   const budget = new PageBudget(page);
-  for (const each of known) {
-    // One at a time, so that at most one value is read in vain.
+  for (const each of revisions) {
+    // Read one value at a time, so that at most one is discarded when the page is full.
     const lastValid = Math.min(current, (page.revisions.at(-1)?.revision ?? before) - 1);
     const item = await readRevision(client, key, each, Math.max(each.revision, lastValid, compactRevision));
     if (item === undefined) break;
@@ -106,7 +115,7 @@ interface Revision {
   readonly type: 'put' | 'delete';
   readonly revision: number;
   readonly version: number;
-  /** In base64. */
+  /** The value in base64. */
   readonly value?: string;
 }
 
@@ -128,8 +137,8 @@ async function readRevision(
   return { type: 'put', revision, version: kv.version, value: Buffer.from(kv.valueBytes).toString('base64') };
 }
 
-/** The first key behind all that begin with `prefix`; undefined: there is none. */
-function behind(prefix: Uint8Array): Uint8Array | undefined {
+/** Returns the first key after all keys with `prefix`, or undefined if there is none. */
+function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
   const { rangeEnd } = parseRange({ prefix });
   return isOpenEnded(rangeEnd) ? undefined : rangeEnd;
 }

@@ -1,126 +1,135 @@
 /**
- * The lab of a running cluster: verbs that break and mend it, reads that etcd does not have, and the stream that keeps a
- * page live. Its server (server.ts) is the only way in.
+ * The lab of a running cluster: fault injection actions, queries that etcd does not offer, and the event stream for the
+ * console. It is only reachable through its HTTP server (server.ts).
  */
 import type { EtcdClient, Watch } from '../client/client.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import { realClock } from '../runtime/real-clock.js';
 import { Cell } from '../transport/control.js';
-import { acts } from './acts.js';
+import { ACTION_HANDLERS } from './action-handlers.js';
+import { ACTIONS, type ActionBody, type ActionName, formatCommand, formatTypeScript, isAction } from './actions.js';
 import { Checkpoints } from './checkpoints.js';
+import { encodeField } from './encoding.js';
 import { LabError, toLabError } from './error.js';
 import { Events, type Send } from './events.js';
-import { type AnyBody, problemOf, withMembers } from './fields.js';
-import { history, listKeys } from './keys.js';
-import { nextLeader } from './leader.js';
+import { type AnyBody, mapMembers, validateBody } from './fields.js';
+import { HistogramWindows } from './histogram-windows.js';
+import { listKeys, readHistory } from './keys.js';
+import { waitForLeader } from './leader.js';
 import { readLog } from './log.js';
-import { openApi } from './openapi.js';
-import { limitOf } from './page-budget.js';
-import { type Asked, isQuery, type QueryName, queries, readQuery } from './queries.js';
-import { Recent } from './recent.js';
-import { type ClusterState, type Experiment, readState, seatOf, seatsOf, servingSeat } from './state.js';
-import { named } from './texts.js';
-import { type Body, commandOf, isVerb, typeScriptOf, type VerbName, verbs } from './verbs.js';
+import { buildOpenApi } from './openapi.js';
+import { clampLimit } from './page-budget.js';
+import { isQuery, parseQuery, QUERIES, type QueryName, type QueryParams } from './queries.js';
+import { type ClusterState, findMember, findServingMember, type LabContext, listMembers, readState } from './state.js';
 import { listLeases, listWatchers } from './watchers.js';
-import { WriteFigures } from './writes.js';
+import { WriteSampler } from './writes.js';
 
-/** Of a changed value, what is told. */
-const valueBytesMax = 1_000;
+/** Values in change events are truncated to this many bytes. */
+const VALUE_BYTES_MAX = 1_000;
 
-/** Who asks. */
-export interface Asker {
-  /** Of a login to etcd; undefined: none. */
+/** The context of one HTTP request. */
+export interface RequestContext {
+  /** The etcd auth token, if the client has logged in. */
   readonly etcdToken: string | undefined;
-  /** Aborted when nobody waits for the answer any more. */
+  /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
 }
 
-type Reads = { readonly [Name in QueryName]: (asked: Asked<Name>, asker: Asker) => Promise<unknown> };
+type QueryHandlers = {
+  readonly [Name in QueryName]: (params: QueryParams<Name>, requester: RequestContext) => Promise<unknown>;
+};
 
 export class Lab {
   readonly cluster: Cluster;
-  readonly #experiment: Experiment;
-  readonly #recent = new Recent();
+  readonly #context: LabContext;
+  readonly #windows = new HistogramWindows();
   readonly #events: Events;
-  readonly #reads: Reads = {
+  readonly #queryHandlers: QueryHandlers = {
     state: async () => this.state(),
-    leader: (asked, { signal }) => nextLeader(this.cluster, asked, signal),
-    log: async ({ limit, before = Number.MAX_SAFE_INTEGER }, asker) => {
-      await this.#refuseStrangers(asker);
-      return await readLog(seatsOf(this.cluster), limitOf(limit), before);
+    leader: (params, { signal }) => waitForLeader(this.cluster, params, signal),
+    log: async ({ limit, before = Number.MAX_SAFE_INTEGER }, requester) => {
+      await this.#checkFullReadAccess(requester);
+      return await readLog(listMembers(this.cluster), clampLimit(limit), before);
     },
-    keys: async (asked, asker) => listKeys(await this.#clientOf(asker), asked),
-    history: async (asked, asker) =>
-      history(await this.#clientOf(asker), servingSeat(this.cluster), this.state().compactRevision, asked),
-    watchers: asked => listWatchers(seatsOf(this.cluster), asked),
-    leases: async (asked, asker) => listLeases(await this.#clientOf(asker), asked),
-    openapi: async () => openApi(),
+    keys: async (params, requester) => listKeys(await this.#clientFor(requester), params),
+    history: async (params, requester) =>
+      readHistory(
+        await this.#clientFor(requester),
+        findServingMember(this.cluster),
+        this.state().compactRevision,
+        params,
+      ),
+    watchers: params => listWatchers(listMembers(this.cluster), params),
+    leases: async (params, requester) => listLeases(await this.#clientFor(requester), params),
+    openapi: async () => buildOpenApi(),
   };
-  #steps = 0;
+  #lastActionId = 0;
 
   constructor(cluster: Cluster) {
     this.cluster = cluster;
-    this.#experiment = { cluster, checkpoints: new Checkpoints(cluster), advancedSeconds: 0 };
-    const figures = new WriteFigures(new Recent());
+    this.#context = { cluster, checkpoints: new Checkpoints(cluster), advancedSeconds: 0 };
+    const sampler = new WriteSampler(new HistogramWindows());
     this.#events = new Events(
       () => this.state(),
-      () => figures.read(cluster),
+      () => sampler.read(cluster),
     );
   }
 
   state(): ClusterState {
-    return readState(this.#experiment, this.#recent);
+    return readState(this.#context, this.#windows);
   }
 
-  /** What `GET /lab/NAME` answers. Rejects with LabError or EtcdError. */
-  async read(name: string, query: URLSearchParams, asker: Asker): Promise<unknown> {
+  /** Returns the response to `GET /lab/NAME`. Rejects with LabError or EtcdError. */
+  async runQuery(name: string, query: URLSearchParams, requester: RequestContext): Promise<unknown> {
     if (!isQuery(name)) {
-      const others = `there are ${Object.keys(queries).join(', ')}, events`;
-      const hint = isVerb(name) ? `${name} is a verb: POST it` : others;
-      throw new LabError(404, 'path', `there is no GET /lab/${name}; ${hint}`);
+      const others = `available queries: ${Object.keys(QUERIES).join(', ')}, events`;
+      const hint = isAction(name) ? `${name} is an action, use POST` : others;
+      throw new LabError(404, 'path', `unknown route GET /lab/${name}; ${hint}`);
     }
-    const asked = readQuery(name, query);
-    if (typeof asked === 'string') throw new LabError(400, 'query', asked);
-    return await this.#read(name, asked, asker);
+    const params = parseQuery(name, query);
+    if (typeof params === 'string') throw new LabError(400, 'query', params);
+    return await this.#callQuery(name, params, requester);
   }
 
-  /** Does what a verb says, and resolves when it is done. Rejects with LabError or EtcdError. */
-  async act(name: string, given: AnyBody): Promise<object> {
-    if (!isVerb(name)) {
-      const hint = isQuery(name) ? `${name} is read: GET it` : `there are ${Object.keys(verbs).join(', ')}`;
-      throw new LabError(404, 'verb', `there is no verb ${name}; ${hint}`);
+  /** Runs an action and resolves when it has completed. Rejects with LabError or EtcdError. */
+  async runAction(name: string, given: AnyBody): Promise<object> {
+    if (!isAction(name)) {
+      const hint = isQuery(name)
+        ? `${name} is a query, use GET`
+        : `available actions: ${Object.keys(ACTIONS).join(', ')}`;
+      throw new LabError(404, 'verb', `unknown action ${name}; ${hint}`);
     }
-    const problem = problemOf(name, verbs[name].fields, given);
+    const problem = validateBody(name, ACTIONS[name].fields, given);
     if (problem !== undefined) throw new LabError(400, 'body', problem);
-    // Code names members, whose ids are no names.
-    const body = withMembers(verbs[name].fields, given, member => seatOf(this.cluster, member).name);
-    this.#steps += 1;
-    const step = { id: this.#steps, verb: name, body };
-    const said = { at: realClock.wallMs(), cli: commandOf(name, body), ts: typeScriptOf(name, body) };
-    this.#events.tell('lab', { ...step, phase: 'begun', ...said });
+    // Resolve IDs to names, because generated code refers to members by name.
+    const body = mapMembers(ACTIONS[name].fields, given, member => findMember(this.cluster, member).name);
+    this.#lastActionId += 1;
+    const step = { id: this.#lastActionId, verb: name, body };
+    const details = { at: realClock.wallMs(), cli: formatCommand(name, body), ts: formatTypeScript(name, body) };
+    this.#events.emit('lab', { ...step, phase: 'begun', ...details });
     const fromMs = realClock.nowMs();
     try {
-      const outcome = await this.#act(name, body);
-      const done = { ...step, tookMs: Math.round((realClock.nowMs() - fromMs) * 10) / 10, ...outcome };
-      this.#events.tell('lab', { ...done, phase: 'done' });
+      const result = await this.#callAction(name, body);
+      const done = { ...step, tookMs: Math.round((realClock.nowMs() - fromMs) * 10) / 10, ...result };
+      this.#events.emit('lab', { ...done, phase: 'done' });
       return done;
     } catch (error) {
       const failure = toLabError(error);
-      this.#events.tell('lab', { ...step, phase: 'failed', message: failure.message });
+      this.#events.emit('lab', { ...step, phase: 'failed', message: failure.message });
       throw failure;
     }
   }
 
   /**
-   * Has `send` told what happens, until the returned function is called. With `changes`, a prefix, also every change of the
-   * keys below it.
+   * Sends cluster events to `send` until the returned function is called. If `changes` is a key prefix, also sends
+   * every change of a key with that prefix.
    */
-  async subscribe(send: Send, changes: string | null, asker: Asker): Promise<() => void> {
-    const watch = changes === null ? undefined : (await this.#clientOf(asker)).watch({ prefix: changes });
-    // Whoever may not see them hears it instead of an answer.
+  async subscribe(send: Send, changes: string | null, requester: RequestContext): Promise<() => void> {
+    const watch = changes === null ? undefined : (await this.#clientFor(requester)).watch({ prefix: changes });
+    // Wait for the watch first, so that a permission error fails the request before the event stream starts.
     await watch?.created;
     const stop = this.#events.subscribe(send);
-    if (watch !== undefined) void tellChanges(watch, send);
+    if (watch !== undefined) void forwardChanges(watch, send);
     return () => {
       watch?.cancel();
       stop();
@@ -131,42 +140,42 @@ export class Lab {
     this.#events.close();
   }
 
-  async #act<Name extends VerbName>(name: Name, body: AnyBody): Promise<object> {
-    // The table has checked that it is one.
-    const outcome = await acts[name](this.#experiment, body as unknown as Body<Name>);
-    return typeof outcome === 'object' && outcome !== null ? outcome : {};
+  async #callAction<Name extends ActionName>(name: Name, body: AnyBody): Promise<object> {
+    // The body has been validated against the action's fields.
+    const result = await ACTION_HANDLERS[name](this.#context, body as unknown as ActionBody<Name>);
+    return typeof result === 'object' && result !== null ? result : {};
   }
 
-  #read<Name extends QueryName>(name: Name, asked: AnyBody, asker: Asker): Promise<unknown> {
-    return this.#reads[name](asked as unknown as Asked<Name>, asker);
+  #callQuery<Name extends QueryName>(name: Name, params: AnyBody, requester: RequestContext): Promise<unknown> {
+    return this.#queryHandlers[name](params as unknown as QueryParams<Name>, requester);
   }
 
-  /** A client that may see what the asker may see. */
-  #clientOf({ etcdToken }: Asker): Promise<EtcdClient> {
+  /** Returns a client with the permissions of the requester's etcd user. */
+  #clientFor({ etcdToken }: RequestContext): Promise<EtcdClient> {
     return this.cluster.clientOf(etcdToken);
   }
 
-  /** The log shows every key: with auth on it is for those who may read them all. */
-  async #refuseStrangers(asker: Asker): Promise<void> {
-    if (!this.#hasUsers()) return;
-    const client = await this.#clientOf(asker);
+  /** The log reveals every key, so with auth enabled the user must have read permission for the whole key space. */
+  async #checkFullReadAccess(requester: RequestContext): Promise<void> {
+    if (!this.#isAuthEnabled()) return;
+    const client = await this.#clientFor(requester);
     await client.getAll({ prefix: '' }, { limit: 1, keysOnly: true, serializable: true });
   }
 
-  #hasUsers(): boolean {
-    return seatsOf(this.cluster).some(({ handle }) => handle.cells.get(Cell.authEnabled) === 1);
+  #isAuthEnabled(): boolean {
+    return listMembers(this.cluster).some(({ handle }) => handle.cells.get(Cell.authEnabled) === 1);
   }
 }
 
-/** Tells every change of a watch until it ends. */
-async function tellChanges(watch: Watch, send: Send): Promise<void> {
+/** Forwards the events of a watch until the watch stops. */
+async function forwardChanges(watch: Watch, send: Send): Promise<void> {
   try {
     for await (const { type, kv, revision } of watch) {
-      const value = type === 'put' ? named('value', kv.valueBytes.subarray(0, valueBytesMax)) : {};
-      send('change', { type, ...named('key', kv.keyBytes), revision, ...value });
+      const value = type === 'put' ? encodeField('value', kv.valueBytes.subarray(0, VALUE_BYTES_MAX)) : {};
+      send('change', { type, ...encodeField('key', kv.keyBytes), revision, ...value });
     }
   } catch (error) {
-    // It went with the cluster, or its history is gone: whoever still listens connects again.
+    // The cluster was closed or the watch's history is gone. The subscriber is expected to reconnect.
     send('change', { type: 'end', message: (error as Error).message });
   }
 }

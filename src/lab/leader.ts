@@ -2,11 +2,11 @@
 import type { Cluster } from '../host/cluster/cluster.js';
 import { StartError } from '../host/start-error.js';
 import { LabError } from './error.js';
-import type { Asked } from './queries.js';
-import { seatOf } from './state.js';
+import type { QueryParams } from './queries.js';
+import { findMember } from './state.js';
 
-const waitMsDefault = 10_000;
-const waitMsMax = 600_000;
+const TIMEOUT_MS_DEFAULT = 10_000;
+const TIMEOUT_MS_MAX = 600_000;
 
 export interface Leader {
   readonly leader: string;
@@ -14,20 +14,20 @@ export interface Leader {
   readonly endpoint: string;
 }
 
-/** Resolves when there is a leader as requested. Rejects with LabError when there is none in time. */
-export async function nextLeader(
+/** Waits for a leader that matches the query. Rejects with LabError on timeout. */
+export async function waitForLeader(
   cluster: Cluster,
-  { after = 0, not, timeoutMs = waitMsDefault }: Asked<'leader'>,
+  { after = 0, not, timeoutMs = TIMEOUT_MS_DEFAULT }: QueryParams<'leader'>,
   signal?: AbortSignal,
 ): Promise<Leader> {
-  const excluded = not === undefined ? undefined : seatOf(cluster, not);
+  const excluded = not === undefined ? undefined : findMember(cluster, not);
   try {
-    const options = { not: excluded, afterTerm: after, timeoutMs: Math.min(timeoutMs, waitMsMax), signal };
+    const options = { not: excluded, afterTerm: after, timeoutMs: Math.min(timeoutMs, TIMEOUT_MS_MAX), signal };
     const { name, endpoint } = await cluster.waitForLeader(options);
-    return { leader: name, term: seatOf(cluster, name).term, endpoint };
+    return { leader: name, term: findMember(cluster, name).term, endpoint };
   } catch (error) {
     if (!(error instanceof StartError && error.code === 'KVORUM_NO_LEADER')) throw error;
-    const wanted = not === undefined ? `of a term after ${after}` : `but ${not}`;
+    const wanted = not === undefined ? `with a term greater than ${after}` : `other than ${not}`;
     throw new LabError(504, 'timeout', `no leader ${wanted} within ${timeoutMs} ms`);
   }
 }

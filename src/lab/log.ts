@@ -1,9 +1,9 @@
 /**
- * The end of the members' logs. Two entries with the same index and term are the same entry (Raft's log matching property),
- * so each is told once, with the members that have it; two entries of one index are a divergence.
+ * The tail of the members' Raft logs. Entries with the same index and term are identical (the Log Matching Property),
+ * so each is reported once, with the members that have it. Two entries at one index mean that the logs diverge.
  *
- *     outlines in shared memory ──> which entries there are, and who has them, also of members that are down
- *     members that are up       ──> what is in them
+ *     log summaries in shared memory ──> which entries exist on which members, including members that are down
+ *     running members                ──> the contents of the entries
  */
 import type { Supervised } from '../host/cluster/supervised.js';
 import { Cell, type LogEntry } from '../transport/control.js';
@@ -11,84 +11,84 @@ import { type LogSummaryView, readLogSummary } from '../transport/log-summary.js
 import { Scalar } from '../transport/metric-cells.js';
 import { describeEntry } from './entry-text.js';
 import { PageBudget } from './page-budget.js';
-import { answerOf } from './state.js';
+import { queryMember } from './state.js';
 
-export interface ToldEntry {
+export interface LogEntryInfo {
   readonly index: number;
   readonly term: number;
-  /** The request in it, as etcd names it; `unknown`: no member that is up has it. */
+  /** etcd's name of the request, or `unknown` if no running member has the entry. */
   readonly type: string;
   readonly text: string;
   readonly members: readonly string[];
   readonly committed: readonly string[];
-  /** Who had it until a new leader replaced it. */
+  /** Members that had the entry until a new leader overwrote it. */
   readonly discarded: readonly string[];
 }
 
 interface Log {
-  readonly seat: Supervised;
-  readonly outline: LogSummaryView;
+  readonly member: Supervised;
+  readonly summary: LogSummaryView;
   readonly commitIndex: number;
 }
 
 interface LogPage {
-  readonly entries: readonly ToldEntry[];
+  readonly entries: readonly LogEntryInfo[];
   /** The `before` of the next page. */
   readonly next?: number;
 }
 
 /** Returns the last `limit` indexes below `before`, or as many as fit in a page. */
-export async function readLog(seats: readonly Supervised[], limit: number, before: number): Promise<LogPage> {
-  const logs = seats.map(seat => ({
-    seat,
-    outline: readLogSummary(seat.handle.cells, Cell.logSummary),
-    commitIndex: seat.handle.metrics.get(Scalar.proposalsCommitted),
+export async function readLog(members: readonly Supervised[], limit: number, before: number): Promise<LogPage> {
+  const logs = members.map(member => ({
+    member,
+    summary: readLogSummary(member.handle.cells, Cell.logSummary),
+    commitIndex: member.handle.metrics.get(Scalar.proposalsCommitted),
   }));
-  const end = Math.min(before, 1 + Math.max(0, ...logs.map(({ outline }) => outline.lastIndex)));
+  const end = Math.min(before, 1 + Math.max(0, ...logs.map(({ summary }) => summary.lastIndex)));
   const from = Math.max(1, end - limit);
-  const contents = await contentsOf(logs, from, end);
-  const entries: ToldEntry[] = [];
+  const contents = await fetchEntries(logs, from, end);
+  const entries: LogEntryInfo[] = [];
   const budget = new PageBudget();
   for (let index = end - 1; index >= from; index -= 1) {
-    const told: ToldEntry[] = [];
-    const terms = new Set(logs.flatMap(({ outline }) => [termAt(outline, index), ...replacedAt(outline, index)]));
+    const atIndex: LogEntryInfo[] = [];
+    const terms = new Set(logs.flatMap(({ summary }) => [termAt(summary, index), ...replacedAt(summary, index)]));
     for (const term of [...terms].filter(each => each !== undefined).sort((a, b) => b - a)) {
-      const holders = logs.filter(({ outline }) => termAt(outline, index) === term);
+      const holders = logs.filter(({ summary }) => termAt(summary, index) === term);
       const entry = contents.get(`${index} ${term}`);
-      told.push({
+      atIndex.push({
         index,
         term,
         ...(entry === undefined ? { type: 'unknown', text: '' } : describeEntry(entry)),
         members: namesOf(holders),
         committed: namesOf(holders.filter(({ commitIndex }) => index <= commitIndex)),
-        discarded: namesOf(logs.filter(({ outline }) => replacedAt(outline, index).includes(term))),
+        discarded: namesOf(logs.filter(({ summary }) => replacedAt(summary, index).includes(term))),
       });
     }
     // The entries of one index stay on one page.
-    if (!budget.take(told)) return { entries, next: index + 1 };
-    entries.push(...told);
+    if (!budget.take(atIndex)) return { entries, next: index + 1 };
+    entries.push(...atIndex);
   }
-  const hasOlder = from > 1 && logs.some(({ outline }) => termAt(outline, from - 1) !== undefined);
+  const hasOlder = from > 1 && logs.some(({ summary }) => termAt(summary, from - 1) !== undefined);
   return hasOlder ? { entries, next: from } : { entries };
 }
 
-/** What is in the entries [from, end), by index and term. Members are asked until all are known. */
-async function contentsOf(logs: readonly Log[], from: number, end: number): Promise<Map<string, LogEntry>> {
+/** Fetches the entries [from, end), keyed by index and term. Skips members that have no entry still missing. */
+async function fetchEntries(logs: readonly Log[], from: number, end: number): Promise<Map<string, LogEntry>> {
   const contents = new Map<string, LogEntry>();
-  for (const { seat, outline } of logs) {
+  for (const { member, summary } of logs) {
     let isNew = false;
     for (let index = from; index < end && !isNew; index += 1) {
-      const term = termAt(outline, index);
+      const term = termAt(summary, index);
       isNew = term !== undefined && !contents.has(`${index} ${term}`);
     }
     if (!isNew) continue;
-    const entries = await answerOf(seat, control => control.entries(from, end));
+    const entries = await queryMember(member, control => control.entries(from, end));
     for (const entry of entries ?? []) contents.set(`${entry.index} ${entry.term}`, entry);
   }
   return contents;
 }
 
-/** Undefined: it is not there, or so far back that nobody knows. */
+/** Returns the term at `index`, or undefined if the index is past the end of the log or older than the summary. */
 function termAt({ runs, lastIndex }: LogSummaryView, index: number): number | undefined {
   return index > lastIndex ? undefined : runs.findLast(({ firstIndex }) => firstIndex <= index)?.term;
 }
@@ -98,5 +98,5 @@ function replacedAt({ replaced }: LogSummaryView, index: number): number[] {
 }
 
 function namesOf(logs: readonly Log[]): string[] {
-  return logs.map(({ seat }) => seat.name);
+  return logs.map(({ member }) => member.name);
 }

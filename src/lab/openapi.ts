@@ -1,11 +1,11 @@
 /**
- * The lab's API in OpenAPI's words, made of the tables that the server obeys; what the answers look like stands here.
- * `GET /lab/openapi` tells it, and docs/lab.openapi.json is a copy.
+ * The OpenAPI description of the lab API, generated from the server's action and query tables and the response schemas
+ * below. `GET /lab/openapi` returns it, and docs/lab.openapi.json is a copy.
  */
 import { KVORUM_VERSION } from '../base/version.js';
+import { ACTIONS } from './actions.js';
 import { type Field, type FieldKind, type Fields, LIST_ITEMS_MAX } from './fields.js';
-import { type QueryName, queries } from './queries.js';
-import { verbs } from './verbs.js';
+import { QUERIES, type QueryName } from './queries.js';
 
 type Schema = Readonly<Record<string, unknown>>;
 
@@ -17,16 +17,16 @@ const orNull = (schema: Schema): Schema => ({ ...schema, type: [schema.type, 'nu
 const list = (items: Schema): Schema => ({ type: 'array', items });
 const oneOf = (...values: readonly (string | null)[]): Schema => ({ enum: values });
 
-/** An object with these properties and no others. */
+/** Returns the schema of an object with exactly these properties. */
 function object(required: Readonly<Record<string, Schema>>, optional: Readonly<Record<string, Schema>> = {}): Schema {
   const properties = { ...required, ...optional };
   return { type: 'object', required: Object.keys(required), properties, additionalProperties: false };
 }
 
-/** A text, or what is none in base64. */
-const named = (name: string): Readonly<Record<string, Schema>> => ({ [name]: text, [`${name}64`]: text });
+/** Returns the properties for a byte string: `name` for UTF-8 text, `name64` for base64. */
+const bytesField = (name: string): Readonly<Record<string, Schema>> => ({ [name]: text, [`${name}64`]: text });
 
-const kindSchemas: Readonly<Record<FieldKind, Schema>> = {
+const FIELD_SCHEMAS: Readonly<Record<FieldKind, Schema>> = {
   member: text,
   text,
   lease: { type: 'string', pattern: '^[0-9a-fA-F]{1,16}$' },
@@ -40,29 +40,54 @@ const kindSchemas: Readonly<Record<FieldKind, Schema>> = {
 
 const run: Schema = { type: 'array', items: count, minItems: 2, maxItems: 2 };
 const member = object({
-  ...{ name: text, id: text, endpoint: text },
+  name: text,
+  id: text,
+  endpoint: text,
   state: oneOf('running', 'paused', 'down'),
   role: oneOf('follower', 'pre-candidate', 'candidate', 'leader', 'learner', null),
-  ...{ term: count, leader: orNull(text), vote: orNull(text), voteTerm: count },
-  ...{ lastIndex: count, commitIndex: count, appliedIndex: count, terms: list(run), discarded: list(run) },
+  term: count,
+  leader: orNull(text),
+  vote: orNull(text),
+  voteTerm: count,
+  lastIndex: count,
+  commitIndex: count,
+  appliedIndex: count,
+  terms: list(run),
+  discarded: list(run),
 });
 const link = object({
-  ...{ from: text, to: text, cut: flag, delayMs: count, dropPermille: count, roundTripMs: orNull(number) },
+  from: text,
+  to: text,
+  cut: flag,
+  delayMs: count,
+  dropPermille: count,
+  roundTripMs: orNull(number),
 });
 
-const answers: Readonly<Record<QueryName, Schema>> = {
+const RESPONSE_SCHEMAS: Readonly<Record<QueryName, Schema>> = {
   state: object({
-    ...{ leader: orNull(text), quorum: count, revision: count, compactRevision: count, keys: count },
-    ...{ checkpoint: orNull(text), clock: object({ advancedSeconds: number }) },
-    ...{ members: list(member), links: list(link) },
+    leader: orNull(text),
+    quorum: count,
+    revision: count,
+    compactRevision: count,
+    keys: count,
+    checkpoint: orNull(text),
+    clock: object({ advancedSeconds: number }),
+    members: list(member),
+    links: list(link),
   }),
   leader: object({ leader: text, term: count, endpoint: text }),
   log: object(
     {
       entries: list(
         object({
-          ...{ index: count, term: count, type: text, text },
-          ...{ members: list(text), committed: list(text), discarded: list(text) },
+          index: count,
+          term: count,
+          type: text,
+          text,
+          members: list(text),
+          committed: list(text),
+          discarded: list(text),
         }),
       ),
     },
@@ -70,26 +95,30 @@ const answers: Readonly<Record<QueryName, Schema>> = {
   ),
   keys: object(
     {
-      ...{ count, revision: count },
+      count,
+      revision: count,
       items: list(
-        object({}, { ...named('key'), ...named('prefix'), version: count, modRevision: count, lease: text, count }),
+        object(
+          {},
+          { ...bytesField('key'), ...bytesField('prefix'), version: count, modRevision: count, lease: text, count },
+        ),
       ),
     },
-    { ...named('prefix'), ...named('next') },
+    { ...bytesField('prefix'), ...bytesField('next') },
   ),
   history: object(
     {
       compactRevision: count,
       revisions: list(object({ type: oneOf('put', 'delete'), revision: count, version: count }, { value: text })),
     },
-    { ...named('key'), next: count },
+    { ...bytesField('key'), next: count },
   ),
   watchers: object(
     {
       watchers: list(
         object(
           { client: text, member: text, startRevision: count, revision: count, behind: count },
-          { ...named('key'), ...named('prefix'), ...named('from'), ...named('to') },
+          { ...bytesField('key'), ...bytesField('prefix'), ...bytesField('from'), ...bytesField('to') },
         ),
       ),
     },
@@ -106,8 +135,8 @@ const answers: Readonly<Record<QueryName, Schema>> = {
   openapi: { type: 'object' },
 };
 
-/** What verbs tell beside what all of them do. */
-const outcomes: Readonly<Record<string, Schema>> = {
+/** Response fields that only some actions return. */
+const RESULT_FIELDS: Readonly<Record<string, Schema>> = {
   member: text,
   checkpoint: text,
   revision: count,
@@ -117,58 +146,67 @@ const outcomes: Readonly<Record<string, Schema>> = {
   keptAliveCount: count,
 };
 
-const problem = object({ error: object({ code: text, message: text }) });
-const refusal = { $ref: '#/components/responses/refusal' } as const;
+const ERROR_SCHEMA = object({ error: object({ code: text, message: text }) });
+const ERROR_RESPONSE = { $ref: '#/components/responses/refusal' } as const;
 
-/** The whole document. */
-export function openApi(): object {
-  const reads = Object.entries(queries).map(([name, { about, fields }]) => [
+/** Returns the OpenAPI document. */
+export function buildOpenApi(): object {
+  const queryPaths = Object.entries(QUERIES).map(([name, { description, fields }]) => [
     `/lab/${name}`,
-    { get: operation(name, about, answers[name as QueryName], { parameters: parametersOf(fields) }) },
+    { get: operation(name, description, RESPONSE_SCHEMAS[name as QueryName], { parameters: parametersOf(fields) }) },
   ]);
-  const acts = Object.entries(verbs).map(([name, { about, fields }]) => [
+  const actionPaths = Object.entries(ACTIONS).map(([name, { description, fields }]) => [
     `/lab/${name}`,
-    { post: operation(name, about, doneSchema(name, fields), { requestBody: bodyOf(fields) }) },
+    { post: operation(name, description, actionResponseSchema(name, fields), { requestBody: requestBody(fields) }) },
   ]);
   const events = {
-    summary: 'what happens, as server-sent events: state, raft, lab, writes, change, dropped',
+    summary: 'stream cluster events as server-sent events: state, raft, lab, writes, change, dropped',
     operationId: 'events',
-    parameters: [{ name: 'changes', in: 'query', description: 'also every change below this prefix', schema: text }],
+    parameters: [
+      { name: 'changes', in: 'query', description: 'also stream changes of keys with this prefix', schema: text },
+    ],
     responses: {
-      200: { description: 'until somebody hangs up', content: { 'text/event-stream': { schema: text } } },
-      default: refusal,
+      200: {
+        description: 'event stream, open until either side disconnects',
+        content: { 'text/event-stream': { schema: text } },
+      },
+      default: ERROR_RESPONSE,
     },
   };
   return {
     openapi: '3.1.0',
-    info: { title: 'kvorum lab', version: KVORUM_VERSION, description: 'Break and mend a running etcd cluster.' },
+    info: {
+      title: 'kvorum lab',
+      version: KVORUM_VERSION,
+      description: 'Fault injection and inspection for a running kvorum cluster.',
+    },
     servers: [{ url: 'http://127.0.0.1:{port}', variables: { port: { default: '0' } } }],
     security: [{ bearer: [] }, { basic: [] }],
     components: {
-      responses: { refusal: jsonOf('what is wrong, and what to do', problem) },
+      responses: { refusal: jsonResponse('error, with a code and a message', ERROR_SCHEMA) },
       securitySchemes: { bearer: { type: 'http', scheme: 'bearer' }, basic: { type: 'http', scheme: 'basic' } },
     },
-    paths: { ...Object.fromEntries([...reads, ...acts]), '/lab/events': { get: events } },
+    paths: { ...Object.fromEntries([...queryPaths, ...actionPaths]), '/lab/events': { get: events } },
   };
 }
 
-function operation(name: string, summary: string, answer: Schema, asked: object): object {
-  const responses = { 200: jsonOf('done', answer), default: refusal };
-  return { operationId: name, summary, ...asked, responses };
+function operation(name: string, summary: string, response: Schema, request: object): object {
+  const responses = { 200: jsonResponse('success', response), default: ERROR_RESPONSE };
+  return { operationId: name, summary, ...request, responses };
 }
 
-function jsonOf(description: string, schema: Schema): object {
+function jsonResponse(description: string, schema: Schema): object {
   return { description, content: { 'application/json': { schema } } };
 }
 
 function parametersOf(fields: Fields): object[] {
   return Object.entries(fields).map(([name, field]) => {
-    return { name, in: 'query', required: field.isOptional !== true, ...describedOf(field) };
+    return { name, in: 'query', required: field.isOptional !== true, ...describeField(field) };
   });
 }
 
-function describedOf({ about, kind }: Field): { readonly description: string; readonly schema: Schema } {
-  return { description: about, schema: kindSchemas[kind] };
+function describeField({ description, kind }: Field): { readonly description: string; readonly schema: Schema } {
+  return { description, schema: FIELD_SCHEMAS[kind] };
 }
 
 function bodySchema(fields: Fields): Schema {
@@ -177,16 +215,16 @@ function bodySchema(fields: Fields): Schema {
     Object.fromEntries(
       entries
         .filter(([, field]) => (field.isOptional === true) === isOptional)
-        .map(([name, field]) => [name, { ...kindSchemas[field.kind], description: field.about }]),
+        .map(([name, field]) => [name, { ...FIELD_SCHEMAS[field.kind], description: field.description }]),
     );
   return object(properties(false), properties(true));
 }
 
-function bodyOf(fields: Fields): object {
+function requestBody(fields: Fields): object {
   const required = Object.values(fields).some(({ isOptional }) => isOptional !== true);
   return { required, content: { 'application/json': { schema: bodySchema(fields) } } };
 }
 
-function doneSchema(name: string, fields: Fields): Schema {
-  return object({ id: count, verb: oneOf(name), body: bodySchema(fields), tookMs: number }, outcomes);
+function actionResponseSchema(name: string, fields: Fields): Schema {
+  return object({ id: count, verb: oneOf(name), body: bodySchema(fields), tookMs: number }, RESULT_FIELDS);
 }

@@ -8,7 +8,7 @@ export const PAGE_BYTES_MAX = 4 << 20;
 const ENVELOPE_BYTES = 8 << 10;
 
 /** Returns the number of items that a page may have. */
-export function limitOf(limit = ITEMS_DEFAULT): number {
+export function clampLimit(limit = ITEMS_DEFAULT): number {
   return Math.min(Math.max(1, limit), ITEMS_MAX);
 }
 

@@ -1,9 +1,9 @@
 /**
- * The lab's HTTP server: loopback only, on a port of its own, for whoever has the token (access.ts).
+ * The lab's HTTP server. It listens on a dedicated loopback port and requires a token (access.ts).
  *
- *     /lab/state …    GET: reads           POST /lab/kill …    verbs
- *     /lab/events     server-sent events   /v3/…               etcd's own JSON gateway, by the leader
- *     anything else   the page's files
+ *     GET /lab/state …   queries              POST /lab/kill …   actions
+ *     /lab/events        server-sent events   /v3/…              etcd's JSON gateway, served by the leader
+ *     any other path     the console's static files
  */
 import { randomBytes } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
@@ -11,67 +11,68 @@ import type { Cluster } from '../host/cluster/cluster.js';
 import { listenAt } from '../host/endpoint/listening.js';
 import { serveGateway } from '../host/gateway/gateway.js';
 import { Http1Exchange, headersOf } from '../host/gateway/http1.js';
-import { checkAsker, checkHost } from './access.js';
+import { checkCredentials, checkHost } from './access.js';
 import { LabError, toLabError } from './error.js';
 import type { AnyBody } from './fields.js';
-import { type Asker, Lab } from './lab.js';
-import { servePage } from './page.js';
-import { servingSeat } from './state.js';
+import { Lab, type RequestContext } from './lab.js';
+import { findServingMember } from './state.js';
+import { serveStaticFile } from './static-files.js';
 
-const bodyBytesMax = 1_000_000;
-/** Maximum of unsent events. Further events are dropped until a slow reader has caught up. */
-const unsentBytesMax = 1_000_000;
+const BODY_BYTES_MAX = 1_000_000;
+/** Maximum size of the buffered events. Further events are dropped until a slow reader has caught up. */
+const UNSENT_BYTES_MAX = 1_000_000;
 /** A query may hold a key of etcd's default request limit, percent-encoded. */
 const HEADER_BYTES_MAX = 5 << 20;
-const tokenBytes = 18;
+const TOKEN_BYTES = 18;
 
-/** A lab that can be asked. */
+/** A running lab server. */
 export interface LabServer {
-  /** For people: `http://127.0.0.1:PORT/#TOKEN`. */
+  /** URL for a browser: `http://127.0.0.1:PORT/#TOKEN`. */
   readonly url: string;
-  /** For programs, in KVORUM_LAB: `http://lab:TOKEN@127.0.0.1:PORT`. */
+  /** URL for programs, the value of KVORUM_LAB: `http://lab:TOKEN@127.0.0.1:PORT`. */
   readonly variable: string;
   close(): Promise<void>;
 }
 
-/** Opens the lab of a cluster on a free port. */
+/** Starts a lab server for `cluster` on a free port. */
 export async function openLab(cluster: Cluster): Promise<LabServer> {
   const lab = new Lab(cluster);
-  const token = randomBytes(tokenBytes).toString('base64url');
+  const token = randomBytes(TOKEN_BYTES).toString('base64url');
   const server = createServer({ maxHeaderSize: HEADER_BYTES_MAX }, (request, response) => {
-    answer(request, response).catch((error: unknown) => refuse(response, error));
+    handleRequest(request, response).catch((error: unknown) => sendError(response, error));
   });
-  let place = 0;
+  let boundPort = 0;
   await listenAt({ host: '127.0.0.1', port: 0, secure: false }, 'listenClientUrls', async (host, port) => {
     await listen(server, host, port);
-    place = (server.address() as { port: number }).port;
+    boundPort = (server.address() as { port: number }).port;
   });
-  // Whoever has opened a cluster decides how long the process lives, not its lab.
+  // The lab must not keep the process alive; the owner of the cluster controls that.
   server.unref();
 
-  async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    checkHost(request.headers, place);
+  async function handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    checkHost(request.headers, boundPort);
     const { url: target = '/' } = request;
-    const base = `http://127.0.0.1:${place}`;
-    if (!URL.canParse(target, base)) throw new LabError(400, 'path', `${target} is no path`);
+    const base = `http://127.0.0.1:${boundPort}`;
+    if (!URL.canParse(target, base)) throw new LabError(400, 'path', `invalid path ${target}`);
     const url = new URL(target, base);
-    const [, room, name = ''] = /^\/(lab|v3)\/(.*)$/.exec(url.pathname) ?? [];
-    if (room === undefined) return await servePage(url.pathname, response);
-    checkAsker(request.headers, token);
-    if (room === 'v3') return serveEtcd(cluster, request, response, url.pathname);
-    if (request.method === 'POST') return send(response, 200, await lab.act(name, await bodyOf(request)));
-    if (request.method !== 'GET') throw new LabError(405, 'method', 'GET reads, POST acts');
-    const gone = new AbortController();
-    response.once('close', () => gone.abort());
+    const [, api, name = ''] = /^\/(lab|v3)\/(.*)$/.exec(url.pathname) ?? [];
+    if (api === undefined) return await serveStaticFile(url.pathname, response);
+    checkCredentials(request.headers, token);
+    if (api === 'v3') return serveEtcd(cluster, request, response, url.pathname);
+    if (request.method === 'POST') return send(response, 200, await lab.runAction(name, await readBody(request)));
+    if (request.method !== 'GET')
+      throw new LabError(405, 'method', 'method not allowed; use GET for queries and POST for actions');
+    const disconnected = new AbortController();
+    response.once('close', () => disconnected.abort());
     const { 'etcd-token': etcdToken } = request.headers;
-    const asker = { etcdToken: etcdToken?.toString(), signal: gone.signal };
-    if (name === 'events') return await serveEvents(lab, url.searchParams.get('changes'), asker, response);
-    send(response, 200, await lab.read(name, url.searchParams, asker));
+    const requester = { etcdToken: etcdToken?.toString(), signal: disconnected.signal };
+    if (name === 'events') return await serveEvents(lab, url.searchParams.get('changes'), requester, response);
+    send(response, 200, await lab.runQuery(name, url.searchParams, requester));
   }
 
   return {
-    url: `http://127.0.0.1:${place}/#${token}`,
-    variable: `http://lab:${token}@127.0.0.1:${place}`,
+    url: `http://127.0.0.1:${boundPort}/#${token}`,
+    variable: `http://lab:${token}@127.0.0.1:${boundPort}`,
     close: async () => {
       lab.close();
       const closed = new Promise(resolve => server.close(resolve));
@@ -91,60 +92,65 @@ function listen(server: Server, host: string, port: number | undefined): Promise
   });
 }
 
-/** etcd's JSON API as the leader answers it, or whoever is up. */
+/** Serves etcd's JSON API from the leader, or from any running member. */
 function serveEtcd(cluster: Cluster, request: IncomingMessage, response: ServerResponse, path: string): void {
-  // `Authorization` has the lab's token; etcd's, which stands there otherwise, comes as `Etcd-Token`.
+  // `Authorization` carries the lab token, so the etcd token arrives as `Etcd-Token` and is moved back.
   const headers = headersOf(request)
     .filter(([name]) => name !== 'authorization')
     .map(([name, value]) => [name === 'etcd-token' ? 'authorization' : name, value] as const);
-  serveGateway(servingSeat(cluster).gateway, new Http1Exchange(request, response, headers), path);
+  serveGateway(findServingMember(cluster).gateway, new Http1Exchange(request, response, headers), path);
 }
 
-async function serveEvents(lab: Lab, changes: string | null, asker: Asker, response: ServerResponse): Promise<void> {
+async function serveEvents(
+  lab: Lab,
+  changes: string | null,
+  requester: RequestContext,
+  response: ServerResponse,
+): Promise<void> {
   const early: string[] = [];
   let dropped = 0;
-  const tell = (event: string, data: unknown): void => {
+  const sendEvent = (event: string, data: unknown): void => {
     const format = (): string => `event: ${event}\ndata: ${JSON.stringify(data)}\n\n`;
     if (!response.headersSent) early.push(format());
-    else if (dropped === 0 && response.writableLength < unsentBytesMax) response.write(format());
+    else if (dropped === 0 && response.writableLength < UNSENT_BYTES_MAX) response.write(format());
     else dropped += 1;
   };
   response.on('drain', () => {
     const count = dropped;
     if (count === 0) return;
     dropped = 0;
-    tell('dropped', { count });
-    tell('state', lab.state());
+    sendEvent('dropped', { count });
+    sendEvent('state', lab.state());
   });
-  const stop = await lab.subscribe(tell, changes, asker);
-  if (asker.signal.aborted) return stop();
+  const stop = await lab.subscribe(sendEvent, changes, requester);
+  if (requester.signal.aborted) return stop();
   response.once('close', stop);
   response.writeHead(200, { 'Content-Type': 'text/event-stream', 'Cache-Control': 'no-store' });
   response.write(early.join(''));
 }
 
-async function bodyOf(request: IncomingMessage): Promise<AnyBody> {
-  const pieces: Buffer[] = [];
+async function readBody(request: IncomingMessage): Promise<AnyBody> {
+  const chunks: Buffer[] = [];
   let bytes = 0;
-  // Who sends too much is told so: the connection stays.
-  for await (const piece of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
-    bytes += piece.length;
-    if (bytes > bodyBytesMax) throw new LabError(413, 'size', `a body has at most ${bodyBytesMax} bytes`);
-    pieces.push(piece);
+  // Keep the connection open, so that the client receives the error for an oversized body.
+  for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > BODY_BYTES_MAX) throw new LabError(413, 'size', `request body must be at most ${BODY_BYTES_MAX} bytes`);
+    chunks.push(chunk);
   }
-  const text = Buffer.concat(pieces).toString();
+  const text = Buffer.concat(chunks).toString();
   if (text.trim() === '') return {};
   let body: unknown;
   try {
     body = JSON.parse(text);
   } catch {
-    throw new LabError(400, 'json', 'the body is no JSON');
+    throw new LabError(400, 'json', 'request body is not valid JSON');
   }
   if (typeof body === 'object' && body !== null && !Array.isArray(body)) return body as AnyBody;
-  throw new LabError(400, 'json', 'the body is a JSON object: {"member":"m2"}');
+  throw new LabError(400, 'json', 'request body must be a JSON object, such as {"member":"m2"}');
 }
 
-function refuse(response: ServerResponse, error: unknown): void {
+function sendError(response: ServerResponse, error: unknown): void {
   if (response.headersSent || response.destroyed) return void response.destroy();
   const { status, code, message } = toLabError(error);
   send(response, status, { error: { code, message } });

@@ -1,6 +1,5 @@
 /**
- * The whole cluster as `GET /lab/state` tells it, read from shared memory: no member is asked, so there is an answer also
- * when none can give one.
+ * The cluster state for `GET /lab/state`. It is read from shared memory, so it is available even if no member responds.
  */
 import type { Cluster } from '../host/cluster/cluster.js';
 import { Supervised } from '../host/cluster/supervised.js';
@@ -12,13 +11,13 @@ import { readLogSummary } from '../transport/log-summary.js';
 import { PeerHistogram, Scalar } from '../transport/metric-cells.js';
 import type { Checkpoints } from './checkpoints.js';
 import { LabError } from './error.js';
-import type { Recent } from './recent.js';
+import type { HistogramWindows } from './histogram-windows.js';
 
-/** What is worked on. */
-export interface Experiment {
+/** The cluster and the lab state that actions operate on. */
+export interface LabContext {
   readonly cluster: Cluster;
   readonly checkpoints: Checkpoints;
-  /** How far time was moved. */
+  /** Total time by which the clock has been advanced. */
   advancedSeconds: number;
 }
 
@@ -29,20 +28,20 @@ export interface MemberState {
   readonly id: string;
   readonly endpoint: string;
   readonly state: 'running' | 'paused' | 'down';
-  /** Null: it is down. */
+  /** Null if the member is down. */
   readonly role: MemberRole | null;
   readonly term: number;
-  /** Whom it follows. */
+  /** The leader that this member follows. */
   readonly leader: string | null;
-  /** Who has its vote in `voteTerm`. */
+  /** The member that it voted for in `voteTerm`. */
   readonly vote: string | null;
   readonly voteTerm: number;
   readonly lastIndex: number;
   readonly commitIndex: number;
   readonly appliedIndex: number;
-  /** The end of its log as runs: [first index, term]. */
+  /** The tail of the log, as runs of entries with the same term. */
   readonly terms: readonly (readonly [firstIndex: number, term: number])[];
-  /** Entries that a new leader replaced lately. */
+  /** Entries that a new leader has recently overwritten. */
   readonly discarded: readonly (readonly [index: number, term: number])[];
 }
 
@@ -61,69 +60,76 @@ export interface ClusterState {
   readonly revision: number;
   readonly compactRevision: number;
   readonly keys: number;
-  /** The last one that was made. */
+  /** Name of the latest checkpoint. */
   readonly checkpoint: string | null;
   readonly clock: { readonly advancedSeconds: number };
   readonly members: readonly MemberState[];
   readonly links: readonly LinkState[];
 }
 
-const roles: ReadonlyMap<number, MemberRole> = new Map([
+const ROLE_NAMES: ReadonlyMap<number, MemberRole> = new Map([
   [Role.follower, 'follower'],
   [Role.preCandidate, 'pre-candidate'],
   [Role.candidate, 'candidate'],
   [Role.leader, 'leader'],
 ]);
 
-/** How long a member may take to answer. */
-const answerMs = 2_000;
+/** Timeout for a control request to a member. */
+const QUERY_TIMEOUT_MS = 2_000;
 
-/** How long a replaced entry is told of, and how many at most. */
-const discardedMs = 15_000;
-const discardedMax = 200;
+/** How long overwritten entries are reported, and their maximum number. */
+const DISCARDED_RETENTION_MS = 15_000;
+const DISCARDED_MAX = 200;
 
-/** The cluster's members as the host knows them: these are the very objects of `members`. */
-export function seatsOf({ members }: Pick<Cluster, 'members'>): readonly Supervised[] {
+/** Returns the objects of `cluster.members` with their internal type. */
+export function listMembers({ members }: Pick<Cluster, 'members'>): readonly Supervised[] {
   return members.filter(member => member instanceof Supervised);
 }
 
-/** Whoever leads, as far as one knows. */
-export function leadingSeat(cluster: Pick<Cluster, 'members' | 'leader'>): Supervised | undefined {
+/** Returns the current leader, if one is known. */
+export function findLeader(cluster: Pick<Cluster, 'members' | 'leader'>): Supervised | undefined {
   const leader = cluster.leader();
-  return seatsOf(cluster).find(seat => seat === leader);
+  return listMembers(cluster).find(member => member === leader);
 }
 
-/** A member by name or hexadecimal id; throws LabError. */
-export function seatOf(cluster: Pick<Cluster, 'members'>, nameOrId: string): Supervised {
-  const seats = seatsOf(cluster);
-  const seat = seats.find(({ name, id }) => name === nameOrId || id === nameOrId);
-  if (seat !== undefined) return seat;
-  throw new LabError(404, 'member', `no member ${nameOrId}; there are ${seats.map(({ name }) => name).join(', ')}`);
+/** Finds a member by name or hexadecimal ID. Throws LabError if there is none. */
+export function findMember(cluster: Pick<Cluster, 'members'>, nameOrId: string): Supervised {
+  const supervisors = listMembers(cluster);
+  const member = supervisors.find(({ name, id }) => name === nameOrId || id === nameOrId);
+  if (member !== undefined) return member;
+  throw new LabError(
+    404,
+    'member',
+    `unknown member ${nameOrId}; available members: ${supervisors.map(({ name }) => name).join(', ')}`,
+  );
 }
 
-/** The leader, or whoever is up. Throws LabError. */
-export function servingSeat(cluster: Pick<Cluster, 'members' | 'leader'>): Supervised {
-  const seat = leadingSeat(cluster) ?? seatsOf(cluster).find(({ running, paused }) => running && !paused);
-  if (seat !== undefined) return seat;
-  throw new LabError(503, 'no-member', 'no member is up; start one: POST /lab/start');
+/** Returns the leader, or else any running member. Throws LabError if there is none. */
+export function findServingMember(cluster: Pick<Cluster, 'members' | 'leader'>): Supervised {
+  const member = findLeader(cluster) ?? listMembers(cluster).find(({ running, paused }) => running && !paused);
+  if (member !== undefined) return member;
+  throw new LabError(503, 'no-member', 'no member is running; start one with POST /lab/start');
 }
 
-/** What a member tells of its insides; undefined: it is down, paused, or busy for longer than anybody waits. */
-export function answerOf<Answer>(
+/** Sends a control request to a member. Resolves with undefined if the member is down, paused or times out. */
+export function queryMember<Result>(
   { handle }: Supervised,
-  question: (control: RemoteMemberControl) => Promise<Answer>,
-): Promise<Answer | undefined> {
-  return Promise.race([handle.ask(question), sleep(realClock, answerMs, { ref: false })]);
+  request: (control: RemoteMemberControl) => Promise<Result>,
+): Promise<Result | undefined> {
+  return Promise.race([handle.ask(request), sleep(realClock, QUERY_TIMEOUT_MS, { ref: false })]);
 }
 
-export function readState({ cluster, checkpoints, advancedSeconds }: Experiment, recent: Recent): ClusterState {
-  const seats = seatsOf(cluster);
-  const leader = leadingSeat(cluster);
-  const members = seats.map(seat => memberState(seat, seats));
-  const voters = seats.filter(seat => !isLearner(seat)).length;
-  // Whoever leads is ahead; without a leader, who has applied most.
+export function readState(
+  { cluster, checkpoints, advancedSeconds }: LabContext,
+  windows: HistogramWindows,
+): ClusterState {
+  const supervisors = listMembers(cluster);
+  const leader = findLeader(cluster);
+  const members = supervisors.map(member => readMemberState(member, supervisors));
+  const voters = supervisors.filter(member => !isLearner(member)).length;
+  // Use the most up-to-date member: the leader, or else the one with the highest applied index.
   const appliedBy = ({ handle }: Supervised): number => handle.metrics.get(Scalar.proposalsApplied);
-  const source = leader ?? seats.toSorted((a, b) => appliedBy(b) - appliedBy(a))[0];
+  const source = leader ?? supervisors.toSorted((a, b) => appliedBy(b) - appliedBy(a))[0];
   const read = (scalar: number): number => Math.max(0, source?.handle.metrics.get(scalar) ?? 0);
   return {
     leader: leader?.name ?? null,
@@ -134,37 +140,37 @@ export function readState({ cluster, checkpoints, advancedSeconds }: Experiment,
     checkpoint: checkpoints.last,
     clock: { advancedSeconds },
     members,
-    links: seats.flatMap(seat => linksOf(seat, seats, recent)),
+    links: supervisors.flatMap(member => readLinks(member, supervisors, windows)),
   };
 }
 
-/** Also of a member that is down: it counts no more than before. */
+/** Also works for a member that is down, so that a stopped learner is not counted as a voter. */
 function isLearner({ handle }: Supervised): boolean {
   return handle.metrics.get(Scalar.isLearner) === 1;
 }
 
-function memberState(seat: Supervised, seats: readonly Supervised[]): MemberState {
-  const { handle, running, paused } = seat;
+function readMemberState(member: Supervised, supervisors: readonly Supervised[]): MemberState {
+  const { handle, running, paused } = member;
   const { cells, metrics } = handle;
   const nameAt = (cell: number): string | null => {
     const position = cells.get(cell);
-    return seats.find(other => other.handle.position === position)?.name ?? null;
+    return supervisors.find(other => other.handle.position === position)?.name ?? null;
   };
   const { lastIndex, runs, replaced } = readLogSummary(cells, Cell.logSummary);
-  const role = isLearner(seat) ? 'learner' : roles.get(cells.get(Cell.role));
-  const since = realClock.wallMs() - discardedMs;
+  const role = isLearner(member) ? 'learner' : ROLE_NAMES.get(cells.get(Cell.role));
+  const since = realClock.wallMs() - DISCARDED_RETENTION_MS;
   const discarded = replaced
     .filter(({ atMs }) => atMs > since)
     .flatMap(({ firstIndex, lastIndex: last, term }) =>
       Array.from(
-        { length: Math.min(discardedMax, last - firstIndex + 1) },
+        { length: Math.min(DISCARDED_MAX, last - firstIndex + 1) },
         (_, at) => [firstIndex + at, term] as const,
       ),
     );
   return {
-    name: seat.name,
-    id: seat.id,
-    endpoint: seat.endpoint,
+    name: member.name,
+    id: member.id,
+    endpoint: member.endpoint,
     state: paused ? 'paused' : running ? 'running' : 'down',
     role: running ? (role ?? null) : null,
     term: cells.get(Cell.term),
@@ -175,19 +181,23 @@ function memberState(seat: Supervised, seats: readonly Supervised[]): MemberStat
     commitIndex: Math.min(lastIndex, metrics.get(Scalar.proposalsCommitted)),
     appliedIndex: metrics.get(Scalar.proposalsApplied),
     terms: runs.map(({ firstIndex, term }) => [firstIndex, term] as const),
-    discarded: discarded.slice(-discardedMax),
+    discarded: discarded.slice(-DISCARDED_MAX),
   };
 }
 
-function linksOf({ name, handle }: Supervised, seats: readonly Supervised[], recent: Recent): LinkState[] {
+function readLinks(
+  { name, handle }: Supervised,
+  supervisors: readonly Supervised[],
+  windows: HistogramWindows,
+): LinkState[] {
   const blocks = handle.metrics.peers();
   return handle.recipe.peers().flatMap(({ position, id, toPeer }) => {
-    const to = seats.find(other => other.handle.position === position)?.name;
+    const to = supervisors.find(other => other.handle.position === position)?.name;
     if (to === undefined) return [];
     const { cut, dropPermille, delayMsMin } = new LinkFaults(toPeer).get();
     const block = blocks.find(peer => peer.id === id);
     const trips = block === undefined ? undefined : handle.metrics.read(PeerHistogram.roundTripFine, block.from);
-    const roundTripMs = trips === undefined ? null : (recent.since(`${name} ${to}`, trips)?.meanMs ?? null);
+    const roundTripMs = trips === undefined ? null : (windows.since(`${name} ${to}`, trips)?.meanMs ?? null);
     return [{ from: name, to, cut, delayMs: delayMsMin, dropPermille, roundTripMs }];
   });
 }

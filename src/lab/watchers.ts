@@ -1,31 +1,29 @@
-/**
- * Who watches what on each member, and how far behind; and the leases with what hangs on them.
- */
+/** Lists the watchers of each member with their lag, and the leases with their attached keys. */
 import { compareBytes, equalBytes, isOpenEnded } from '../base/bytes.js';
 import type { EtcdClient } from '../client/client.js';
 import { parseRange } from '../client/ranges.js';
 import type { Supervised } from '../host/cluster/supervised.js';
 import type { WatcherView } from '../transport/control.js';
-import { limitOf, PageBudget } from './page-budget.js';
-import type { Asked } from './queries.js';
-import { answerOf } from './state.js';
-import { leaseHex, named, parseLeaseId } from './texts.js';
+import { encodeField, formatLeaseId, parseLeaseId } from './encoding.js';
+import { clampLimit, PageBudget } from './page-budget.js';
+import type { QueryParams } from './queries.js';
+import { queryMember } from './state.js';
 
-/** Of all members that answer, those that are furthest behind first. */
-export async function listWatchers(seats: readonly Supervised[], asked: Asked<'watchers'>): Promise<object> {
-  const { from = 0 } = asked;
-  const end = from + limitOf(asked.limit);
-  const answers = await Promise.all(
-    seats.map(async seat => {
-      const views = (await answerOf(seat, control => control.watchers(end + 1))) ?? [];
-      return views.map(view => ({ seat, view }));
+/** Returns a page of the watchers of all responding members, ordered by decreasing lag. */
+export async function listWatchers(members: readonly Supervised[], params: QueryParams<'watchers'>): Promise<object> {
+  const { from = 0 } = params;
+  const end = from + clampLimit(params.limit);
+  const perMember = await Promise.all(
+    members.map(async member => {
+      const views = (await queryMember(member, control => control.watchers(end + 1))) ?? [];
+      return views.map(view => ({ member, view }));
     }),
   );
-  const all = answers.flat().sort((left, right) => right.view.behind - left.view.behind);
+  const all = perMember.flat().sort((left, right) => right.view.behind - left.view.behind);
   const budget = new PageBudget();
   const watchers: object[] = [];
-  for (const { seat, view } of all.slice(from, end)) {
-    const watcher = watcherOf(seat, view);
+  for (const { member, view } of all.slice(from, end)) {
+    const watcher = describeWatcher(member, view);
     if (!budget.take(watcher)) break;
     watchers.push(watcher);
   }
@@ -33,35 +31,35 @@ export async function listWatchers(seats: readonly Supervised[], asked: Asked<'w
   return { watchers, ...(next < all.length ? { next } : {}) };
 }
 
-function watcherOf({ name, handle }: Supervised, view: WatcherView): object {
+function describeWatcher({ name, handle }: Supervised, view: WatcherView): object {
   const { streamId, startRevision, revision, behind } = view;
   const peer = handle.port.peerOf(streamId);
   const client = peer === undefined ? 'this process' : `${peer.address}:${peer.port}`;
-  return { client, member: name, ...rangeOf(view), startRevision, revision, behind };
+  return { client, member: name, ...describeRange(view), startRevision, revision, behind };
 }
 
-/** A key, a prefix, or from where to where. */
-function rangeOf({ key, rangeEnd }: WatcherView): object {
-  if (rangeEnd.length === 0) return named('key', key);
-  // An empty prefix is watched from the first possible key on.
+/** Describes the watched range as a key, a prefix, or a start and an end. */
+function describeRange({ key, rangeEnd }: WatcherView): object {
+  if (rangeEnd.length === 0) return encodeField('key', key);
+  // A watch on the empty prefix starts at the lowest possible key.
   const prefix = key.length === 1 && key[0] === 0 ? key.subarray(1) : key;
-  if (equalBytes(parseRange({ prefix }).rangeEnd, rangeEnd)) return named('prefix', prefix);
-  return { ...named('from', key), ...(isOpenEnded(rangeEnd) ? {} : named('to', rangeEnd)) };
+  if (equalBytes(parseRange({ prefix }).rangeEnd, rangeEnd)) return encodeField('prefix', prefix);
+  return { ...encodeField('from', key), ...(isOpenEnded(rangeEnd) ? {} : encodeField('to', rangeEnd)) };
 }
 
 /** Returns a page of the leases, by id. `keysFrom` applies to the lease `from`. */
-export async function listLeases(client: EtcdClient, asked: Asked<'leases'>): Promise<object> {
-  const from = asked.from === undefined ? 0n : BigInt(`0x${asked.from}`);
+export async function listLeases(client: EtcdClient, params: QueryParams<'leases'>): Promise<object> {
+  const from = params.from === undefined ? 0n : BigInt(`0x${params.from}`);
   const unsigned = (await client.leases()).map(id => BigInt.asUintN(64, id));
   const ids = unsigned.filter(id => id >= from).sort((a, b) => (a < b ? -1 : 1));
-  const limit = limitOf(asked.limit);
+  const limit = clampLimit(params.limit);
   const budget = new PageBudget();
   const leases: object[] = [];
   for (const id of ids) {
-    if (leases.length === limit) return { leases, next: leaseHex(id) };
-    const lease = await readLease(client, leaseHex(id), id === from ? (asked.keysFrom ?? 0) : 0, asked.keyLimit);
+    if (leases.length === limit) return { leases, next: formatLeaseId(id) };
+    const lease = await readLease(client, formatLeaseId(id), id === from ? (params.keysFrom ?? 0) : 0, params.keyLimit);
     if (lease === undefined) continue;
-    if (!budget.take(lease)) return { leases, next: leaseHex(id) };
+    if (!budget.take(lease)) return { leases, next: formatLeaseId(id) };
     leases.push(lease);
   }
   return { leases };

@@ -1,82 +1,80 @@
-/**
- * How fast the cluster writes, and where a write's time goes: once a second, from the leader's own figures.
- */
+/** Write throughput, latency and time per stage, sampled once per second from the leader's metrics. */
 import type { Cluster } from '../host/cluster/cluster.js';
 import { realClock } from '../runtime/real-clock.js';
 import { Histogram, Scalar } from '../transport/metric-cells.js';
-import type { Observed, Recent } from './recent.js';
-import { leadingSeat } from './state.js';
+import type { HistogramWindows, WindowStats } from './histogram-windows.js';
+import { findLeader } from './state.js';
 
-const stages = {
+const STAGES = {
   queue: Histogram.writeQueue,
   propose: Histogram.writePropose,
   persist: Histogram.writePersist,
   commit: Histogram.writeCommit,
   apply: Histogram.writeApply,
   reply: Histogram.writeReply,
-  /** A part of persist: what the disk takes. */
+  /** The part of `persist` that is spent in fsync. */
   fsync: Histogram.walFsyncFine,
 } as const;
 
 export interface Writes {
   readonly at: number;
-  /** A second; null: another member leads since the last time. */
+  /** Puts per second. Null in the first sample after a leader change. */
   readonly puts: number | null;
   readonly failed: number | null;
-  /** From the host's ring to the answer; null: there was no write. */
+  /** Latency from the host's ring to the response. Null if there were no writes. */
   readonly p50Ms: number | null;
   readonly p99Ms: number | null;
-  /** Mean milliseconds. */
-  readonly stages: Readonly<Record<keyof typeof stages, number>>;
+  /** Mean time per stage in milliseconds. */
+  readonly stages: Readonly<Record<keyof typeof STAGES, number>>;
 }
 
-interface Counted {
-  /** Whose figures they are, and of which start. */
+interface Counters {
+  /** The member and the incarnation that the counters belong to. */
   readonly source: string;
   readonly atMs: number;
   readonly puts: number;
   readonly failed: number;
 }
 
-export class WriteFigures {
-  readonly #recent: Recent;
-  #before: Counted | undefined;
-  #whole: Observed | undefined;
+export class WriteSampler {
+  readonly #windows: HistogramWindows;
+  #previous: Counters | undefined;
+  #total: WindowStats | undefined;
 
-  constructor(recent: Recent) {
-    this.#recent = recent;
+  constructor(windows: HistogramWindows) {
+    this.#windows = windows;
   }
 
-  /** Undefined: nobody leads. */
+  /** Takes a sample. Returns undefined if there is no leader. */
   read(cluster: Cluster): Writes | undefined {
-    const seat = leadingSeat(cluster);
-    if (seat === undefined) return undefined;
-    const { metrics, starts } = seat.handle;
-    const source = `${seat.name} ${starts}`;
+    const member = findLeader(cluster);
+    if (member === undefined) return undefined;
+    const { metrics, starts } = member.handle;
+    const source = `${member.name} ${starts}`;
     const now = {
       source,
       atMs: realClock.nowMs(),
       puts: metrics.get(Scalar.puts),
       failed: metrics.get(Scalar.proposalsFailed),
     };
-    const before = this.#before?.source === source ? this.#before : undefined;
-    this.#before = now;
-    const seconds = before === undefined ? 0 : (now.atMs - before.atMs) / 1000;
-    const puts = before === undefined ? null : Math.round((now.puts - before.puts) / seconds);
-    const whole = this.#recent.since(`${source} whole`, metrics.read(Histogram.writeTotal));
-    // The same as before: nothing was measured since.
-    const isQuiet = puts === 0 || whole === undefined || whole === this.#whole;
-    this.#whole = whole;
-    const means = Object.entries(stages).map(([name, place]) => [
+    const previous = this.#previous?.source === source ? this.#previous : undefined;
+    this.#previous = now;
+    const seconds = previous === undefined ? 0 : (now.atMs - previous.atMs) / 1000;
+    const puts = previous === undefined ? null : Math.round((now.puts - previous.puts) / seconds);
+    const total = this.#windows.since(`${source} total`, metrics.read(Histogram.writeTotal));
+    // The same object as last time means that there are no new samples.
+    const isIdle = puts === 0 || total === undefined || total === this.#total;
+    this.#total = total;
+    const means = Object.entries(STAGES).map(([name, histogram]) => [
       name,
-      this.#recent.since(`${source} ${name}`, metrics.read(place))?.meanMs ?? 0,
+      this.#windows.since(`${source} ${name}`, metrics.read(histogram))?.meanMs ?? 0,
     ]);
     return {
       at: realClock.wallMs(),
       puts,
-      failed: before === undefined ? null : now.failed - before.failed,
-      p50Ms: isQuiet ? null : whole.p50Ms,
-      p99Ms: isQuiet ? null : whole.p99Ms,
+      failed: previous === undefined ? null : now.failed - previous.failed,
+      p50Ms: isIdle ? null : total.p50Ms,
+      p99Ms: isIdle ? null : total.p99Ms,
       stages: Object.fromEntries(means) as Writes['stages'],
     };
   }

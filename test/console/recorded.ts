@@ -1,9 +1,9 @@
 /** What somebody did in the console, for the tests of what becomes of it. */
 import type { Happened } from '../../src/console/words/recording.js';
-import type { VerbName } from '../../src/lab/verbs.js';
+import type { ActionName } from '../../src/lab/actions.js';
 
 let deeds = 0;
-const deed = (verb: VerbName, body = {}, leader = 'm2'): Happened => ({
+const deed = (verb: ActionName, body = {}, leader = 'm2'): Happened => ({
   ...{ kind: 'deed', id: ++deeds, at: deeds * 1_000, verb, body, leader, members: ['m1', 'm2', 'm3'] },
   ...(verb === 'add' ? { added: 'm4' } : {}),
 });

@@ -1,4 +1,4 @@
-/** `kvorum lab` at a lab, and at what is none: what it prints, and what it says against a wrong line. */
+/** The output and error messages of `kvorum lab`. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -15,7 +15,7 @@ after(async () => {
   await cluster.close();
 });
 
-/** What is printed. */
+/** Runs `kvorum lab` and returns its output. */
 async function run(url: string, ...args: readonly string[]): Promise<string> {
   let printed = '';
   const out = (text: string): void => {
@@ -25,30 +25,30 @@ async function run(url: string, ...args: readonly string[]): Promise<string> {
   return printed;
 }
 
-test('both forms of the URL lead to the lab', async () => {
+test('lab accepts both the browser URL and the KVORUM_LAB URL', async () => {
   for (const url of [lab.url, lab.variable]) {
     assert.match(await run(url, 'heal'), /"verb":"heal"/);
     assert.match(await run(url, 'leader', '--timeout', '5s'), /"leader": "m1"/);
   }
 });
 
-test('a wrong line does nothing and says why', async () => {
+test('lab rejects invalid arguments with a message and leaves the cluster unchanged', async () => {
   const cases: readonly (readonly [args: readonly string[], message: RegExp])[] = [
     [['kill', 'm1', '--one-way'], /^kvorum lab kill has no flag --one-way; see kvorum lab --help$/],
     [['kill'], /^usage: kvorum lab kill MEMBER$/],
     [['kil', 'm1'], /did you mean kill/],
-    [['leader', '--timeout', 'soon'], /^--timeout is a whole number of milliseconds, not soon$/],
-    [['kill', 'm9'], /^no member m9; there are m1$/],
+    [['leader', '--timeout', 'soon'], /^--timeout must be a non-negative integer number of milliseconds, got soon$/],
+    [['kill', 'm9'], /^unknown member m9; available members: m1$/],
   ];
   for (const [args, message] of cases) await assert.rejects(run(lab.url, ...args), { name: 'StartError', message });
   assert.equal(cluster.members[0]?.running, true);
 });
 
-test('what is no lab is named', async t => {
+test('lab reports a URL that does not point to a lab server', async t => {
   const other = createServer((_, response) => response.end('<h1>Elsewhere</h1>'));
   await once(other.listen(0, '127.0.0.1'), 'listening');
   const url = `http://127.0.0.1:${(other.address() as AddressInfo).port}`;
   t.after(() => other.close());
-  await assert.rejects(run(`${url}/#%`, 'state'), /^StartError: what answers at http:\S+ is no lab; set KVORUM_LAB/);
-  await assert.rejects(run(url, 'state'), /^StartError: that is no URL of a lab/);
+  await assert.rejects(run(`${url}/#%`, 'state'), /^StartError: the server at http:\S+ is not a lab; set KVORUM_LAB/);
+  await assert.rejects(run(url, 'state'), /^StartError: invalid lab URL/);
 });

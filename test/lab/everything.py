@@ -1,4 +1,4 @@
-"""Everything that the lab can do, from Python, by nothing but its description and HTTP."""
+"""Calls every route in the lab's OpenAPI description from Python, using only HTTP."""
 import base64
 import os
 
@@ -15,10 +15,10 @@ def read(name, **query):
     return response.json()
 
 
-def act(verb, **body):
-    response = requests.post(f'{lab}/lab/{verb}', json=body)
-    assert response.status_code == 200, f'{verb}: {response.text}'
-    done.add(verb)
+def act(action, **body):
+    response = requests.post(f'{lab}/lab/{action}', json=body)
+    assert response.status_code == 200, f'{action}: {response.text}'
+    done.add(action)
     return response.json()
 
 

@@ -1,21 +1,19 @@
-/**
- * Requests to a lab as anybody could make them: fetch would not send a Host or an Origin of somebody else.
- */
+/** An HTTP client for lab tests. It uses node:http, because fetch does not send a custom Host or Origin header. */
 import { request } from 'node:http';
 
-export interface Answer {
+export interface LabResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, unknown>>;
-  /** JSON as it was sent; undefined for what is none. */
+  /** The parsed JSON body, or undefined for another content type. */
   readonly body: unknown;
 }
 
-/** `variable`: as in KVORUM_LAB. A header that is undefined is not sent. */
-export function askLab(
+/** Sends a request to the lab at `variable`, the value of KVORUM_LAB. Headers that are undefined are omitted. */
+export function requestLab(
   variable: string,
   path: string,
   options: { readonly post?: unknown; readonly headers?: Readonly<Record<string, string | undefined>> } = {},
-): Promise<Answer> {
+): Promise<LabResponse> {
   const { hostname, port, username, password } = new URL(variable);
   const authorization = `Basic ${Buffer.from(`${username}:${password}`).toString('base64')}`;
   const headers = Object.fromEntries(
@@ -25,8 +23,8 @@ export function askLab(
   return new Promise((resolve, reject) => {
     const sent = request({ hostname, port, path, method, headers, agent: false }, response => {
       let text = '';
-      response.setEncoding('utf8').on('data', piece => {
-        text += piece;
+      response.setEncoding('utf8').on('data', chunk => {
+        text += chunk;
       });
       response.on('end', () => {
         const isJson = response.headers['content-type'] === 'application/json';

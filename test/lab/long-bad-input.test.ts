@@ -2,16 +2,16 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { Cluster } from '../../src/host/cluster/cluster.js';
-import { openApi } from '../../src/lab/openapi.js';
+import { buildOpenApi } from '../../src/lab/openapi.js';
 import { openLab } from '../../src/lab/server.js';
-import { askLab } from './lab-request.js';
+import { requestLab } from './lab-request.js';
 
 interface Operation {
   readonly parameters?: readonly { readonly name: string }[];
   readonly requestBody?: { readonly content: Record<string, { readonly schema: { readonly properties: object } }> };
 }
 
-const { paths } = openApi() as {
+const { paths } = buildOpenApi() as {
   readonly paths: Record<string, { readonly get?: Operation; readonly post?: Operation }>;
 };
 const cluster = await Cluster.start({ members: 2 });
@@ -55,7 +55,7 @@ test('every action rejects an invalid value of each field with 400 or 404', asyn
   }
 });
 
-test('every read responds to an unusual value of each parameter with 200, 400 or 404', async () => {
+test('every query responds to an unusual value of each parameter with 200, 400 or 404', async () => {
   await cluster.client().put('k', 'v');
   const values = ['', '-1', '1.5', '9'.repeat(15), '9'.repeat(30), 'f'.repeat(16), '=', 'A', '%00', '%ff', 'AA=='];
   for (const [path, { get }] of Object.entries(paths)) {
@@ -84,8 +84,8 @@ test('values that are invalid for this cluster get 400 or 404, and conflicts wit
 });
 
 test('a lease with a negative id is listed and revoked by its unsigned id', async () => {
-  await askLab(lab.variable, '/v3/lease/grant', { post: { ID: '-2', TTL: 600 } });
-  const { leases } = (await askLab(lab.variable, '/lab/leases')).body as { leases: { id: string }[] };
+  await requestLab(lab.variable, '/v3/lease/grant', { post: { ID: '-2', TTL: 600 } });
+  const { leases } = (await requestLab(lab.variable, '/lab/leases')).body as { leases: { id: string }[] };
   assert.deepEqual(
     leases.map(({ id }) => id),
     ['fffffffffffffffe'],

@@ -1,4 +1,4 @@
-/** Everything by HTTP, from Python: everything.py asks for each path that the description has. */
+/** Runs everything.py, which calls every route in the OpenAPI description. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
@@ -15,15 +15,15 @@ after(async () => {
   await cluster.close();
 });
 
-test('Python can do all that the lab can', async t => {
+test('every lab route can be used from Python', async t => {
   const python = requirePython(t);
   if (python === undefined) return;
   const script = join(packageRoot, 'test', 'lab', 'everything.py');
   const env = { ...process.env, KVORUM_LAB: lab.variable };
-  const said = await new Promise<string>(resolve => {
+  const output = await new Promise<string>(resolve => {
     execFile(python, [script], { env }, (error, stdout, stderr) => {
-      resolve(error === null ? stdout : `${stdout}${stderr}ended with ${error.code}`);
+      resolve(error === null ? stdout : `${stdout}${stderr}exited with ${error.code}`);
     });
   });
-  assert.equal(said, '');
+  assert.equal(output, '');
 });

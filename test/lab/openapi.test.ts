@@ -1,18 +1,15 @@
-/**
- * docs/lab.openapi.json, held to the server: it is what the server tells, it has every verb and read, and what the server
- * answers fits it.
- */
+/** Checks that docs/lab.openapi.json is up to date, and that the responses of all actions and queries match it. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { Cluster } from '../../src/host/cluster/cluster.js';
-import { openApi } from '../../src/lab/openapi.js';
-import { queries } from '../../src/lab/queries.js';
+import { ACTIONS } from '../../src/lab/actions.js';
+import { buildOpenApi } from '../../src/lab/openapi.js';
+import { QUERIES } from '../../src/lab/queries.js';
 import { openLab } from '../../src/lab/server.js';
-import { verbs } from '../../src/lab/verbs.js';
 import { packageRoot } from '../support/package-root.js';
-import { askLab } from './lab-request.js';
+import { requestLab } from './lab-request.js';
 
 interface Schema {
   readonly type?: string | readonly string[];
@@ -22,18 +19,18 @@ interface Schema {
   readonly additionalProperties?: boolean;
   readonly items?: Schema;
 }
-interface Answer {
+interface LabResponse {
   readonly content: Readonly<Record<string, { readonly schema: Schema }>>;
 }
 interface Operation {
-  readonly responses: { readonly 200: Answer; readonly default: { readonly $ref: string } };
+  readonly responses: { readonly 200: LabResponse; readonly default: { readonly $ref: string } };
 }
 type Paths = Readonly<Record<string, Partial<Record<'get' | 'post', Operation>>>>;
 
 const file = join(packageRoot, 'docs', 'lab.openapi.json');
-const { paths, components } = openApi() as {
+const { paths, components } = buildOpenApi() as {
   readonly paths: Paths;
-  readonly components: { readonly responses: { readonly refusal: Answer } };
+  readonly components: { readonly responses: { readonly refusal: LabResponse } };
 };
 
 const cluster = await Cluster.start();
@@ -43,61 +40,70 @@ after(async () => {
   await cluster.close();
 });
 
-/** What of a value its schema does not allow. */
-function misfits(value: unknown, schema: Schema, place = ''): string[] {
-  if (schema.enum !== undefined) return schema.enum.includes(value) ? [] : [`${place} is ${value}`];
+/** Returns the schema violations of a value. */
+function findViolations(value: unknown, schema: Schema, path = ''): string[] {
+  if (schema.enum !== undefined) return schema.enum.includes(value) ? [] : [`${path} is ${value}`];
   const type = value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value;
   const types = [schema.type ?? type].flat().map(name => (name === 'integer' ? 'number' : name));
-  if (!types.includes(type)) return [`${place} is of type ${type}`];
-  if (Array.isArray(value)) return value.flatMap((item, at) => misfits(item, schema.items ?? {}, `${place}[${at}]`));
+  if (!types.includes(type)) return [`${path} is of type ${type}`];
+  if (Array.isArray(value))
+    return value.flatMap((item, at) => findViolations(item, schema.items ?? {}, `${path}[${at}]`));
   if (type !== 'object') return [];
   const { properties = {}, required = [], additionalProperties = true } = schema;
   const entries = Object.entries(value as object);
   return [
-    ...required.filter(name => !entries.some(([key]) => key === name)).map(name => `${place} lacks ${name}`),
+    ...required.filter(name => !entries.some(([key]) => key === name)).map(name => `${path} lacks ${name}`),
     ...entries.flatMap(([name, item]) => {
       const inner = properties[name];
-      if (inner === undefined) return additionalProperties ? [] : [`${place} has ${name}`];
-      return misfits(item, inner, `${place}.${name}`);
+      if (inner === undefined) return additionalProperties ? [] : [`${path} has ${name}`];
+      return findViolations(item, inner, `${path}.${name}`);
     }),
   ];
 }
 
 async function check(method: 'get' | 'post', path: string, post?: unknown): Promise<number> {
-  const { status, body } = await askLab(lab.variable, path, post === undefined ? {} : { post });
+  const { status, body } = await requestLab(lab.variable, path, post === undefined ? {} : { post });
   const responses = paths[path.replace(/\?.*/, '')]?.[method]?.responses;
   assert.ok(responses, `${path} is described`);
   const { content } = status === 200 ? responses[200] : components.responses.refusal;
   const { schema } = content['application/json'] ?? {};
-  assert.deepEqual(misfits(body, schema ?? {}), [], path);
+  assert.deepEqual(findViolations(body, schema ?? {}), [], path);
   return status;
 }
 
-test('the file is what the server tells', () => {
-  const hint = 'write it anew: kvorum exec --lab -- kvorum lab openapi > docs/lab.openapi.json';
-  assert.deepEqual(JSON.parse(readFileSync(file, 'utf8')), JSON.parse(JSON.stringify(openApi())), hint);
+test('docs/lab.openapi.json equals the generated OpenAPI document', () => {
+  const hint = 'regenerate it: kvorum exec --lab -- kvorum lab openapi > docs/lab.openapi.json';
+  assert.deepEqual(JSON.parse(readFileSync(file, 'utf8')), JSON.parse(JSON.stringify(buildOpenApi())), hint);
 });
 
-test('every read answers as described', async () => {
+test('the response of every query matches its schema', async () => {
   const client = cluster.client();
   const lease = await client.leaseGrant({ ttlSeconds: 60 });
   for (const key of ['a', 'b/c', Uint8Array.of(255)]) await client.put(key, '1', { lease });
   await client.delete('a');
   const watch = client.watch({ prefix: 'a' });
   await watch.created;
-  for (const name of Object.keys(queries)) {
+  for (const name of Object.keys(QUERIES)) {
     assert.equal(await check('get', `/lab/${name}${name === 'history' ? '?key=a' : ''}`), 200);
-    assert.equal(await check('get', `/lab/${name}?colour=red`), 400);
+    assert.equal(await check('get', `/lab/${name}?color=red`), 400);
   }
   watch.cancel();
 });
 
-test('every verb answers as described, also when it refuses', async () => {
+test('success and error responses of actions match their schemas', async () => {
   const one = { member: 'm1' };
   const link = { from: 'm1', to: 'm2' };
-  const bodies: Readonly<Partial<Record<keyof typeof verbs, object>>> = {
-    ...{ pause: one, resume: one, stop: one, start: one, kill: one, 'move-leader': { member: 'm2' } },
-    ...{ cut: link, delay: { ...link, ms: 1 }, drop: { ...link, permille: 1, oneWay: true }, mend: link },
+  const bodies: Readonly<Partial<Record<keyof typeof ACTIONS, object>>> = {
+    pause: one,
+    resume: one,
+    stop: one,
+    start: one,
+    kill: one,
+    'move-leader': { member: 'm2' },
+    cut: link,
+    delay: { ...link, ms: 1 },
+    drop: { ...link, permille: 1, oneWay: true },
+    mend: link,
     partition: { groups: [['m1']] },
     heal: {},
     checkpoint: {},
@@ -106,9 +112,9 @@ test('every verb answers as described, also when it refuses', async () => {
   };
   for (const [name, body] of Object.entries(bodies)) {
     const status = await check('post', `/lab/${name}`, body);
-    // Who leads already cannot be given the lead.
+    // move-leader may fail if the member is already the leader.
     assert.ok(status === 200 || name === 'move-leader', `${name}: ${status}`);
     if (name === 'kill') await check('post', '/lab/start', body);
   }
-  for (const name of Object.keys(verbs)) assert.equal(await check('post', `/lab/${name}`, { colour: 'red' }), 400);
+  for (const name of Object.keys(ACTIONS)) assert.equal(await check('post', `/lab/${name}`, { color: 'red' }), 400);
 });

@@ -6,7 +6,7 @@ import { after, test } from 'node:test';
 import { Cluster } from '../../src/host/cluster/cluster.js';
 import { PAGE_BYTES_MAX } from '../../src/lab/page-budget.js';
 import { openLab } from '../../src/lab/server.js';
-import { askLab } from './lab-request.js';
+import { requestLab } from './lab-request.js';
 
 const cluster = await Cluster.start({ members: 1 });
 const lab = await openLab(cluster);
@@ -20,11 +20,11 @@ after(async () => {
 const padding = '\u0001'.repeat(100_000);
 const longKeys = (prefix: string): string[] => Array.from({ length: 10 }, (_, at) => `${prefix}${at}${padding}`);
 
-async function read<Body>(path: string): Promise<Body> {
-  const { status, headers, body } = await askLab(lab.variable, path);
+async function read<ActionBody>(path: string): Promise<ActionBody> {
+  const { status, headers, body } = await requestLab(lab.variable, path);
   assert.equal(status, 200, JSON.stringify(body).slice(0, 200));
   assert.ok(Number(headers['content-length']) <= PAGE_BYTES_MAX, `${headers['content-length']} bytes`);
-  return body as Body;
+  return body as ActionBody;
 }
 
 /** Follows `next` with the parameter `cursor`, and returns the items of all pages. There must be several. */

@@ -1,5 +1,5 @@
 /** What the lab answers, as the console reads it. docs/lab tells what each field means. */
-import type { AnyBody, VerbName } from '../../lab/verbs.js';
+import type { ActionName, AnyBody } from '../../lab/actions.js';
 
 export interface Member {
   readonly name: string;
@@ -150,7 +150,7 @@ export interface Deed {
   readonly id: number;
   readonly phase: 'begun' | 'done' | 'failed';
   readonly at: number;
-  readonly verb: VerbName;
+  readonly verb: ActionName;
   readonly body: AnyBody;
   readonly expired?: readonly string[];
   /** Present if `expired` is truncated. */

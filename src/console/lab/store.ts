@@ -4,7 +4,7 @@
  *     GET /lab/events ──> state | raft | lab | writes        closed while the page is hidden
  */
 import { signal } from '@preact/signals';
-import { type AnyBody, commandOf, type VerbName } from '../../lab/verbs.js';
+import { type ActionName, type AnyBody, formatCommand } from '../../lab/actions.js';
 import { type Happened, happened } from '../words/recording.js';
 import type { Deed, Events, State, Writes } from './answers.js';
 import { ask, listen, Refusal } from './ask.js';
@@ -45,8 +45,8 @@ const marksKept = 100;
 const voteMs = 1600;
 
 /** Does something to the cluster, as `kvorum lab` would. */
-export async function act(verb: VerbName, body: AnyBody = {}): Promise<void> {
-  const line = commandOf(verb, body);
+export async function act(verb: ActionName, body: AnyBody = {}): Promise<void> {
+  const line = formatCommand(verb, body);
   busy.value = new Set([...busy.value, line]);
   problem.value = null;
   // Whoever is acted on stays in view, also when it stops being the leader.
@@ -95,7 +95,7 @@ const hear: { readonly [Name in keyof Events]?: (data: Events[Name]) => void } =
     if (phase === 'begun') {
       const { leader = null, members = [] } = state.value ?? {};
       record({ kind: 'deed', id, at, verb, body, leader, members: members.map(({ name }) => name) });
-      mark(commandOf(verb, body).replace('kvorum lab ', ''), at);
+      mark(formatCommand(verb, body).replace('kvorum lab ', ''), at);
     }
     if (phase === 'failed') {
       recording.value = recording.value.filter(event => event.kind !== 'deed' || event.id !== id);

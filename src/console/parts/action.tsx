@@ -1,7 +1,7 @@
 /** One thing that can be done to the cluster: its name, and below it the line that does the same in a test. */
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
-import { type AnyBody, commandOf, type VerbName } from '../../lab/verbs.js';
+import { type ActionName, type AnyBody, formatCommand } from '../../lab/actions.js';
 import { act, busy } from '../lab/store.js';
 import { type Language, languages, lineOf } from '../words/recording.js';
 
@@ -16,14 +16,14 @@ export function speak(chosen: Language): void {
 }
 
 interface ActionProps {
-  readonly verb: VerbName;
+  readonly verb: ActionName;
   readonly body?: AnyBody;
   readonly disabled?: boolean;
   readonly children: ComponentChildren;
 }
 
 export function Action({ verb, body = {}, disabled = false, children }: ActionProps) {
-  const isBusy = busy.value.has(commandOf(verb, body));
+  const isBusy = busy.value.has(formatCommand(verb, body));
   const lines = languages.map(name => lineOf(name, verb, body)).join('\n');
   return (
     <button

@@ -1,6 +1,6 @@
 /** Leases: the time that is left, the keys that go with them. */
 
-import { commandOf } from '../../lab/verbs.js';
+import { formatCommand } from '../../lab/actions.js';
 import type { Lease } from '../lab/answers.js';
 import { usePoll } from '../lab/poll.js';
 import { act, busy } from '../lab/store.js';
@@ -54,7 +54,7 @@ export function Leases() {
 }
 
 function LeaseRow({ lease: { id, ttl, grantedTtl, keys, keyCount = keys.length } }: { lease: Lease }) {
-  const line = commandOf('revoke', { lease: id });
+  const line = formatCommand('revoke', { lease: id });
   const [first] = keys;
   return (
     <tr>

@@ -2,7 +2,7 @@
  * What was done to the cluster and what came of it. Each deed is the line that does the same in a test; what followed
  * from it stands behind it, in words.
  */
-import { type AnyBody, commandOf, typeScriptOf, type VerbName } from '../../lab/verbs.js';
+import { type ActionName, type AnyBody, formatCommand, formatTypeScript } from '../../lab/actions.js';
 import { plural } from './numbers.js';
 
 export type Language = 'Shell' | 'TypeScript' | 'Python';
@@ -13,7 +13,7 @@ export interface Deed {
   readonly kind: 'deed';
   readonly id: number;
   readonly at: number;
-  readonly verb: VerbName;
+  readonly verb: ActionName;
   readonly body: AnyBody;
   /** Who led when it began, and who belonged to the cluster. */
   readonly leader: string | null;
@@ -54,9 +54,9 @@ export function happened(recording: readonly Happened[], event: Happened): reado
 }
 
 /** The line that does the same as a verb. */
-export function lineOf(language: Language, verb: VerbName, body: AnyBody): string {
-  if (language === 'Shell') return commandOf(verb, body);
-  if (language === 'TypeScript') return typeScriptOf(verb, body);
+export function lineOf(language: Language, verb: ActionName, body: AnyBody): string {
+  if (language === 'Shell') return formatCommand(verb, body);
+  if (language === 'TypeScript') return formatTypeScript(verb, body);
   const named = Object.entries(body).map(([name, value]) => `"${name}": ${pythonOf(value)}`);
   return `lab("${verb}"${named.length > 0 ? `, {${named.join(', ')}}` : ''})`;
 }

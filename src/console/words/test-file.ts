@@ -4,7 +4,7 @@
  * It begins with the members and the leader that the recording began with. Where a new leader came, it waits for one:
  * who wins an election is chance, so the name stands in a comment only.
  */
-import { variableOf } from '../../lab/verbs.js';
+import { toVariableName } from '../../lab/actions.js';
 import {
   causeOf,
   type Happened,
@@ -32,7 +32,7 @@ export function testOf(language: Language, recording: readonly Happened[], membe
       const line = lineOfEvent(language, event);
       const added = language === 'TypeScript' && event.kind === 'deed' ? event.added : undefined;
       if (added === undefined) lines.push(...line.split('\n'));
-      else lines.push(`${declared.has(added) ? '' : `${declare} `}${variableOf(added)} = ${line}`);
+      else lines.push(`${declared.has(added) ? '' : `${declare} `}${toVariableName(added)} = ${line}`);
       if (added !== undefined) declared.add(added);
     } else if (event.kind === 'leader' && isNew(recording, event)) {
       lines.push(`${waitFor(causeOf(recording, event)?.leader ?? '')} ${comment} ${outcomeOf(recording, event)}`);
@@ -71,9 +71,12 @@ const dialects: Readonly<Record<Language, Dialect>> = {
   },
   TypeScript: {
     comment: '//',
-    waitFor: before => `await cluster.waitForLeader({ not: ${variableOf(before)} });`,
+    waitFor: before => `await cluster.waitForLeader({ not: ${toVariableName(before)} });`,
     file: (lines, leader, members, declare) => {
-      const body = [...(leader === undefined ? [] : [`await cluster.moveLeader(${variableOf(leader)});`]), ...lines];
+      const body = [
+        ...(leader === undefined ? [] : [`await cluster.moveLeader(${toVariableName(leader)});`]),
+        ...lines,
+      ];
       const keeps = body.some(line => line.startsWith('before = '));
       const types = keeps ? ['type Checkpoint'] : [];
       return [
@@ -84,7 +87,7 @@ const dialects: Readonly<Record<Language, Dialect>> = {
         `  const cluster = await startCluster({ members: ${members.length} });`,
         '  after(() => cluster.close());',
         ...(body.some(line => line.includes('client.')) ? ['  const client = cluster.client();'] : []),
-        `  ${declare} [${members.map(variableOf).join(', ')}] = cluster.members;`,
+        `  ${declare} [${members.map(toVariableName).join(', ')}] = cluster.members;`,
         ...(keeps ? ['  let before!: Checkpoint;'] : []),
         '',
         ...body.map(line => `  ${line}`),

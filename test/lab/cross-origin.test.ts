@@ -1,6 +1,6 @@
 /**
- * A page of another origin, opened in a real browser on the machine of whoever runs a lab: whatever it tries, and even if
- * it knew the token, it does nothing to the cluster and learns nothing of it.
+ * A cross-origin page in a real browser on the lab's machine can neither change nor read the cluster, even if it knows
+ * the token.
  */
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
@@ -17,7 +17,7 @@ after(async () => {
   await cluster.close();
 });
 
-/** What pages can do to servers of others; `LAB` and `TOKEN` are filled in. */
+/** The kinds of cross-origin requests that a page can make. `LAB` and `TOKEN` are substituted. */
 const attempts = `
   const body = '{"member":"m1"}';
   const authorization = 'Bearer TOKEN';
@@ -61,7 +61,7 @@ const attempts = `
   }
   return learned;`;
 
-test('it can do nothing', async t => {
+test('a cross-origin page can neither read from the lab nor run an action', async t => {
   const pages = createServer((_, response) => {
     response.writeHead(200, { 'Content-Type': 'text/html' }).end('<!doctype html><title>elsewhere</title><body>');
   });
@@ -73,7 +73,7 @@ test('it can do nothing', async t => {
   const { origin, hash } = new URL(lab.url);
   const script = attempts.replaceAll('LAB', origin).replaceAll('TOKEN', hash.slice(1));
   const learned = await page.evaluate<Record<string, string>>(`(async () => {${script}})()`);
-  assert.ok(Object.keys(learned).length >= 10, 'all was tried');
+  assert.ok(Object.keys(learned).length >= 10, 'every attempt ran');
   assert.deepEqual([...new Set(Object.values(learned))], [''], JSON.stringify(learned));
   assert.equal(cluster.members[0]?.running, true);
   assert.equal((await cluster.client().getAll({ prefix: '' })).count, 0);

@@ -1,15 +1,12 @@
-/**
- * What the lab tells that etcd does not: keys by folder, a key's past, logs, watchers, leases; and to whom, once there are
- * users.
- */
+/** The lab's queries (keys, history, log, watchers and leases), and their permission checks when auth is enabled. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { connect } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';
-import type { ToldEntry } from '../../src/lab/log.js';
+import type { LogEntryInfo } from '../../src/lab/log.js';
 import { openLab } from '../../src/lab/server.js';
-import { askLab } from './lab-request.js';
+import { requestLab } from './lab-request.js';
 
 const cluster = await Cluster.start({ bcryptCost: 4 });
 const lab = await openLab(cluster);
@@ -19,8 +16,8 @@ after(async () => {
 });
 const client = cluster.client();
 
-async function ask<Value>(path: string, post?: unknown, headers: Record<string, string> = {}): Promise<Value> {
-  const { status, body } = await askLab(lab.variable, path, { headers, ...(post === undefined ? {} : { post }) });
+async function request<Value>(path: string, post?: unknown, headers: Record<string, string> = {}): Promise<Value> {
+  const { status, body } = await requestLab(lab.variable, path, { headers, ...(post === undefined ? {} : { post }) });
   assert.equal(status, 200, JSON.stringify(body));
   return body as Value;
 }
@@ -31,12 +28,12 @@ interface Page {
   readonly next?: string;
 }
 
-/** All items below a prefix, page by page. */
+/** Returns all items with a prefix, following the pagination. */
 async function list(prefix: string, limit: number): Promise<(string | undefined)[]> {
   const found: (string | undefined)[] = [];
   for (let from: string | undefined = ''; from !== undefined; ) {
     const query: URLSearchParams = new URLSearchParams({ prefix, limit: String(limit), ...(from && { from }) });
-    const page: Page = await ask(`/lab/keys?${query}`);
+    const page: Page = await request(`/lab/keys?${query}`);
     assert.ok(page.items.length <= limit);
     found.push(...page.items.map(({ key, prefix: folder, count }) => key ?? `${folder} ${count}`));
     from = page.next;
@@ -44,7 +41,7 @@ async function list(prefix: string, limit: number): Promise<(string | undefined)
   return found;
 }
 
-test('folders and pages, beside a list of all keys', async () => {
+test('keys returns the same folders and keys as a model, for every page size', async () => {
   const prng = new Prng(7);
   const keys = Array.from({ length: 120 }, () =>
     Array.from({ length: 1 + prng.nextBelow(3) }, () => 'abz0'[prng.nextBelow(4)]).join(prng.nextBelow(2) ? '/' : ''),
@@ -62,27 +59,27 @@ test('folders and pages, beside a list of all keys', async () => {
     for (const limit of [1, 3, 100]) assert.deepEqual(await list(prefix, limit), expected, `${prefix} by ${limit}`);
   }
   const [whole, early] = [
-    await ask<Page>('/lab/keys?prefix=tree/b'),
-    await ask<Page>('/lab/keys?prefix=tree/b&from=a'),
+    await request<Page>('/lab/keys?prefix=tree/b'),
+    await request<Page>('/lab/keys?prefix=tree/b&from=a'),
   ];
-  assert.deepEqual(early.items, whole.items, 'a page from before the prefix has nothing from there');
+  assert.deepEqual(early.items, whole.items, 'a cursor before the prefix adds no keys outside the prefix');
 });
 
-test('keys that are no text are told and taken in base64', async () => {
+test('non-UTF-8 keys are accepted and returned in base64', async () => {
   await client.put(Uint8Array.of(0xff, 0x2f, 1), 'odd');
-  const { items } = await ask<{ items: object[] }>('/lab/keys?prefix64=/w==');
+  const { items } = await request<{ items: object[] }>('/lab/keys?prefix64=/w==');
   assert.deepEqual(items, [{ prefix64: '/y8=', count: 1 }]);
-  const { revisions } = await ask<{ revisions: { value: string }[] }>('/lab/history?key64=/y8B');
+  const { revisions } = await request<{ revisions: { value: string }[] }>('/lab/history?key64=/y8B');
   assert.equal(Buffer.from(revisions[0]?.value ?? '', 'base64').toString(), 'odd');
 });
 
-test("a key's past has its deletions, and ends at the last compaction", async () => {
+test('history includes deletions and stops at the last compaction', async () => {
   const { revision: first } = await client.put('past', 'one');
   await client.put('past', 'two');
   await client.delete('past');
   await client.put('past', 'three');
-  const past = async (query = '') => {
-    const { revisions } = await ask<{
+  const readHistory = async (query = '') => {
+    const { revisions } = await request<{
       revisions: { type: string; revision: number; version: number; value?: string }[];
     }>(`/lab/history?key=past${query}`);
     return revisions.map(({ type, revision, version, value = '' }) => [
@@ -92,28 +89,28 @@ test("a key's past has its deletions, and ends at the last compaction", async ()
       Buffer.from(value, 'base64').toString(),
     ]);
   };
-  const [three, gone, two, one] = [
+  const [three, removed, two, one] = [
     ['put', 3, 1, 'three'],
     ['delete', 2, 0, ''],
     ['put', 1, 2, 'two'],
     ['put', 0, 1, 'one'],
   ];
-  assert.deepEqual(await past(), [three, gone, two, one]);
-  assert.deepEqual(await past(`&limit=2&before=${first + 3}`), [gone, two]);
+  assert.deepEqual(await readHistory(), [three, removed, two, one]);
+  assert.deepEqual(await readHistory(`&limit=2&before=${first + 3}`), [removed, two]);
   await client.compact(first + 1, { physical: true });
-  assert.deepEqual(await past(), [three, gone, two]);
+  assert.deepEqual(await readHistory(), [three, removed, two]);
 });
 
-test('entries are told once with their members, also with those that are down', async () => {
+test('log reports each entry once with its members while a member is down', async () => {
   const leader = cluster.leader();
   const [down, other] = cluster.members.filter(member => member !== leader);
   assert.ok(down && other && leader);
   await client.put('everywhere', '1');
-  await ask(`/lab/kill`, { member: down.name });
+  await request(`/lab/kill`, { member: down.name });
   const { modRevision } = (await client.get('everywhere')) ?? {};
   await client.put('elsewhere', 'x'.repeat(10_000));
   assert.ok(modRevision);
-  const { entries } = await ask<{ entries: ToldEntry[] }>('/lab/log?limit=20');
+  const { entries } = await request<{ entries: LogEntryInfo[] }>('/lab/log?limit=20');
   const find = (key: string) => entries.find(({ text }) => text.startsWith(`${key} = `));
   const late = find('elsewhere');
   assert.equal(late?.text, 'elsewhere = 10000 bytes');
@@ -123,32 +120,32 @@ test('entries are told once with their members, also with those that are down', 
   await down.start();
 });
 
-test('a divergence shows as two entries of one index until the old leader discards its own', async () => {
-  const old = (await ask<{ leader: string; term: number }>('/lab/leader')) as { leader: string; term: number };
+test('log shows two entries at a diverged index until the old leader discards its entry', async () => {
+  const old = (await request<{ leader: string; term: number }>('/lab/leader')) as { leader: string; term: number };
   cluster.partition(cluster.members.filter(({ name }) => name === old.leader));
-  // At once, so that the client speaks to the leader of now, which takes it in and finds nobody to share it with.
+  // Write immediately, so that the isolated leader appends an entry that it cannot replicate.
   const lost = assert.rejects(client.put('lost', '1', { timeoutMs: 500 }));
-  const next = await ask<{ leader: string }>(`/lab/leader?after=${old.term}&timeoutMs=600000`);
+  const next = await request<{ leader: string }>(`/lab/leader?after=${old.term}&timeoutMs=600000`);
   await lost;
   await client.put('kept', '1');
-  const told = async () => (await ask<{ entries: ToldEntry[] }>('/lab/log?limit=30')).entries;
-  const mine = (await told()).find(({ text }) => text === 'lost = 1');
+  const readEntries = async () => (await request<{ entries: LogEntryInfo[] }>('/lab/log?limit=30')).entries;
+  const mine = (await readEntries()).find(({ text }) => text === 'lost = 1');
   assert.deepEqual([mine?.members, mine?.committed], [[old.leader], []]);
-  const theirs = (await told()).find(({ index, term }) => index === mine?.index && term !== mine?.term);
+  const theirs = (await readEntries()).find(({ index, term }) => index === mine?.index && term !== mine?.term);
   assert.ok(theirs?.members.includes(next.leader) && !theirs.members.includes(old.leader));
-  await ask('/lab/heal', {});
+  await request('/lab/heal', {});
   for (;;) {
-    const gone = (await told()).find(({ index, term }) => index === mine?.index && term === mine?.term);
-    if (gone?.discarded.includes(old.leader) === true) break;
+    const removed = (await readEntries()).find(({ index, term }) => index === mine?.index && term === mine?.term);
+    if (removed?.discarded.includes(old.leader) === true) break;
     await new Promise(resolve => setTimeout(resolve, 20));
   }
 });
 
-test('watchers and leases', async () => {
+test('watchers and leases list the open watches and the granted leases', async () => {
   const remote = connect({ endpoints: cluster.endpoints });
   const watches = [remote.watch({ prefix: 'users/' }), remote.watch('one'), client.watch({ from: 'a', to: 'c' })];
   for (const watch of watches) await watch.created;
-  const { watchers } = await ask<{ watchers: Record<string, unknown>[] }>('/lab/watchers');
+  const { watchers } = await request<{ watchers: Record<string, unknown>[] }>('/lab/watchers');
   const shown = watchers.map(({ client: who, prefix, key, from, to, behind }) => {
     return { who: String(who).replace(/:\d+$/, ''), range: prefix ?? key ?? `${from} ${to}`, behind };
   });
@@ -164,14 +161,14 @@ test('watchers and leases', async () => {
   remote.close();
   const lease = await client.leaseGrant({ ttlSeconds: 600 });
   await client.put('leased', '1', { lease });
-  const { leases } = await ask<{ leases: { id: string; grantedTtl: number; keys: string[] }[] }>('/lab/leases');
+  const { leases } = await request<{ leases: { id: string; grantedTtl: number; keys: string[] }[] }>('/lab/leases');
   const found = leases.find(({ id }) => id === lease.id.toString(16));
   assert.deepEqual([found?.grantedTtl, found?.keys], [600, ['leased']]);
-  await ask('/lab/revoke', { lease: lease.id.toString(16) });
+  await request('/lab/revoke', { lease: lease.id.toString(16) });
   assert.equal(await client.get('leased'), undefined);
 });
 
-test('with users, keys are for those who may read them', async t => {
+test('with auth enabled, queries that expose keys require read permission', async t => {
   await client.role.add('readers');
   await client.role.grantPermission('readers', { prefix: 'public/' }, 'read');
   await client.user.add('root', 'r');
@@ -182,21 +179,21 @@ test('with users, keys are for those who may read them', async t => {
   await client.auth.enable();
   t.after(() => client.auth.disable());
   const login = async (name: string, password: string) => {
-    const { token } = await ask<{ token: string }>('/v3/auth/authenticate', { name, password });
+    const { token } = await request<{ token: string }>('/v3/auth/authenticate', { name, password });
     return { 'etcd-token': token };
   };
   const [root, ann] = [await login('root', 'r'), await login('ann', 'a')];
   const everything = ['/lab/keys', '/lab/history?key=past', '/lab/log', '/lab/events?changes='];
-  const nobodyIsTold = { error: { code: 'login', message: 'etcdserver: user name is empty' } };
-  const annIsTold = { error: { code: 'permission', message: 'etcdserver: permission denied' } };
+  const loginRequired = { error: { code: 'login', message: 'etcdserver: user name is empty' } };
+  const permissionDenied = { error: { code: 'permission', message: 'etcdserver: permission denied' } };
   for (const path of everything) {
-    const toNobody = await askLab(lab.variable, path, {});
-    assert.deepEqual([toNobody.status, toNobody.body], [401, nobodyIsTold], path);
-    const toAnn = await askLab(lab.variable, path, { headers: ann });
-    assert.deepEqual([toAnn.status, toAnn.body], [403, annIsTold], path);
-    if (!path.includes('events')) await ask(path, undefined, root);
+    const anonymous = await requestLab(lab.variable, path, {});
+    assert.deepEqual([anonymous.status, anonymous.body], [401, loginRequired], path);
+    const asAnn = await requestLab(lab.variable, path, { headers: ann });
+    assert.deepEqual([asAnn.status, asAnn.body], [403, permissionDenied], path);
+    if (!path.includes('events')) await request(path, undefined, root);
   }
-  const { count } = await ask<Page>('/lab/keys?prefix=public/', undefined, ann);
+  const { count } = await request<Page>('/lab/keys?prefix=public/', undefined, ann);
   assert.equal(count, 1);
-  await ask('/lab/state');
+  await request('/lab/state');
 });

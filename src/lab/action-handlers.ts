@@ -1,0 +1,58 @@
+/** The implementation of each action. Request bodies have already been validated against actions.ts. */
+import type { Cluster, Faults } from '../host/cluster/cluster.js';
+import type { ActionBody, ActionName } from './actions.js';
+import { formatLeaseId, parseLeaseId } from './encoding.js';
+import { findMember, type LabContext } from './state.js';
+
+/** Two lists of this many ids fit in a response. */
+const LEASE_IDS_MAX = 100_000;
+
+/** A handler resolves when its action has completed, with an object if there are results to report. */
+type ActionHandlers = {
+  readonly [Name in ActionName]: (context: LabContext, body: ActionBody<Name>) => Promise<unknown>;
+};
+
+export const ACTION_HANDLERS: ActionHandlers = {
+  kill: ({ cluster }, { member }) => findMember(cluster, member).kill(),
+  stop: ({ cluster }, { member }) => findMember(cluster, member).stop(),
+  start: ({ cluster }, { member }) => findMember(cluster, member).start(),
+  pause: ({ cluster }, { member }) => findMember(cluster, member).pause(),
+  resume: async ({ cluster }, { member }) => findMember(cluster, member).resume(),
+  'move-leader': ({ cluster }, { member }) => cluster.moveLeader(findMember(cluster, member)),
+  add: async ({ cluster }, { learner = false }) => ({ member: (await cluster.addMember({ learner })).name }),
+  remove: ({ cluster }, { member }) => cluster.removeMember(findMember(cluster, member).name),
+  cut: async ({ cluster }, body) => setLinkFaults(cluster, body, { cut: true }),
+  delay: async ({ cluster }, { ms, ...link }) => setLinkFaults(cluster, link, { delayMsMin: ms, delayMsMax: ms }),
+  drop: async ({ cluster }, { permille, ...link }) => setLinkFaults(cluster, link, { dropPermille: permille }),
+  mend: async ({ cluster }, body) => setLinkFaults(cluster, body, {}),
+  partition: async ({ cluster }, { groups }) =>
+    cluster.partition(...groups.map(group => group.map(name => findMember(cluster, name)))),
+  heal: async ({ cluster }) => cluster.heal(),
+  disk: async ({ cluster }, { member, ...faults }) => findMember(cluster, member).disk(faults),
+  advance: async (context, { seconds }) => {
+    const { expired, keptAlive } = await context.cluster.advance({ seconds });
+    context.advancedSeconds += seconds;
+    return { ...leaseList('expired', expired), ...leaseList('keptAlive', keptAlive) };
+  },
+  checkpoint: ({ checkpoints }) => checkpoints.take(),
+  restore: ({ checkpoints }, { checkpoint }) => checkpoints.restore(checkpoint),
+  release: ({ checkpoints }, { checkpoint }) => checkpoints.release(checkpoint),
+  revoke: ({ cluster }, { lease }) => cluster.client().leaseRevoke(parseLeaseId(lease)),
+};
+
+/** Returns the ids as the field `name`, and their number as `nameCount` if the list is truncated. */
+function leaseList(name: string, ids: readonly bigint[]): object {
+  const list = { [name]: ids.slice(0, LEASE_IDS_MAX).map(formatLeaseId) };
+  return ids.length > LEASE_IDS_MAX ? { ...list, [`${name}Count`]: ids.length } : list;
+}
+
+/** Sets the faults of a link in both directions, unless `oneWay` is set. */
+function setLinkFaults(
+  cluster: Cluster,
+  { from, to, oneWay = false }: ActionBody<'cut'>,
+  faults: Partial<Faults>,
+): void {
+  const [sender, receiver] = [findMember(cluster, from), findMember(cluster, to)];
+  cluster.disturb(sender, receiver, faults);
+  if (!oneWay) cluster.disturb(receiver, sender, faults);
+}

@@ -1,0 +1,170 @@
+/**
+ * The lab's actions. Each is declared once, with its request fields, command-line syntax and TypeScript equivalent.
+ *
+ *     POST /lab/kill {"member":"m2"}    kvorum lab kill m2    await m2.kill();
+ *
+ * The server, `kvorum lab`, the OpenAPI document and the console all use this table.
+ */
+import { type AnyBody, type BodyOf, type Fields, formatArguments } from './fields.js';
+
+export type { AnyBody } from './fields.js';
+
+interface Action<FieldSet extends Fields> {
+  readonly description: string;
+  readonly fields: FieldSet;
+  readonly typeScript: (body: BodyOf<FieldSet>) => string;
+}
+
+function defineAction<const FieldSet extends Fields>(
+  description: string,
+  fields: FieldSet,
+  typeScript: (body: BodyOf<FieldSet>) => string,
+): Action<FieldSet> {
+  return { description, fields, typeScript };
+}
+
+const member = { kind: 'member', description: 'member name or ID' } as const;
+const link = {
+  from: { kind: 'member', description: 'one end of the link' },
+  to: { kind: 'member', description: 'the other end' },
+  oneWay: {
+    kind: 'boolean',
+    description: 'affect only messages from `from` to `to`',
+    isOptional: true,
+    flag: 'one-way',
+  },
+} as const;
+
+export const ACTIONS = {
+  kill: defineAction(
+    'kill a member immediately, like kill -9',
+    { member },
+    body => `await ${toVariableName(body.member)}.kill();`,
+  ),
+  stop: defineAction('stop a member gracefully', { member }, body => `await ${toVariableName(body.member)}.stop();`),
+  start: defineAction('start a stopped member', { member }, body => `await ${toVariableName(body.member)}.start();`),
+  pause: defineAction(
+    'pause a member, like SIGSTOP',
+    { member },
+    body => `await ${toVariableName(body.member)}.pause();`,
+  ),
+  resume: defineAction('resume a paused member', { member }, body => `${toVariableName(body.member)}.resume();`),
+  'move-leader': defineAction(
+    'transfer leadership to a member',
+    { member },
+    body => `await cluster.moveLeader(${toVariableName(body.member)});`,
+  ),
+  add: defineAction(
+    'add a member',
+    { learner: { kind: 'boolean', description: 'add a non-voting learner', isOptional: true, flag: 'learner' } },
+    ({ learner }) => `await cluster.addMember(${learner === true ? '{ learner: true }' : ''});`,
+  ),
+  remove: defineAction(
+    'remove a member permanently',
+    { member },
+    body => `await cluster.removeMember(${toVariableName(body.member)}.name);`,
+  ),
+  cut: defineAction('block all messages between two members', link, body => formatLinkFaults(body, '{ cut: true }')),
+  delay: defineAction(
+    'delay messages between two members',
+    { from: link.from, to: link.to, ms: { kind: 'milliseconds', description: 'added delay' }, oneWay: link.oneWay },
+    body => formatLinkFaults(body, `{ delayMsMin: ${body.ms}, delayMsMax: ${body.ms} }`),
+  ),
+  drop: defineAction(
+    'drop messages between two members',
+    {
+      from: link.from,
+      to: link.to,
+      permille: { kind: 'permille', description: 'messages dropped per 1000' },
+      oneWay: link.oneWay,
+    },
+    body => formatLinkFaults(body, `{ dropPermille: ${body.permille} }`),
+  ),
+  mend: defineAction('clear the faults of a link', link, body => formatLinkFaults(body, '{}')),
+  partition: defineAction(
+    'partition the network; unlisted members form one group',
+    { groups: { kind: 'groups', description: 'the members on each side' } },
+    ({ groups }) =>
+      `cluster.partition(${groups.map(group => `[${group.map(toVariableName).join(', ')}]`).join(', ')});`,
+  ),
+  heal: defineAction('clear the faults of all links', {}, () => 'cluster.heal();'),
+  disk: defineAction(
+    "set a member's disk faults, replacing earlier ones",
+    {
+      member,
+      delayMs: {
+        kind: 'milliseconds',
+        description: 'delay added to every fsync',
+        isOptional: true,
+        flag: 'sync-delay',
+      },
+      failNextSync: { kind: 'boolean', description: 'fail the next fsync', isOptional: true, flag: 'fail-next-sync' },
+      full: { kind: 'boolean', description: 'simulate a full disk', isOptional: true, flag: 'full' },
+    },
+    ({ member: name, ...faults }) => `${toVariableName(name)}.disk(${formatObject(faults)});`,
+  ),
+  advance: defineAction(
+    'advance the clock; leases without keep-alive expire',
+    { seconds: { kind: 'seconds', description: 'time to advance by' } },
+    ({ seconds }) => `await cluster.advance({ seconds: ${seconds} });`,
+  ),
+  checkpoint: defineAction(
+    'create a checkpoint of the current state',
+    {},
+    () => 'before = await cluster.checkpoint();',
+  ),
+  restore: defineAction(
+    'restore a checkpoint',
+    { checkpoint: { kind: 'text', description: 'checkpoint name (default: the latest)', isOptional: true } },
+    () => 'await before.restore();',
+  ),
+  release: defineAction(
+    'release a checkpoint, so that compactions free space again',
+    { checkpoint: { kind: 'text', description: 'checkpoint name (default: the latest)', isOptional: true } },
+    () => 'await before.release();',
+  ),
+  revoke: defineAction(
+    'revoke a lease and delete its keys',
+    { lease: { kind: 'lease', description: 'lease ID in hexadecimal' } },
+    ({ lease }) => `await client.leaseRevoke(0x${lease}n);`,
+  ),
+} as const;
+
+export type ActionName = keyof typeof ACTIONS;
+export type ActionBody<Name extends ActionName> = Parameters<(typeof ACTIONS)[Name]['typeScript']>[0];
+
+export function isAction(name: string): name is ActionName {
+  return Object.hasOwn(ACTIONS, name);
+}
+
+/** Formats an action as TypeScript, such as `await m2.kill();`. */
+export function formatTypeScript(name: ActionName, body: AnyBody): string {
+  const { typeScript } = ACTIONS[name] as Action<Fields>;
+  return typeScript(body as BodyOf<Fields>);
+}
+
+/** Formats an action as a shell command, such as `kvorum lab kill m2`. */
+export function formatCommand(name: ActionName, body: AnyBody): string {
+  return ['kvorum lab', name, ...formatArguments(ACTIONS[name].fields, body)].join(' ');
+}
+
+/**
+ * Returns the variable name for a member. A name that ends in a digit cannot clash with a keyword or a test variable.
+ */
+export function toVariableName(member: string): string {
+  const name = member.replace(/\W/g, '_');
+  return /^[a-z]\w*\d$/i.test(name) ? name : `member_${name}`;
+}
+
+/** Formats the calls that set a link's faults in both directions, unless `oneWay` is set. */
+function formatLinkFaults({ from, to, oneWay }: BodyOf<typeof link>, faults: string): string {
+  const [sender, receiver] = [toVariableName(from), toVariableName(to)];
+  const forward = `cluster.disturb(${sender}, ${receiver}, ${faults});`;
+  return oneWay === true ? forward : `${forward}\ncluster.disturb(${receiver}, ${sender}, ${faults});`;
+}
+
+/** Formats an object literal, such as `{ delayMs: 50, full: true }`. */
+function formatObject(fields: object): string {
+  const given = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return given.length === 0 ? '{}' : `{ ${given.map(([name, value]) => `${name}: ${value}`).join(', ')} }`;
+}

@@ -1,0 +1,65 @@
+/** Computes statistics for about the last second from cumulative histograms. */
+
+import { realClock } from '../runtime/real-clock.js';
+import type { HistogramValue } from '../transport/metric-cells.js';
+
+/** Minimum length of a window. A shorter one has too few samples. */
+const WINDOW_MS_MIN = 900;
+
+export interface WindowStats {
+  readonly count: number;
+  readonly meanMs: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+}
+
+interface Sample {
+  readonly value: HistogramValue | undefined;
+  readonly atMs: number;
+  readonly stats: WindowStats | undefined;
+}
+
+export class HistogramWindows {
+  readonly #samples = new Map<string, Sample>();
+
+  /** Returns statistics for the samples since the last window, or the previous result if there are no new samples. */
+  since(name: string, value: HistogramValue): WindowStats | undefined {
+    const atMs = realClock.nowMs();
+    const previous = this.#samples.get(name);
+    if (previous !== undefined && atMs - previous.atMs < WINDOW_MS_MIN) return previous.stats;
+    const stats = computeStats(value, previous?.value) ?? previous?.stats;
+    this.#samples.set(name, { value, atMs, stats });
+    return stats;
+  }
+}
+
+function computeStats(
+  { bounds, counts, sum }: HistogramValue,
+  previous: HistogramValue | undefined,
+): WindowStats | undefined {
+  // A member restart resets its histograms, which shows as a decreased count.
+  const isContinuous = previous !== undefined && counts.every((count, at) => count >= (previous.counts[at] ?? 0));
+  const deltas = counts.map((count, at) => count - (isContinuous ? (previous.counts[at] ?? 0) : 0));
+  const count = deltas.reduce((all, each) => all + each, 0);
+  if (count === 0) return undefined;
+  const ms = (seconds: number): number => Math.round(seconds * 1e6) / 1e3;
+  return {
+    count,
+    meanMs: ms((sum - (isContinuous ? previous.sum : 0)) / count),
+    p50Ms: ms(quantile(bounds, deltas, count * 0.5)),
+    p99Ms: ms(quantile(bounds, deltas, count * 0.99)),
+  };
+}
+
+/** Estimates the value at `rank` by linear interpolation within its bucket. */
+function quantile(bounds: readonly number[], counts: readonly number[], rank: number): number {
+  let below = 0;
+  for (const [at, count] of counts.entries()) {
+    if (below + count >= rank && count > 0) {
+      const [from, to] = [bounds[at - 1] ?? 0, bounds[at] ?? (bounds.at(-1) as number)];
+      return from + ((to - from) * (rank - below)) / count;
+    }
+    below += count;
+  }
+  return bounds.at(-1) ?? 0;
+}
