@@ -8,7 +8,7 @@
  */
 import { didYouMean } from '../base/nearest.js';
 import { invalidOption, StartError } from '../host/start-error.js';
-import { ACTIONS } from '../lab/actions.js';
+import { ACTIONS, isAction, LISTED_ACTIONS } from '../lab/actions.js';
 import { type AnyBody, FIELD_KINDS, type Fields } from '../lab/fields.js';
 import { QUERIES } from '../lab/queries.js';
 import { type Printer, readArgs, settingIn } from './arguments.js';
@@ -32,15 +32,19 @@ interface Command {
   readonly fields: Fields;
 }
 
-const ACTION_COMMANDS: Readonly<Record<string, Command>> = ACTIONS;
+const ACTION_COMMANDS: Readonly<Record<string, Command>> = Object.fromEntries(
+  LISTED_ACTIONS.map(name => [name, ACTIONS[name]]),
+);
 const QUERY_COMMANDS: Readonly<Record<string, Command>> = QUERIES;
 const COMMANDS: Readonly<Record<string, Command>> = { ...ACTIONS, ...QUERIES };
+/** The commands that help and error messages list. */
+const LISTED_COMMANDS = { ...ACTION_COMMANDS, ...QUERY_COMMANDS };
 
 /** Collects the flags of all commands. Each flag's help names the commands that accept it. */
 function collectFlags(): FlagTable {
   const users = new Map<string, string[]>();
   const flags: Record<string, FlagTable[string]> = {};
-  for (const [name, { fields }] of Object.entries(COMMANDS)) {
+  for (const [name, { fields }] of Object.entries(LISTED_COMMANDS)) {
     for (const { flag, kind, description } of Object.values(fields)) {
       if (flag === undefined) continue;
       const names = [...(users.get(flag) ?? []), name];
@@ -80,7 +84,7 @@ export async function labCommand(args: readonly string[], print: Printer): Promi
   const [name = '', ...words] = positionals;
   const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
   if (command === undefined) {
-    const names = Object.keys(COMMANDS);
+    const names = Object.keys(LISTED_COMMANDS);
     const problem = name === '' ? 'missing lab command' : `unknown command lab ${name}`;
     const hint =
       (name !== '' && didYouMean(name, names)) || `; expected one of ${names.join(', ')}; see kvorum lab --help`;
@@ -88,9 +92,7 @@ export async function labCommand(args: readonly string[], print: Printer): Promi
   }
   const lab = parseLabUrl(typeof values.lab === 'string' ? values.lab : settingIn(process.env, 'KVORUM_LAB'));
   const body = parseBody(name, command, words, values);
-  print.out(
-    `${Object.hasOwn(ACTION_COMMANDS, name) ? await runAction(lab, name, body) : await runQuery(lab, name, body)}\n`,
-  );
+  print.out(`${isAction(name) ? await runAction(lab, name, body) : await runQuery(lab, name, body)}\n`);
   return 0;
 }
 

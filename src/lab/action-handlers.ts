@@ -24,6 +24,7 @@ export const ACTION_HANDLERS: ActionHandlers = {
   cut: async ({ cluster }, body) => setLinkFaults(cluster, body, { cut: true }),
   delay: async ({ cluster }, { ms, ...link }) => setLinkFaults(cluster, link, { delayMsMin: ms, delayMsMax: ms }),
   drop: async ({ cluster }, { permille, ...link }) => setLinkFaults(cluster, link, { dropPermille: permille }),
+  reconnect: async ({ cluster }, body) => setLinkFaults(cluster, body, {}),
   mend: async ({ cluster }, body) => setLinkFaults(cluster, body, {}),
   partition: async ({ cluster }, { groups }) =>
     cluster.partition(...groups.map(group => group.map(name => findMember(cluster, name)))),

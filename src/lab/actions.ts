@@ -35,6 +35,8 @@ const link = {
   },
 } as const;
 
+const reconnect = defineAction('clear the faults of a link', link, body => formatLinkFaults(body, '{}'));
+
 export const ACTIONS = {
   kill: defineAction(
     'kill a member immediately, like kill -9',
@@ -75,12 +77,14 @@ export const ACTIONS = {
     {
       from: link.from,
       to: link.to,
-      permille: { kind: 'permille', description: 'messages dropped per 1000' },
+      permille: { kind: 'permille', description: 'messages dropped per 1000', rateAlias: 'dropRate' },
       oneWay: link.oneWay,
     },
     body => formatLinkFaults(body, `{ dropPermille: ${body.permille} }`),
   ),
-  mend: defineAction('clear the faults of a link', link, body => formatLinkFaults(body, '{}')),
+  reconnect,
+  /** @deprecated Use `reconnect`. */
+  mend: { ...reconnect, description: 'deprecated alias of reconnect', isDeprecated: true },
   partition: defineAction(
     'partition the network; unlisted members form one group',
     { groups: { kind: 'groups', description: 'the members on each side' } },
@@ -132,6 +136,9 @@ export const ACTIONS = {
 
 export type ActionName = keyof typeof ACTIONS;
 export type ActionBody<Name extends ActionName> = Parameters<(typeof ACTIONS)[Name]['typeScript']>[0];
+
+/** The names to list in help and error messages: all except the deprecated aliases. */
+export const LISTED_ACTIONS = (Object.keys(ACTIONS) as ActionName[]).filter(name => !('isDeprecated' in ACTIONS[name]));
 
 export function isAction(name: string): name is ActionName {
   return Object.hasOwn(ACTIONS, name);

@@ -30,6 +30,8 @@ export interface Field {
   readonly isOptional?: true;
   /** Name of the command-line flag. Undefined for a positional argument. */
   readonly flag?: string;
+  /** For a `permille` field: the name under which a request may give the value as a rate from 0 to 1 instead. */
+  readonly rateAlias?: string;
 }
 
 export type Fields = Readonly<Record<string, Field>>;
@@ -137,6 +139,19 @@ export function validateBody(name: string, fields: Fields, body: AnyBody): strin
   const unknown = Object.keys(body).find(key => !Object.hasOwn(fields, key));
   if (unknown === undefined) return undefined;
   return `${name}: unknown field ${unknown}; valid fields: ${Object.keys(fields).join(', ') || 'none'}`;
+}
+
+/** Converts fields that were given by their `rateAlias`. Returns the new body, or a one-line error message. */
+export function resolveRateAliases(name: string, fields: Fields, body: AnyBody): AnyBody | string {
+  let resolved = body;
+  for (const [field, { rateAlias }] of Object.entries(fields)) {
+    if (rateAlias === undefined || body[rateAlias] === undefined) continue;
+    const { [rateAlias]: rate, ...rest } = resolved;
+    if (body[field] !== undefined) return `${name}: cannot combine ${rateAlias} with ${field}; remove ${field}`;
+    if (!isCount(rate) || rate > 1) return `${name}: ${rateAlias} must be a number from 0 to 1, got ${quote(rate)}`;
+    resolved = { ...rest, [field]: Math.round(rate * 1000) };
+  }
+  return resolved;
 }
 
 function quote(value: unknown): string {

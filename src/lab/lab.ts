@@ -7,12 +7,20 @@ import type { Cluster } from '../host/cluster/cluster.js';
 import { realClock } from '../runtime/real-clock.js';
 import { Cell } from '../transport/control.js';
 import { ACTION_HANDLERS } from './action-handlers.js';
-import { ACTIONS, type ActionBody, type ActionName, formatCommand, formatTypeScript, isAction } from './actions.js';
+import {
+  ACTIONS,
+  type ActionBody,
+  type ActionName,
+  formatCommand,
+  formatTypeScript,
+  isAction,
+  LISTED_ACTIONS,
+} from './actions.js';
 import { Checkpoints } from './checkpoints.js';
 import { encodeField } from './encoding.js';
 import { LabError, toLabError } from './error.js';
 import { Events, type Send } from './events.js';
-import { type AnyBody, mapMembers, validateBody } from './fields.js';
+import { type AnyBody, mapMembers, resolveRateAliases, validateBody } from './fields.js';
 import { HistogramWindows } from './histogram-windows.js';
 import { listKeys, readHistory } from './keys.js';
 import { waitForLeader } from './leader.js';
@@ -92,13 +100,13 @@ export class Lab {
   }
 
   /** Runs an action and resolves when it has completed. Rejects with LabError or EtcdError. */
-  async runAction(name: string, given: AnyBody): Promise<object> {
+  async runAction(name: string, request: AnyBody): Promise<object> {
     if (!isAction(name)) {
-      const hint = isQuery(name)
-        ? `${name} is a query, use GET`
-        : `available actions: ${Object.keys(ACTIONS).join(', ')}`;
+      const hint = isQuery(name) ? `${name} is a query, use GET` : `available actions: ${LISTED_ACTIONS.join(', ')}`;
       throw new LabError(404, 'verb', `unknown action ${name}; ${hint}`);
     }
+    const given = resolveRateAliases(name, ACTIONS[name].fields, request);
+    if (typeof given === 'string') throw new LabError(400, 'body', given);
     const problem = validateBody(name, ACTIONS[name].fields, given);
     if (problem !== undefined) throw new LabError(400, 'body', problem);
     // Resolve IDs to names, because generated code refers to members by name.

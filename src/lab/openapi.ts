@@ -12,6 +12,7 @@ type Schema = Readonly<Record<string, unknown>>;
 const text: Schema = { type: 'string' };
 const count: Schema = { type: 'integer' };
 const number: Schema = { type: 'number' };
+const rate: Schema = { type: 'number', minimum: 0, maximum: 1 };
 const flag: Schema = { type: 'boolean' };
 const orNull = (schema: Schema): Schema => ({ ...schema, type: [schema.type, 'null'] });
 const list = (items: Schema): Schema => ({ type: 'array', items });
@@ -60,7 +61,8 @@ const link = object({
   to: text,
   cut: flag,
   delayMs: count,
-  dropPermille: count,
+  dropRate: rate,
+  dropPermille: { ...count, deprecated: true },
   roundTripMs: orNull(number),
 });
 
@@ -155,10 +157,11 @@ export function buildOpenApi(): object {
     `/lab/${name}`,
     { get: operation(name, description, RESPONSE_SCHEMAS[name as QueryName], { parameters: parametersOf(fields) }) },
   ]);
-  const actionPaths = Object.entries(ACTIONS).map(([name, { description, fields }]) => [
-    `/lab/${name}`,
-    { post: operation(name, description, actionResponseSchema(name, fields), { requestBody: requestBody(fields) }) },
-  ]);
+  const actionPaths = Object.entries(ACTIONS).map(([name, action]) => {
+    const { description, fields } = action;
+    const request = { ...('isDeprecated' in action && { deprecated: true }), requestBody: requestBody(fields) };
+    return [`/lab/${name}`, { post: operation(name, description, actionResponseSchema(name, fields), request) }];
+  });
   const events = {
     summary: 'stream cluster events as server-sent events: state, raft, lab, writes, change, dropped',
     operationId: 'events',
@@ -220,9 +223,23 @@ function bodySchema(fields: Fields): Schema {
   return object(properties(false), properties(true));
 }
 
+/** Returns the schema of a request, which has either a field or its `rateAlias`. No action has more than one alias. */
+function requestSchema(fields: Fields): Schema {
+  const schema = bodySchema(fields);
+  const [name, { rateAlias } = {}] = Object.entries(fields).find(([, field]) => field.rateAlias !== undefined) ?? [];
+  if (rateAlias === undefined) return schema;
+  const alias = { ...rate, description: `${name} as a fraction, rounded to 0.001` };
+  return {
+    ...schema,
+    required: (schema.required as string[]).filter(other => other !== name),
+    properties: { ...(schema.properties as Schema), [rateAlias]: alias },
+    oneOf: [{ required: [name] }, { required: [rateAlias] }],
+  };
+}
+
 function requestBody(fields: Fields): object {
   const required = Object.values(fields).some(({ isOptional }) => isOptional !== true);
-  return { required, content: { 'application/json': { schema: bodySchema(fields) } } };
+  return { required, content: { 'application/json': { schema: requestSchema(fields) } } };
 }
 
 function actionResponseSchema(name: string, fields: Fields): Schema {

@@ -50,6 +50,9 @@ export interface LinkState {
   readonly to: string;
   readonly cut: boolean;
   readonly delayMs: number;
+  /** Fraction of messages that are dropped, from 0 to 1. */
+  readonly dropRate: number;
+  /** @deprecated Use `dropRate`. */
   readonly dropPermille: number;
   readonly roundTripMs: number | null;
 }
@@ -198,6 +201,6 @@ function readLinks(
     const block = blocks.find(peer => peer.id === id);
     const trips = block === undefined ? undefined : handle.metrics.read(PeerHistogram.roundTripFine, block.from);
     const roundTripMs = trips === undefined ? null : (windows.since(`${name} ${to}`, trips)?.meanMs ?? null);
-    return [{ from: name, to, cut, delayMs: delayMsMin, dropPermille, roundTripMs }];
+    return [{ from: name, to, cut, delayMs: delayMsMin, dropRate: dropPermille / 1000, dropPermille, roundTripMs }];
   });
 }

@@ -73,7 +73,8 @@ test('every query responds to an unusual value of each parameter with 200, 400 o
 });
 
 test('values that are invalid for this cluster get 400 or 404, and conflicts with its state keep 409', async () => {
-  for (const action of ['cut', 'mend']) await checkStatus([400], `/lab/${action}`, '{"from":"m1","to":"m1"}');
+  for (const action of ['cut', 'reconnect', 'mend'])
+    await checkStatus([400], `/lab/${action}`, '{"from":"m1","to":"m1"}');
   await checkStatus([404], '/lab/revoke', '{"lease":"abc"}');
   await checkStatus([400], '/lab/history?key64=A');
   await checkStatus([409], '/lab/restore', '{}');

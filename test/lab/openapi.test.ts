@@ -103,6 +103,7 @@ test('success and error responses of actions match their schemas', async () => {
     cut: link,
     delay: { ...link, ms: 1 },
     drop: { ...link, permille: 1, oneWay: true },
+    reconnect: link,
     mend: link,
     partition: { groups: [['m1']] },
     heal: {},

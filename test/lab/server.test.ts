@@ -52,12 +52,28 @@ test('links can be cut and restored in one or both directions', async () => {
   };
   await request('/lab/cut', { from: 'm1', to: 'm2' });
   assert.deepEqual(await cut(), ['m1 m2', 'm2 m1']);
-  await request('/lab/mend', { from: 'm1', to: 'm2', oneWay: true });
+  await request('/lab/reconnect', { from: 'm1', to: 'm2', oneWay: true });
   assert.deepEqual(await cut(), ['m2 m1']);
   await request('/lab/partition', { groups: [['m3']] });
   assert.deepEqual(await cut(), ['m1 m3', 'm2 m3', 'm3 m1', 'm3 m2']);
   await request('/lab/heal', {});
   assert.deepEqual(await cut(), []);
+});
+
+test('drop accepts dropRate in place of permille, and the state reports both', async () => {
+  const link = { from: 'm1', to: 'm2', oneWay: true };
+  const readDrops = async (): Promise<number[][]> => {
+    const { links } = await request<ClusterState>('/lab/state');
+    return links.filter(({ dropRate }) => dropRate > 0).map(({ dropRate, dropPermille }) => [dropRate, dropPermille]);
+  };
+  await request('/lab/drop', { ...link, dropRate: 0.025 });
+  assert.deepEqual(await readDrops(), [[0.025, 25]]);
+  for (const fields of [{ dropRate: 1.5 }, { dropRate: -1 }, { dropRate: '0.1' }, { dropRate: 0.1, permille: 100 }]) {
+    const { status } = await requestLab(lab.variable, '/lab/drop', { post: { ...link, ...fields } });
+    assert.equal(status, 400, JSON.stringify(fields));
+  }
+  await request('/lab/mend', link);
+  assert.deepEqual(await readDrops(), [], 'the deprecated route clears the fault');
 });
 
 test('a learner that is down does not count toward the quorum', async () => {
