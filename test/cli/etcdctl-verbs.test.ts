@@ -11,6 +11,7 @@ import { startCluster } from 'kvorum';
 import { quoted, unquoted } from '../../src/cli/control/go-text.js';
 import { comparisonOf, operationOf } from '../../src/cli/control/txn.js';
 import { controlCommand } from '../../src/cli/control/verbs.js';
+import { startTestCluster } from '../support/cluster.js';
 import { requireEtcd } from '../support/etcd.js';
 import { controlPatience } from '../support/patience.js';
 import { isThorough } from '../support/seeds.js';
@@ -189,8 +190,7 @@ async function untilDeleted(child: ChildProcess, format: string): Promise<string
 }
 
 test('get --stream shows what get shows, however many messages it takes', async t => {
-  const cluster = await startCluster({ members: 1, logLevel: 'silent' });
-  t.after(() => cluster.close());
+  const cluster = await startTestCluster(t, { members: 1 });
   const keys = Array.from({ length: 40 }, (_, at) => `k${String(at).padStart(2, '0')}`);
   for (const key of keys) await cluster.client().put(key, 'v');
   const endpoint = cluster.endpoints[0] as string;

@@ -10,8 +10,9 @@ import { basename, dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { format } from 'node:util';
-import { type Cluster, startCluster } from 'kvorum';
+import type { Cluster } from 'kvorum';
 import { certificates } from '../support/certificates.js';
+import { startTestCluster } from '../support/cluster.js';
 import { freePorts, requireEtcd, startEtcd } from '../support/etcd.js';
 import { controlPatience } from '../support/patience.js';
 import { requirePackage, requirePeer } from '../support/peers.js';
@@ -39,8 +40,7 @@ test('the code blocks of the documentation run as they are written', {
 }, async context => {
   const stage = await Stage.open();
   context.after(() => stage.close());
-  const cluster = await startCluster();
-  context.after(() => cluster.close());
+  const cluster = await startTestCluster(context);
   Object.assign(globalThis, { cluster });
   const ports = portsOf(cluster.endpoints);
   const shared = stage.checkout();

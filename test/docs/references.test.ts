@@ -8,7 +8,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { startCluster } from 'kvorum';
+import { startTestCluster } from '../support/cluster.js';
 import { scrape } from '../support/exposition.js';
 import { packageRoot } from '../support/package-root.js';
 import { leadsSomewhere, pages } from './pages.js';
@@ -148,8 +148,7 @@ test('every option is documented', () => {
 });
 
 test('metrics that are named exist, and every metric is documented', async context => {
-  const cluster = await startCluster({ members: 1, metrics: 'extensive' });
-  context.after(() => cluster.close());
+  const cluster = await startTestCluster(context, { members: 1, metrics: 'extensive' });
   const { families } = await scrape(cluster.endpoints[0] as string);
   assert.ok(families.size > 100);
   const names = [...families.keys()];

@@ -3,8 +3,9 @@
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
-import { type Cluster, type ClusterOptions, connect, type Founder, startCluster } from 'kvorum';
+import { test } from 'node:test';
+import { connect, type Founder, startCluster } from 'kvorum';
+import { startTestCluster } from '../support/cluster.js';
 import { ownDirectory } from '../support/server-process.js';
 
 const defaultMember: Founder = {
@@ -13,14 +14,8 @@ const defaultMember: Founder = {
   listenClientUrls: ['http://127.0.0.1:0'],
 };
 
-async function start(context: TestContext, options: ClusterOptions): Promise<Cluster> {
-  const cluster = await startCluster(options);
-  context.after(() => cluster.close());
-  return cluster;
-}
-
 test('a member by name has the id that etcd gives it', async context => {
-  const cluster = await start(context, { founders: [defaultMember] });
+  const cluster = await startTestCluster(context, { founders: [defaultMember] });
   assert.deepEqual(
     cluster.members.map(({ name, id }) => [name, id]),
     [['default', '8e9e05c52164694d']],
@@ -34,7 +29,7 @@ test('a member is served at each of its client URLs, and lists them', async cont
   context.after(remove);
   const socket = `unix://${join(path, 'etcd.sock')}`;
   const listenClientUrls = ['http://127.0.0.1:0', 'HTTP://LocalHost:0', socket];
-  const cluster = await start(context, { founders: [{ ...defaultMember, listenClientUrls }] });
+  const cluster = await startTestCluster(context, { founders: [{ ...defaultMember, listenClientUrls }] });
   const [member] = await cluster.client().memberList();
   const urls = member?.clientUrls ?? [];
   assert.equal(urls.length, 3);
@@ -51,12 +46,12 @@ test('a member is served at each of its client URLs, and lists them', async cont
 });
 
 test('a taken further address is told, and the first one is free again', async context => {
-  const other = await start(context, { members: 1 });
+  const other = await startTestCluster(context, { members: 1 });
   const [taken] = other.endpoints as [string];
   const free = taken.replace(/\d+$/, port => String(Number(port) - 1));
   const founders = [{ ...defaultMember, listenClientUrls: [free, taken] }];
   await assert.rejects(startCluster({ founders }), { code: 'KVORUM_ADDRESS_IN_USE' });
-  await start(context, { founders: [{ ...defaultMember, listenClientUrls: [free] }] });
+  await startTestCluster(context, { founders: [{ ...defaultMember, listenClientUrls: [free] }] });
 });
 
 test('names need not be folders, and data that were not synced outlive the process', async context => {
@@ -91,7 +86,7 @@ test('a founding member may come later than the others', async context => {
     ...{ name, peerUrls: [`http://127.0.0.1:${3000 + at}`], listenClientUrls: ['http://127.0.0.1:0'] },
     startsLater: name === 'b',
   }));
-  const cluster = await start(context, { founders });
+  const cluster = await startTestCluster(context, { founders });
   await cluster.client().put('greeting', 'hello');
   const [, late] = cluster.members;
   assert.deepEqual(

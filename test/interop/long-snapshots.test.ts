@@ -5,11 +5,12 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { connect, startCluster } from 'kvorum';
+import { connect } from 'kvorum';
 import { checkSnapshot } from '../../src/snapshot/check.js';
 import { SnapshotFile } from '../../src/snapshot/file.js';
 import { formatStatus, snapshotStatus } from '../../src/snapshot/snapshot-status.js';
 import { createSnapshotFixture, restoreAndRead, runEtcdctl } from '../snapshot/etcd-fixture.js';
+import { startTestCluster } from '../support/cluster.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { ownDirectory } from '../support/server-process.js';
 import { runRoundTrip } from './round-trip-steps.js';
@@ -22,8 +23,7 @@ for (const release of ['3.4', '3.5'] as const) {
     const fixture = await createSnapshotFixture(t, release);
     if (fixture === undefined) return;
     const dataDir = join(fixture.directory, 'kvorum.data');
-    const cluster = await startCluster({ dataDir, fromSnapshot: fixture.snapshot });
-    t.after(() => cluster.close());
+    const cluster = await startTestCluster(t, { dataDir, fromSnapshot: fixture.snapshot });
     const [endpoint] = cluster.endpoints as [string];
     const etcdctl = (...args: string[]) => runEtcdctl(fixture.binaries, ['--endpoints', endpoint, ...args]);
 

@@ -9,8 +9,8 @@ import { test } from 'node:test';
 import timers, { setTimeout as namedSetTimeout } from 'node:timers';
 import timersPromises, { setInterval as every, scheduler, setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { startCluster } from '../../src/index.js';
 import { simulate, type World } from '../../src/simulator/index.js';
+import { startTestCluster } from '../support/cluster.js';
 
 const CALM = { seed: 1, faults: false, members: 1 };
 
@@ -198,8 +198,7 @@ test('timers that a run leaves pending never fire', async t => {
 });
 
 test('a real cluster and real timers work during a simulation, and do not change its hash', async t => {
-  const cluster = await startCluster({ members: 1, logLevel: 'silent' });
-  t.after(() => cluster.close());
+  const cluster = await startTestCluster(t, { members: 1 });
   const scenario = async (world: World): Promise<void> => {
     const client = world.client();
     for (let count = 0; count < 20; count += 1) await client.put(randomUUID(), `${Math.random()}`);

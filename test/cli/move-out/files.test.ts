@@ -15,6 +15,7 @@ import { liveCommand, sourceAccess } from '../../../src/cli/move-out/commands.js
 import { planOf } from '../../../src/cli/move-out/plan.js';
 import { quoteWord } from '../../../src/cli/move-out/shell.js';
 import { StartError } from '../../../src/host/start-error.js';
+import { startTestCluster } from '../../support/cluster.js';
 import { type EtcdBinaries, freePorts, requireEtcd } from '../../support/etcd.js';
 import { controlPatience } from '../../support/patience.js';
 import { environmentWithout, ownDirectory, startServer } from '../../support/server-process.js';
@@ -28,8 +29,7 @@ test('three real etcds start from the files, with every key, revision, lease and
   if (binaries === undefined) return;
   const { path, remove } = await ownDirectory('kvorum-move-out-');
   t.after(remove);
-  const source = await startCluster({ members: 1, logLevel: 'silent', bcryptCost: 4 });
-  t.after(() => source.close());
+  const source = await startTestCluster(t, { members: 1, bcryptCost: 4 });
   const [endpoint] = source.endpoints as [string];
   const leases = await fill(source.client());
 
@@ -70,8 +70,7 @@ test('three real etcds start from the files, with every key, revision, lease and
 test('with certificates everything is https, and the pods see their folders', async t => {
   const { path, remove } = await ownDirectory('kvorum-move-out-');
   t.after(remove);
-  const source = await startCluster({ members: 1, logLevel: 'silent' });
-  t.after(() => source.close());
+  const source = await startTestCluster(t, { members: 1 });
   const out = join(path, 'production');
   const args = [
     ...[

@@ -6,6 +6,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { connect, type StartError, startCluster } from 'kvorum';
+import { startTestCluster } from '../../support/cluster.js';
 import { requireEtcd, startEtcd } from '../../support/etcd.js';
 import { packageRoot } from '../../support/package-root.js';
 import { ownDirectory, startServer } from '../../support/server-process.js';
@@ -49,8 +50,7 @@ test('a cluster begins from a running etcd, and goes on by itself', async t => {
   await server.end();
   await etcd.stop();
 
-  const again = await startCluster({ dataDir, members: 1, from: endpoint, logLevel: 'silent' });
-  t.after(() => again.close());
+  const again = await startTestCluster(t, { dataDir, members: 1, from: endpoint });
   assert.equal((await again.client().get('k'))?.value, 'its own');
 });
 

@@ -10,6 +10,7 @@ import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
 import { connect, type EtcdClient, startCluster } from 'kvorum';
 import { certificates } from '../../support/certificates.js';
+import { startTestCluster } from '../../support/cluster.js';
 import { requireEtcd, startEtcd } from '../../support/etcd.js';
 import { packageRoot } from '../../support/package-root.js';
 import { environmentWithout } from '../../support/server-process.js';
@@ -19,8 +20,7 @@ const everything = { prefix: '' } as const;
 
 test('writers go on while the mirror is killed and the target is away; then the switch', async t => {
   if ((await requireEtcd(t, '3.4')) === undefined) return;
-  const cluster = await startCluster({ logLevel: 'silent' });
-  t.after(() => cluster.close());
+  const cluster = await startTestCluster(t);
   const source = cluster.client();
   const etcd = await startEtcd({ members: 1, version: '3.4' });
   t.after(() => etcd.stop());

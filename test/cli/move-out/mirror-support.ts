@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import type { TestContext } from 'node:test';
-import { type ClusterOptions, startCluster } from 'kvorum';
+import type { ClusterOptions } from 'kvorum';
 import { type MirrorOptions, mirror } from '../../../src/cli/move-out/live/mirror.js';
 import { type Channel, EtcdClient } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
 import type { Method } from '../../../src/wire/methods.js';
+import { startTestCluster } from '../../support/cluster.js';
 
 type Options = Pick<MirrorOptions, 'source' | 'target'> & Partial<MirrorOptions>;
 
@@ -19,8 +20,7 @@ export function connectFor(t: TestContext, endpoints: readonly string[]): EtcdCl
 
 /** Starts a cluster of one member, and returns its endpoint and a client. */
 export async function startSingle(t: TestContext, options: ClusterOptions = {}) {
-  const cluster = await startCluster({ members: 1, logLevel: 'silent', ...options });
-  t.after(() => cluster.close());
+  const cluster = await startTestCluster(t, { members: 1, ...options });
   return { endpoint: cluster.endpoints[0] as string, client: connectFor(t, cluster.endpoints) };
 }
 

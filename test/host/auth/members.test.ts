@@ -11,7 +11,7 @@ import { EtcdError } from '../../../src/client/channel.js';
 import type { Supervised } from '../../../src/host/cluster/supervised.js';
 import { askMember, type CallContext, serverContext } from '../../../src/host/member/call.js';
 import type { MemberPort, StreamWaiter } from '../../../src/host/member/port.js';
-import { type Cluster, type ClusterOptions, startCluster } from '../../../src/index.js';
+import type { Cluster, ClusterOptions } from '../../../src/index.js';
 import { decodeAuthenticated, decodePasswordInfo, encodeAuthenticate } from '../../../src/transport/authentication.js';
 import {
   encodeClaimsPrincipal,
@@ -20,6 +20,7 @@ import {
 } from '../../../src/transport/principal.js';
 import { Method } from '../../../src/wire/methods.js';
 import { decode, encode, type Message, type MessageInput, type MessageName } from '../../../src/wire/schema.js';
+import { startTestCluster } from '../../support/cluster.js';
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 const HASH_TEXT = '$2a$04$not.a.hash.that.anybody.compares';
@@ -45,8 +46,7 @@ class Stage {
   }
 
   static async start(t: TestContext, options: ClusterOptions = {}): Promise<Stage> {
-    const cluster = await startCluster({ logLevel: 'silent', keepProcessAlive: true, ...options });
-    t.after(() => cluster.close());
+    const cluster = await startTestCluster(t, { keepProcessAlive: true, ...options });
     return new Stage(cluster);
   }
 

@@ -6,14 +6,14 @@ import { test } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { ClosedError, GrpcCode, KvorumError, type KvorumErrorCode, StartError, startCluster } from 'kvorum';
+import { followerOf, startTestCluster, temporaryDirectory } from '../../support/cluster.js';
 import { packageRoot } from '../../support/package-root.js';
-import { directoryFor, followerOf, startFor } from '../maintenance/stage.js';
 
 /** A value that the type checker would not allow. */
 const wrong = (value: unknown): never => value as never;
 
 test('waitForLeader returns the next leader right after a partition, and fails without a quorum', async t => {
-  const cluster = await startFor(t);
+  const cluster = await startTestCluster(t);
   const first = await cluster.waitForLeader();
   cluster.partition(first);
   const second = await cluster.waitForLeader({ timeoutMs: 600_000 });
@@ -28,7 +28,7 @@ test('waitForLeader returns the next leader right after a partition, and fails w
 });
 
 test('a member can be named by object, name or id', async t => {
-  const cluster = await startFor(t, { strictReconfigCheck: false });
+  const cluster = await startTestCluster(t, { strictReconfigCheck: false });
   const member = followerOf(cluster);
   for (const reference of [member, member.name, member.id]) assert.equal(cluster.member(reference), member);
   await cluster.moveLeader(member.name);
@@ -40,7 +40,7 @@ test('a member can be named by object, name or id', async t => {
 });
 
 test('a pinned client sees only its member, across a partition and a restart', async t => {
-  const cluster = await startFor(t);
+  const cluster = await startTestCluster(t);
   const member = followerOf(cluster);
   const pinned = cluster.client({ member });
   await pinned.put('k', 'old');
@@ -55,7 +55,7 @@ test('a pinned client sees only its member, across a partition and a restart', a
 });
 
 test('console.log shows the name, role and endpoint of each member, and no internals', async t => {
-  const cluster = await startFor(t);
+  const cluster = await startTestCluster(t);
   await followerOf(cluster).kill();
   const text = inspect(cluster);
   for (const member of cluster.members) {
@@ -66,7 +66,7 @@ test('console.log shows the name, role and endpoint of each member, and no inter
 });
 
 test('a retry loop on a closed client does not block the event loop', async t => {
-  const client = (await startFor(t, { members: 1 })).client();
+  const client = (await startTestCluster(t, { members: 1 })).client();
   client.close();
   let isRetrying = true;
   const loop = (async () => {
@@ -78,8 +78,8 @@ test('a retry loop on a closed client does not block the event loop', async t =>
 });
 
 test('each kind of failure has its code, and is a StartError', async t => {
-  const dataDir = directoryFor(t);
-  const cluster = await startFor(t, { members: 1, dataDir });
+  const dataDir = temporaryDirectory(t);
+  const cluster = await startTestCluster(t, { members: 1, dataDir });
   const member = cluster.member('m1');
   const released = await cluster.checkpoint();
   await released.release();

@@ -3,41 +3,12 @@
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, test } from 'node:test';
-import {
-  ClosedError,
-  type Cluster,
-  type ClusterMember,
-  type ClusterOptions,
-  EtcdError,
-  StartError,
-  startCluster,
-} from 'kvorum';
-
-let base = '';
-let open: Cluster[] = [];
-beforeEach(() => {
-  base = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
-});
-afterEach(async () => {
-  for (const cluster of open) await cluster.close();
-  open = [];
-  rmSync(base, { recursive: true, force: true });
-});
-
-async function start(options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await startCluster({ logLevel: 'silent', ...options });
-  open.push(cluster);
-  return cluster;
-}
-
-function followerOf(cluster: Cluster): ClusterMember {
-  return cluster.members.find(member => member !== cluster.leader()) as ClusterMember;
-}
+import { test } from 'node:test';
+import { ClosedError, type ClusterMember, EtcdError, StartError, startCluster } from 'kvorum';
+import { followerOf, startTestCluster, temporaryDirectory } from '../../support/cluster.js';
 
 async function isListening(endpoint: string): Promise<boolean> {
   const { hostname, port } = new URL(endpoint);
@@ -51,8 +22,8 @@ async function isListening(endpoint: string): Promise<boolean> {
   });
 }
 
-test('a new cluster serves, and its ids are those etcd would compute', async () => {
-  const cluster = await start();
+test('a new cluster serves, and its ids are those etcd would compute', async t => {
+  const cluster = await startTestCluster(t);
   assert.equal(cluster.endpoints.length, 3);
   assert.equal(new Set(cluster.endpoints).size, 3);
   assert.ok(cluster.leader() !== undefined);
@@ -65,8 +36,8 @@ test('a new cluster serves, and its ids are those etcd would compute', async () 
   assert.equal(existsSync(cluster.dataDir), false, 'ephemeral');
 });
 
-test('the client’s errors are etcd’s, by class, code and text', async () => {
-  const cluster = await start({ members: 1 });
+test('the client’s errors are etcd’s, by class, code and text', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
   await assert.rejects(cluster.client().put('', 'v'), (error: Error) => {
     assert.ok(error instanceof EtcdError);
     assert.equal(error.code, 3);
@@ -77,27 +48,28 @@ test('the client’s errors are etcd’s, by class, code and text', async () => 
   await assert.rejects(cluster.client().get('k', { signal }), /changed my mind/);
 });
 
-test('what was written before a close is there after it, at its revision', async () => {
+test('what was written before a close is there after it, at its revision', async t => {
+  const base = temporaryDirectory(t);
   const dataDir = join(base, 'data');
-  const first = await start({ dataDir });
+  const first = await startTestCluster(t, { dataDir });
   const { revision } = await first.client().put('k', 'v1');
   await first.close();
-  const second = await start({ dataDir });
+  const second = await startTestCluster(t, { dataDir });
   const kv = await second.client().get('k');
   assert.equal(kv?.modRevision, revision);
   assert.equal((await second.client().put('k', 'v2')).revision, revision + 1);
 });
 
 for (const members of [1, 2, 5]) {
-  test(`${members} members`, async () => {
-    const cluster = await start({ members });
+  test(`${members} members`, async t => {
+    const cluster = await startTestCluster(t, { members });
     await cluster.client().put('k', 'v');
     assert.equal((await cluster.client().memberList()).length, members);
   });
 }
 
-test('a stopped member’s endpoint is closed; started again it catches up on the same endpoint', async () => {
-  const cluster = await start();
+test('a stopped member’s endpoint is closed; started again it catches up on the same endpoint', async t => {
+  const cluster = await startTestCluster(t, {}, { compareHashes: true });
   const member = followerOf(cluster);
   const { endpoint } = member;
   await member.stop();
@@ -111,8 +83,9 @@ test('a stopped member’s endpoint is closed; started again it catches up on th
   assert.equal(health.status, 200, 'a linearizable read through the restarted member');
 });
 
-test('a killed leader is replaced, and nothing acknowledged is lost', async () => {
-  const cluster = await start({ dataDir: join(base, 'data') });
+test('a killed leader is replaced, and nothing acknowledged is lost', async t => {
+  const base = temporaryDirectory(t);
+  const cluster = await startTestCluster(t, { dataDir: join(base, 'data') }, { compareHashes: true });
   for (let at = 0; at < 50; at++) await cluster.client().put(`k${at}`, 'v');
   const former = cluster.leader() as ClusterMember;
   await former.kill();
@@ -123,8 +96,8 @@ test('a killed leader is replaced, and nothing acknowledged is lost', async () =
   assert.equal((await fetch(`${former.endpoint}/health`)).status, 200);
 });
 
-test('every member can be taken down and brought back in turn', async () => {
-  const cluster = await start();
+test('every member can be taken down and brought back in turn', async t => {
+  const cluster = await startTestCluster(t, {}, { compareHashes: true });
   for (const [at, member] of cluster.members.entries()) {
     await member.kill();
     await cluster.client().put(`while ${member.name} is down`, String(at));
@@ -133,27 +106,29 @@ test('every member can be taken down and brought back in turn', async () => {
   assert.equal((await cluster.client().getAll({ prefix: 'while' })).kvs.length, 3);
 });
 
-test('close is idempotent and the cluster disposes itself', async () => {
-  const cluster = await start({ members: 1 });
+test('close is idempotent and the cluster disposes itself', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
   await Promise.all([cluster.close(), cluster.close()]);
   await cluster[Symbol.asyncDispose]();
   await assert.rejects(cluster.client().get('k'), ClosedError);
 });
 
-test('a start that cannot work leaves nothing running', async () => {
+test('a start that cannot work leaves nothing running', async t => {
+  const base = temporaryDirectory(t);
   writeFileSync(join(base, 'file'), '');
   await assert.rejects(startCluster({ dataDir: join(base, 'file') }), StartError);
-  const cluster = await start({ members: 1, dataDir: join(base, 'data') });
+  const cluster = await startTestCluster(t, { members: 1, dataDir: join(base, 'data') });
   await assert.rejects(startCluster({ members: 1, dataDir: join(base, 'data') }), { code: 'KVORUM_DATA_DIR_IN_USE' });
   const port = Number(new URL(cluster.endpoints[0] as string).port);
   await assert.rejects(startCluster({ ports: [0, 0, port] }), { code: 'KVORUM_ADDRESS_IN_USE' });
   await cluster.client().put('still', 'fine');
 });
 
-test('a member’s directory of another cluster is refused with the reason', async () => {
-  const a = await start({ members: 1, dataDir: join(base, 'a'), token: 'a' });
+test('a member’s directory of another cluster is refused with the reason', async t => {
+  const base = temporaryDirectory(t);
+  const a = await startTestCluster(t, { members: 1, dataDir: join(base, 'a'), token: 'a' });
   await a.close();
-  const b = await start({ members: 1, dataDir: join(base, 'b'), token: 'b' });
+  const b = await startTestCluster(t, { members: 1, dataDir: join(base, 'b'), token: 'b' });
   await b.close();
   const { cpSync } = await import('node:fs');
   rmSync(join(base, 'a', 'm1'), { recursive: true });
@@ -168,19 +143,20 @@ test('a member’s directory of another cluster is refused with the reason', asy
   );
 });
 
-test('a member whose directory is lost does not start empty under its old id', async () => {
+test('a member whose directory is lost does not start empty under its old id', async t => {
+  const base = temporaryDirectory(t);
   const dataDir = join(base, 'data');
-  const cluster = await start({ dataDir });
+  const cluster = await startTestCluster(t, { dataDir });
   await cluster.client().put('k', 'v');
   await cluster.close();
   rmSync(join(dataDir, 'm2'), { recursive: true });
-  const again = await start({ dataDir });
+  const again = await startTestCluster(t, { dataDir });
   assert.equal(again.member('m2').running, false);
   await assert.rejects(again.member('m2').start(), { code: 'KVORUM_MEMBER_DAMAGED' });
 });
 
-test('a closed cluster ends its clients’ watches, leases and waiting locks, and refuses what comes after', async () => {
-  const cluster = await start({ members: 1 });
+test('a closed cluster ends its clients’ watches, leases and waiting locks, and refuses what comes after', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
   const client = cluster.client();
   const watch = client.watch('a');
   await watch.created;
@@ -202,8 +178,8 @@ test('a closed cluster ends its clients’ watches, leases and waiting locks, an
   await assert.rejects(client.put('a', 'b'), ClosedError);
 });
 
-test('closing one client leaves the others alone', async () => {
-  const cluster = await start({ members: 1 });
+test('closing one client leaves the others alone', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
   const closed = cluster.client();
   const watch = closed.watch('a');
   await watch.created;

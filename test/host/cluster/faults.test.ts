@@ -6,13 +6,14 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { type ClusterMember, GrpcCode } from 'kvorum';
 import { Prng } from '../../../src/base/prng.js';
-import { call, clientFor, directoryFor, followerOf, leaderOf, startFor, until } from '../maintenance/stage.js';
+import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
+import { call, clientFor } from '../maintenance/stage.js';
 
 /** Longer than any test may take, so a delay that does not end fails the test. */
 const FOREVER_MS = 2 ** 30;
 
 test('heal() and a shorter delay deliver the messages that a link is delaying', async t => {
-  const cluster = await startFor(t);
+  const cluster = await startTestCluster(t);
   for (const end of [() => cluster.heal(), () => cluster.disturb('m1', 'm2', { delayMsMin: 1 })]) {
     await cluster.moveLeader('m1');
     cluster.disturb('m1', 'm2', { delayMsMin: FOREVER_MS });
@@ -23,7 +24,7 @@ test('heal() and a shorter delay deliver the messages that a link is delaying', 
 });
 
 test('adding a member keeps a link cut', async t => {
-  const cluster = await startFor(t, { strictReconfigCheck: false });
+  const cluster = await startTestCluster(t, { strictReconfigCheck: false });
   const follower = followerOf(cluster);
   for (const other of cluster.members) if (other !== follower) cluster.disturb(other, follower, { cut: true });
   await cluster.addMember({ learner: true });
@@ -34,7 +35,7 @@ test('adding a member keeps a link cut', async t => {
 });
 
 test('disk({}) ends a sync that is being delayed, before the request times out', async t => {
-  const cluster = await startFor(t, { members: 1 });
+  const cluster = await startTestCluster(t, { members: 1 });
   const [client, member] = [cluster.client(), cluster.member('m1')];
   member.disk({ delayMs: 60_000 });
   await assert.rejects(client.put('k', 'slow', { timeoutMs: 100 }), { code: GrpcCode.DeadlineExceeded });
@@ -43,7 +44,7 @@ test('disk({}) ends a sync that is being delayed, before the request times out',
 });
 
 test('start() during the restart after a failed sync leaves the member up with an open endpoint', async t => {
-  const cluster = await startFor(t, { dataDir: directoryFor(t) });
+  const cluster = await startTestCluster(t, { dataDir: temporaryDirectory(t) });
   const member = followerOf(cluster);
   member.disk({ failNextSync: true });
   const died = until(() => !member.running);
@@ -55,7 +56,7 @@ test('start() during the restart after a failed sync leaves the member up with a
 });
 
 test('of overlapping starts, stops and kills, the last one decides', async t => {
-  const cluster = await startFor(t, { members: 1 });
+  const cluster = await startTestCluster(t, { members: 1 });
   const member = cluster.member('m1');
   const prng = new Prng(1);
   const actions = ['start', 'start', 'stop', 'kill'] as const satisfies (keyof ClusterMember)[];
@@ -74,7 +75,7 @@ test('of overlapping starts, stops and kills, the last one decides', async t => 
 });
 
 test('a paused member acknowledges no ping and completes no handshake until it is resumed', async t => {
-  const cluster = await startFor(t);
+  const cluster = await startTestCluster(t);
   const member = followerOf(cluster);
   const open = ({ endpoint }: ClusterMember) => {
     const session = connect(endpoint).on('error', () => {});
@@ -97,7 +98,7 @@ test('a paused member acknowledges no ping and completes no handshake until it i
 });
 
 test('a watch of cluster.client() moves away from a paused leader', async t => {
-  const cluster = await startFor(t);
+  const cluster = await startTestCluster(t);
   const client = cluster.client();
   const watch = client.watch('k');
   await watch.created;

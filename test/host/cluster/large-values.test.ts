@@ -5,7 +5,8 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { test } from 'node:test';
-import { connect, type EtcdClient, startCluster } from 'kvorum';
+import { connect, type EtcdClient } from 'kvorum';
+import { startTestCluster } from '../../support/cluster.js';
 
 /** Returns the values by their keys. */
 async function writeInEveryWay(client: EtcdClient, prefix: string): Promise<Map<string, string>> {
@@ -33,8 +34,7 @@ async function writeInEveryWay(client: EtcdClient, prefix: string): Promise<Map<
 }
 
 test('large values are whole in every member after all were killed, whichever member was called', async t => {
-  const cluster = await startCluster({ logLevel: 'error' });
-  t.after(() => cluster.close());
+  const cluster = await startTestCluster(t, { logLevel: 'error' }, { compareHashes: true });
   const clients = cluster.members.map(({ endpoint }) => connect({ endpoints: endpoint }));
   t.after(() => {
     for (const client of clients) client.close();
@@ -45,5 +45,4 @@ test('large values are whole in every member after all were killed, whichever me
   for (const [key, value] of written.flatMap(values => [...values])) {
     assert.ok((await cluster.client().get(key))?.value === value, key.slice(0, 20));
   }
-  assert.equal(new Set((await cluster.hashes()).values()).size, 1);
 });

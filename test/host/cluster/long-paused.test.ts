@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { connect } from 'kvorum';
-import { followerOf, startFor } from '../maintenance/stage.js';
+import { followerOf, startTestCluster } from '../../support/cluster.js';
 
 test('a watch over a socket fails over from a paused member when its ping times out', async t => {
-  const cluster = await startFor(t);
+  const cluster = await startTestCluster(t);
   const member = followerOf(cluster);
   const others = cluster.endpoints.filter(endpoint => endpoint !== member.endpoint);
   const client = connect({ endpoints: [member.endpoint, ...others] });

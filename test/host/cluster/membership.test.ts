@@ -2,11 +2,10 @@
  * Members come and go while the cluster runs: through the library, and through any client of the Cluster service.
  */
 import assert from 'node:assert/strict';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, test } from 'node:test';
+import { afterEach, type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import {
   type AddMemberOptions,
@@ -15,29 +14,19 @@ import {
   type ClusterOptions,
   connect,
   type EtcdClient,
-  startCluster,
 } from 'kvorum';
+import { startTestCluster, temporaryDirectory } from '../../support/cluster.js';
 import { scrape } from '../../support/exposition.js';
 import { patienceMs } from '../../support/patience.js';
 
-let base = '';
-let open: Cluster[] = [];
 let clients: EtcdClient[] = [];
-beforeEach(() => {
-  base = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
-});
-afterEach(async () => {
+afterEach(() => {
   for (const client of clients) client.close();
-  for (const cluster of open) await cluster.close();
-  open = [];
   clients = [];
-  rmSync(base, { recursive: true, force: true });
 });
 
-async function start(options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await startCluster({ logLevel: 'silent', strictReconfigCheck: false, ...options });
-  open.push(cluster);
-  return cluster;
+function start(t: TestContext, options: ClusterOptions = {}): Promise<Cluster> {
+  return startTestCluster(t, { strictReconfigCheck: false, ...options });
 }
 
 /** A client of one member alone. */
@@ -59,9 +48,10 @@ async function namesListed(cluster: Cluster): Promise<string[]> {
   return (await cluster.client().memberList()).map(({ name }) => name).sort();
 }
 
-test('an added member has everything, serves, and comes back on its endpoint after a restart', async () => {
+test('an added member has everything, serves, and comes back on its endpoint after a restart', async t => {
+  const base = temporaryDirectory(t);
   const options = { dataDir: join(base, 'data'), members: 1, snapshotCount: 50, snapshotCatchUpEntries: 5 };
-  const cluster = await start(options);
+  const cluster = await start(t, options);
   for (let at = 0; at < 200; at++) await cluster.client().put(`k${at}`, 'v');
   const added = await cluster.addMember();
   assert.equal(added.running, true);
@@ -74,16 +64,17 @@ test('an added member has everything, serves, and comes back on its endpoint aft
   await clientOf(added).put('through the added one', 'v');
   await cluster.close();
 
-  const again = await start(options);
+  const again = await start(t, options);
   assert.deepEqual(again.members.map(({ name, id, endpoint }) => [name, id, endpoint]).slice(1), [
     ['m2', added.id, added.endpoint],
   ]);
   assert.equal((await clientOf(again.members[1] as ClusterMember).getAll({ prefix: 'k' })).kvs.length, 200);
 });
 
-test('with metrics URLs an added member has one, which stays its own; so do those of the others', async () => {
+test('with metrics URLs an added member has one, which stays its own; so do those of the others', async t => {
+  const base = temporaryDirectory(t);
   const listenMetricsUrls = ['http://127.0.0.1:0', 'http://127.0.0.1:0', 'http://127.0.0.1:0'];
-  const cluster = await start({ dataDir: join(base, 'data'), listenMetricsUrls });
+  const cluster = await start(t, { dataDir: join(base, 'data'), listenMetricsUrls });
   const added = await cluster.addMember();
   const shows = async (member: ClusterMember): Promise<boolean> => {
     const { families } = await scrape(member.metricsUrl as string);
@@ -94,7 +85,7 @@ test('with metrics URLs an added member has one, which stays its own; so do thos
   const listen = cluster.members.map(({ endpoint, metricsUrl }) => [endpoint, metricsUrl] as const);
   const founding = listen.slice(0, 2);
   await cluster.close();
-  const again = await start({
+  const again = await start(t, {
     dataDir: join(base, 'data'),
     listenClientUrls: ['http://127.0.0.1:0', ...founding.map(([client]) => client)],
     listenMetricsUrls: ['http://127.0.0.1:0', ...founding.map(([, metrics]) => metrics as string)],
@@ -105,16 +96,17 @@ test('with metrics URLs an added member has one, which stays its own; so do thos
   );
   for (const member of again.members) assert.equal(await shows(member), true);
   await again.close();
-  const without = await start({ dataDir: join(base, 'data') });
+  const without = await start(t, { dataDir: join(base, 'data') });
   assert.deepEqual(
     without.members.map(({ metricsUrl }) => metricsUrl),
     [undefined, undefined, undefined],
   );
 });
 
-test('a removed member ends, its data goes, its id never comes back, not over a restart either', async () => {
+test('a removed member ends, its data goes, its id never comes back, not over a restart either', async t => {
+  const base = temporaryDirectory(t);
   const options = { dataDir: join(base, 'data') };
-  const cluster = await start(options);
+  const cluster = await start(t, options);
   const [first] = cluster.members as [ClusterMember];
   const began = performance.now();
   await cluster.removeMember('m1');
@@ -126,7 +118,7 @@ test('a removed member ends, its data goes, its id never comes back, not over a 
   await assert.rejects(cluster.client().memberRemove(BigInt(`0x${first.id}`)), /etcdserver: member not found/);
   await cluster.client().put('k', 'v');
   await cluster.close();
-  const again = await start(options);
+  const again = await start(t, options);
   assert.deepEqual(
     again.members.map(({ name }) => name),
     ['m2', 'm3'],
@@ -137,8 +129,8 @@ test('a removed member ends, its data goes, its id never comes back, not over a 
   await assert.rejects(again.client().memberPromote(BigInt(`0x${first.id}`)), /etcdserver: member not found/);
 });
 
-test('a learner serves what it can say alone, and votes once promoted, whoever is asked to', async () => {
-  const cluster = await start();
+test('a learner serves what it can say alone, and votes once promoted, whoever is asked to', async t => {
+  const cluster = await start(t);
   await cluster.client().put('k', 'v');
   const learner = await cluster.addMember({ learner: true });
   const client = clientOf(learner);
@@ -164,8 +156,8 @@ test('a learner serves what it can say alone, and votes once promoted, whoever i
   await client.put('k', 'from the former learner');
 });
 
-test('a learner that is not in sync is not promoted', async () => {
-  const cluster = await start({ startAddedMembers: false });
+test('a learner that is not in sync is not promoted', async t => {
+  const cluster = await start(t, { startAddedMembers: false });
   for (let at = 0; at < 20; at++) await cluster.client().put(`k${at}`, 'v');
   const { id, isLearner } = await cluster.client().memberAdd(['http://127.0.0.1:1'], { learner: true });
   assert.equal(isLearner, true);
@@ -178,8 +170,8 @@ test('a learner that is not in sync is not promoted', async () => {
   }
 });
 
-test('a member that a client adds gets a thread of its own', async () => {
-  const cluster = await start();
+test('a member that a client adds gets a thread of its own', async t => {
+  const cluster = await start(t);
   const { id, name } = await clientOf(cluster.members[1] as ClusterMember).memberAdd(['http://127.0.0.1:1']);
   assert.equal(name, '');
   await until(() => cluster.members.length === 4, 'a fourth member is there');
@@ -189,8 +181,8 @@ test('a member that a client adds gets a thread of its own', async () => {
   assert.equal((await clientOf(added).put('k', 'v')).revision, 2);
 });
 
-test('without startAddedMembers it stays unstarted, and can be removed', async () => {
-  const cluster = await start({ startAddedMembers: false });
+test('without startAddedMembers it stays unstarted, and can be removed', async t => {
+  const cluster = await start(t, { startAddedMembers: false });
   const { id } = await cluster.client().memberAdd(['http://127.0.0.1:1', 'http://127.0.0.1:2']);
   await cluster.client().memberUpdate(id, ['http://127.0.0.1:3']);
   const listed = (await cluster.client().memberList()).find(member => member.id === id);
@@ -202,8 +194,9 @@ test('without startAddedMembers it stays unstarted, and can be removed', async (
   assert.equal((await cluster.client().memberList()).length, 4);
 });
 
-test('what cannot be added changes nothing', async () => {
-  const cluster = await start({ dataDir: join(base, 'data') });
+test('what cannot be added changes nothing', async t => {
+  const base = temporaryDirectory(t);
+  const cluster = await start(t, { dataDir: join(base, 'data') });
   const described = readFileSync(join(base, 'data', 'cluster.json'), 'utf8');
   const taken = createServer();
   await new Promise<void>(resolve => taken.listen(0, '127.0.0.1', resolve));
@@ -221,8 +214,8 @@ test('what cannot be added changes nothing', async () => {
   assert.equal(readFileSync(join(base, 'data', 'cluster.json'), 'utf8'), described);
 });
 
-test('members can be added side by side', async () => {
-  const cluster = await start({ members: 1, strictReconfigCheck: true });
+test('members can be added side by side', async t => {
+  const cluster = await start(t, { members: 1, strictReconfigCheck: true });
   const added = await Promise.all([cluster.addMember(), cluster.addMember()]);
   assert.deepEqual(
     added.map(({ name }) => name),
@@ -231,8 +224,8 @@ test('members can be added side by side', async () => {
   assert.deepEqual(await namesListed(cluster), ['m1', 'm2', 'm3']);
 });
 
-test('strict checks keep the quorum: a cluster with a member down neither grows nor loses one that runs', async () => {
-  const cluster = await start({ strictReconfigCheck: true });
+test('strict checks keep the quorum: a cluster with a member down neither grows nor loses one that runs', async t => {
+  const cluster = await start(t, { strictReconfigCheck: true });
   const client = cluster.client();
   await assert.rejects(client.memberAdd(['http://127.0.0.1:1']), /etcdserver: unhealthy cluster/, 'it is too young');
   const victim = cluster.members.find(member => member !== cluster.leader()) as ClusterMember;
@@ -245,8 +238,8 @@ test('strict checks keep the quorum: a cluster with a member down neither grows 
   assert.deepEqual((await namesListed(cluster)).length, 2);
 });
 
-test('the leader is cut off: the others add a member and remove the old leader, which cannot hear of it', async () => {
-  const cluster = await start({ strictReconfigCheck: false });
+test('the leader is cut off: the others add a member and remove the old leader, which cannot hear of it', async t => {
+  const cluster = await start(t, { strictReconfigCheck: false });
   const former = cluster.leader() as ClusterMember;
   cluster.partition([former]);
   // Its own client's change cannot be committed, not even once the links are whole again.
@@ -264,9 +257,9 @@ test('the leader is cut off: the others add a member and remove the old leader, 
   for (const member of cluster.members) assert.equal((await clientOf(member).get('k'))?.version, 1, member.name);
 });
 
-test('a close in the middle of changes ends them, and leaves nothing behind', async () => {
+test('a close in the middle of changes ends them, and leaves nothing behind', async t => {
   for (const waitMs of [0, 20, 100]) {
-    const cluster = await start();
+    const cluster = await start(t);
     const changes = [cluster.addMember(), cluster.removeMember('m1')].map(change => change.catch(String));
     await delay(waitMs);
     await cluster.close();

@@ -5,7 +5,7 @@ import { readlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type Cluster, startCluster } from 'kvorum';
-import { directoryFor, followerOf, leaderOf, startFor, until } from '../maintenance/stage.js';
+import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
 
 let threads = 0;
 process.on('worker', () => {
@@ -28,8 +28,8 @@ async function assertAlike(cluster: Cluster): Promise<void> {
 }
 
 test('one thread runs the members of a cluster, whatever befalls them, and then those of the next', async t => {
-  const dataDir = directoryFor(t);
-  const cluster = await startFor(t, { threads: 'one', dataDir, strictReconfigCheck: false });
+  const dataDir = temporaryDirectory(t);
+  const cluster = await startTestCluster(t, { threads: 'one', dataDir, strictReconfigCheck: false });
   const client = cluster.client();
   await client.put('k', '1');
   const killed = leaderOf(cluster);
@@ -46,14 +46,14 @@ test('one thread runs the members of a cluster, whatever befalls them, and then 
   await assertAlike(cluster);
   await cluster.close();
   assert.deepEqual(await openFiles(dataDir), []);
-  const next = await startFor(t, { threads: 'one', dataDir });
+  const next = await startTestCluster(t, { threads: 'one', dataDir });
   assert.equal((await next.client().get('k'))?.version, 3);
   assert.equal(threads, 1);
 });
 
 test('a member that dies of its disk, or cannot start, takes no other with it', async t => {
-  const dataDir = directoryFor(t);
-  const cluster = await startFor(t, { threads: 'one', dataDir, electionTimeoutMs: 10_000 });
+  const dataDir = temporaryDirectory(t);
+  const cluster = await startTestCluster(t, { threads: 'one', dataDir, electionTimeoutMs: 10_000 });
   const [leader, follower] = [leaderOf(cluster), followerOf(cluster)];
   follower.disk({ failNextSync: true });
   await Promise.all([until(() => !follower.running), cluster.client().put('k', '1')]);

@@ -5,8 +5,9 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { type Cluster, type ClusterMember, connect, type EtcdClient, StartError } from 'kvorum';
+import { followerOf, leaderOf, startTestCluster, until } from '../../support/cluster.js';
 import { scrape } from '../../support/exposition.js';
-import { call, clientFor, followerOf, leaderOf, startFor, until } from '../maintenance/stage.js';
+import { call, clientFor } from '../maintenance/stage.js';
 
 /** An isolated leader steps down soon. */
 const quick = { heartbeatIntervalMs: 50, electionTimeoutMs: 500 };
@@ -50,7 +51,7 @@ async function hasLeader(member: ClusterMember): Promise<boolean> {
 // Two at a time: much of it is waiting for elections.
 describe('partitions and pauses', { concurrency: 2 }, () => {
   test('a leader that is cut off steps down and reads nothing stale; the others go on; healed, all are alike', async t => {
-    const cluster = await startFor(t, quick);
+    const cluster = await startTestCluster(t, quick);
     await cluster.client().put('k', 'old');
     const former = leaderOf(cluster);
     cluster.partition([former]);
@@ -73,7 +74,7 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
   });
 
   test('without a part that has a quorum nobody leads; one partition takes the place of another', async t => {
-    const cluster = await startFor(t, quick);
+    const cluster = await startTestCluster(t, quick);
     const [a, b, c] = cluster.members as [ClusterMember, ClusterMember, ClusterMember];
     cluster.partition([a], [b]);
     await until(() => cluster.leader() === undefined);
@@ -88,7 +89,7 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
   });
 
   test('who is added while the cluster is cut in two is on the side of those who are in no group', async t => {
-    const cluster = await startFor(t, { ...quick, strictReconfigCheck: false });
+    const cluster = await startTestCluster(t, { ...quick, strictReconfigCheck: false });
     const cut = followerOf(cluster);
     cluster.partition([cut]);
     const added = await cluster.addMember();
@@ -100,7 +101,7 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
   });
 
   test('a way can be cut, slow or lossy in one direction; what is no fault is refused', async t => {
-    const cluster = await startFor(t, quick);
+    const cluster = await startTestCluster(t, quick);
     const leader = leaderOf(cluster);
     const follower = followerOf(cluster);
     const client = clientOf(t, follower);
@@ -128,12 +129,12 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
       code: 'KVORUM_INVALID_OPTION',
     });
     assert.throws(() => cluster.partition([leader], [leader]), { code: 'KVORUM_INVALID_ARGUMENT' });
-    const { members: strangers } = await startFor(t, { members: 1 });
+    const { members: strangers } = await startTestCluster(t, { members: 1 });
     assert.throws(() => cluster.partition(strangers), { code: 'KVORUM_UNKNOWN_MEMBER' });
   });
 
   test('a paused member waits, the others go on; resumed it has everything', async t => {
-    const cluster = await startFor(t, quick);
+    const cluster = await startTestCluster(t, quick);
     const paused = followerOf(cluster);
     const client = clientOf(t, paused);
     await paused.pause();
@@ -152,7 +153,7 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
   });
 
   test('a paused leader is replaced; resumed it follows, and knows that a lease ran out meanwhile', async t => {
-    const cluster = await startFor(t, quick);
+    const cluster = await startTestCluster(t, quick);
     const former = leaderOf(cluster);
     const client = cluster.client();
     const { id } = await client.leaseGrant({ ttlSeconds: 1 });
@@ -172,7 +173,7 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
   });
 
   test('a paused member can be stopped, killed, removed and closed; one that is down cannot be paused', async t => {
-    const cluster = await startFor(t, { ...quick, strictReconfigCheck: false });
+    const cluster = await startTestCluster(t, { ...quick, strictReconfigCheck: false });
     const [leader, follower] = [leaderOf(cluster), followerOf(cluster)];
     await follower.pause();
     await follower.kill();

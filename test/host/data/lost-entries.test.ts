@@ -3,16 +3,14 @@ import assert from 'node:assert/strict';
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { type Cluster, type ClusterMember, startCluster } from 'kvorum';
-import { directoryFor, followerOf, leaderOf, until } from '../maintenance/stage.js';
+import type { ClusterMember } from 'kvorum';
+import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
 
 /** Starts a cluster whose warnings and errors go to a file. */
 async function start(t: TestContext) {
-  let cluster: Cluster | undefined;
-  t.after(() => cluster?.close());
-  const directory = directoryFor(t);
+  const directory = temporaryDirectory(t);
   const [dataDir, logFile] = [join(directory, 'data'), join(directory, 'log')];
-  cluster = await startCluster({ dataDir, logLevel: 'warn', logOutputs: [logFile] });
+  const cluster = await startTestCluster(t, { dataDir, logLevel: 'warn', logOutputs: [logFile] });
   const logLines = (): string[] => readFileSync(logFile, 'utf8').split('\n');
   return { cluster, directory, logLines, directoryOf: ({ name }: ClusterMember) => join(dataDir, name) };
 }

@@ -6,8 +6,9 @@ import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { type ClusterMember, connect } from 'kvorum';
 import { decode, encode } from '../../../src/wire/schema.js';
+import { followerOf, leaderOf, startTestCluster, until } from '../../support/cluster.js';
 import { scrape } from '../../support/exposition.js';
-import { call, clientFor, followerOf, idOf, leaderOf, startFor, until } from '../maintenance/stage.js';
+import { call, clientFor, idOf } from '../maintenance/stage.js';
 
 const well = '200 {"health":"true","reason":""}';
 const noLeader = '503 {"health":"false","reason":"RAFT NO LEADER"}\n';
@@ -48,7 +49,7 @@ async function servingStatus(t: TestContext, member: ClusterMember): Promise<num
 // Side by side: most of it is waiting.
 describe('health', { concurrency: true }, () => {
   test('a member without a leader is alive and neither well nor ready; with one again it is both', async t => {
-    const cluster = await startFor(t, { heartbeatIntervalMs: 50, electionTimeoutMs: 250 });
+    const cluster = await startTestCluster(t, { heartbeatIntervalMs: 50, electionTimeoutMs: 250 });
     const [left, ...others] = cluster.members as [ClusterMember, ClusterMember, ClusterMember];
     await cluster.client().put('k', 'v');
     for (const other of others) await other.kill();
@@ -79,7 +80,11 @@ describe('health', { concurrency: true }, () => {
   });
 
   test('a member that comes back behind by a Raft snapshot is ready only when it serves what is new', async t => {
-    const cluster = await startFor(t, { snapshotCount: 50, snapshotCatchUpEntries: 5, heartbeatIntervalMs: 50 });
+    const cluster = await startTestCluster(t, {
+      snapshotCount: 50,
+      snapshotCatchUpEntries: 5,
+      heartbeatIntervalMs: 50,
+    });
     const behind = followerOf(cluster);
     const client = cluster.client();
     const local = async (): Promise<number> => {
@@ -111,7 +116,7 @@ describe('health', { concurrency: true }, () => {
   });
 
   test('members out of space are unwell unless that is excluded, and ready all the time', async t => {
-    const cluster = await startFor(t, { quotaBackendBytes: 1_000_000 });
+    const cluster = await startTestCluster(t, { quotaBackendBytes: 1_000_000 });
     const fill = async (): Promise<void> => {
       for (;;) await cluster.client().put('k', 'x'.repeat(100_000));
     };
@@ -138,7 +143,7 @@ describe('health', { concurrency: true }, () => {
       [true, [1, 2, 1]],
       [false, [1]],
     ] as const) {
-      const cluster = await startFor(t, { members: 1, stopGrpcServiceOnDefrag });
+      const cluster = await startTestCluster(t, { members: 1, stopGrpcServiceOnDefrag });
       const [member] = cluster.members as [ClusterMember];
       const client = await clientFor(t, member);
       const watch = client.stream('/grpc.health.v1.Health/Watch');
@@ -157,7 +162,7 @@ describe('health', { concurrency: true }, () => {
   });
 
   test('a watch of health that its client ends leaves room for the next', async t => {
-    const cluster = await startFor(t, { members: 1, maxConcurrentStreams: 1 });
+    const cluster = await startTestCluster(t, { members: 1, maxConcurrentStreams: 1 });
     const client = await clientFor(t, cluster.members[0] as ClusterMember);
     for (let round = 0; round < 5; round += 1) {
       const watch = client.stream('/grpc.health.v1.Health/Watch');

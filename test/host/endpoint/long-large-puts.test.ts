@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { startCluster } from 'kvorum';
+import { startTestCluster } from '../../support/cluster.js';
 import { frameMessage, GrpcClient } from '../../support/grpc-client.js';
 import { encodeMessage } from '../../support/messages.js';
 
@@ -16,12 +16,11 @@ const grownBytesMax = 150 * mib;
 const sampleMs = 10;
 
 it('hundreds of puts of a megabyte on one connection succeed, and the process holds few of them at a time', async t => {
-  const cluster = await startCluster({
+  const cluster = await startTestCluster(t, {
     listenClientUrls: ['http://127.0.0.1:0', 'http://127.0.0.1:0', 'http://127.0.0.1:0'],
     ephemeral: true,
     logLevel: 'error',
   });
-  t.after(() => cluster.close());
   const metrics = await Promise.all(cluster.endpoints.map(async url => (await fetch(`${url}/metrics`)).text()));
   const follower = cluster.endpoints[metrics.findIndex(text => text.includes('etcd_server_is_leader 0'))] as string;
   const client = await GrpcClient.connect(follower);

@@ -7,7 +7,8 @@ import { afterEach, test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
-import { type Cluster, type ClusterMember, type ClusterOptions, startCluster } from 'kvorum';
+import type { ClusterMember } from 'kvorum';
+import { followersOf, leaderOf, startTestCluster, until } from '../../support/cluster.js';
 import { GrpcClient, type GrpcStream } from '../../support/grpc-client.js';
 import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
 
@@ -19,24 +20,10 @@ afterEach(async () => {
   for (const each of open.splice(0).reverse()) await each.close();
 });
 
-async function start(options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await startCluster({ logLevel: 'silent', ...options });
-  open.push(cluster);
-  return cluster;
-}
-
 async function connectTo(member: ClusterMember): Promise<GrpcClient> {
   const client = await GrpcClient.connect(new URL(member.endpoint).host);
   open.push(client);
   return client;
-}
-
-function leaderOf(cluster: Cluster): ClusterMember {
-  return cluster.leader() ?? assert.fail('there is a leader');
-}
-
-function followersOf(cluster: Cluster): ClusterMember[] {
-  return cluster.members.filter(member => member !== cluster.leader());
 }
 
 async function watch(client: GrpcClient, request: Message, metadata: Record<string, string> = {}): Promise<GrpcStream> {
@@ -68,10 +55,6 @@ async function nextEvents(stream: GrpcStream, count: number): Promise<string[]> 
   return events;
 }
 
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise(resolve => setTimeout(resolve, 10));
-}
-
 /** Bytes of buffers that are really in use. */
 async function heldOutsideHeap(): Promise<number> {
   setFlagsFromString('--expose-gc');
@@ -86,9 +69,9 @@ async function heldOutsideHeap(): Promise<number> {
 
 const prefix = { key: Buffer.from('k'), range_end: Buffer.from('l') };
 
-test('a watch on every member sees every write, through the death of the leader', async () => {
-  const cluster = await start();
-  const [a, b] = followersOf(cluster) as [ClusterMember, ClusterMember];
+test('a watch on every member sees every write, through the death of the leader', async t => {
+  const cluster = await startTestCluster(t);
+  const [a, b] = followersOf(cluster);
   const streams = [await watch(await connectTo(a), prefix), await watch(await connectTo(b), prefix)];
   const client = cluster.client();
   await client.put('k1', 'one');
@@ -98,8 +81,8 @@ test('a watch on every member sees every write, through the death of the leader'
   for (const stream of streams) assert.deepEqual(await nextEvents(stream, 2), ['k1=one@2', 'k2=two@3']);
 });
 
-test('a stream on a member that is taken down ends as a stopped server ends it', async () => {
-  const cluster = await start();
+test('a stream on a member that is taken down ends as a stopped server ends it', async t => {
+  const cluster = await startTestCluster(t);
   const member = followersOf(cluster)[0] as ClusterMember;
   const stream = await watch(await connectTo(member), prefix);
   await member.kill();
@@ -107,8 +90,8 @@ test('a stream on a member that is taken down ends as a stopped server ends it',
   assert.ok(grpcStatus === 14 || grpcStatus === -1, `Unavailable, or the connection is gone: ${grpcStatus}`);
 });
 
-test('a member that is stopped in order ends its streams at once, with their status', async () => {
-  const cluster = await start();
+test('a member that is stopped in order ends its streams at once, with their status', async t => {
+  const cluster = await startTestCluster(t);
   const member = followersOf(cluster)[0] as ClusterMember;
   const connection = await connectTo(member);
   const keepAlive = connection.stream(keepAlivePath);
@@ -122,8 +105,8 @@ test('a member that is stopped in order ends its streams at once, with their sta
   await stopped;
 });
 
-test('who lost the leader’s connection opens a watch elsewhere at once, and asks for a leader', async () => {
-  const cluster = await start();
+test('who lost the leader’s connection opens a watch elsewhere at once, and asks for a leader', async t => {
+  const cluster = await startTestCluster(t);
   const connections = await Promise.all(followersOf(cluster).map(connectTo));
   await leaderOf(cluster).kill();
   const streams = await Promise.all(connections.map(connection => watch(connection, prefix, { hasleader: 'true' })));
@@ -131,9 +114,9 @@ test('who lost the leader’s connection opens a watch elsewhere at once, and as
   for (const stream of streams) assert.deepEqual(await nextEvents(stream, 1), ['k1=one@2']);
 });
 
-test('without a leader a stream that asked for one ends, and one that did not goes on', async () => {
-  const cluster = await start({ electionTimeoutMs: 250, heartbeatIntervalMs: 50 });
-  const [survivor, second] = followersOf(cluster) as [ClusterMember, ClusterMember];
+test('without a leader a stream that asked for one ends, and one that did not goes on', async t => {
+  const cluster = await startTestCluster(t, { electionTimeoutMs: 250, heartbeatIntervalMs: 50 });
+  const [survivor, second] = followersOf(cluster);
   const connection = await connectTo(survivor);
   const cautious = await watch(connection, prefix, { hasleader: 'true' });
   const patient = await watch(connection, prefix);
@@ -147,8 +130,8 @@ test('without a leader a stream that asked for one ends, and one that did not go
   assert.deepEqual(await nextEvents(patient, 1), ['k=again@2']);
 });
 
-test('a reader that stops reading holds little memory, delays nobody, and misses nothing', async () => {
-  const cluster = await start({ members: 1 });
+test('a reader that stops reading holds little memory, delays nobody, and misses nothing', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
   const member = cluster.members[0] as ClusterMember;
   const slow = await watch(await connectTo(member), prefix);
   const quick = await watch(await connectTo(member), prefix);
@@ -169,8 +152,8 @@ test('a reader that stops reading holds little memory, delays nobody, and misses
   assert.deepEqual(await nextEvents(slow, 400), wanted);
 });
 
-test('a watch outlives the snapshot that replaces its member’s state', async () => {
-  const cluster = await start({ snapshotCount: 20, snapshotCatchUpEntries: 5 });
+test('a watch outlives the snapshot that replaces its member’s state', async t => {
+  const cluster = await startTestCluster(t, { snapshotCount: 20, snapshotCatchUpEntries: 5 });
   const member = followersOf(cluster)[0] as ClusterMember;
   const client = cluster.client();
   await client.put('k', 'before');
@@ -187,9 +170,9 @@ test('a watch outlives the snapshot that replaces its member’s state', async (
   );
 });
 
-test('keep-alives through any member renew, in order, and through a change of leaders', async () => {
-  const cluster = await start();
-  const [follower] = followersOf(cluster) as [ClusterMember];
+test('keep-alives through any member renew, in order, and through a change of leaders', async t => {
+  const cluster = await startTestCluster(t);
+  const [follower] = followersOf(cluster);
   const connection = await connectTo(follower);
   for (const ID of [101n, 102n]) {
     const granted = await connection.unary(
@@ -217,8 +200,8 @@ test('keep-alives through any member renew, in order, and through a change of le
   assert.deepEqual(await stream.status, { grpcStatus: 0, grpcMessage: '' });
 });
 
-test('a request that cannot be decoded ends its stream only', async () => {
-  const cluster = await start({ members: 1 });
+test('a request that cannot be decoded ends its stream only', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
   const connection = await connectTo(cluster.members[0] as ClusterMember);
   const good = await watch(connection, prefix);
   const bad = connection.stream(watchPath);
@@ -230,8 +213,8 @@ test('a request that cannot be decoded ends its stream only', async () => {
   assert.deepEqual(await nextEvents(good, 1), ['k=v@2']);
 });
 
-test('to its clients a killed member is a broken connection, not a goodbye', async () => {
-  const cluster = await start();
+test('to its clients a killed member is a broken connection, not a goodbye', async t => {
+  const cluster = await startTestCluster(t);
   const member = followersOf(cluster)[0] as ClusterMember;
   const client = new Client(new URL(member.endpoint).host, credentials.createInsecure());
   open.push(client);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { type Cluster, type ClusterMember, connect, type EtcdClient, GrpcCode } from 'kvorum';
 import { signingKeys } from '../../auth/signing-keys.js';
-import { followerOf, leaderOf, startFor } from '../maintenance/stage.js';
+import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
 
 /** Long enough that no lease expires in real time, however slow the machine is. */
 const TTL = { ttlSeconds: 3_600 };
@@ -32,7 +32,7 @@ async function statusOfRead({ endpoint }: ClusterMember, token: string): Promise
 
 for (const kind of ['in-process', 'socket']) {
   test(`advance expires a lease right after release() or close(), and keeps the others (${kind} client)`, async t => {
-    const cluster = await startFor(t);
+    const cluster = await startTestCluster(t);
     for (let round = 0; round < 3; round += 1) {
       const client = kind === 'socket' ? remoteClient(t, cluster) : cluster.client();
       const [kept, released] = [await client.lease(TTL), await client.lease(TTL)];
@@ -52,7 +52,7 @@ const LEADER_FAULTS: Record<string, (cluster: Cluster, leader: ClusterMember) =>
 
 for (const [name, inject] of Object.entries(LEADER_FAULTS)) {
   test(`advance right after the leader was ${name} expires the leases of clients that cannot fail over`, async t => {
-    const cluster = await startFor(t);
+    const cluster = await startTestCluster(t);
     const leader = leaderOf(cluster);
     const kept = await cluster.client().lease(TTL);
     const stranded = await cluster.client({ member: leader }).lease(TTL);
@@ -63,7 +63,7 @@ for (const [name, inject] of Object.entries(LEADER_FAULTS)) {
 }
 
 test('advance does not wait for a follower with a slow link or a slow disk', async t => {
-  const cluster = await startFor(t, { members: 5 });
+  const cluster = await startTestCluster(t, { members: 5 });
   const [slowLink, slowDisk] = cluster.members.filter(member => member !== cluster.leader());
   assert.ok(slowLink !== undefined && slowDisk !== undefined);
   cluster.disturb(leaderOf(cluster), slowLink, { delayMsMin: 3_600_000 });
@@ -73,7 +73,7 @@ test('advance does not wait for a follower with a slow link or a slow disk', asy
 });
 
 test('a simple token expires at a member that was partitioned during advance', async t => {
-  const cluster = await startFor(t, { bcryptCost: 4, authTokenTtlSeconds: TTL.ttlSeconds });
+  const cluster = await startTestCluster(t, { bcryptCost: 4, authTokenTtlSeconds: TTL.ttlSeconds });
   await enableAuth(cluster.client());
   const token = await cluster.client().auth.authenticate('root', 'pass');
   const member = followerOf(cluster);
@@ -86,7 +86,7 @@ test('a simple token expires at a member that was partitioned during advance', a
 test('a JWT expires by the advanced clock, and is valid again after a restore', async t => {
   const { authToken, remove } = await signingKeys();
   t.after(remove);
-  const cluster = await startFor(t, { members: 1, bcryptCost: 4, authToken });
+  const cluster = await startTestCluster(t, { members: 1, bcryptCost: 4, authToken });
   const [client, member] = [cluster.client(), cluster.member('m1')];
   await enableAuth(client);
   const token = await client.auth.authenticate('root', 'pass');
@@ -104,7 +104,7 @@ for (const [autoCompactionMode, autoCompactionRetention] of [
   ['revision', '1'],
 ] as const) {
   test(`a century passes in one step, and ${autoCompactionMode} auto-compaction runs again after a restore`, async t => {
-    const cluster = await startFor(t, { autoCompactionMode, autoCompactionRetention });
+    const cluster = await startTestCluster(t, { autoCompactionMode, autoCompactionRetention });
     const client = cluster.client();
     const empty = await cluster.checkpoint();
     for (let round = 0; round < 2; round += 1) {

@@ -6,7 +6,8 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type Cluster, type ClusterMember, CompactedError, connect, type EtcdClient, StartError } from 'kvorum';
-import { call, clientFor, directoryFor, followerOf, leaderOf, startFor, until } from '../maintenance/stage.js';
+import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
+import { call, clientFor } from '../maintenance/stage.js';
 
 const quick = { heartbeatIntervalMs: 50, electionTimeoutMs: 500, bcryptCost: 4 };
 
@@ -56,12 +57,12 @@ async function furnish(client: EtcdClient): Promise<void> {
 }
 
 test('keys, revisions, leases, users and roles are as they were, on every member, as often as is wanted', async t => {
-  const cluster = await startFor(t, { bcryptCost: 4 });
+  const cluster = await startTestCluster(t, { bcryptCost: 4 });
   const client = cluster.client();
   await furnish(client);
   const before = await sight(client);
   const checkpoint = await cluster.checkpoint();
-  const file = join(directoryFor(t), 'snapshot.db');
+  const file = join(temporaryDirectory(t), 'snapshot.db');
   assert.equal((await cluster.snapshot(file)).revision, checkpoint.revision, 'a snapshot file knows nothing of it');
   const hashes = await hashesOf(t, cluster, checkpoint.revision);
   assert.equal(hashes.length, 1);
@@ -82,7 +83,7 @@ test('keys, revisions, leases, users and roles are as they were, on every member
 });
 
 test('one in another: restoring the outer one ends the inner one, which says so; a released one is gone', async t => {
-  const cluster = await startFor(t);
+  const cluster = await startTestCluster(t);
   const client = cluster.client();
   await client.put('k', 'outer');
   const outer = await cluster.checkpoint();
@@ -101,7 +102,7 @@ test('one in another: restoring the outer one ends the inner one, which says so;
 });
 
 test('leases have the time that they had left, whoever leads, and when every member has been restarted since', async t => {
-  const cluster = await startFor(t, quick);
+  const cluster = await startTestCluster(t, quick);
   const client = cluster.client();
   const { id } = await client.leaseGrant({ ttlSeconds: 100_000 });
   await cluster.advance({ seconds: 90_000 });
@@ -118,14 +119,14 @@ test('leases have the time that they had left, whoever leads, and when every mem
 });
 
 test('compactions remove what they left for a checkpoint once that is released, or its process is gone', async t => {
-  const dataDir = directoryFor(t);
+  const dataDir = temporaryDirectory(t);
   const bytesOf = async (cluster: Cluster) => (await cluster.client().status()).dbSizeInUseBytes;
   const fill = async (client: EtcdClient) => {
     const value = 'x'.repeat(50_000);
     for (let round = 0; round < 40; round += 1) await client.put('k', value);
     return (await client.put('k', 'small')).revision;
   };
-  const first = await startFor(t, { dataDir, members: 1 });
+  const first = await startTestCluster(t, { dataDir, members: 1 });
   const kept = await first.checkpoint();
   await first.client().compact(await fill(first.client()), { physical: true });
   assert.ok((await bytesOf(first)) > 1_500_000, 'all values are there');
@@ -134,13 +135,13 @@ test('compactions remove what they left for a checkpoint once that is released, 
   await first.checkpoint();
   await first.client().compact(await fill(first.client()), { physical: true });
   await first.close();
-  const second = await startFor(t, { dataDir, members: 1 });
+  const second = await startTestCluster(t, { dataDir, members: 1 });
   await until(async () => (await bytesOf(second)) < 1_000_000);
   assert.equal((await second.client().get('k'))?.value, 'small');
 });
 
 test('watches are canceled with the revision from which they may go on, that of a client that was away, too', async t => {
-  const cluster = await startFor(t);
+  const cluster = await startTestCluster(t);
   const client = cluster.client();
   await client.put('k', '1');
   const checkpoint = await cluster.checkpoint();
@@ -183,7 +184,7 @@ test('watches are canceled with the revision from which they may go on, that of 
 });
 
 test('a full database is as empty as it was: the alarm is gone, and there is room again', async t => {
-  const cluster = await startFor(t, { quotaBackendBytes: 2_000_000 });
+  const cluster = await startTestCluster(t, { quotaBackendBytes: 2_000_000 });
   const client = cluster.client();
   await client.put('k', 'v');
   const checkpoint = await cluster.checkpoint();
@@ -205,7 +206,7 @@ test('a full database is as empty as it was: the alarm is gone, and there is roo
 });
 
 test('members that are killed, stopped, paused or cut off go back as the others do', { timeout: 600_000 }, async t => {
-  const cluster = await startFor(t, quick);
+  const cluster = await startTestCluster(t, quick);
   const client = cluster.client();
   await furnish(client);
   const before = await sight(client);
@@ -236,7 +237,7 @@ test('members that are killed, stopped, paused or cut off go back as the others 
 });
 
 test('the leader dies during a restore: it happens once', { timeout: 600_000 }, async t => {
-  const cluster = await startFor(t, quick);
+  const cluster = await startTestCluster(t, quick);
   const client = cluster.client();
   await client.put('k', 'before');
   const checkpoint = await cluster.checkpoint();
@@ -259,7 +260,7 @@ test('the leader dies during a restore: it happens once', { timeout: 600_000 }, 
 });
 
 test('members added since are removed; without a member that was removed since, the restore is refused', async t => {
-  const cluster = await startFor(t);
+  const cluster = await startTestCluster(t);
   const client = cluster.client();
   const checkpoint = await cluster.checkpoint();
   await cluster.addMember({ learner: true });

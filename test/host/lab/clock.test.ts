@@ -8,9 +8,9 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
 import { connect, type EtcdClient, type Watch } from 'kvorum';
+import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
 import { controlPatience } from '../../support/patience.js';
 import { requirePeer, requirePython } from '../../support/peers.js';
-import { followerOf, leaderOf, startFor } from '../maintenance/stage.js';
 
 /** On a busy machine, too, nobody leads but the first and whom it makes its successor: with another all TTLs begin anew. */
 const steady = { heartbeatIntervalMs: 100, electionTimeoutMs: 5_000 } as const;
@@ -32,7 +32,7 @@ async function putOn(client: EtcdClient, key: string, ttlSeconds: number): Promi
 }
 
 test('ten minutes pass: forgotten leases expire in their order, held ones live', async t => {
-  const cluster = await startFor(t, steady);
+  const cluster = await startTestCluster(t, steady);
   const client = cluster.client();
   const watch = client.watch({ prefix: '' });
   await watch.created;
@@ -68,7 +68,7 @@ test('ten minutes pass: forgotten leases expire in their order, held ones live',
 });
 
 test('a new leader gives a lease its whole TTL again; a lease that is kept alive does not expire', async t => {
-  const cluster = await startFor(t, steady);
+  const cluster = await startTestCluster(t, steady);
   const client = cluster.client();
   const forgotten = await putOn(client, 'forgotten', 600);
   const held = await client.lease({ ttlSeconds: 60 });
@@ -83,7 +83,7 @@ test('a new leader gives a lease its whole TTL again; a lease that is kept alive
 });
 
 test('tokens and auto-compaction go by the same time', async t => {
-  const cluster = await startFor(t, {
+  const cluster = await startTestCluster(t, {
     ...steady,
     bcryptCost: 4,
     authTokenTtlSeconds: 300,
@@ -132,7 +132,7 @@ test('leases that etcdctl and Python hold live as long as they do', async t => {
   const etcdctl = requirePeer(t, 'etcdctl');
   const python = requirePython(t);
   if (etcdctl === undefined || python === undefined) return;
-  const cluster = await startFor(t, steady);
+  const cluster = await startTestCluster(t, steady);
   const client = cluster.client();
   const address = new URL(followerOf(cluster).endpoint);
   const [first, second] = [await putOn(client, 'of Go', 30), await putOn(client, 'of Python', 40)];
@@ -162,7 +162,7 @@ for answer in client.leasestub.LeaseKeepAlive(asks()):
 });
 
 test('what is no time is refused with a word', async t => {
-  const cluster = await startFor(t, { members: 1 });
+  const cluster = await startTestCluster(t, { members: 1 });
   for (const seconds of [0, -1, Number.NaN, Number.POSITIVE_INFINITY, '5' as never]) {
     await assert.rejects(cluster.advance({ seconds }), { code: 'KVORUM_INVALID_OPTION' });
   }

@@ -3,10 +3,10 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { directoryFor, startFor, until } from '../maintenance/stage.js';
+import { startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
 
 test('a sync that fails is no acknowledgement: the member dies of it, and comes back', async t => {
-  const cluster = await startFor(t, { members: 1, dataDir: directoryFor(t) });
+  const cluster = await startTestCluster(t, { members: 1, dataDir: temporaryDirectory(t) });
   const client = cluster.client();
   await client.put('k', 'kept');
   const [member] = cluster.members;
@@ -19,7 +19,7 @@ test('a sync that fails is no acknowledgement: the member dies of it, and comes 
 });
 
 test('a full disk refuses writes and answers reads, until there is room', async t => {
-  const cluster = await startFor(t, { members: 1 });
+  const cluster = await startTestCluster(t, { members: 1 });
   const client = cluster.client();
   await client.put('k', 'v');
   const [member] = cluster.members;
@@ -41,7 +41,7 @@ test('a full disk refuses writes and answers reads, until there is room', async 
 });
 
 test('a slow disk holds up what waits for it; its faults outlive a restart', async t => {
-  const cluster = await startFor(t, { members: 1 });
+  const cluster = await startTestCluster(t, { members: 1 });
   const client = cluster.client();
   const [member] = cluster.members;
   member?.disk({ delayMs: 300 });
@@ -55,7 +55,7 @@ test('a slow disk holds up what waits for it; its faults outlive a restart', asy
 });
 
 test('what is no fault is refused with a word', async t => {
-  const { members } = await startFor(t, { members: 1 });
+  const { members } = await startTestCluster(t, { members: 1 });
   const [member] = members;
   assert.throws(() => member?.disk({ delayMs: -1 }), { code: 'KVORUM_INVALID_OPTION' });
   assert.throws(() => member?.disk({ full: 1 as never }), { code: 'KVORUM_INVALID_OPTION' });

@@ -4,10 +4,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { connect } from 'kvorum';
-import { startFor } from '../maintenance/stage.js';
+import { startTestCluster } from '../../support/cluster.js';
 
 test('a fork has everything, on other ports, and goes its own way', async t => {
-  const cluster = await startFor(t, { autoCompactionRetention: '5' });
+  const cluster = await startTestCluster(t, { autoCompactionRetention: '5' });
   const client = cluster.client();
   // So many that the fork takes over the index instead of reading every record.
   for (let at = 0; at < 6_000; at += 500) {
@@ -44,7 +44,7 @@ test('a fork has everything, on other ports, and goes its own way', async t => {
 });
 
 test('a fork has the added members and not the removed ones', async t => {
-  const cluster = await startFor(t, { tls: true });
+  const cluster = await startTestCluster(t, { tls: true });
   await cluster.client().put('k', 'v');
   const { name } = await cluster.addMember();
   await cluster.removeMember('m1');

@@ -4,10 +4,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { GrpcCode } from 'kvorum';
-import { directoryFor, followerOf, startFor, until } from '../maintenance/stage.js';
+import { followerOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
 
 test('a watch from a future revision gets the same event before and after a restore', async t => {
-  const cluster = await startFor(t, { members: 1 });
+  const cluster = await startTestCluster(t, { members: 1 });
   const client = cluster.client();
   const empty = await cluster.checkpoint();
   for (let round = 0; round < 2; round += 1) {
@@ -21,7 +21,7 @@ test('a watch from a future revision gets the same event before and after a rest
 });
 
 test('an election observer reports the leader after a restore, although its revision repeats', async t => {
-  const cluster = await startFor(t, { members: 1 });
+  const cluster = await startTestCluster(t, { members: 1 });
   const election = cluster.client().election('e');
   const empty = await cluster.checkpoint();
   const leaders = election.observe();
@@ -34,7 +34,7 @@ test('an election observer reports the leader after a restore, although its revi
 });
 
 test('a range stream that spans a restore fails instead of mixing two states', async t => {
-  const cluster = await startFor(t, { members: 1 });
+  const cluster = await startTestCluster(t, { members: 1 });
   const client = cluster.client();
   const empty = await cluster.checkpoint();
   const fill = async (letter: string): Promise<void> => {
@@ -52,7 +52,7 @@ test('a range stream that spans a restore fails instead of mixing two states', a
 });
 
 test('restoring a checkpoint releases one of the same revision with a later compaction', async t => {
-  const cluster = await startFor(t);
+  const cluster = await startTestCluster(t);
   const client = cluster.client();
   await client.put('k', '1');
   const { revision } = await client.put('k', '2');
@@ -68,8 +68,13 @@ test('restoring a checkpoint releases one of the same revision with a later comp
 });
 
 test('the log names a checkpoint that holds back a compaction, and again when it causes NOSPACE', async t => {
-  const path = join(directoryFor(t), 'log');
-  const cluster = await startFor(t, { members: 1, quotaBackendBytes: 4_000_000, logLevel: 'warn', logOutputs: [path] });
+  const path = join(temporaryDirectory(t), 'log');
+  const cluster = await startTestCluster(t, {
+    members: 1,
+    quotaBackendBytes: 4_000_000,
+    logLevel: 'warn',
+    logOutputs: [path],
+  });
   const client = cluster.client();
   await cluster.checkpoint();
   const fill = async (): Promise<void> => {

@@ -6,7 +6,7 @@
  */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import { type Cluster, type ClusterMember, type ClusterOptions, startCluster } from 'kvorum';
+import type { ClusterMember } from 'kvorum';
 import { GrpcClient, type GrpcStream } from '../../support/grpc-client.js';
 import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
 import { patienceMs } from '../../support/patience.js';
@@ -17,28 +17,8 @@ export const clockSlackMs = 50;
 /** An answer that is an error: `5 etcdserver: requested lease not found`. */
 export class Refusal extends Error {}
 
-/** Starts a cluster that is closed when the test ends. */
-export async function startFor(context: TestContext, options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await startCluster({ logLevel: 'silent', ...options });
-  context.after(() => cluster.close());
-  return cluster;
-}
-
-/** Resolves when the condition holds; the test's time limit ends a wait in vain. */
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await pause(10);
-}
-
 export function pause(ms: number): Promise<void> {
   return new Promise(resolve => setTimeout(resolve, ms));
-}
-
-export function leaderOf(cluster: Cluster): ClusterMember {
-  return cluster.leader() ?? assert.fail('there is a leader');
-}
-
-export function followersOf(cluster: Cluster): [ClusterMember, ClusterMember] {
-  return cluster.members.filter(member => member !== cluster.leader()) as [ClusterMember, ClusterMember];
 }
 
 export interface LeaseTime {

@@ -9,17 +9,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import type { Cluster, ClusterMember } from 'kvorum';
-import {
-  clockSlackMs,
-  type Deletion,
-  followersOf,
-  LeaseClient,
-  leaderOf,
-  pause,
-  Refusal,
-  startFor,
-  until,
-} from './lease-client.js';
+import { followersOf, leaderOf, startTestCluster, until } from '../../support/cluster.js';
+import { clockSlackMs, type Deletion, LeaseClient, pause, Refusal } from './lease-client.js';
 
 const unknown = { ttlSeconds: -1, grantedSeconds: 0, keys: [] };
 
@@ -50,7 +41,7 @@ async function putInTime(client: LeaseClient, key: string, lease: bigint): Promi
 }
 
 test('grants, lists and questions through any member', async context => {
-  const cluster = await startFor(context);
+  const cluster = await startTestCluster(context);
   const client = await LeaseClient.connectFor(context, followersOf(cluster)[0]);
   const chosen = await client.grant(0n, 60);
   assert.ok(chosen.id > 0n, `a positive id: ${chosen.id}`);
@@ -87,7 +78,7 @@ test('grants, lists and questions through any member', async context => {
 });
 
 test('keys move between leases and leave them; a revocation deletes the rest in order, in one revision', async context => {
-  const cluster = await startFor(context);
+  const cluster = await startTestCluster(context);
   const [client, other, third] = (await everyMember(context, cluster)) as [LeaseClient, LeaseClient, LeaseClient];
   const watches = await Promise.all([client, other, third].map(each => each.deletions('k')));
   for (const id of [1n, -2n, 3n]) await client.grant(id, 60);
@@ -118,7 +109,7 @@ test('keys move between leases and leave them; a revocation deletes the rest in 
 });
 
 test('a keep-alive that comes as its lease expires is told TTL 0 only when the keys are gone (L6)', async context => {
-  const cluster = await startFor(context, quick);
+  const cluster = await startTestCluster(context, quick);
   const clients = await everyMember(context, cluster);
   let gone = 0;
   const life = async (number: number): Promise<void> => {
@@ -148,7 +139,7 @@ test('2,000 leases of 2 s whose leader dies end one after the other, none early,
   const count = 2_000;
   let left = count + 1;
   // Members that give a busy leader its second: the one whose client waits must not lead by then.
-  const cluster = await startFor(context);
+  const cluster = await startTestCluster(context);
   const client = await LeaseClient.connectFor(context, followersOf(cluster)[0]);
   const deletions = await client.deletions('k');
   const sentMs = new Map<string, number>();
@@ -185,7 +176,7 @@ test('2,000 leases of 2 s whose leader dies end one after the other, none early,
 });
 
 test('200 streams whose leader dies: a cancelled one is forgotten, every other is answered once', async context => {
-  const cluster = await startFor(context, quick);
+  const cluster = await startTestCluster(context, quick);
   const client = await LeaseClient.connectFor(context, followersOf(cluster)[0]);
   await client.grant(5n, 60);
   const streams = Array.from({ length: 200 }, () => client.keepAlives());
@@ -218,7 +209,7 @@ describe('members that die, stop and begin again', { concurrency: 3 }, () => {
   for (const [name, afterMs, takeDown] of cases) {
     /** False: the lease was over before anything had begun. */
     const play = async (context: TestContext): Promise<boolean> => {
-      const cluster = await startFor(context, quick);
+      const cluster = await startTestCluster(context, quick);
       const leader = leaderOf(cluster);
       const clients = await Promise.all(followersOf(cluster).map(each => LeaseClient.connectFor(context, each)));
       const [client] = clients as [LeaseClient];
@@ -263,7 +254,7 @@ describe('members that die, stop and begin again', { concurrency: 3 }, () => {
   test('a cluster that begins again finds its leases and their keys', async context => {
     const dataDir = mkdtempSync(join(tmpdir(), 'kvorum-leases-'));
     context.after(() => rmSync(dataDir, { recursive: true, force: true }));
-    const former = await startFor(context, { dataDir });
+    const former = await startTestCluster(context, { dataDir });
     const before = await LeaseClient.connect(leaderOf(former));
     for (const [id, ttlSeconds] of [
       [1n, 600],
@@ -281,7 +272,7 @@ describe('members that die, stop and begin again', { concurrency: 3 }, () => {
     await before.keepAlives().renew(3n);
     before.close();
     await former.close();
-    const cluster = await startFor(context, { dataDir });
+    const cluster = await startTestCluster(context, { dataDir });
     const clients = await everyMember(context, cluster);
     const client = await LeaseClient.connectFor(context, leaderOf(cluster));
     const deletions = await client.deletions('k');
@@ -303,7 +294,7 @@ describe('members that die, stop and begin again', { concurrency: 3 }, () => {
   });
 
   test('no leader: questions end with etcd’s errors after the request timeout, leases lose no time', async context => {
-    const cluster = await startFor(context, quick);
+    const cluster = await startTestCluster(context, quick);
     const [survivor, second] = followersOf(cluster);
     const leader = leaderOf(cluster);
     const client = await LeaseClient.connectFor(context, survivor);

@@ -14,8 +14,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cluster, ClusterMember } from 'kvorum';
 import { Prng } from '../../../src/base/prng.js';
+import { startTestCluster, until } from '../../support/cluster.js';
 import { newSeed } from '../../support/seeds.js';
-import { clockSlackMs, type KeepAlives, LeaseClient, pause, Refusal, startFor, until } from './lease-client.js';
+import { clockSlackMs, type KeepAlives, LeaseClient, pause, Refusal } from './lease-client.js';
 
 /** As long at least, and until everything has happened. */
 const runMs = 10_000;
@@ -247,7 +248,7 @@ async function disturb(cluster: Cluster, seed: number, over: () => boolean): Pro
 test('leases under random faults', async context => {
   // Hardly any log is kept: who comes back gets a snapshot, and reads its leases from that.
   const log = { snapshotCount: 20, snapshotCatchUpEntries: 2 };
-  const cluster = await startFor(context, { electionTimeoutMs: 250, heartbeatIntervalMs: 50, ...log });
+  const cluster = await startTestCluster(context, { electionTimeoutMs: 250, heartbeatIntervalMs: 50, ...log });
   const seed = newSeed(context);
   const untilMs = performance.now() + runMs;
   const { unanswered: _, ...wanted } = counts;

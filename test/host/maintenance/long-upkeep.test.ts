@@ -17,8 +17,9 @@ import {
   seal,
   subOf,
 } from '../../../src/member/store/tables.js';
+import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
 import type { GrpcClient } from '../../support/grpc-client.js';
-import { call, clientFor, directoryFor, followerOf, idOf, leaderOf, outcome, startFor, until } from './stage.js';
+import { call, clientFor, idOf, outcome } from './stage.js';
 
 type Size = { dbSize: bigint; dbSizeInUse: bigint };
 
@@ -37,8 +38,8 @@ async function wear(cluster: Cluster, keys: number): Promise<void> {
 }
 
 test('a defragmentation under load returns the space, member by member, and nobody notices', async t => {
-  const dataDir = join(directoryFor(t), 'data');
-  const cluster = await startFor(t, { dataDir });
+  const dataDir = join(temporaryDirectory(t), 'data');
+  const cluster = await startTestCluster(t, { dataDir });
   await wear(cluster, 1_000);
   const clients = await Promise.all(cluster.members.map(member => clientFor(t, member)));
   let writes = 0;
@@ -75,14 +76,14 @@ test('a defragmentation under load returns the space, member by member, and nobo
   const hashes = await Promise.all(clients.map(one => call(one, 'Maintenance/HashKV', { revision: BigInt(revision) })));
   assert.equal(new Set(hashes.map(({ hash }) => hash)).size, 1);
   await cluster.close();
-  const again = await startFor(t, { dataDir });
+  const again = await startTestCluster(t, { dataDir });
   assert.equal((await again.client().get('load'))?.value.toString(), String(writes - 1));
   assert.equal((await again.client().getAll({ prefix: 'wear/' }, { countOnly: true })).count, 1_000);
 });
 
 test('a member whose thread is killed while it defragments comes back whole, in the same process', async t => {
-  const dataDir = join(directoryFor(t), 'data');
-  const cluster = await startFor(t, { dataDir });
+  const dataDir = join(temporaryDirectory(t), 'data');
+  const cluster = await startTestCluster(t, { dataDir });
   await wear(cluster, 1_000);
   const member = followerOf(cluster);
   for (const afterMs of [1, 5, 15, 30, 50, 80]) {
@@ -110,8 +111,8 @@ test('a member whose thread is killed while it defragments comes back whole, in 
 
 test('R20: a snapshot replaces the state under a defragmentation, a restart has all of it (etcd #20271)', async t => {
   // What was written afterwards went to a file that was gone after a restart.
-  const dataDir = join(directoryFor(t), 'data');
-  let cluster = await startFor(t, { dataDir, snapshotCount: 50, snapshotCatchUpEntries: 5 });
+  const dataDir = join(temporaryDirectory(t), 'data');
+  let cluster = await startTestCluster(t, { dataDir, snapshotCount: 50, snapshotCatchUpEntries: 5 });
   await wear(cluster, 2_000);
   const { name } = followerOf(cluster);
   const named = (): ClusterMember => cluster.members.find(member => member.name === name) ?? assert.fail();
@@ -135,7 +136,7 @@ test('R20: a snapshot replaces the state under a defragmentation, a restart has 
   assert.deepEqual(await outcome(one, 'Maintenance/Defragment'), {});
   await call(one, 'KV/Put', { key: Buffer.from('after'), value: Buffer.from('it') });
   await cluster.close();
-  cluster = await startFor(t, { dataDir });
+  cluster = await startTestCluster(t, { dataDir });
   const restarted = await clientFor(t, named());
   const { kvs } = await call(restarted, 'KV/Range', { key: Buffer.from('after'), serializable: true });
   assert.equal((kvs as unknown[]).length, 1);
@@ -144,7 +145,7 @@ test('R20: a snapshot replaces the state under a defragmentation, a restart has 
 });
 
 test('auto-compaction: the leader compacts to what is a period old, and the next leader goes on', async t => {
-  const cluster = await startFor(t, { autoCompactionRetention: '400ms' });
+  const cluster = await startTestCluster(t, { autoCompactionRetention: '400ms' });
   const client = cluster.client();
   const compactRevision = async (member: ClusterMember) =>
     Number((await call(await clientFor(t, member), 'Maintenance/HashKV')).compact_revision);
@@ -164,13 +165,13 @@ test('auto-compaction: the leader compacts to what is a period old, and the next
 });
 
 test('a member whose data differs is found: the periodic check raises CORRUPT for it', async t => {
-  const dataDir = join(directoryFor(t), 'data');
-  const first = await startFor(t, { dataDir });
+  const dataDir = join(temporaryDirectory(t), 'data');
+  const first = await startTestCluster(t, { dataDir });
   for (let at = 0; at < 20; at++) await first.client().put(`k${at}`, 'v');
   const { name } = leaderOf(first);
   await first.close();
   falsify(join(dataDir, name));
-  const cluster = await startFor(t, { dataDir, corruptCheckIntervalMs: 300 });
+  const cluster = await startTestCluster(t, { dataDir, corruptCheckIntervalMs: 300 });
   const odd = cluster.members.find(member => member.name === name) ?? assert.fail();
   const client = await clientFor(t, odd);
   const alarms = async () => (await call(client, 'Maintenance/Alarm', { action: 0 })).alarms as unknown[];
@@ -181,18 +182,18 @@ test('a member whose data differs is found: the periodic check raises CORRUPT fo
 });
 
 test('the hashes of compactions are compared: equal ones are checked, a member that differs gets CORRUPT', async t => {
-  const directory = directoryFor(t);
+  const directory = temporaryDirectory(t);
   const dataDir = join(directory, 'data');
   const log = join(directory, 'log');
   const settings = { dataDir, compactHashCheck: true, compactHashCheckIntervalMs: 100 };
-  const first = await startFor(t, { ...settings, logLevel: 'info', logOutputs: [log] });
+  const first = await startTestCluster(t, { ...settings, logLevel: 'info', logOutputs: [log] });
   for (let at = 0; at < 20; at++) await first.client().put(`k${at}`, 'v');
   await first.client().compact(10, { physical: true });
   await until(() => readFileSync(log, 'utf8').includes('"successfully checked hash on whole cluster"'));
   const { name } = followerOf(first);
   await first.close();
   falsify(join(dataDir, name));
-  const cluster = await startFor(t, settings);
+  const cluster = await startTestCluster(t, settings);
   const odd = cluster.members.find(member => member.name === name) ?? assert.fail();
   const { revision } = await cluster.client().put('k', 'v');
   await cluster.client().compact(revision);
@@ -205,8 +206,8 @@ test('the hashes of compactions are compared: equal ones are checked, a member t
 });
 
 test('a member whose data differs does not start with the initial check', async t => {
-  const dataDir = join(directoryFor(t), 'data');
-  const cluster = await startFor(t, { dataDir, initialCorruptCheck: true });
+  const dataDir = join(temporaryDirectory(t), 'data');
+  const cluster = await startTestCluster(t, { dataDir, initialCorruptCheck: true });
   for (let at = 0; at < 20; at++) await cluster.client().put(`k${at}`, 'v');
   const member = followerOf(cluster);
   await member.stop();

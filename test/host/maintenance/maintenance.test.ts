@@ -4,10 +4,11 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { call, clientFor, directoryFor, followerOf, idOf, leaderOf, outcome, startFor, until } from './stage.js';
+import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
+import { call, clientFor, idOf, outcome } from './stage.js';
 
 test('MoveLeader answers when the target leads, and only the leader moves', async t => {
-  const cluster = await startFor(t);
+  const cluster = await startTestCluster(t);
   const former = leaderOf(cluster);
   const target = followerOf(cluster);
   const atFormer = await clientFor(t, former);
@@ -24,7 +25,7 @@ test('MoveLeader answers when the target leads, and only the leader moves', asyn
 });
 
 test('a target that is gone: the transfer took too long, and the leader stays', async t => {
-  const cluster = await startFor(t, { heartbeatIntervalMs: 20, electionTimeoutMs: 200 });
+  const cluster = await startTestCluster(t, { heartbeatIntervalMs: 20, electionTimeoutMs: 200 });
   const leader = leaderOf(cluster);
   const target = followerOf(cluster);
   const client = await clientFor(t, leader);
@@ -38,7 +39,7 @@ test('a target that is gone: the transfer took too long, and the leader stays', 
 });
 
 test('Hash is equal on all members and sees every write', async t => {
-  const cluster = await startFor(t);
+  const cluster = await startTestCluster(t);
   const client = cluster.client();
   const clients = await Promise.all(cluster.members.map(member => clientFor(t, member)));
   const hashes = async () => {
@@ -55,8 +56,8 @@ test('Hash is equal on all members and sees every write', async t => {
 });
 
 test('a downgrade is validated, enabled, seen by all members and after a restart, and cancelled', async t => {
-  const dataDir = join(directoryFor(t), 'data');
-  let cluster = await startFor(t, { dataDir });
+  const dataDir = join(temporaryDirectory(t), 'data');
+  let cluster = await startTestCluster(t, { dataDir });
   let client = await clientFor(t, followerOf(cluster));
   const downgrade = (action: number, version = '') => outcome(client, 'Maintenance/Downgrade', { action, version });
   const version = async (answer: Promise<unknown>) => ((await answer) as { version: string }).version;
@@ -71,7 +72,7 @@ test('a downgrade is validated, enabled, seen by all members and after a restart
   // For up to four seconds the cluster version stays; then the only way down is one further.
   assert.match(String(await downgrade(0, '3.6')), /downgrade job in progress|invalid downgrade target/);
   await cluster.close();
-  cluster = await startFor(t, { dataDir });
+  cluster = await startTestCluster(t, { dataDir });
   for (const member of cluster.members) {
     const one = await clientFor(t, member);
     const status = () => call(one, 'Maintenance/Status');
@@ -89,7 +90,7 @@ test('a downgrade is validated, enabled, seen by all members and after a restart
 
 test('NOSPACE: writes are refused; delete, compact, defragment and disarm bring them back', async t => {
   const quotaBackendBytes = 600_000;
-  const cluster = await startFor(t, { quotaBackendBytes });
+  const cluster = await startTestCluster(t, { quotaBackendBytes });
   const client = await clientFor(t, followerOf(cluster));
   const put = (key: string, value = Buffer.alloc(20_000, 'v')) =>
     outcome(client, 'KV/Put', { key: Buffer.from(key), value });
@@ -129,7 +130,7 @@ test('NOSPACE: writes are refused; delete, compact, defragment and disarm bring 
 });
 
 test('CORRUPT: an active alarm refuses every write of the cluster until it is disarmed', async t => {
-  const cluster = await startFor(t);
+  const cluster = await startTestCluster(t);
   const client = await clientFor(t, followerOf(cluster));
   const alarm = { memberID: 5n, alarm: 2 };
   assert.deepEqual((await call(client, 'Maintenance/Alarm', { action: 1, ...alarm })).alarms, [alarm]);

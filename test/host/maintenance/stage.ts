@@ -3,34 +3,19 @@
  * values to compare.
  */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { type Cluster, type ClusterMember, type ClusterOptions, startCluster } from 'kvorum';
+import type { ClusterMember } from 'kvorum';
 import { METHODS } from '../../../src/wire/methods.js';
 import { decode, encode } from '../../../src/wire/schema.js';
 import { GrpcClient } from '../../support/grpc-client.js';
 import { patienceMs } from '../../support/patience.js';
 
+export { leaderOf, startTestCluster as startFor, until } from '../../support/cluster.js';
+
 type Fields = Record<string, unknown>;
 
 /** An answer that is an error: `9 etcdserver: not leader`. */
 export class Refusal extends Error {}
-
-/** A directory that is gone when the test ends. */
-export function directoryFor(context: TestContext): string {
-  const directory = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
-  context.after(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
-}
-
-/** Starts a cluster that is closed when the test ends. */
-export async function startFor(context: TestContext, options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await startCluster({ logLevel: 'silent', ...options });
-  context.after(() => cluster.close());
-  return cluster;
-}
 
 /** A client of one member that is closed when the test ends. */
 export async function clientFor(context: TestContext, member: ClusterMember): Promise<GrpcClient> {
@@ -58,19 +43,6 @@ export async function outcome(client: GrpcClient, method: string, request: Field
   }
 }
 
-export function leaderOf(cluster: Cluster): ClusterMember {
-  return cluster.leader() ?? assert.fail('there is a leader');
-}
-
-export function followerOf(cluster: Cluster): ClusterMember {
-  return cluster.members.find(member => member !== cluster.leader()) ?? assert.fail('there is a follower');
-}
-
 export function idOf(member: ClusterMember): bigint {
   return BigInt(`0x${member.id}`);
-}
-
-/** Resolves when the condition holds; the test's time limit ends a wait in vain. */
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await new Promise(resolve => setTimeout(resolve, 10));
 }

@@ -2,41 +2,16 @@
  * Snapshots of a running cluster and clusters restored from them, through the library.
  */
 import assert from 'node:assert/strict';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, test } from 'node:test';
-import {
-  type Cluster,
-  type ClusterOptions,
-  connect,
-  type EtcdClient,
-  type KeyValue,
-  StartError,
-  startCluster,
-} from 'kvorum';
+import { test } from 'node:test';
+import { connect, type EtcdClient, type KeyValue, StartError, startCluster } from 'kvorum';
 import { restoreSnapshot } from '../../../src/host/data/restore.js';
 import { Database } from '../../../src/snapshot/bbolt/database.js';
 import { checkSnapshot } from '../../../src/snapshot/check.js';
 import { SnapshotFile, writeSnapshotFile } from '../../../src/snapshot/file.js';
 import { decodeKeyValue } from '../../../src/wire/kv.js';
-
-let base = '';
-let open: Cluster[] = [];
-beforeEach(() => {
-  base = mkdtempSync(join(tmpdir(), 'kvorum-snapshot-'));
-});
-afterEach(async () => {
-  for (const cluster of open) await cluster.close();
-  open = [];
-  rmSync(base, { recursive: true, force: true });
-});
-
-async function start(options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await startCluster({ logLevel: 'silent', ...options });
-  open.push(cluster);
-  return cluster;
-}
+import { startTestCluster, temporaryDirectory } from '../../support/cluster.js';
 
 function contentOf(kvs: readonly KeyValue[]): unknown {
   return kvs.map(kv => [kv.key, kv.value, kv.createRevision, kv.modRevision, kv.version, kv.lease]);
@@ -62,10 +37,11 @@ function putsOf(path: string): Map<number, string> {
   }
 }
 
-test('the drill: write, snapshot, delete the data directory, restore: everything as it was, and writable', async () => {
+test('the drill: write, snapshot, delete the data directory, restore: everything as it was, and writable', async t => {
+  const base = temporaryDirectory(t);
   const dataDir = join(base, 'data');
   const file = join(base, 'backup.db');
-  const before = await start({ dataDir });
+  const before = await startTestCluster(t, { dataDir });
   const client = before.client();
   await Promise.all(Array.from({ length: 500 }, (_, at) => client.put(`k${at % 90}`, `value ${at}`)));
   await client.delete({ prefix: 'k8' });
@@ -82,7 +58,7 @@ test('the drill: write, snapshot, delete the data directory, restore: everything
   rmSync(dataDir, { recursive: true });
 
   for (const members of [3, 1]) {
-    const after = await start({ dataDir: join(base, `data-${members}`), members, fromSnapshot: file });
+    const after = await startTestCluster(t, { dataDir: join(base, `data-${members}`), members, fromSnapshot: file });
     const restored = after.client();
     const found = await restored.getAll({ prefix: '' });
     assert.deepEqual(contentOf(found.kvs), contentOf(all.kvs));
@@ -94,14 +70,15 @@ test('the drill: write, snapshot, delete the data directory, restore: everything
     assert.equal(await restored.get('leased'), undefined, 'a key still hangs on its lease');
     await after.close();
     // What a restore made is a data directory like any other.
-    const again = await start({ dataDir: join(base, `data-${members}`), members });
+    const again = await startTestCluster(t, { dataDir: join(base, `data-${members}`), members });
     assert.equal((await again.client().get('new'))?.value, 'value');
     await again.close();
   }
 });
 
-test('a snapshot while everybody writes is the store at one revision, and a client reads the same', async () => {
-  const cluster = await start({ dataDir: join(base, 'data') });
+test('a snapshot while everybody writes is the store at one revision, and a client reads the same', async t => {
+  const base = temporaryDirectory(t);
+  const cluster = await startTestCluster(t, { dataDir: join(base, 'data') });
   const client = cluster.client();
   const values = new Map<number, string>();
   let going = true;
@@ -135,8 +112,9 @@ test('a snapshot while everybody writes is the store at one revision, and a clie
   }
 });
 
-test('a snapshot that is given up, or that loses its member, leaves nothing behind and takes nothing down', async () => {
-  const cluster = await start({ dataDir: join(base, 'data') });
+test('a snapshot that is given up, or that loses its member, leaves nothing behind and takes nothing down', async t => {
+  const base = temporaryDirectory(t);
+  const cluster = await startTestCluster(t, { dataDir: join(base, 'data') });
   const client = cluster.client();
   for (let at = 0; at < 40; at += 1) await client.put(`k${at}`, 'x'.repeat(100_000));
   using remote = connect({ endpoints: cluster.endpoints[0] as string });
@@ -170,8 +148,9 @@ test('a snapshot that is given up, or that loses its member, leaves nothing behi
   for (const { name } of cluster.members) assert.ok(!existsSync(join(base, 'data', name, 'snapshot.spool')));
 });
 
-test('files that cannot be restored are refused with one line, and no data directory is left', async () => {
-  const source = await start({ members: 1 });
+test('files that cannot be restored are refused with one line, and no data directory is left', async t => {
+  const base = temporaryDirectory(t);
+  const source = await startTestCluster(t, { members: 1 });
   for (let at = 0; at < 200; at += 1) await source.client().put(`k${at}`, 'x'.repeat(at * 10));
   const whole = join(base, 'whole.db');
   await source.snapshot(whole);
@@ -211,8 +190,9 @@ test('files that cannot be restored are refused with one line, and no data direc
   await assert.rejects(restoreSnapshot({ ...options, file: whole }), { code: 'KVORUM_DATA_DIR_MISMATCH' });
 });
 
-test('a start from a snapshot that finds its port in use leaves nothing, and can be tried again', async () => {
-  const source = await start({ members: 1 });
+test('a start from a snapshot that finds its port in use leaves nothing, and can be tried again', async t => {
+  const base = temporaryDirectory(t);
+  const source = await startTestCluster(t, { members: 1 });
   await source.client().put('k', 'v');
   const file = join(base, 'whole.db');
   await source.snapshot(file);
@@ -220,25 +200,27 @@ test('a start from a snapshot that finds its port in use leaves nothing, and can
   const options = { dataDir: join(base, 'data'), fromSnapshot: file, logLevel: 'silent' } as const;
   await assert.rejects(startCluster({ ...options, ports: [0, 0, port] }), StartError);
   assert.ok(!existsSync(options.dataDir));
-  const cluster = await start(options);
+  const cluster = await startTestCluster(t, options);
   assert.equal((await cluster.client().get('k'))?.value, 'v');
 });
 
-test('a restored member whose state is lost does not begin an empty one', async () => {
-  const source = await start({ members: 1 });
+test('a restored member whose state is lost does not begin an empty one', async t => {
+  const base = temporaryDirectory(t);
+  const source = await startTestCluster(t, { members: 1 });
   await source.client().put('k', 'v');
   const file = join(base, 'whole.db');
   await source.snapshot(file);
   const dataDir = join(base, 'data');
-  const cluster = await start({ dataDir, fromSnapshot: file });
+  const cluster = await startTestCluster(t, { dataDir, fromSnapshot: file });
   await cluster.close();
   const [state] = readdirSync(join(dataDir, 'm2')).filter(name => name.startsWith('state-'));
   rmSync(join(dataDir, 'm2', state as string), { recursive: true });
   await assert.rejects(startCluster({ dataDir, logLevel: 'silent' }), /does not belong to the log/);
 });
 
-test('revisions move ahead, and what was before is compacted', async () => {
-  const source = await start({ members: 1 });
+test('revisions move ahead, and what was before is compacted', async t => {
+  const base = temporaryDirectory(t);
+  const source = await startTestCluster(t, { members: 1 });
   for (let at = 0; at < 10; at += 1) await source.client().put('k', `${at}`);
   const file = join(base, 'whole.db');
   await source.snapshot(file);
@@ -246,7 +228,7 @@ test('revisions move ahead, and what was before is compacted', async () => {
   const members = ['a', 'b', 'c'].map((name, at) => ({ name, peerUrls: [`http://host:${at + 1}`] }));
   const restored = await restoreSnapshot({ file, dataDir, members, token: 'mine', bumpRevision: 1_000 });
   assert.equal(restored.revision, 1_011);
-  const cluster = await start({ dataDir, token: 'mine' });
+  const cluster = await startTestCluster(t, { dataDir, token: 'mine' });
   assert.deepEqual(
     cluster.members.map(({ name }) => name),
     ['a', 'b', 'c'],
@@ -262,8 +244,9 @@ test('revisions move ahead, and what was before is compacted', async () => {
   assert.equal((await client.put('k', 'new')).revision, 1_012);
 });
 
-test('a file without a digest is taken when that is wanted', async () => {
-  const source = await start({ members: 1 });
+test('a file without a digest is taken when that is wanted', async t => {
+  const base = temporaryDirectory(t);
+  const source = await startTestCluster(t, { members: 1 });
   await source.client().put('k', 'v');
   const file = join(base, 'whole.db');
   const { bytes } = await source.snapshot(file);
@@ -273,10 +256,11 @@ test('a file without a digest is taken when that is wanted', async () => {
   assert.equal(revision, 2);
 });
 
-test('a Raft snapshot replaces a member under its own snapshots: each is whole as of one revision, or fails', async () => {
+test('a Raft snapshot replaces a member under its own snapshots: each is whole as of one revision, or fails', async t => {
+  const base = temporaryDirectory(t);
   const dataDir = join(base, 'data');
   const settings = { snapshotCount: 20, snapshotCatchUpEntries: 5 };
-  const cluster = await start({ dataDir, ...settings });
+  const cluster = await startTestCluster(t, { dataDir, ...settings });
   const client = cluster.client();
   const values = new Map<number, string>();
   const put = async (at: number): Promise<void> => {

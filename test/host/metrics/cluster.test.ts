@@ -2,22 +2,12 @@
  * The metrics of a running cluster: what they count is what was done, as far as it can be known otherwise.
  */
 import assert from 'node:assert/strict';
-import { afterEach, test } from 'node:test';
-import { type Cluster, type ClusterMember, type ClusterOptions, connect, startCluster } from 'kvorum';
+import { test } from 'node:test';
+import { type Cluster, type ClusterMember, connect } from 'kvorum';
 import { decode } from '../../../src/wire/schema.js';
+import { startTestCluster } from '../../support/cluster.js';
 import { type Exposition, scrape } from '../../support/exposition.js';
 import { GrpcClient } from '../../support/grpc-client.js';
-
-let cluster: Cluster | undefined;
-afterEach(async () => {
-  await cluster?.close();
-  cluster = undefined;
-});
-
-async function start(options: ClusterOptions = {}): Promise<Cluster> {
-  cluster = await startCluster({ logLevel: 'silent', ...options });
-  return cluster;
-}
 
 /** Scrapes until it is so: members publish some of their gauges once a tick. */
 async function scrapeUntil(member: ClusterMember, holds: (found: Exposition) => boolean): Promise<Exposition> {
@@ -34,8 +24,8 @@ function kv(name: string, method: string, code?: string): string {
 
 const durationOfPuts = 'etcd_server_apply_duration_seconds_count{version="v3",op="Put",success="true"}';
 
-test('calls, writes and proposals are counted once, on whom they concern', async () => {
-  const { members } = await start({ metrics: 'extensive' });
+test('calls, writes and proposals are counted once, on whom they concern', async t => {
+  const { members } = await startTestCluster(t, { metrics: 'extensive' });
   const [called, ...others] = members as [ClusterMember, ...ClusterMember[]];
   const client = connect({ endpoints: called.endpoint });
   const puts = 50;
@@ -78,8 +68,8 @@ test('calls, writes and proposals are counted once, on whom they concern', async
   assert.deepEqual(leading.sort(), [0, 0, 1]);
 });
 
-test('bytes are those of the messages; what went into a ring at one end came out at the other', async () => {
-  const { members } = await start();
+test('bytes are those of the messages; what went into a ring at one end came out at the other', async t => {
+  const { members } = await startTestCluster(t);
   const [first, second] = members as [ClusterMember, ClusterMember];
   const client = await GrpcClient.connect(new URL(first.endpoint).host);
   const request = Buffer.from('0a016b120176', 'hex');
@@ -98,8 +88,8 @@ test('bytes are those of the messages; what went into a ring at one end came out
   await scrapeUntil(first, each => each.value(roundTrips) > 0);
 });
 
-test('watch responses are timed by what they say', async () => {
-  const { members } = await start();
+test('watch responses are timed by what they say', async t => {
+  const { members } = await startTestCluster(t);
   const [called] = members as [ClusterMember];
   const client = connect({ endpoints: called.endpoint });
   const watches = [client.watch('k'), client.watch('k'), client.watch({ prefix: 'k' })];
@@ -117,8 +107,8 @@ test('watch responses are timed by what they say', async () => {
   assert.equal(found.value(each), watches.length);
 });
 
-test('a stop of the leader counts as one leader change on the others; the returning member starts at 0', async () => {
-  const { members } = await start();
+test('a stop of the leader counts as one leader change on the others; the returning member starts at 0', async t => {
+  const { members } = await startTestCluster(t);
   const leader = cluster?.leader() as ClusterMember;
   const others = members.filter(member => member !== leader);
   await (cluster as Cluster).client().put('k', 'v');
@@ -141,8 +131,8 @@ test('a stop of the leader counts as one leader change on the others; the return
   assert.equal(found.value('kvorum_member_starts_total'), 2);
 });
 
-test('the size of the store equals that in Status', async () => {
-  const [member] = (await start({ members: 1 })).members as [ClusterMember];
+test('the size of the store equals that in Status', async t => {
+  const [member] = (await startTestCluster(t, { members: 1 })).members as [ClusterMember];
   const client = await GrpcClient.connect(new URL(member.endpoint).host);
   for (let at = 0; at < 100; at += 1) await cluster?.client().put(`k${at}`, 'v'.repeat(1_000));
   const settled = async (): Promise<boolean> => {
@@ -158,9 +148,9 @@ test('the size of the store equals that in Status', async () => {
   await client.close();
 });
 
-test('a metrics URL of its own shows metrics and health, and nothing else', async () => {
+test('a metrics URL of its own shows metrics and health, and nothing else', async t => {
   const urls = ['http://127.0.0.1:0', 'http://127.0.0.1:0', 'http://127.0.0.1:0'];
-  const { members } = await start({ listenMetricsUrls: urls });
+  const { members } = await startTestCluster(t, { listenMetricsUrls: urls });
   for (const { metricsUrl, id } of members) {
     const found = await scrape(metricsUrl as string);
     assert.equal(found.value(`etcd_server_id{server_id="${id}"}`), 1);
@@ -176,8 +166,8 @@ test('a metrics URL of its own shows metrics and health, and nothing else', asyn
   }
 });
 
-test('calls over the JSON gateway count as the gRPC calls that they are', async () => {
-  const [member] = (await start({ members: 1 })).members as [ClusterMember];
+test('calls over the JSON gateway count as the gRPC calls that they are', async t => {
+  const [member] = (await startTestCluster(t, { members: 1 })).members as [ClusterMember];
   const body = JSON.stringify({ key: 'aw==', value: 'dg==' });
   const response = await fetch(`${member.endpoint}/v3/kv/put`, { method: 'POST', body });
   assert.equal(response.status, 200);

@@ -6,8 +6,9 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { ClusterMember } from 'kvorum';
 import { decode, encode } from '../../../src/wire/schema.js';
+import { leaderOf, startTestCluster, until } from '../../support/cluster.js';
 import { Exposition, scrape } from '../../support/exposition.js';
-import { clientFor, leaderOf, startFor, until } from '../maintenance/stage.js';
+import { clientFor } from '../maintenance/stage.js';
 
 const urls = ['http://127.0.0.1:0', 'http://127.0.0.1:0', 'http://127.0.0.1:0'];
 const turns = 'kvorum_turn_duration_seconds_count';
@@ -27,7 +28,7 @@ async function scrapes({ endpoint, metricsUrl }: ClusterMember): Promise<[Exposi
 // Side by side: the first waits for health checks to time out.
 describe('scrapes', { concurrency: true }, () => {
   test('a leader whose thread stands still is scraped in full, and its health checks end; the others commit', async t => {
-    const cluster = await startFor(t, {
+    const cluster = await startTestCluster(t, {
       ...{ metrics: 'extensive', listenMetricsUrls: urls, heartbeatIntervalMs: 50, electionTimeoutMs: 250 },
     });
     const blocked = leaderOf(cluster);
@@ -79,7 +80,7 @@ describe('scrapes', { concurrency: true }, () => {
   });
 
   test('hundreds of scrapes at once, while puts go on: nothing of them reaches a member', async t => {
-    const cluster = await startFor(t, { metrics: 'extensive' });
+    const cluster = await startTestCluster(t, { metrics: 'extensive' });
     const client = cluster.client();
     const leader = leaderOf(cluster);
     const toMember = 'kvorum_ring_bytes_total{link="host",direction="in"}';
