@@ -10,7 +10,7 @@ import { type Cluster, startCluster } from 'kvorum';
 import { memberCommand } from '../../src/cli/member.js';
 import type { Supervised } from '../../src/host/cluster/supervised.js';
 import { assertIntact, damage, newDirectory, previousFiles, stoppedCluster } from '../host/cluster/damage.js';
-import { leaderOf, startFor, until } from '../host/maintenance/stage.js';
+import { leaderOf, startTestCluster, until } from '../support/cluster.js';
 import { runVerb } from '../support/verb.js';
 
 const MAIN = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
@@ -41,7 +41,7 @@ async function enableAuth(cluster: Cluster): Promise<void> {
 test('the remedy for a damaged member works in a running cluster with TLS and auth', async t => {
   const dataDir = await stoppedCluster();
   damage(dataDir, 'm2');
-  const cluster = await startFor(t, { dataDir, tls: true, bcryptCost: 4 });
+  const cluster = await startTestCluster(t, { dataDir, tls: true, bcryptCost: 4 });
   await enableAuth(cluster);
   const output = await runRemedy(cluster.member('m2').start());
   assert.ok(output.includes(previousFiles(dataDir, 'm2')[0] as string), output);
@@ -56,11 +56,11 @@ test('replace rebuilds a member of a stopped cluster, but only from a majority',
   await assert.rejects(member('replace', 'm1', '--data-dir', dataDir), { code: 'KVORUM_NO_LEADER' });
   await member('replace', 'm2', '--data-dir', dataDir);
   assert.deepEqual([previousFiles(dataDir, 'm1').length, previousFiles(dataDir, 'm2').length], [0, 1]);
-  await assertIntact(await startFor(t, { dataDir }));
+  await assertIntact(await startTestCluster(t, { dataDir }));
 });
 
 test("replace --endpoints needs root, and also works at the replaced member's own endpoint", async t => {
-  const cluster = await startFor(t, { bcryptCost: 4 });
+  const cluster = await startTestCluster(t, { bcryptCost: 4 });
   await cluster.client().put('k', 'v');
   await enableAuth(cluster);
   const replace = (name: string, user: string) =>
@@ -77,7 +77,7 @@ test("replace --endpoints needs root, and also works at the replaced member's ow
 
 test('the remedy for a lost quorum keeps the entries that are only in the log of the last member', async t => {
   const dataDir = newDirectory();
-  const cluster = await startFor(t, { dataDir, electionTimeoutMs: 10_000, keepProcessAlive: true });
+  const cluster = await startTestCluster(t, { dataDir, electionTimeoutMs: 10_000, keepProcessAlive: true });
   const survivor = leaderOf(cluster) as Supervised;
   const others = cluster.members.filter(each => each !== survivor);
   await cluster.client().put('k', 'committed');
@@ -102,7 +102,7 @@ test('the remedy for a lost quorum keeps the entries that are only in the log of
     [1, 1],
   );
   assert.match((await member('recover', '--data-dir', dataDir)).out, /no member needs/);
-  const recovered = await startFor(t, { dataDir });
+  const recovered = await startTestCluster(t, { dataDir });
   await assertIntact(recovered, value);
 });
 
@@ -121,7 +121,7 @@ test('replace and recover reject wrong directories, members and flags, and chang
   ];
   for (const [code, ...args] of cases) await assert.rejects(member(...args), { code }, args.join(' '));
   assert.equal(existsSync(missing), false);
-  await startFor(t, { dataDir });
+  await startTestCluster(t, { dataDir });
   await assert.rejects(member('recover', '--data-dir', dataDir), { code: 'KVORUM_DATA_DIR_IN_USE' });
   assert.deepEqual(previousFiles(dataDir, 'm2'), []);
 });

@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 import { type Cluster, startCluster } from 'kvorum';
 import { memberCommand } from '../../src/cli/member.js';
 import { assertIntact, damage, newDirectory, stoppedCluster } from '../host/cluster/damage.js';
-import { startFor } from '../host/maintenance/stage.js';
+import { startTestCluster } from '../support/cluster.js';
 import { runVerb } from '../support/verb.js';
 
 const MAIN = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
@@ -30,7 +30,7 @@ async function startAndRepair(dataDir: string): Promise<Cluster> {
 
 test('a copy of a directory under load starts, or names the remedy', async t => {
   const dataDir = await stoppedCluster();
-  const source = await startFor(t, { dataDir });
+  const source = await startTestCluster(t, { dataDir });
   const client = source.client();
   let isCopying = true;
   const writers = Array.from({ length: 8 }, async (_, writer) => {

@@ -16,7 +16,7 @@ import { test } from 'node:test';
 import { startCluster } from 'kvorum';
 import type { Supervised } from '../../../src/host/cluster/supervised.js';
 import { Cell } from '../../../src/transport/control.js';
-import { followerOf, leaderOf, startFor, until } from '../maintenance/stage.js';
+import { followerOf, leaderOf, startTestCluster, until } from '../../support/cluster.js';
 import { assertIntact, damage, newDirectory, previousFiles, stoppedCluster } from './damage.js';
 
 const DAMAGES: Readonly<Record<string, (dataDir: string) => void>> = {
@@ -38,7 +38,7 @@ for (const [what, apply] of Object.entries(DAMAGES)) {
     const dataDir = await stoppedCluster();
     apply(dataDir);
     const log = join(newDirectory(), 'log');
-    const cluster = await startFor(t, { dataDir, logLevel: 'error', logFormat: 'json', logOutputs: [log] });
+    const cluster = await startTestCluster(t, { dataDir, logLevel: 'error', logFormat: 'json', logOutputs: [log] });
     const member = cluster.member('m2');
     const { id, endpoint } = member;
     assert.ok(member.damage?.includes(join(dataDir, 'm2')), member.damage);
@@ -62,7 +62,7 @@ for (const [what, apply] of Object.entries(DAMAGES)) {
 test('two damaged members of five are replaced under load, and a restart keeps every write', async t => {
   const dataDir = await stoppedCluster({ members: 5 });
   damage(dataDir, 'm1', 'm4');
-  const cluster = await startFor(t, { dataDir, members: 5 });
+  const cluster = await startTestCluster(t, { dataDir, members: 5 });
   let isReplacing = true;
   const replaced = Promise.all(['m1', 'm4'].map(name => cluster.replaceMember(name))).finally(() => {
     isReplacing = false;
@@ -73,7 +73,7 @@ test('two damaged members of five are replaced under load, and a restart keeps e
   await replaced;
   assert.equal(statSync(join(previousFiles(dataDir, 'm1')[0] as string, 'wal-0')).size, 0);
   await cluster.close();
-  await assertIntact(await startFor(t, { dataDir, members: 5 }), String(count));
+  await assertIntact(await startTestCluster(t, { dataDir, members: 5 }), String(count));
 });
 
 test('without a majority of the voters the start fails with the command that recovers the data', async () => {
@@ -87,17 +87,17 @@ test('without a majority of the voters the start fails with the command that rec
 
 test('a damaged learner does not count against the quorum, and is replaced', async t => {
   const dataDir = await stoppedCluster({ members: 1 });
-  const first = await startFor(t, { dataDir, members: 1 });
+  const first = await startTestCluster(t, { dataDir, members: 1 });
   const { name } = await first.addMember({ learner: true });
   await first.close();
   damage(dataDir, name);
-  const cluster = await startFor(t, { dataDir, members: 1 });
+  const cluster = await startTestCluster(t, { dataDir, members: 1 });
   await cluster.replaceMember(name);
   assert.equal((await cluster.client({ member: name }).get('k', { serializable: true }))?.value, 'v');
 });
 
 test('replacing the leader keeps checkpoints and forks working, also in one thread', async t => {
-  const cluster = await startFor(t, { threads: 'one' });
+  const cluster = await startTestCluster(t, { threads: 'one' });
   await cluster.client().put('k', 'v');
   const checkpoint = await cluster.checkpoint();
   await cluster.client().put('k', 'undone');
@@ -110,7 +110,7 @@ test('replacing the leader keeps checkpoints and forks working, also in one thre
 });
 
 test('a replaced member has the entries that it acknowledged, and has used its vote', async t => {
-  const cluster = await startFor(t, { electionTimeoutMs: 500 });
+  const cluster = await startTestCluster(t, { electionTimeoutMs: 500 });
   const leader = leaderOf(cluster);
   const [replaced, other] = cluster.members.filter(member => member !== leader) as [Supervised, Supervised];
   await other.stop();
@@ -132,7 +132,7 @@ test('a replaced member has the entries that it acknowledged, and has used its v
 test('a replacement that was killed between its renames starts over', async t => {
   const dataDir = await stoppedCluster();
   renameSync(join(dataDir, 'm2'), join(dataDir, '.m2.rebuilding'));
-  const cluster = await startFor(t, { dataDir });
+  const cluster = await startTestCluster(t, { dataDir });
   await cluster.replaceMember('m2');
   await assertIntact(cluster);
 });
@@ -142,7 +142,7 @@ test("a member's folder that is a symbolic link is rebuilt at the link's target"
   mkdirSync(join(disk, 'm2'));
   rmSync(join(dataDir, 'm2'), { recursive: true });
   symlinkSync(join(disk, 'm2'), join(dataDir, 'm2'));
-  const cluster = await startFor(t, { dataDir });
+  const cluster = await startTestCluster(t, { dataDir });
   await cluster.replaceMember('m2');
   await assertIntact(cluster);
   assert.equal(readlinkSync(join(dataDir, 'm2')), join(disk, 'm2'));
@@ -150,7 +150,7 @@ test("a member's folder that is a symbolic link is rebuilt at the link's target"
 
 test('automatic restarts end when a member finds damage', async t => {
   const options = { dataDir: await stoppedCluster(), electionTimeoutMs: 10_000 };
-  const cluster = await startFor(t, options);
+  const cluster = await startTestCluster(t, options);
   const member = followerOf(cluster) as Supervised;
   // The member dies of its disk, and the automatic restart finds the damage.
   writeFileSync(join(options.dataDir, member.name, 'stamp'), '');

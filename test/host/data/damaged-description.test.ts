@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { clusterIn } from '../../../src/host/data/description.js';
+import { startTestCluster, until } from '../../support/cluster.js';
 import { assertIntact, previousFiles, stoppedCluster } from '../cluster/damage.js';
-import { startFor, until } from '../maintenance/stage.js';
 
 /** Each returns the damaged text; undefined removes the file. */
 const DAMAGES: Readonly<Record<string, (text: string) => string | undefined>> = {
@@ -44,13 +44,13 @@ for (const hasCopy of [true, false]) {
     const options = { members: 2, strictReconfigCheck: false };
     const dataDir = await stoppedCluster(options);
     const older = readFileSync(join(dataDir, 'cluster.json'), 'utf8');
-    const first = await startFor(t, { dataDir, ...options });
+    const first = await startTestCluster(t, { dataDir, ...options });
     const { name, endpoint } = await first.addMember();
     await first.member('m1').stop();
     await Promise.all([first.removeMember('m1'), first.client().put('k', 'v')]);
     await first.close();
     damageDescription(dataDir, older, hasCopy);
-    const cluster = await startFor(t, { dataDir, ...options });
+    const cluster = await startTestCluster(t, { dataDir, ...options });
     await until(() => cluster.members.length === 2);
     assert.deepEqual(
       cluster.members.map(member => member.name),
@@ -78,12 +78,12 @@ test('without cluster.json and its copy, other options create no cluster over th
   for (const options of [{ members: 1 }, { token: 'mine' }]) {
     await assert.rejects(startCluster({ dataDir, ...options }), { code: 'KVORUM_DATA_DIR_CORRUPT' });
   }
-  await assertIntact(await startFor(t, { dataDir, members: 1, token: 'mine' }));
+  await assertIntact(await startTestCluster(t, { dataDir, members: 1, token: 'mine' }));
 });
 
 test("without cluster.json, a member's missing folder is not created again", async t => {
   const dataDir = await stoppedCluster();
   damageDescription(dataDir, undefined, false);
   rmSync(join(dataDir, 'm2'), { recursive: true });
-  assert.notEqual((await startFor(t, { dataDir })).member('m2').damage, undefined);
+  assert.notEqual((await startTestCluster(t, { dataDir })).member('m2').damage, undefined);
 });

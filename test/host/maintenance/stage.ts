@@ -10,8 +10,6 @@ import { decode, encode } from '../../../src/wire/schema.js';
 import { GrpcClient } from '../../support/grpc-client.js';
 import { patienceMs } from '../../support/patience.js';
 
-export { leaderOf, startTestCluster as startFor, until } from '../../support/cluster.js';
-
 type Fields = Record<string, unknown>;
 
 /** An answer that is an error: `9 etcdserver: not leader`. */
