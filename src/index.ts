@@ -8,9 +8,9 @@
  *     const client = connect({ endpoints: 'etcd.example:2379' }); // the same API over the network
  */
 import type { Cluster } from './host/cluster/cluster.js';
-import type { ClusterOptions } from './host/cluster-options.js';
+import type { ClusterOptions } from './host/config/options.js';
 import { MemberThreads } from './host/member/thread.js';
-import { resolveOptions } from './host/options.js';
+import { resolveOptions } from './host/resolve-options.js';
 
 /**
  * Starts an etcd-compatible cluster in this process. Without `options.dataDir`, its data is stored in a temporary
@@ -116,7 +116,7 @@ export type {
   Founder,
   LogFormat,
   LogLevel,
-} from './host/cluster-options.js';
+} from './host/config/options.js';
 export type { SavedSnapshot } from './host/member/snapshots.js';
 export { StartError } from './host/start-error.js';
 export type { ClientCredentials } from './host/tls/auto.js';

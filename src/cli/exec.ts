@@ -12,7 +12,7 @@ import { once } from 'node:events';
 import { constants } from 'node:os';
 import { Cluster } from '../host/cluster/cluster.js';
 import { temporaryStem } from '../host/data/temporary.js';
-import { membersMax } from '../host/options.js';
+import { membersMax } from '../host/resolve-options.js';
 import { invalidOption } from '../host/start-error.js';
 import type { LabServer } from '../lab/server.js';
 import type { Printer } from './arguments.js';

@@ -5,18 +5,12 @@
  * variable at once is an error, as in etcd; an unknown flag names the nearest known one.
  */
 import { nearest } from '../base/nearest.js';
-import {
-  type ClusterOptions,
-  type ClusterTlsOptions,
-  clusterFlags,
-  logFormats,
-  logLevels,
-  tlsFlags,
-} from '../host/cluster-options.js';
+import { parseDurationMs } from '../host/config/duration.js';
+import { clusterFlags, tlsFlags } from '../host/config/option-names.js';
+import { type ClusterOptions, type ClusterTlsOptions, logFormats, logLevels } from '../host/config/options.js';
 import { foundingMembers } from '../host/data/description.js';
 import { restoredMemberCount } from '../host/data/etcd-files.js';
-import { parseDurationMs } from '../host/duration.js';
-import { isForAll, membersMax } from '../host/options.js';
+import { isForAll, membersMax } from '../host/resolve-options.js';
 import { invalidOption } from '../host/start-error.js';
 import { settingIn } from './arguments.js';
 import { findFlag } from './etcd/flags.js';

@@ -9,9 +9,9 @@
  */
 import { didYouMean } from '../base/nearest.js';
 import { ETCD_VERSION, KVORUM_VERSION } from '../base/version.js';
-import { speakOfFlags } from '../host/cluster-options.js';
+import { speakOfFlags } from '../host/config/option-names.js';
 import { MemberThreads } from '../host/member/thread.js';
-import { defaultClientPorts, membersMax } from '../host/options.js';
+import { defaultClientPorts, membersMax } from '../host/resolve-options.js';
 import { invalidOption, StartError } from '../host/start-error.js';
 import type { Printer } from './arguments.js';
 import { argumentsForEtcd, etcdCommand } from './etcd/command.js';

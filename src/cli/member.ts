@@ -10,7 +10,7 @@
  */
 import { existsSync } from 'node:fs';
 import { type EtcdClient, EtcdError, type Member } from '../client/client.js';
-import { freePeerUrl } from '../host/options.js';
+import { freePeerUrl } from '../host/resolve-options.js';
 import { invalidOption, StartError } from '../host/start-error.js';
 import { defaultEndpoints, oneOf, type Printer, readArgs, settingIn } from './arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';

@@ -9,7 +9,7 @@ import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { inShell } from '../host/data/files.js';
 import { type RestoreOptions, restoreSnapshot } from '../host/data/restore.js';
-import { memberName, membersMax, peerUrl } from '../host/options.js';
+import { memberName, membersMax, peerUrl } from '../host/resolve-options.js';
 import { invalidOption, type StartError } from '../host/start-error.js';
 import { oneFile, type Printer, ProgressLine, readArgs } from './arguments.js';
 import { booleanOf } from './flags.js';

@@ -5,7 +5,7 @@
  * the start being etcd's own `ready to serve client requests`.
  */
 import { Cluster, type ClusterMember } from '../host/cluster/cluster.js';
-import type { ClusterOptions } from '../host/cluster-options.js';
+import type { ClusterOptions } from '../host/config/options.js';
 import type { MemberThreads } from '../host/member/thread.js';
 import type { LabServer } from '../lab/server.js';
 import { booleanOf, evenSizeWarning, type FlagValues, unknownVariables } from './flags.js';

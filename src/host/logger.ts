@@ -15,7 +15,8 @@ import pino, { type Logger } from 'pino';
 import { EMPTY_BYTES } from '../base/bytes.js';
 import type { Timer } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
-import { type LogFormat, type LogLevel, nameOf } from './cluster-options.js';
+import { nameOf } from './config/option-names.js';
+import type { LogFormat, LogLevel } from './config/options.js';
 import { invalidOption, StartError } from './start-error.js';
 
 export interface LogSettings {

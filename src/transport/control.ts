@@ -93,7 +93,7 @@ export interface MemberSettings {
   readonly durable: boolean;
 }
 
-/** The defaults of all settings, which are etcd's. An option of the same name replaces them (host/options.ts). */
+/** The defaults of all settings, which are etcd's. An option of the same name replaces them (host/resolve-options.ts). */
 export const memberDefaults: MemberSettings = {
   heartbeatIntervalMs: 100,
   electionTimeoutMs: 1_000,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterOptions, evenSizeWarning, flags, readFlags, unknownVariables } from '../../src/cli/flags.js';
 import { tlsOptionsOf } from '../../src/cli/tls.js';
-import { clusterFlags, tlsFlags } from '../../src/host/cluster-options.js';
+import { clusterFlags, tlsFlags } from '../../src/host/config/option-names.js';
 
 test('flags in all of etcd’s spellings', () => {
   const values = readFlags(['--members', '5', '-data-dir=x', '--ephemeral=false', '--log-level', 'warn'], {});

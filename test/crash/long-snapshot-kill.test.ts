@@ -12,7 +12,7 @@ import { before, test } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { connect, startCluster } from 'kvorum';
 import { restoreSnapshot } from '../../src/host/data/restore.js';
-import { memberName, peerUrl } from '../../src/host/options.js';
+import { memberName, peerUrl } from '../../src/host/resolve-options.js';
 import { checkSnapshot } from '../../src/snapshot/check.js';
 import { SnapshotFile } from '../../src/snapshot/file.js';
 import { ownDirectory } from '../support/server-process.js';

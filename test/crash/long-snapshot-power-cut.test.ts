@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { restoreSnapshot } from '../../src/host/data/restore.js';
-import { memberName, peerUrl } from '../../src/host/options.js';
+import { memberName, peerUrl } from '../../src/host/resolve-options.js';
 import { ownDirectory } from '../support/server-process.js';
 import { exitPowerCut, requireFaultyDisk } from './faulty-disk.js';
 import { kvorumCommand, ServerLife } from './server-life.js';

@@ -6,7 +6,7 @@ import { networkInterfaces } from 'node:os';
 import { test } from 'node:test';
 import { clusterOptions, readFlags } from '../../src/cli/flags.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';
-import { connectionsOf, edgeLimits, isLoopback } from '../../src/host/edge.js';
+import { connectionsOf, edgeLimits, isLoopback } from '../../src/host/config/connection-limits.js';
 import { StartError } from '../../src/host/start-error.js';
 import { FrameType, settingsOf } from '../http2/peer.js';
 import { Attacker } from './abuse/attacker.js';

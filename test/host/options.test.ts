@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type ClusterOptions, nameOf, speakOfFlags } from '../../src/host/cluster-options.js';
-import { resolveOptions } from '../../src/host/options.js';
+import { nameOf, speakOfFlags } from '../../src/host/config/option-names.js';
+import type { ClusterOptions } from '../../src/host/config/options.js';
+import { resolveOptions } from '../../src/host/resolve-options.js';
 import { StartError } from '../../src/host/start-error.js';
 
 function refusal(options: ClusterOptions): string {

@@ -7,7 +7,7 @@
 import { parseArgs } from 'node:util';
 import { didYouMean } from '../../base/nearest.js';
 import { type CallOptions, type EtcdClient, EtcdError } from '../../client/client.js';
-import { parseDurationMs } from '../../host/duration.js';
+import { parseDurationMs } from '../../host/config/duration.js';
 import { StartError } from '../../host/start-error.js';
 import { type Printer, settingIn } from '../arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from '../help.js';

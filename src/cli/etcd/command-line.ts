@@ -5,7 +5,7 @@
  * them. The flags of `kvorum start` that etcd does not have are taken too.
  */
 
-import { parseDurationMs } from '../../host/duration.js';
+import { parseDurationMs } from '../../host/config/duration.js';
 import { invalidOption } from '../../host/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { settingIn } from '../arguments.js';

@@ -1,7 +1,7 @@
 /** Imports the output of etcd's restore before `kvorum-etcd` starts on it. */
 import { clusterWithAllMembers, importCluster } from '../../host/cluster/initial-data.js';
 import type { EtcdIdentity } from '../../host/data/etcd-wal.js';
-import { resolveOptions } from '../../host/options.js';
+import { resolveOptions } from '../../host/resolve-options.js';
 import { StartError } from '../../host/start-error.js';
 import { openLogOf, refuse } from './serve.js';
 import type { Settings } from './settings.js';

@@ -4,7 +4,7 @@
  */
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Founder } from '../../host/cluster-options.js';
+import type { Founder } from '../../host/config/options.js';
 import { clusterIn } from '../../host/data/description.js';
 import { MemberProcess } from '../../host/processes/member-process.js';
 import { StartError } from '../../host/start-error.js';

@@ -5,7 +5,7 @@
 import type { Logger } from 'pino';
 import { ETCD_VERSION, KVORUM_VERSION } from '../../base/version.js';
 import { Cluster } from '../../host/cluster/cluster.js';
-import type { ClusterOptions } from '../../host/cluster-options.js';
+import type { ClusterOptions } from '../../host/config/options.js';
 import { type Log, openLog } from '../../host/logger.js';
 import type { MemberThreads } from '../../host/member/thread.js';
 import { StartError } from '../../host/start-error.js';

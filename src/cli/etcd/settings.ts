@@ -2,11 +2,11 @@
  * What etcd's flags ask for, as options of a cluster with one member. Where etcd refuses something, the text is etcd's.
  */
 
-import type { ClusterOptions } from '../../host/cluster-options.js';
+import type { ClusterOptions } from '../../host/config/options.js';
 import { clusterIn } from '../../host/data/description.js';
 import { checkEtcdFiles, hasDefaultMembership, pendingEtcdRestore } from '../../host/data/etcd-files.js';
 import type { EtcdIdentity } from '../../host/data/etcd-wal.js';
-import { defaultClientPorts } from '../../host/options.js';
+import { defaultClientPorts } from '../../host/resolve-options.js';
 import { invalidOption } from '../../host/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { clusterOptions, type FlagValues, flags as kvorumFlags } from '../flags.js';

@@ -7,8 +7,8 @@
  * The errors contain etcd's words: `invalid auth options`, `invalid auth signature method`.
  */
 
-import { nameOf } from '../cluster-options.js';
-import { parseDurationMs } from '../duration.js';
+import { parseDurationMs } from '../config/duration.js';
+import { nameOf } from '../config/option-names.js';
 import { invalidOption, type StartError } from '../start-error.js';
 
 /** The signature methods for JWTs, by their names in RFC 7518, with the kind of key for each. */

@@ -12,11 +12,11 @@ import { join, resolve } from 'node:path';
 import type { Logger } from 'pino';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
-import { nameOf } from '../cluster-options.js';
+import { nameOf } from '../config/option-names.js';
 import { makeDirectories } from '../data/files.js';
 import type { SavedSnapshot } from '../member/snapshots.js';
 import { type BackupCounts, backupCountsOf } from '../metrics/backup-counts.js';
-import type { BackupSettings } from '../options.js';
+import type { BackupSettings } from '../resolve-options.js';
 import { StartError } from '../start-error.js';
 
 /** The delay after a failed backup, unless the interval is shorter. */

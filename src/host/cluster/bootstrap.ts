@@ -3,12 +3,12 @@ import type { Logger } from 'pino';
 import { realClock } from '../../runtime/real-clock.js';
 import type { MemberIdentity } from '../../transport/control.js';
 import { bootstrapIds } from '../../wire/ids.js';
-import { nameOf } from '../cluster-options.js';
+import { type ListenAddress, parseClientUrl } from '../config/listen-address.js';
+import { nameOf } from '../config/option-names.js';
 import type { ClusterDescription } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
-import { type ListenAddress, parseClientUrl } from '../listen-address.js';
-import { addedMetricsAddresses, type ResolvedOptions } from '../options.js';
+import { addedMetricsAddresses, type ResolvedOptions } from '../resolve-options.js';
 import { StartError } from '../start-error.js';
 import type { OpenTls } from '../tls/open.js';
 

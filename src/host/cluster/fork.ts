@@ -1,10 +1,10 @@
 /**
  * Forks a cluster. The fork has the same state, members, ids and settings, with free ports and a temporary directory.
  */
-import type { ClusterOptions } from '../cluster-options.js';
+import type { ClusterOptions } from '../config/options.js';
 import type { ClusterDescription } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
-import type { ResolvedOptions } from '../options.js';
+import type { ResolvedOptions } from '../resolve-options.js';
 import { StartError } from '../start-error.js';
 import type { LabRequests, LabResponse } from './lab-requests.js';
 import type { Roster } from './roster.js';

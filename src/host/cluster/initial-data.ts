@@ -2,12 +2,13 @@
 import { existsSync, rmdirSync } from 'node:fs';
 import type { Logger } from 'pino';
 import { idToHex, initialMemberId } from '../../wire/ids.js';
-import { type ClusterOptions, nameOf } from '../cluster-options.js';
+import { nameOf } from '../config/option-names.js';
+import type { ClusterOptions } from '../config/options.js';
 import { clusterIn } from '../data/description.js';
 import { pendingEtcdRestore, restoredMemberCount } from '../data/etcd-files.js';
 import type { EtcdIdentity, EtcdMember } from '../data/etcd-wal.js';
 import type { NewCluster, RestoreOptions } from '../data/restore.js';
-import { freePeerUrl, type ResolvedOptions } from '../options.js';
+import { freePeerUrl, type ResolvedOptions } from '../resolve-options.js';
 import { invalidOption, StartError } from '../start-error.js';
 
 /** Sets `members` for a directory that comes from etcd's restore, unless the options determine that number. */

@@ -2,7 +2,7 @@
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { MemberReport } from '../../transport/control.js';
-import { nameOf } from '../cluster-options.js';
+import { nameOf } from '../config/option-names.js';
 import { StartError } from '../start-error.js';
 import type { DamageReport } from './damage-report.js';
 import type { Roster } from './roster.js';

@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { currentFolder, decodeStamp, FORMAT_VERSION, STAMP_FILE, type Stamp, stampFault } from '../../base/format.js';
 import { sha1 } from '../../base/sha1.js';
 import { bootstrapIds } from '../../wire/ids.js';
-import { nameOf } from '../cluster-options.js';
+import { nameOf } from '../config/option-names.js';
 import { StartError } from '../start-error.js';
 import {
   type ClusterDescription,

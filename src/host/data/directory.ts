@@ -17,7 +17,7 @@
 import { existsSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FORMAT_VERSION, STAMP_FILE } from '../../base/format.js';
-import { nameOf } from '../cluster-options.js';
+import { nameOf } from '../config/option-names.js';
 import { StartError } from '../start-error.js';
 import {
   type ClusterDescription,

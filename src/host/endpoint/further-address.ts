@@ -5,8 +5,8 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { TCP_KEEP_ALIVE } from '../../http2/limits.js';
-import { isLoopback, reachableHost } from '../edge.js';
-import { type ListenAddress, urlOf } from '../listen-address.js';
+import { isLoopback, reachableHost } from '../config/connection-limits.js';
+import { type ListenAddress, urlOf } from '../config/listen-address.js';
 import { listenAt } from './listening.js';
 
 export class FurtherAddress {

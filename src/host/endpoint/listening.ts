@@ -7,8 +7,8 @@ import { existsSync, lstatSync, unlinkSync } from 'node:fs';
 import { connect } from 'node:net';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
-import { nameOf } from '../cluster-options.js';
-import { type ListenAddress, placeOf, type UrlOption } from '../listen-address.js';
+import { type ListenAddress, placeOf, type UrlOption } from '../config/listen-address.js';
+import { nameOf } from '../config/option-names.js';
 import { StartError } from '../start-error.js';
 import { tryRandomPort } from './ports.js';
 

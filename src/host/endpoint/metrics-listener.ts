@@ -4,8 +4,8 @@
  */
 import { HTTP2_LIMITS_DEFAULT } from '../../http2/limits.js';
 import { Http2Listener } from '../../http2/socket.js';
+import { type ListenAddress, urlOf } from '../config/listen-address.js';
 import { peerOf } from '../gateway/http1.js';
-import { type ListenAddress, urlOf } from '../listen-address.js';
 import { listenAt } from './listening.js';
 import { PlainHttp, type PlainHttpOptions } from './plain-http.js';
 

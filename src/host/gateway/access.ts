@@ -6,8 +6,8 @@
  * name to our address (DNS rebinding) is thus refused. `*` in a list means any, and so does an empty list of hosts.
  */
 import { isIP } from 'node:net';
-import { nameOf } from '../cluster-options.js';
-import { isLoopback } from '../edge.js';
+import { isLoopback } from '../config/connection-limits.js';
+import { nameOf } from '../config/option-names.js';
 import { type Exchange, type HeaderPair, headerOf, respondText } from './exchange.js';
 
 export interface AccessRules {

@@ -6,7 +6,7 @@
  * ends on request. If its member has closed normally, the thread does not end but is kept for another one (kept.ts).
  */
 import type { MemberBoot, MemberReport, RemoteMemberControl } from '../../transport/control.js';
-import type { ClusterOptions } from '../cluster-options.js';
+import type { ClusterOptions } from '../config/options.js';
 import { type Thread, takeThread } from './kept.js';
 
 /** The threads of a cluster's members: one for each, or one for all. */

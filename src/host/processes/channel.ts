@@ -4,7 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
-import type { ClusterOptions } from '../cluster-options.js';
+import type { ClusterOptions } from '../config/options.js';
 import type { ClusterDescription } from '../data/description.js';
 import type { MemberRecord } from '../logger.js';
 

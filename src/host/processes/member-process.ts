@@ -3,9 +3,9 @@
  * client addresses and data directory, and forwards the connections of clients.
  */
 import { connect, type Socket } from 'node:net';
+import { type ListenAddress, parseClientUrl, parseMetricsUrl } from '../config/listen-address.js';
 import { DataDirectory } from '../data/directory.js';
 import { FurtherAddress } from '../endpoint/further-address.js';
-import { type ListenAddress, parseClientUrl, parseMetricsUrl } from '../listen-address.js';
 import type { MemberRecord } from '../logger.js';
 import { StartError } from '../start-error.js';
 import { Channel, type FromHost, type Join, type Sockets, type Started, type ToHost } from './channel.js';

@@ -21,7 +21,7 @@ import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { Cluster } from '../cluster/cluster.js';
 import type { Supervised } from '../cluster/supervised.js';
-import type { Founder } from '../cluster-options.js';
+import type { Founder } from '../config/options.js';
 import { clusterIn, folderOf, writeDescription } from '../data/description.js';
 import type { MemberRecord } from '../logger.js';
 import { StartError } from '../start-error.js';

@@ -15,7 +15,7 @@ import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { realClock } from '../../runtime/real-clock.js';
 import type { CredentialsPem } from '../../transport/tasks.js';
-import { nameOf } from '../cluster-options.js';
+import { nameOf } from '../config/option-names.js';
 import { writeOutputFiles } from '../output/files.js';
 import { invalidOption, StartError } from '../start-error.js';
 import { runTask } from '../tasks.js';

@@ -5,7 +5,7 @@
  * fastest secure one first.
  */
 
-import { nameOf } from '../cluster-options.js';
+import { nameOf } from '../config/option-names.js';
 import { invalidOption } from '../start-error.js';
 
 const tls13 = ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256'];

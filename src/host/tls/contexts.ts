@@ -18,7 +18,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import type { Logger } from 'pino';
 import { realClock } from '../../runtime/real-clock.js';
-import { nameOf } from '../cluster-options.js';
+import { nameOf } from '../config/option-names.js';
 import { StartError } from '../start-error.js';
 import type { ClientRules } from './peer-certificate.js';
 import { revokedSerials } from './revocation-list.js';

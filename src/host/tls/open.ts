@@ -2,7 +2,7 @@
  * Prepares TLS for the endpoints according to the options. Only loaded by clusters with TLS.
  */
 import type { Logger } from 'pino';
-import type { ClusterTlsOptions } from '../cluster-options.js';
+import type { ClusterTlsOptions } from '../config/options.js';
 import { invalidOption } from '../start-error.js';
 import { autoTls, type ClientCredentials } from './auto.js';
 import { TlsContexts, type TlsFiles } from './contexts.js';

@@ -1,7 +1,7 @@
 /**
  * The TLS settings of the client endpoints: etcd's flags as options, with the checks that need no file.
  */
-import type { ClusterTlsOptions } from '../cluster-options.js';
+import type { ClusterTlsOptions } from '../config/options.js';
 import { invalidOption } from '../start-error.js';
 import { cipherList } from './cipher-suites.js';
 

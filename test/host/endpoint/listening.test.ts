@@ -12,9 +12,9 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { connect, startCluster } from 'kvorum';
-import { reachableHost } from '../../../src/host/edge.js';
+import { reachableHost } from '../../../src/host/config/connection-limits.js';
+import { parseClientUrl, urlOf } from '../../../src/host/config/listen-address.js';
 import { listenAt } from '../../../src/host/endpoint/listening.js';
-import { parseClientUrl, urlOf } from '../../../src/host/listen-address.js';
 import { certificates } from '../../support/certificates.js';
 import { ownDirectory } from '../../support/server-process.js';
 

@@ -2,10 +2,11 @@
  * The founding members with their names, peer URLs and client URLs. They can be given one by one, as with etcd's flags.
  * Otherwise they are m1, m2, … with one client URL each.
  */
-import { canonicalPeerUrls } from '../wire/peer-urls.js';
-import { type Founder, nameOf } from './cluster-options.js';
+import { canonicalPeerUrls } from '../../wire/peer-urls.js';
+import { invalidOption } from '../start-error.js';
 import { type ListenAddress, parseClientUrl, parseMetricsUrl } from './listen-address.js';
-import { invalidOption } from './start-error.js';
+import { nameOf } from './option-names.js';
+import type { Founder } from './options.js';
 
 /** The settings of a founding member. */
 export interface FoundingMember {

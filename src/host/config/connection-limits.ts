@@ -10,9 +10,10 @@
 import { readFileSync } from 'node:fs';
 import { BlockList } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from '../http2/limits.js';
-import { type EdgeOptions, nameOf } from './cluster-options.js';
-import { invalidOption, StartError } from './start-error.js';
+import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from '../../http2/limits.js';
+import { invalidOption, StartError } from '../start-error.js';
+import { nameOf } from './option-names.js';
+import type { EdgeOptions } from './options.js';
 
 const uint32Max = 4_294_967_295;
 const keepaliveMinTimeMsDefault = 5_000;

@@ -3,8 +3,9 @@
  *
  *     http://127.0.0.1:2379   https://[::1]:2379   unix:///run/etcd.sock   unixs:///run/etcd.sock (with TLS)
  */
-import { nameOf } from './cluster-options.js';
-import { invalidOption } from './start-error.js';
+
+import { invalidOption } from '../start-error.js';
+import { nameOf } from './option-names.js';
 
 export interface ListenAddress {
   /** For a unix socket `localhost`, which its clients expect as the server's name. */

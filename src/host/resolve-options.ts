@@ -8,19 +8,9 @@ import type { Http2Limits } from '../http2/limits.js';
 import { type MemberSettings, memberDefaults } from '../transport/control.js';
 import type { AuthSettings } from './auth/host-auth.js';
 import { parseTokenOptions, type TokenOptions } from './auth/token-options.js';
-import { checkClusterOptionTypes } from './cluster-option-types.js';
-import {
-  type ClusterOptions,
-  type ClusterTlsOptions,
-  logFormats,
-  logLevels,
-  nameOf,
-  threadChoices,
-} from './cluster-options.js';
-import { parseDurationMs } from './duration.js';
-import { edgeLimits } from './edge.js';
-import { type FoundingMember, namedFounders } from './founders.js';
-import type { AccessRules } from './gateway/access.js';
+import { edgeLimits } from './config/connection-limits.js';
+import { parseDurationMs } from './config/duration.js';
+import { type FoundingMember, namedFounders } from './config/initial-members.js';
 import {
   checkedPort,
   type ListenAddress,
@@ -28,7 +18,11 @@ import {
   parseMetricsUrl,
   refuseTwice,
   urlOf,
-} from './listen-address.js';
+} from './config/listen-address.js';
+import { nameOf } from './config/option-names.js';
+import { type ClusterOptions, type ClusterTlsOptions, logFormats, logLevels, threadChoices } from './config/options.js';
+import { checkClusterOptionTypes } from './config/validate.js';
+import type { AccessRules } from './gateway/access.js';
 import type { LogSettings } from './logger.js';
 import { invalidOption } from './start-error.js';
 

@@ -1,7 +1,8 @@
 /** The type of each option of a cluster, for callers without a type checker. */
-import type { ClusterOptions, ClusterTlsOptions, Founder } from './cluster-options.js';
-import { checkOptionTypes, describeValue, isOptionsObject, type OptionTypes } from './option-types.js';
-import { StartError } from './start-error.js';
+
+import { checkOptionTypes, describeValue, isOptionsObject, type OptionTypes } from '../option-types.js';
+import { StartError } from '../start-error.js';
+import type { ClusterOptions, ClusterTlsOptions, Founder } from './options.js';
 
 const CLUSTER_TYPES: OptionTypes<ClusterOptions> = {
   members: 'number',
