@@ -106,6 +106,7 @@ export type {
   ClusterMember,
   DiskFaults,
   Faults,
+  LinkFaults,
   MemberRef,
   WaitForLeaderOptions,
 } from './host/cluster/cluster.js';

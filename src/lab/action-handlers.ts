@@ -1,5 +1,5 @@
 /** The implementation of each action. Request bodies have already been validated against actions.ts. */
-import type { Cluster, Faults } from '../host/cluster/cluster.js';
+import type { Cluster, LinkFaults } from '../host/cluster/cluster.js';
 import type { ActionBody, ActionName } from './actions.js';
 import { formatLeaseId, parseLeaseId } from './encoding.js';
 import { findMember, type LabContext } from './state.js';
@@ -22,8 +22,8 @@ export const ACTION_HANDLERS: ActionHandlers = {
   add: async ({ cluster }, { learner = false }) => ({ member: (await cluster.addMember({ learner })).name }),
   remove: ({ cluster }, { member }) => cluster.removeMember(findMember(cluster, member).name),
   cut: async ({ cluster }, body) => setLinkFaults(cluster, body, { cut: true }),
-  delay: async ({ cluster }, { ms, ...link }) => setLinkFaults(cluster, link, { delayMsMin: ms, delayMsMax: ms }),
-  drop: async ({ cluster }, { permille, ...link }) => setLinkFaults(cluster, link, { dropPermille: permille }),
+  delay: async ({ cluster }, { ms, ...link }) => setLinkFaults(cluster, link, { minDelayMs: ms, maxDelayMs: ms }),
+  drop: async ({ cluster }, { permille, ...link }) => setLinkFaults(cluster, link, { dropRate: permille / 1000 }),
   reconnect: async ({ cluster }, body) => setLinkFaults(cluster, body, {}),
   mend: async ({ cluster }, body) => setLinkFaults(cluster, body, {}),
   partition: async ({ cluster }, { groups }) =>
@@ -48,12 +48,8 @@ function leaseList(name: string, ids: readonly bigint[]): object {
 }
 
 /** Sets the faults of a link in both directions, unless `oneWay` is set. */
-function setLinkFaults(
-  cluster: Cluster,
-  { from, to, oneWay = false }: ActionBody<'cut'>,
-  faults: Partial<Faults>,
-): void {
+function setLinkFaults(cluster: Cluster, { from, to, oneWay = false }: ActionBody<'cut'>, faults: LinkFaults): void {
   const [sender, receiver] = [findMember(cluster, from), findMember(cluster, to)];
-  cluster.disturb(sender, receiver, faults);
-  if (!oneWay) cluster.disturb(receiver, sender, faults);
+  cluster.setLinkFaults(sender, receiver, faults);
+  if (!oneWay) cluster.setLinkFaults(receiver, sender, faults);
 }

@@ -70,7 +70,7 @@ export const ACTIONS = {
   delay: defineAction(
     'delay messages between two members',
     { from: link.from, to: link.to, ms: { kind: 'milliseconds', description: 'added delay' }, oneWay: link.oneWay },
-    body => formatLinkFaults(body, `{ delayMsMin: ${body.ms}, delayMsMax: ${body.ms} }`),
+    body => formatLinkFaults(body, `{ minDelayMs: ${body.ms}, maxDelayMs: ${body.ms} }`),
   ),
   drop: defineAction(
     'drop messages between two members',
@@ -80,7 +80,7 @@ export const ACTIONS = {
       permille: { kind: 'permille', description: 'messages dropped per 1000', rateAlias: 'dropRate' },
       oneWay: link.oneWay,
     },
-    body => formatLinkFaults(body, `{ dropPermille: ${body.permille} }`),
+    body => formatLinkFaults(body, `{ dropRate: ${body.permille / 1000} }`),
   ),
   reconnect,
   /** @deprecated Use `reconnect`. */
@@ -166,8 +166,8 @@ export function toVariableName(member: string): string {
 /** Formats the calls that set a link's faults in both directions, unless `oneWay` is set. */
 function formatLinkFaults({ from, to, oneWay }: BodyOf<typeof link>, faults: string): string {
   const [sender, receiver] = [toVariableName(from), toVariableName(to)];
-  const forward = `cluster.disturb(${sender}, ${receiver}, ${faults});`;
-  return oneWay === true ? forward : `${forward}\ncluster.disturb(${receiver}, ${sender}, ${faults});`;
+  const forward = `cluster.setLinkFaults(${sender}, ${receiver}, ${faults});`;
+  return oneWay === true ? forward : `${forward}\ncluster.setLinkFaults(${receiver}, ${sender}, ${faults});`;
 }
 
 /** Formats an object literal, such as `{ delayMs: 50, full: true }`. */

@@ -6,7 +6,7 @@ import { Supervised } from '../host/cluster/supervised.js';
 import { sleep } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import { Cell, type RemoteMemberControl, Role } from '../transport/control.js';
-import { LinkFaults } from '../transport/faults.js';
+import { LinkFaultCells } from '../transport/faults.js';
 import { readLogSummary } from '../transport/log-summary.js';
 import { PeerHistogram, Scalar } from '../transport/metric-cells.js';
 import type { Checkpoints } from './checkpoints.js';
@@ -197,7 +197,7 @@ function readLinks(
   return handle.recipe.peers().flatMap(({ position, id, toPeer }) => {
     const to = supervisors.find(other => other.handle.position === position)?.name;
     if (to === undefined) return [];
-    const { cut, dropPermille, delayMsMin } = new LinkFaults(toPeer).get();
+    const { cut, dropPermille, delayMsMin } = new LinkFaultCells(toPeer).get();
     const block = blocks.find(peer => peer.id === id);
     const trips = block === undefined ? undefined : handle.metrics.read(PeerHistogram.roundTripFine, block.from);
     const roundTripMs = trips === undefined ? null : (windows.since(`${name} ${to}`, trips)?.meanMs ?? null);

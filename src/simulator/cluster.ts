@@ -24,7 +24,7 @@ import {
 } from '../transport/control.js';
 import { DiskFaultCells } from '../transport/disk-faults.js';
 import { createDoorbell, Doorbell, RUNG } from '../transport/doorbell.js';
-import { type Faults, LinkFaults } from '../transport/faults.js';
+import { type Faults, LinkFaultCells } from '../transport/faults.js';
 import { CELL_TAIL, type LinkBuffers } from '../transport/layout.js';
 import { MetricCells } from '../transport/metric-cells.js';
 import { PowerCut } from './disk/disk.js';
@@ -111,7 +111,7 @@ export class SimulatedCluster {
     const { leader } = this;
     if (leader === undefined) return undefined;
     const isOpen = (from: SimulatedMember, to: SimulatedMember): boolean => {
-      const { cut, dropPermille } = new LinkFaults(this.#links.get(`${from.position}>${to.position}`)!).get();
+      const { cut, dropPermille } = new LinkFaultCells(this.#links.get(`${from.position}>${to.position}`)!).get();
       return !cut && dropPermille < 1_000;
     };
     const active = this.up.filter(({ pausedUntilMs }) => pausedUntilMs <= this.time.nowMs);
@@ -223,14 +223,14 @@ export class SimulatedCluster {
   disturb(faultsOf: (from: number, to: number) => Partial<Faults>): void {
     for (const [name, link] of this.#links) {
       const [from, to] = name.split('>').map(Number) as [number, number];
-      new LinkFaults(link).set(faultsOf(from, to));
+      new LinkFaultCells(link).set(faultsOf(from, to));
     }
   }
 
   /** Delivers the messages in transit on every link whose delay is above `delayMs`. */
   endDelaysAbove(delayMs: number): void {
     for (const link of this.#links.values()) {
-      const faults = new LinkFaults(link);
+      const faults = new LinkFaultCells(link);
       if (faults.get().delayMsMax > delayMs) faults.endDelays();
     }
   }

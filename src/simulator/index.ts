@@ -7,6 +7,7 @@
  *       await world.sleep(1_000);
  *     });
  */
+export type { LinkFaults } from '../transport/link-faults.js';
 export type { SimulationFailure } from './failure.js';
 export type { SimulateOptions } from './options.js';
 export { simulate } from './simulate.js';

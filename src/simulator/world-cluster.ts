@@ -1,6 +1,13 @@
 /** The cluster as a scenario sees it. Its methods are named like those of a real cluster, but take effect at once. */
-import { StartError, sleep, TIMER_MS_MAX } from '../internal.js';
-import { type Faults, NO_FAULTS } from '../transport/faults.js';
+import { StartError, sleep } from '../internal.js';
+import type { Faults } from '../transport/faults.js';
+import {
+  DISTURB_SYNTAX,
+  type FaultSyntax,
+  LINK_FAULT_SYNTAX,
+  type LinkFaults,
+  resolveLinkFaults,
+} from '../transport/link-faults.js';
 import type { SimulatedCluster } from './cluster.js';
 import type { FaultLog } from './fault-log.js';
 import type { SimulatedMember } from './member.js';
@@ -133,14 +140,28 @@ export class WorldCluster {
   /**
    * Sets the same faults on every link, in both directions. Replaces a partition.
    *
+   * @param faults - Loss, delay, duplication, reordering, or `cut`.
    * @throws `KVORUM_INVALID_OPTION` if a fault is unknown or out of range.
+   * @example
+   * world.cluster.setLinkFaults({ dropRate: 0.1, maxDelayMs: 50 });
    */
+  setLinkFaults(faults: LinkFaults): void {
+    this.#setLinkFaults(faults, LINK_FAULT_SYNTAX);
+  }
+
+  /** @deprecated Use {@link WorldCluster.setLinkFaults}, whose rates are from 0 to 1. */
   disturb(faults: Partial<Faults>): void {
-    const usage = 'call disturb({ dropPermille: 100 }), which applies to every link';
+    this.#setLinkFaults(faults, DISTURB_SYNTAX);
+  }
+
+  #setLinkFaults(faults: object, syntax: FaultSyntax): void {
+    const usage = 'call setLinkFaults({ dropRate: 0.1 }), which applies to every link';
     if (this.members.includes(faults as WorldMember))
       throw invalidArgument('the argument', 'link faults', faults, usage);
-    checkOptions(faults, Object.keys(NO_FAULTS), usage);
-    const resolved = resolveLinkFaults(faults);
+    checkOptions(faults, Object.values(syntax.names), usage);
+    const resolved = resolveLinkFaults(faults, syntax, (name, expected, value) =>
+      invalidValue(name, expected, value, 'omit it to leave this fault out'),
+    );
     this.#log.record(`link faults were set: ${JSON.stringify(faults)}`);
     this.#cluster.endDelaysAbove(resolved.delayMsMax);
     this.#cluster.disturb(() => resolved);
@@ -174,21 +195,6 @@ export class WorldCluster {
     const remedy = `use one of ${names}, or the result of await waitForLeader()`;
     throw invalidArgument('a member', 'a member object or a name', member, remedy);
   }
-}
-
-function resolveLinkFaults(faults: Partial<Faults>): Faults {
-  const { cut = false, dropPermille = 0, duplicatePermille = 0, reorderPermille = 0 } = faults;
-  const { delayMsMin = 0, delayMsMax = delayMsMin } = faults;
-  const checkRange = (name: string, value: number, min: number, max: number): void => {
-    if (Number.isInteger(value) && value >= min && value <= max) return;
-    throw invalidValue(name, `an integer from ${min} to ${max}`, value, 'omit it to leave this fault out');
-  };
-  if (typeof cut !== 'boolean') throw invalidValue('cut', 'true or false', cut, 'use partition() to cut some links');
-  const rates = { dropPermille, duplicatePermille, reorderPermille };
-  for (const [name, value] of Object.entries(rates)) checkRange(name, value, 0, 1_000);
-  checkRange('delayMsMin', delayMsMin, 0, TIMER_MS_MAX);
-  checkRange('delayMsMax', delayMsMax, delayMsMin, TIMER_MS_MAX);
-  return { cut, delayMsMin, delayMsMax, ...rates };
 }
 
 function createMember(cluster: SimulatedCluster, member: SimulatedMember, log: FaultLog): WorldMember {

@@ -30,7 +30,7 @@ const REORDER_MS_MAX = 20;
 const DELAYED_MESSAGES_MAX = 4096;
 const DELAYED_BYTES_MAX = 64 * 2 ** 20;
 
-/** Faults to inject into one direction of the link between two members. */
+/** The faults of one link, with rates in permille. */
 export interface Faults {
   /**
    * Drops every message.
@@ -80,7 +80,7 @@ export const NO_FAULTS: Faults = {
 };
 
 /** The fault settings of one link, usable from any thread. Each call of `set` replaces all of them. */
-export class LinkFaults {
+export class LinkFaultCells {
   readonly #control: Int32Array;
 
   constructor(link: LinkBuffers) {
@@ -142,7 +142,7 @@ interface DelayedMessage {
 /** The receiver's side of the faults. Time and randomness are parameters. */
 export class FaultQueue {
   readonly #control: Int32Array;
-  readonly #faults: LinkFaults;
+  readonly #faults: LinkFaultCells;
   readonly #prng: Prng;
   #delayed: DelayedMessage[] = [];
   #delayedBytes = 0;
@@ -153,7 +153,7 @@ export class FaultQueue {
 
   constructor(link: LinkBuffers, prng: Prng) {
     this.#control = new Int32Array(link.memory, 0, CONTROL_BYTES / 4);
-    this.#faults = new LinkFaults(link);
+    this.#faults = new LinkFaultCells(link);
     this.#prng = prng;
   }
 

@@ -115,7 +115,7 @@ async function flagsOfTheCommand(): Promise<Set<string>> {
 
 /** What users write in objects: interface -> the pages that explain its members. */
 const optionTypes = [
-  ...['ClusterOptions', 'EdgeOptions', 'ClusterTlsOptions', 'AddMemberOptions', 'Faults', 'ClusterMember'],
+  ...['ClusterOptions', 'EdgeOptions', 'ClusterTlsOptions', 'AddMemberOptions', 'LinkFaults', 'ClusterMember'],
   ...[
     'ConnectOptions',
     'TlsOptions',

@@ -83,9 +83,13 @@ test('members that other machines reach are spoken of; the limit of streams is a
     .find(one => one !== undefined && one.family === 'IPv4' && !one.internal);
   const urls = ['http://127.0.0.1:0', 'http://localhost:0', `http://${other?.address ?? '0.0.0.0'}:0`];
   await using cluster = await Cluster.start({ listenClientUrls: urls, maxConcurrentStreams: 7, logLevel: 'silent' });
-  assert.match(cluster.exposure ?? '', /^serving client traffic insecurely; this is strongly discouraged! /);
+  assert.equal(cluster.exposure, cluster.insecureListenerWarning, 'deprecated alias');
+  assert.match(
+    cluster.insecureListenerWarning ?? '',
+    /^serving client traffic insecurely; this is strongly discouraged! /,
+  );
   for (const [at, { endpoint }] of cluster.members.entries()) {
-    assert.equal(cluster.exposure?.includes(endpoint), at === 2, endpoint);
+    assert.equal(cluster.insecureListenerWarning?.includes(endpoint), at === 2, endpoint);
   }
   const client = await Attacker.http2(cluster.endpoints[0]?.replace('http://', '') ?? '');
   const settings = client.frames.find(({ type }) => type === FrameType.Settings);

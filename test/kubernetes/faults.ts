@@ -45,7 +45,7 @@ export function createFaultInjector(cluster: Cluster, counts: FaultCounts) {
         counts.isolations += 1;
         const isInboundOnly = prng.nextBelow(4) === 0;
         const others = members.filter(other => other !== member);
-        if (isInboundOnly) for (const other of others) cluster.disturb(other, member, { cut: true });
+        if (isInboundOnly) for (const other of others) cluster.setLinkFaults(other, member, { cut: true });
         else cluster.partition([member]);
         await wait(ISOLATED_MS);
         cluster.heal();

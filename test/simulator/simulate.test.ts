@@ -170,15 +170,16 @@ test('the world rejects invalid arguments', async () => {
       ['KVORUM_INVALID_ARGUMENT', cluster.partition, [undefined]],
       ['KVORUM_INVALID_ARGUMENT', cluster.partition, [cluster.waitForLeader()]],
       ['KVORUM_INVALID_ARGUMENT', cluster.partition, [m1], ['m1']],
-      ['KVORUM_INVALID_ARGUMENT', cluster.disturb, m1, 'm2', {}],
+      ['KVORUM_INVALID_ARGUMENT', cluster.setLinkFaults, m1, 'm2', {}],
       ['KVORUM_INVALID_ARGUMENT', cluster.heal, m1],
       ['KVORUM_INVALID_ARGUMENT', cluster.waitForLeader, m1],
       ['KVORUM_INVALID_ARGUMENT', m1.pause, 1_000],
       ['KVORUM_INVALID_ARGUMENT', client, 'm1'],
       ['KVORUM_INVALID_ARGUMENT', sleep, Number.NaN],
-      ['KVORUM_INVALID_OPTION', cluster.disturb, { drop: 1 }],
+      ['KVORUM_INVALID_OPTION', cluster.setLinkFaults, { drop: 1 }],
+      ['KVORUM_INVALID_OPTION', cluster.setLinkFaults, { dropRate: 1.5 }],
+      ['KVORUM_INVALID_OPTION', cluster.setLinkFaults, { minDelayMs: 2, maxDelayMs: 1 }],
       ['KVORUM_INVALID_OPTION', cluster.disturb, { dropPermille: 0.5 }],
-      ['KVORUM_INVALID_OPTION', cluster.disturb, { delayMsMin: 2, delayMsMax: 1 }],
       ['KVORUM_INVALID_OPTION', cluster.waitForLeader, { timeoutMs: Number.NaN }],
       ['KVORUM_INVALID_OPTION', client, { memebr: 'm1' }],
     ];
@@ -202,9 +203,16 @@ test('a call that is pending at the end of a run never settles, and a later call
   assert.equal(hasSettled, false);
 });
 
+test('the deprecated disturb() takes rates in permille', async () => {
+  await simulate(CALM, async ({ client, cluster }) => {
+    cluster.disturb({ dropPermille: 1_000 });
+    await assert.rejects(client().put('k', 'v', { timeoutMs: 2_000 }));
+  });
+});
+
 test('heal() delivers the messages that the links are delaying', async () => {
   await simulate(CALM, async ({ client, cluster, sleep }) => {
-    cluster.disturb({ delayMsMin: 600_000 });
+    cluster.setLinkFaults({ minDelayMs: 600_000 });
     await sleep(300);
     cluster.heal();
     await client().put('k', 'v', { timeoutMs: 5_000 });

@@ -29,13 +29,8 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   moveLeader: context => context.cluster.moveLeader(anyMember(context)),
   partition: context => context.cluster.partition([anyMember(context)]),
   linkFaults: context => {
-    const faults = [
-      { cut: true },
-      { dropPermille: 500 },
-      { delayMsMin: 60_000 },
-      { duplicatePermille: 500, reorderPermille: 500 },
-    ];
-    context.cluster.disturb(anyMember(context), anyMember(context), pick(context, faults));
+    const faults = [{ cut: true }, { dropRate: 0.5 }, { minDelayMs: 60_000 }, { duplicateRate: 0.5, reorderRate: 0.5 }];
+    context.cluster.setLinkFaults(anyMember(context), anyMember(context), pick(context, faults));
   },
   heal: ({ cluster }) => cluster.heal(),
   diskFaults: context =>

@@ -20,7 +20,7 @@ import {
 import { type Hook, useCluster } from 'kvorum/testing';
 import { Prng } from '../../src/base/prng.js';
 import type { Supervised } from '../../src/host/cluster/supervised.js';
-import { LinkFaults } from '../../src/transport/faults.js';
+import { LinkFaultCells } from '../../src/transport/faults.js';
 import { seeds } from '../support/seeds.js';
 import { type Context, OPERATIONS } from './operations.js';
 
@@ -56,7 +56,7 @@ async function observe(cluster: Cluster): Promise<unknown> {
     running,
     paused,
     disk: [...new Int32Array(handle.diskFaults.buffer, 0, 3)],
-    links: handle.recipe.peers().map(({ toPeer }) => new LinkFaults(toPeer).get()),
+    links: handle.recipe.peers().map(({ toPeer }) => new LinkFaultCells(toPeer).get()),
   }));
   const state = {
     kvs: kvs.map(({ key, value, createRevision, modRevision, version, lease }) => [

@@ -32,7 +32,7 @@ test('a reset keeps the cluster and clears', async t => {
     'full disks': () => cluster.members.map(member => member.disk({ full: true })),
     'a failing sync': () => follower(cluster).disk({ failNextSync: true }),
     'a partition': () => cluster.partition([follower(cluster)]),
-    'a cut link': () => cluster.disturb(cluster.leader() as ClusterMember, follower(cluster), { cut: true }),
+    'a cut link': () => cluster.setLinkFaults(cluster.leader() as ClusterMember, follower(cluster), { cut: true }),
     'a killed member': () => follower(cluster).kill(),
     'a stop that is not awaited': () => void follower(cluster).stop(),
     'a pause that is not awaited': () => void follower(cluster).pause().catch(ignore),

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EnvelopeKind } from '../../src/transport/envelope.js';
-import { type Faults, LinkFaults, NO_FAULTS } from '../../src/transport/faults.js';
+import { type Faults, LinkFaultCells, NO_FAULTS } from '../../src/transport/faults.js';
 import { assertMessage, createPair, message, type Pair } from './support.js';
 
 const MESSAGES = 2000;
@@ -9,7 +9,7 @@ const MESSAGES = 2000;
 /** Sends MESSAGES messages over a faulty link, one per millisecond, then drains all delayed ones. */
 function run(faults: Partial<Faults>): { pair: Pair; ids: number[]; arrivedMs: number[] } {
   const pair = createPair(4096);
-  new LinkFaults(pair.link).set(faults);
+  new LinkFaultCells(pair.link).set(faults);
   const arrivedMs: number[] = [];
   const tick = (nowMs: number) => {
     pair.drain(1000, nowMs);
@@ -29,7 +29,7 @@ test('a cut link delivers nothing, and delivers new messages once healed', () =>
   const { pair, ids } = run({ cut: true });
   assert.deepEqual(ids, []);
   assert.equal(pair.receiver.faultDroppedMessages, MESSAGES);
-  new LinkFaults(pair.link).set({});
+  new LinkFaultCells(pair.link).set({});
   pair.sender.send(EnvelopeKind.Raft, 0, 1, message(1, 700));
   pair.sender.flush();
   pair.drain();
@@ -91,7 +91,7 @@ test('combined faults are reproducible with the same seed', () => {
 
 test('delayed messages still arrive in order after the faults are cleared', () => {
   const pair = createPair(4096);
-  const faults = new LinkFaults(pair.link);
+  const faults = new LinkFaultCells(pair.link);
   faults.set({ delayMsMin: 100, delayMsMax: 100 });
   const send = (id: number) => {
     pair.sender.send(EnvelopeKind.Raft, 0, id, message(id, 20));
@@ -115,7 +115,7 @@ test('delayed messages still arrive in order after the faults are cleared', () =
 
 test('delayed messages are dropped when the link is cut', () => {
   const pair = createPair(4096);
-  const faults = new LinkFaults(pair.link);
+  const faults = new LinkFaultCells(pair.link);
   faults.set({ delayMsMin: 10, delayMsMax: 10 });
   pair.sender.send(EnvelopeKind.Raft, 0, 1, message(1, 20));
   pair.sender.flush();
@@ -128,7 +128,7 @@ test('delayed messages are dropped when the link is cut', () => {
 
 test('the queue of delayed messages is bounded', () => {
   const pair = createPair(65536);
-  new LinkFaults(pair.link).set({ delayMsMin: 1000, delayMsMax: 1000 });
+  new LinkFaultCells(pair.link).set({ delayMsMin: 1000, delayMsMax: 1000 });
   for (let id = 0; id < 5000; id++) {
     pair.sender.send(EnvelopeKind.Raft, 0, id, message(id, 8));
     pair.sender.flush();
@@ -141,7 +141,7 @@ test('the queue of delayed messages is bounded', () => {
 
 test('a throwing handler loses only the delayed message that it was given', () => {
   const pair = createPair(4096);
-  new LinkFaults(pair.link).set({ delayMsMin: 1, delayMsMax: 1 });
+  new LinkFaultCells(pair.link).set({ delayMsMin: 1, delayMsMax: 1 });
   for (let id = 0; id < 3; id++) pair.sender.send(EnvelopeKind.Raft, 0, id, message(id, 8));
   pair.sender.flush();
   pair.drain(10, 1000);
@@ -157,11 +157,11 @@ test('a throwing handler loses only the delayed message that it was given', () =
 
 test('fault settings read back as set, and invalid values are rejected', () => {
   const { link } = createPair(1024);
-  const faults = new LinkFaults(link);
+  const faults = new LinkFaultCells(link);
   assert.deepEqual(faults.get(), NO_FAULTS);
   const all = { cut: true, dropPermille: 1, delayMsMin: 2, delayMsMax: 3, duplicatePermille: 4, reorderPermille: 5 };
   faults.set(all);
-  assert.deepEqual(new LinkFaults(link).get(), all);
+  assert.deepEqual(new LinkFaultCells(link).get(), all);
   faults.set({ cut: false });
   assert.deepEqual(faults.get(), NO_FAULTS);
   assert.throws(() => faults.set({ dropPermille: 1001 }), /permille/);
@@ -170,6 +170,6 @@ test('fault settings read back as set, and invalid values are rejected', () => {
 
 test('draining a link with faults requires a clock', () => {
   const { link, drain } = createPair(1024);
-  new LinkFaults(link).set({ dropPermille: 1 });
+  new LinkFaultCells(link).set({ dropPermille: 1 });
   assert.throws(() => drain(), /clock/);
 });

@@ -20,6 +20,8 @@ import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { MemberIdentity } from '../../transport/control.js';
 import { createDoorbell, Doorbell, type DoorbellBuffer } from '../../transport/doorbell.js';
+import type { Faults as PermilleFaults } from '../../transport/faults.js';
+import { DISTURB_SYNTAX, LINK_FAULT_SYNTAX, type LinkFaults } from '../../transport/link-faults.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
@@ -55,7 +57,7 @@ import { prepareInitialData, withRestoredMemberCount } from './initial-data.js';
 import { initialDescription } from './initial-description.js';
 import { LabRequests } from './lab-requests.js';
 import { Mesh } from './mesh.js';
-import { type Faults, Partitions } from './partitions.js';
+import { Partitions } from './partitions.js';
 import { Replacer } from './replacer.js';
 import { ResourceScope } from './resource-scope.js';
 import { type AddMemberOptions, Roster } from './roster.js';
@@ -69,11 +71,14 @@ import {
 } from './supervised.js';
 import { Topology } from './topology.js';
 
+export type { LinkFaults } from '../../transport/link-faults.js';
 export type { Advanced, AdvanceOptions, AdvanceResult } from './advance.js';
 export type { Checkpoint } from './checkpoints.js';
-export type { Faults } from './partitions.js';
 export type { AddMemberOptions } from './roster.js';
 export type { ClusterMember, DiskFaults, MemberRef } from './supervised.js';
+
+/** @deprecated Use {@link LinkFaults} with {@link Cluster.setLinkFaults}. */
+export type Faults = PermilleFaults;
 
 /** Options of {@link Cluster.waitForLeader}. */
 export interface WaitForLeaderOptions {
@@ -226,7 +231,7 @@ export class Cluster {
       await threads.abandon();
       if (later.length === 0) cluster.#roster.founded();
       cluster.#replacer.watchRequests();
-      if (cluster.exposure !== undefined) logger.warn(cluster.exposure);
+      if (cluster.insecureListenerWarning !== undefined) logger.warn(cluster.insecureListenerWarning);
       if (resolved.backup !== undefined) cluster.#backUp(resolved.backup, founding.description.clusterId);
       if (options.keepProcessAlive === true) cluster.#keepProcessAlive();
       return cluster;
@@ -259,8 +264,13 @@ export class Cluster {
   }
 
   /** A warning about members that other machines reach without TLS; undefined if there are none. */
-  get exposure(): string | undefined {
+  get insecureListenerWarning(): string | undefined {
     return exposureWarning(this.#supervised.filter(member => member.isExposed).map(({ endpoint }) => endpoint));
+  }
+
+  /** @deprecated Use {@link Cluster.insecureListenerWarning}. */
+  get exposure(): string | undefined {
+    return this.insecureListenerWarning;
   }
 
   /**
@@ -397,15 +407,22 @@ export class Cluster {
    * @param to - The receiver, or its name.
    * @param faults - Loss, delay, duplication, reordering, or `cut`. `{}` ends all faults of the link.
    * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER` or `KVORUM_INVALID_OPTION`.
+   * @example
+   * cluster.setLinkFaults('m1', 'm2', { dropRate: 0.1, minDelayMs: 20, maxDelayMs: 80 });
    */
+  setLinkFaults(from: MemberRef, to: MemberRef, faults: LinkFaults): void {
+    this.#partitions.setLinkFaults(from, to, faults, LINK_FAULT_SYNTAX);
+  }
+
+  /** @deprecated Use {@link Cluster.setLinkFaults}, whose rates are from 0 to 1. */
   disturb(from: MemberRef, to: MemberRef, faults: Partial<Faults>): void {
-    this.#partitions.disturb(from, to, faults);
+    this.#partitions.setLinkFaults(from, to, faults, DISTURB_SYNTAX);
   }
 
   /** Ends all faults of the network between members. Messages that are being delayed are delivered at once. */
   heal(): void;
   heal(...ignored: unknown[]): void {
-    checkNoArgument('heal()', ignored, 'it heals every link, and disturb(from, to, {}) heals one');
+    checkNoArgument('heal()', ignored, 'it heals every link, and setLinkFaults(from, to, {}) heals one');
     this.#partitions.heal();
   }
 

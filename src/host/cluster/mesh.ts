@@ -10,7 +10,7 @@
 import { assert } from '../../base/assert.js';
 import type { PeerConnection } from '../../transport/control.js';
 import { createDoorbell, Doorbell, type DoorbellBuffer } from '../../transport/doorbell.js';
-import { type Faults, LinkFaults } from '../../transport/faults.js';
+import { type Faults, LinkFaultCells } from '../../transport/faults.js';
 import { createLink, type LinkBuffers, RING_BYTES_MIN } from '../../transport/layout.js';
 import { keepLink, takeLink } from '../member/kept.js';
 
@@ -92,19 +92,19 @@ export class Mesh {
   faultsBetween(position: number, other: number): Faults[] {
     if (position === other) return [];
     const { fromPeer, toPeer } = this.between(position, other);
-    return [fromPeer, toPeer].map(link => new LinkFaults(link).get());
+    return [fromPeer, toPeer].map(link => new LinkFaultCells(link).get());
   }
 
   /** Ends partitions and all other faults. */
   heal(): void {
     this.#groups.clear();
-    for (const [from, { to }] of this.#nodes) for (const other of to.keys()) this.disturb(from, other, {});
+    for (const [from, { to }] of this.#nodes) for (const other of to.keys()) this.setFaults(from, other, {});
   }
 
   /** Sets the faults of the link from one member to another. A shorter delay releases the messages in transit. */
-  disturb(from: number, to: number, faults: Partial<Faults>): void {
+  setFaults(from: number, to: number, faults: Partial<Faults>): void {
     const { toPeer, doorbell } = this.between(from, to);
-    const link = new LinkFaults(toPeer);
+    const link = new LinkFaultCells(toPeer);
     const isShorter = (faults.delayMsMax ?? 0) < link.get().delayMsMax;
     link.set(faults);
     if (!isShorter) return;
@@ -117,7 +117,7 @@ export class Mesh {
     for (const [position, { to }] of this.#nodes) {
       for (const [other, link] of to) {
         if (only !== undefined && position !== only && other !== only) continue;
-        const faults = new LinkFaults(link);
+        const faults = new LinkFaultCells(link);
         faults.set({ ...faults.get(), cut: this.#groups.get(position) !== this.#groups.get(other) });
       }
     }

@@ -14,9 +14,9 @@ const FOREVER_MS = 2 ** 30;
 
 test('heal() and a shorter delay deliver the messages that a link is delaying', async t => {
   const cluster = await startTestCluster(t);
-  for (const end of [() => cluster.heal(), () => cluster.disturb('m1', 'm2', { delayMsMin: 1 })]) {
+  for (const end of [() => cluster.heal(), () => cluster.setLinkFaults('m1', 'm2', { minDelayMs: 1 })]) {
     await cluster.moveLeader('m1');
-    cluster.disturb('m1', 'm2', { delayMsMin: FOREVER_MS });
+    cluster.setLinkFaults('m1', 'm2', { minDelayMs: FOREVER_MS });
     const { revision } = await cluster.client().put('k', 'v');
     end();
     assert.equal((await cluster.client({ member: 'm2' }).get('k'))?.modRevision, revision);
@@ -26,7 +26,7 @@ test('heal() and a shorter delay deliver the messages that a link is delaying', 
 test('adding a member keeps a link cut', async t => {
   const cluster = await startTestCluster(t, { strictReconfigCheck: false });
   const follower = followerOf(cluster);
-  for (const other of cluster.members) if (other !== follower) cluster.disturb(other, follower, { cut: true });
+  for (const other of cluster.members) if (other !== follower) cluster.setLinkFaults(other, follower, { cut: true });
   await cluster.addMember({ learner: true });
   await cluster.client().put('k', 'v');
   await assert.rejects(cluster.client({ member: follower }).get('k', { timeoutMs: 500 }), {
@@ -107,4 +107,14 @@ test('a watch of cluster.client() moves away from a paused leader', async t => {
   await client.put('k', 'v');
   assert.equal((await watch[Symbol.asyncIterator]().next()).value?.kv.value, 'v');
   watch.cancel();
+});
+
+test('the deprecated disturb() takes rates in permille', async t => {
+  const cluster = await startTestCluster(t);
+  const leader = await cluster.waitForLeader();
+  const follower = cluster.members.find(member => member !== leader)!;
+  cluster.disturb(leader, follower, { dropPermille: 1_000 });
+  await cluster.client().put('k', 'v');
+  assert.equal(await cluster.client({ member: follower }).get('k', { serializable: true }), undefined);
+  assert.throws(() => cluster.disturb(leader, follower, { dropPermille: 0.5 }), { code: 'KVORUM_INVALID_OPTION' });
 });

@@ -105,27 +105,27 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
     const leader = leaderOf(cluster);
     const follower = followerOf(cluster);
     const client = clientOf(t, follower);
-    cluster.disturb(leader, follower, { cut: true });
+    cluster.setLinkFaults(leader, follower, { cut: true });
     await cluster.client().put('k', 'v');
     assert.equal(await client.get('k', { serializable: true }), undefined);
     assert.equal(cluster.leader(), leader, 'a member that is deaf deposes nobody');
-    cluster.disturb(leader, follower, { dropPermille: 300, duplicatePermille: 200, reorderPermille: 200 });
+    cluster.setLinkFaults(leader, follower, { dropRate: 0.3, duplicateRate: 0.2, reorderRate: 0.2 });
     await Promise.all(Array.from({ length: 200 }, (_, at) => cluster.client().put(`k${at}`, 'v')));
     await until(
       async () => (await client.getAll({ prefix: 'k' }, { serializable: true, keysOnly: true })).count === 201,
     );
     const delayMs = 150;
-    cluster.disturb(leader, follower, { delayMsMin: delayMs });
+    cluster.setLinkFaults(leader, follower, { minDelayMs: delayMs });
     const askedMs = performance.now();
     await client.get('k');
     assert.ok(performance.now() - askedMs >= delayMs, 'the leader’s word came late');
     cluster.heal();
     assert.ok(isOneValue(await hashes(t, cluster)));
 
-    assert.throws(() => cluster.disturb(leader, leader, {}), StartError);
-    assert.throws(() => cluster.disturb(leader, follower, { drop: 10 } as object), /did you mean dropPermille\?$/);
-    assert.throws(() => cluster.disturb(leader, follower, { dropPermille: 1.5 }), { code: 'KVORUM_INVALID_OPTION' });
-    assert.throws(() => cluster.disturb(leader, follower, { delayMsMin: 2, delayMsMax: 1 }), {
+    assert.throws(() => cluster.setLinkFaults(leader, leader, {}), StartError);
+    assert.throws(() => cluster.setLinkFaults(leader, follower, { drop: 10 } as object), /did you mean dropRate\?$/);
+    assert.throws(() => cluster.setLinkFaults(leader, follower, { dropRate: 1.5 }), { code: 'KVORUM_INVALID_OPTION' });
+    assert.throws(() => cluster.setLinkFaults(leader, follower, { minDelayMs: 2, maxDelayMs: 1 }), {
       code: 'KVORUM_INVALID_OPTION',
     });
     assert.throws(() => cluster.partition([leader], [leader]), { code: 'KVORUM_INVALID_ARGUMENT' });

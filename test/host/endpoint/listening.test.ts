@@ -78,7 +78,7 @@ async function onSockets(t: TestContext): Promise<void> {
   const options = { listenClientUrls, listenMetricsUrls, tls: { certFile, keyFile }, logLevel: 'silent' } as const;
   await using cluster = await startCluster(options);
   assert.deepEqual(cluster.endpoints, listenClientUrls);
-  assert.equal(cluster.exposure, undefined);
+  assert.equal(cluster.insecureListenerWarning, undefined);
   for (const endpoint of cluster.endpoints) {
     using client = connect({ endpoints: endpoint, tls: { ca: ca.cert } });
     await client.put('from', endpoint);

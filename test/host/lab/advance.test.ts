@@ -66,7 +66,7 @@ test('advance does not wait for a follower with a slow link or a slow disk', asy
   const cluster = await startTestCluster(t, { members: 5 });
   const [slowLink, slowDisk] = cluster.members.filter(member => member !== cluster.leader());
   assert.ok(slowLink !== undefined && slowDisk !== undefined);
-  cluster.disturb(leaderOf(cluster), slowLink, { delayMsMin: 3_600_000 });
+  cluster.setLinkFaults(leaderOf(cluster), slowLink, { minDelayMs: 3_600_000 });
   slowDisk.disk({ delayMs: 60_000 });
   const { id } = await cluster.client().leaseGrant(TTL);
   assert.deepEqual((await cluster.advance(PAST_TTL)).expired, [id]);
