@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict';
 import { Applier, type ApplierStorage } from '../../src/member/apply/applier.js';
 import { checkDeleteRange, checkPut, checkRange, checkTxn, isReadOnly } from '../../src/member/apply/check.js';
-import type { ReadPiece } from '../../src/member/apply/reader.js';
+import type { ReadChunk } from '../../src/member/apply/reader.js';
 import type { Reply } from '../../src/member/apply/reply.js';
 import { encodeLeaseRecord, leaseKey } from '../../src/member/lease/lease-record.js';
 import type { KvHash } from '../../src/member/mvcc/hash.js';
@@ -106,10 +106,10 @@ export class KvSubject<Store extends SubjectStore = SubjectStore> {
   }
 
   /** A read put together from the smallest pieces. */
-  #inPieces(first: Reply | ReadPiece): Reply {
+  #inPieces(first: Reply | ReadChunk): Reply {
     const pieces: Uint8Array[] = [];
     let next = first;
-    for (; 'piece' in next; next = this.applier.goOn(next.rest, 1)) pieces.push(Uint8Array.from(next.piece));
+    for (; 'chunk' in next; next = this.applier.readNext(next.rest, 1)) pieces.push(Uint8Array.from(next.chunk));
     return 'ok' in next ? { ok: Buffer.concat([...pieces, next.ok]) } : next;
   }
 

@@ -22,16 +22,16 @@ export interface AlarmStorage {
 }
 
 /**
- * The request of a member that found something wrong by itself: it raises an alarm for `memberID`. For `restores` see
- * Checkpoints.presentState.
+ * Encodes the request with which a member raises an alarm for `memberID` after detecting a problem. For `restores`, see
+ * Checkpoints.stateEpoch.
  */
-export function foundAlarm(memberID: bigint, alarm: number, restores: number | undefined): Uint8Array {
+export function encodeAlarmRequest(memberID: bigint, alarm: number, restores: number | undefined): Uint8Array {
   return encode('kvorumpb.ConditionalAlarm', { action: AlarmAction.Activate, memberID, alarm, restores });
 }
 
 export class Alarms {
   readonly #storage: AlarmStorage;
-  /** In the order of the table. */
+  /** Active alarms, in table order. */
   #active: { readonly key: Uint8Array; readonly member: AlarmMember }[];
 
   constructor(storage: AlarmStorage) {

@@ -1,12 +1,12 @@
 /**
- * Applies committed entries, one after the other. The effect is the same on every member (S9).
+ * Applies committed entries, in order. The effect is the same on every member (S9).
  *
  *   entry ─> decode the request ─> layers ─> store, alarms, member table ─> reply, if a client of this member waits
  *         └> applied index: set with every entry, whatever its effect, before the next one                 (S1)
  *
  * The effects are written to the state store's buffer together with the applied index, so that a commit contains both
- * or neither. An entry with an unknown kind of request ends the member, which must not guess. An entry that cannot be
- * decoded has no effect on any member: ending all of them, again after every restart, would not help.
+ * or neither. An entry with an unknown kind of request stops the member, which must not guess. An entry that cannot be
+ * decoded has no effect on any member: stopping all of them, again after every restart, would not help.
  */
 import { fail } from '../../base/assert.js';
 import { electionTicksOf, type MemberBoot, type MemberSettings } from '../../transport/control.js';
@@ -36,17 +36,17 @@ import type { KvHash } from '../mvcc/hash.js';
 import { Mvcc } from '../mvcc/mvcc.js';
 import type { MvccStorage } from '../mvcc/storage.js';
 import type { Entry } from '../raft/types.js';
-import { AlarmAction, type AlarmMember, type AlarmStorage, Alarms, AlarmType, foundAlarm } from './alarms.js';
+import { AlarmAction, type AlarmMember, type AlarmStorage, Alarms, AlarmType, encodeAlarmRequest } from './alarms.js';
 import { AuthLayer } from './auth-layer.js';
 import { AuthRequests, isAuthField } from './auth-requests.js';
 import { BackendHashJob, type HashedTable } from './backend-hash.js';
 import { CappedLayer, CorruptLayer, type Layer, QuotaLayer, StoreLayer } from './layers.js';
 import { LeaseStore } from './leases.js';
 import { COST_OF_LEASE_GRANT, costOfPut, Quota } from './quota.js';
-import { Reader, type ReadPiece, type ReadRest } from './reader.js';
+import { type ReadChunk, Reader, type ReadRest } from './reader.js';
 import type { ApplyContext, Reply } from './reply.js';
 
-/** What the applier needs of the state store, in addition to the key space's part. */
+/** The part of the state store that the applier uses, in addition to MvccStorage. */
 export interface ApplierStorage extends MvccStorage, AlarmStorage, LeaseStorage, AuthStorage {
   get(table: 'meta' | 'auth', key: Uint8Array): Uint8Array | undefined;
   put(table: 'meta' | 'alarm' | 'lease' | AuthTable, key: Uint8Array, value: Uint8Array): void;
@@ -57,7 +57,7 @@ export interface ApplierStorage extends MvccStorage, AlarmStorage, LeaseStorage,
   admits(bytes: number): boolean;
 }
 
-/** What the applier needs of the member table: the requests that change it without a configuration change. */
+/** The part of the member table that the applier uses: requests that update it without a configuration change. */
 export interface ApplierMembers {
   readonly clusterVersion: string | undefined;
   applyAttributes(body: Uint8Array): void;
@@ -79,13 +79,13 @@ export interface ApplierOptions {
   readonly authTokenTtlSeconds: number;
 }
 
-/** Creates an applier for a member's stores. For `former` see the constructor of Applier. */
+/** Creates an applier for a member's stores. For `previous` see the constructor of Applier. */
 export function createApplier(
   boot: MemberBoot,
   storage: ApplierStorage,
   members: ApplierMembers,
   cells: MetricCells,
-  former?: Applier,
+  previous?: Applier,
 ): Applier {
   const options = {
     clusterId: boot.clusterId,
@@ -97,7 +97,7 @@ export function createApplier(
     cells,
     authTokenTtlSeconds: boot.settings.authTokenTtlSeconds,
   };
-  return new Applier(options, former);
+  return new Applier(options, previous);
 }
 
 /** One and a half election timeouts, in whole ticks and rounded up to seconds as in etcd. */
@@ -110,12 +110,12 @@ export function minimumLeaseTtlSeconds(
 
 export class Applier {
   readonly mvcc: Mvcc;
-  /** The turn sets its time. While this member leads, the lessor also tells which leases are due. */
+  /** Each turn advances the lessor's clock. On the leader, the lessor also reports expired leases. */
   readonly lessor: Lessor;
-  /** Users, roles and tokens. The turn sets the time of the tokens. */
+  /** Users, roles and tokens. Each turn advances the clock for token expiry. */
   readonly auth: AuthStore;
-  /** The permissions that requests for keys need. Reads, which are not applied, use them too. */
-  readonly rights: KeyPermissions;
+  /** Permission checks for key requests. Reads, which bypass the log, use them too. */
+  readonly permissions: KeyPermissions;
   readonly #options: ApplierOptions;
   readonly #leaseStore: LeaseStore;
   readonly #background: Background;
@@ -124,31 +124,31 @@ export class Applier {
   readonly #alarms: Alarms;
   readonly #quota: Quota;
   readonly #header: ResponseHeaderTemplate;
-  /** The layers without those of auth and alarms, and with them. */
+  /** The layer stack without the auth and alarm layers. `#top` includes them. */
   readonly #base: Layer;
   #top: Layer;
   #wantsNoSpaceAlarm = false;
 
   /**
-   * Reads the contents of the store. After a checkpoint was restored, `former` is the previous applier, whose key space
-   * is taken over. It is not kept, because it would keep the one before it in memory.
+   * Loads the state from the store. After a checkpoint restore, `previous` is the previous applier, whose key space is
+   * reused. No reference to it is retained, so that old appliers can be garbage collected.
    */
-  constructor(options: ApplierOptions, former?: Applier) {
+  constructor(options: ApplierOptions, previous?: Applier) {
     const { clusterId, memberId, quotaBackendBytes, storage, cells = new MetricCells() } = options;
     this.#options = options;
     this.#header = new ResponseHeaderTemplate(clusterId, memberId);
     const minimumTtlSeconds = options.minimumLeaseTtlSeconds;
-    const attachments = former?.lessor.attachments ?? new Attachments();
+    const attachments = previous?.lessor.attachments ?? new Attachments();
     this.lessor = new Lessor({ storage, minimumTtlSeconds, checkpointPersist: true, attachments });
-    this.mvcc = former?.mvcc ?? new Mvcc(storage, attachments, cells);
+    this.mvcc = previous?.mvcc ?? new Mvcc(storage, attachments, cells);
     this.#leaseStore = new LeaseStore(this.mvcc, this.lessor, this.#header, cells);
     this.#background = new Background(this.mvcc);
     this.#reader = new Reader(this.mvcc, this.#header);
     this.auth = new AuthStore(storage, options.authTokenTtlSeconds);
-    this.rights = new KeyPermissions(this.auth, {
+    this.permissions = new KeyPermissions(this.auth, {
       keysOf: id => this.lessor.slotsOf(id).map(slot => this.mvcc.index.table.key(slot)),
     });
-    this.#authRequests = new AuthRequests(this.auth, raftTerm => this.#ids(raftTerm));
+    this.#authRequests = new AuthRequests(this.auth, raftTerm => this.#headerFields(raftTerm));
     this.#alarms = new Alarms(storage);
     this.#quota = new Quota(
       quotaBackendBytes,
@@ -166,7 +166,7 @@ export class Applier {
     this.#base = new QuotaLayer(store, this.#quota, () => {
       if (!this.#alarms.has(AlarmType.NoSpace)) this.#wantsNoSpaceAlarm = true;
     });
-    this.#top = this.#layers();
+    this.#top = this.#buildLayers();
   }
 
   get currentRevision(): number {
@@ -196,30 +196,30 @@ export class Applier {
     return this.#wantsNoSpaceAlarm;
   }
 
-  /** The AlarmRequest that raises NOSPACE for this member. For `restores` see Checkpoints.presentState. */
+  /** The AlarmRequest that raises NOSPACE for this member. For `restores` see Checkpoints.stateEpoch. */
   noSpaceRequest(restores: number | undefined): Uint8Array {
-    return foundAlarm(this.#options.memberId, AlarmType.NoSpace, restores);
+    return encodeAlarmRequest(this.#options.memberId, AlarmType.NoSpace, restores);
   }
 
   /**
-   * Whether quota and disk admit a put. Checked before it is proposed. If not, the client gets NoSpace, and
-   * wantsNoSpaceAlarm may become true.
+   * Whether the quota and the free disk space allow a put. Checked before the put is proposed. If not, the client gets
+   * NoSpace, and wantsNoSpaceAlarm may become true.
    */
   admitsPut(request: PutRequest): boolean {
     return this.#admits(costOfPut(request));
   }
 
-  /** The same for a transaction. */
+  /** Like `admitsPut`, for a transaction. */
   admitsTxn(request: TxnRequest): boolean {
     return this.#admits(this.#quota.costOfTxn(request));
   }
 
-  /** The same for the grant of a lease. */
+  /** Like `admitsPut`, for a lease grant. */
   admitsLeaseGrant(): boolean {
     return this.#admits(COST_OF_LEASE_GRANT);
   }
 
-  /** Applies an entry without effect on the state: a leader's empty one, or one that another part has handled. */
+  /** Applies an entry that does not affect the state: a leader's empty entry, or one that was handled elsewhere. */
   applyEmpty(entry: Entry): void {
     this.#options.storage.setApplied(entry.index, entry.term);
   }
@@ -247,26 +247,26 @@ export class Applier {
     return this.#reader.range(request, raftTerm);
   }
 
-  /** The same in pieces (Reader.beginRange). */
-  beginRange(request: RangeRequest, raftTerm: number, bytesMax: number): Reply | ReadPiece {
+  /** Like `range`, but returns a large response in chunks (Reader.beginRange). */
+  beginRange(request: RangeRequest, raftTerm: number, bytesMax: number): Reply | ReadChunk {
     return this.#reader.beginRange(request, raftTerm, bytesMax);
   }
 
   /** Starts the TxnResponse of a transaction without writes (Reader.beginTxn). */
-  beginTxn(request: TxnRequest, raftTerm: number, bytesMax: number): Reply | ReadPiece {
+  beginTxn(request: TxnRequest, raftTerm: number, bytesMax: number): Reply | ReadChunk {
     return this.#reader.beginTxn(request, raftTerm, bytesMax);
   }
 
-  /** Returns the next piece of a response that `beginRange` or `beginTxn` started. */
-  goOn(rest: ReadRest, bytesMax: number): Reply | ReadPiece {
-    return this.#reader.goOn(rest, bytesMax);
+  /** Returns the next chunk of a response that `beginRange` or `beginTxn` started. */
+  readNext(rest: ReadRest, bytesMax: number): Reply | ReadChunk {
+    return this.#reader.readNext(rest, bytesMax);
   }
 
   /**
-   * Computes HashKV at `revision`; 0 means the latest. `done` gets the HashKVResponse, at once or during a later
-   * `background`. Returns the error if it cannot be computed. As in etcd, the header names the latest revision at the
-   * moment that was hashed, by which members are compared. `raftTerm` is called for the answer. For `fresh` see
-   * Background.
+   * Computes HashKV at `revision`; 0 means the latest. `done` receives the HashKVResponse, immediately or during a
+   * later `background` call. Returns an error if the hash cannot be computed. As in etcd, the header carries the
+   * revision that was current when hashing started, which is used to compare members. `raftTerm` is called when the
+   * response is encoded. For `fresh`, see Background.
    */
   hashKv(
     revision: number,
@@ -274,9 +274,9 @@ export class Applier {
     done: (response: Uint8Array) => void,
     fresh = false,
   ): EtcdErrorCode | undefined {
-    const answer = (hash: KvHash, currentRevision: number): void =>
+    const respond = (hash: KvHash, currentRevision: number): void =>
       done(this.#reader.hashKv(hash, currentRevision, raftTerm()));
-    return this.#background.hashKv(revision, answer, fresh);
+    return this.#background.hashKv(revision, respond, fresh);
   }
 
   /** The hashes that the last compactions computed, oldest first. */
@@ -290,14 +290,14 @@ export class Applier {
   }
 
   /**
-   * Runs a slice of compaction and hashing, at most `recordsMax` records; with `compacts` false only of hashing.
-   * Returns whether there is more to do.
+   * Runs one slice of compaction and hashing, at most `recordsMax` records. If `compacts` is false, only hashes.
+   * Returns whether work remains.
    */
   background(recordsMax: number, compacts = true): boolean {
     return this.#background.step(recordsMax, compacts);
   }
 
-  /** Keeps compactions above a revision from removing records, until the next call. Infinity allows all. */
+  /** Prevents compactions above a revision from removing records, until the next call. Infinity allows all. */
   holdCompactions(aboveRevision: number): void {
     this.#background.heldAbove = aboveRevision;
   }
@@ -312,12 +312,12 @@ export class Applier {
     return this.#background.isRemoving;
   }
 
-  /** Whether a hash is being computed. Its records must stay as they were at one moment. */
+  /** Whether a hash is in progress. The records that it covers must not change meanwhile. */
   get isHashing(): boolean {
     return this.#background.isHashing;
   }
 
-  /** The store was replaced by a copy without the records that compactions up to `revision` would remove. */
+  /** Reports that the store was replaced by a copy without the records that compactions up to `revision` remove. */
   removedCompacted(revision: number): void {
     this.#background.removed(revision);
   }
@@ -339,14 +339,14 @@ export class Applier {
   downgradeReply(raftTerm: number): Uint8Array {
     const { clusterVersion = '' } = this.#options.members;
     return encode('etcdserverpb.DowngradeResponse', {
-      header: this.#ids(raftTerm),
+      header: this.#headerFields(raftTerm),
       version: shortVersion(clusterVersion),
     });
   }
 
   /** Encodes a HashResponse. */
   hashReply(hash: number, raftTerm: number): Uint8Array {
-    return encode('etcdserverpb.HashResponse', { header: this.#ids(raftTerm), hash });
+    return encode('etcdserverpb.HashResponse', { header: this.#headerFields(raftTerm), hash });
   }
 
   /** Computes HashResponse.hash of the current state; `done` gets it during a later `background`. */
@@ -372,7 +372,7 @@ export class Applier {
       case InternalField.LeaseRevoke:
         return this.#top.leaseRevoke(decode('etcdserverpb.LeaseRevokeRequest', data, bodyStart, bodyEnd), context);
       case InternalField.LeaseCheckpoint:
-        // Alarms do not refuse a checkpoint, which only tells what the leader's clock has seen.
+        // Alarms do not block a lease checkpoint, which only records elapsed time on the leader.
         return this.#leaseStore.checkpoint(
           decode('etcdserverpb.LeaseCheckpointRequest', data, bodyStart, bodyEnd),
           context,
@@ -389,41 +389,41 @@ export class Applier {
         this.#options.members.applyDowngrade(data.subarray(bodyStart, bodyEnd));
         return context.wanted ? { ok: this.downgradeReply(context.raftTerm) } : undefined;
       case InternalField.DowngradeVersionTest:
-        // An etcd test sends this version to see that older servers refuse it. It has no effect.
+        // An etcd test sends this version to see that older servers reject it. It has no effect.
         return undefined;
       default:
         if (isAuthField(field)) return this.#administer(data.subarray(bodyStart, bodyEnd), request, context);
-        return fail('an entry asks for something that this version does not know', { field });
+        return fail('entry contains a request type that this version does not support', { field });
     }
   }
 
   #administer(body: Uint8Array, { field }: InternalRequest, context: ApplyContext): Reply | undefined {
     const reply = this.#authRequests.apply(field, body, context);
-    this.#top = this.#layers();
+    this.#top = this.#buildLayers();
     return reply;
   }
 
   #alarm(body: Uint8Array, { raftTerm, wanted }: ApplyContext): Reply | undefined {
     const { action, memberID, alarm } = decode('etcdserverpb.AlarmRequest', body);
     const member = { memberID, alarm };
-    let answered: AlarmMember[] = [];
+    let affected: AlarmMember[] = [];
     if (action === AlarmAction.Get) {
-      answered = this.#alarms.list(alarm);
+      affected = this.#alarms.list(alarm);
     } else if (action === AlarmAction.Activate && alarm !== AlarmType.None) {
       this.#alarms.activate(member);
-      answered = [member];
+      affected = [member];
     } else if (action === AlarmAction.Deactivate && this.#alarms.deactivate(member)) {
-      answered = [member];
+      affected = [member];
     }
-    this.#top = this.#layers();
+    this.#top = this.#buildLayers();
     const { memberId } = this.#options;
     if (this.#alarms.isRaised(memberId, AlarmType.NoSpace)) this.#wantsNoSpaceAlarm = false;
     if (!wanted) return undefined;
-    return { ok: encode('etcdserverpb.AlarmResponse', { header: this.#ids(raftTerm), alarms: answered }) };
+    return { ok: encode('etcdserverpb.AlarmResponse', { header: this.#headerFields(raftTerm), alarms: affected }) };
   }
 
-  /** A response header, encoded by the schema and not on the hot path. */
-  #ids(raftTerm: number) {
+  /** Returns a response header for schema-based encoding. Not used on the hot path. */
+  #headerFields(raftTerm: number) {
     const { clusterId, memberId } = this.#options;
     return {
       cluster_id: clusterId,
@@ -433,14 +433,14 @@ export class Applier {
     };
   }
 
-  #layers(): Layer {
+  #buildLayers(): Layer {
     if (this.#alarms.has(AlarmType.Corrupt)) return new CorruptLayer();
-    const base = this.auth.enabled ? new AuthLayer(this.#base, this.auth, this.rights) : this.#base;
+    const base = this.auth.enabled ? new AuthLayer(this.#base, this.auth, this.permissions) : this.#base;
     return this.#alarms.has(AlarmType.NoSpace) ? new CappedLayer(base, this.#quota) : base;
   }
 
   #admits(costBytes: number): boolean {
-    // A full disk raises no alarm: the alarm would stay active after the disk has room again, until an operator disarms
+    // A full disk raises no alarm, because the alarm would stay active after space is freed, until an operator disarms
     // it.
     if (this.#quota.allows(costBytes)) return costBytes === 0 || this.#options.storage.admits(costBytes);
     if (!this.#alarms.isRaised(this.#options.memberId, AlarmType.NoSpace)) this.#wantsNoSpaceAlarm = true;

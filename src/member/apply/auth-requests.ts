@@ -1,8 +1,8 @@
 /**
- * The requests of the Auth service against the auth store, with etcd's answers.
+ * Applies Auth service requests to the auth store and encodes etcd's responses.
  *
- * With auth on they need the role root. The exceptions are a login, the status, one's own user, and the roles one has.
- * Alarms do not refuse them. An entry never contains a password in clear text, only its bcrypt hash in base64.
+ * With auth enabled they require the root role, except for Authenticate, AuthStatus, and reading the caller's own user
+ * and roles. Alarms do not block them. An entry never contains a plaintext password, only its bcrypt hash in base64.
  */
 import { fail } from '../../base/assert.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
@@ -13,7 +13,7 @@ import type { ApplyContext, Reply } from './reply.js';
 
 type Header = Partial<Message<'etcdserverpb.ResponseHeader'>>;
 
-/** The responses that have nothing but a header. */
+/** Responses that contain only a header. */
 type BareResponse =
   | 'etcdserverpb.AuthEnableResponse'
   | 'etcdserverpb.AuthDisableResponse'
@@ -48,7 +48,7 @@ export class AuthRequests {
         return this.#authenticate(body, context);
       case InternalField.AuthStatus: {
         const { enabled, revision } = this.#auth;
-        return this.#answer(context, header =>
+        return this.#respond(context, header =>
           encode('etcdserverpb.AuthStatusResponse', { header, enabled, authRevision: BigInt(revision) }),
         );
       }
@@ -73,11 +73,11 @@ export class AuthRequests {
         this.#auth.disable();
         return this.#done('etcdserverpb.AuthDisableResponse', undefined, context);
       case InternalField.AuthUserList:
-        return this.#answer(context, header =>
+        return this.#respond(context, header =>
           encode('etcdserverpb.AuthUserListResponse', { header, users: this.#auth.userNames() }),
         );
       case InternalField.AuthRoleList:
-        return this.#answer(context, header =>
+        return this.#respond(context, header =>
           encode('etcdserverpb.AuthRoleListResponse', { header, roles: this.#auth.roleNames() }),
         );
       default:
@@ -91,7 +91,7 @@ export class AuthRequests {
     switch (field) {
       case InternalField.AuthUserAdd: {
         const { name, options, hashedPassword } = decode('etcdserverpb.AuthUserAddRequest', body);
-        const error = this.#auth.addUser(name, fromBase64(hashedPassword), options?.no_password ?? false);
+        const error = this.#auth.addUser(name, decodeBase64(hashedPassword), options?.no_password ?? false);
         return this.#done('etcdserverpb.AuthUserAddResponse', error, context);
       }
       case InternalField.AuthUserDelete: {
@@ -100,7 +100,7 @@ export class AuthRequests {
       }
       case InternalField.AuthUserChangePassword: {
         const { name, hashedPassword } = decode('etcdserverpb.AuthUserChangePasswordRequest', body);
-        const error = this.#auth.changePassword(name, fromBase64(hashedPassword));
+        const error = this.#auth.changePassword(name, decodeBase64(hashedPassword));
         return this.#done('etcdserverpb.AuthUserChangePasswordResponse', error, context);
       }
       case InternalField.AuthUserGrantRole: {
@@ -112,7 +112,7 @@ export class AuthRequests {
         return this.#done('etcdserverpb.AuthUserRevokeRoleResponse', this.#auth.revokeRole(name, role), context);
       }
       default:
-        return fail('an entry asks for something that this version does not know', { field });
+        return fail('entry contains a request type that this version does not support', { field });
     }
   }
 
@@ -137,7 +137,7 @@ export class AuthRequests {
         return this.#done('etcdserverpb.AuthRoleRevokePermissionResponse', error, context);
       }
       default:
-        return fail('an entry asks for something that this version does not know', { field });
+        return fail('entry contains a request type that this version does not support', { field });
     }
   }
 
@@ -146,7 +146,7 @@ export class AuthRequests {
     const outcome = this.#auth.authenticate(name, prefix, context.index);
     if (typeof outcome === 'number') return { error: outcome };
     const { token } = outcome;
-    return this.#answer(context, header => encode('etcdserverpb.AuthenticateResponse', { header, token }));
+    return this.#respond(context, header => encode('etcdserverpb.AuthenticateResponse', { header, token }));
   }
 
   #userGet(body: Uint8Array, context: ApplyContext): Reply | undefined {
@@ -155,7 +155,7 @@ export class AuthRequests {
     if (error !== undefined && name !== context.identity.username) return { error };
     const user = this.#auth.user(name);
     if (user === undefined) return { error: EtcdErrorCode.UserNotFound };
-    return this.#answer(context, header =>
+    return this.#respond(context, header =>
       encode('etcdserverpb.AuthUserGetResponse', { header, roles: [...user.roles] }),
     );
   }
@@ -166,22 +166,22 @@ export class AuthRequests {
     if (error !== undefined && !this.#auth.hasRole(context.identity.username, role)) return { error };
     const permissions = this.#auth.permissionsOf(role);
     if (permissions === undefined) return { error: EtcdErrorCode.RoleNotFound };
-    return this.#answer(context, header =>
+    return this.#respond(context, header =>
       encode('etcdserverpb.AuthRoleGetResponse', { header, perm: [...permissions] }),
     );
   }
 
   #done(response: BareResponse, error: EtcdErrorCode | undefined, context: ApplyContext): Reply | undefined {
-    return error === undefined ? this.#answer(context, header => encode(response, { header })) : { error };
+    return error === undefined ? this.#respond(context, header => encode(response, { header })) : { error };
   }
 
-  #answer({ raftTerm, wanted }: ApplyContext, encoded: (header: Header) => Uint8Array): Reply | undefined {
+  #respond({ raftTerm, wanted }: ApplyContext, encoded: (header: Header) => Uint8Array): Reply | undefined {
     return wanted ? { ok: encoded(this.#header(raftTerm)) } : undefined;
   }
 }
 
 /** Decodes as Go's base64.StdEncoding: padding is required, line breaks are ignored. Undefined if it is not base64. */
-function fromBase64(text: string): Uint8Array | undefined {
+function decodeBase64(text: string): Uint8Array | undefined {
   const digits = text.replace(/[\r\n]/g, '');
   if (digits.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(digits)) return undefined;
   return Buffer.from(digits, 'base64');

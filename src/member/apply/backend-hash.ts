@@ -6,20 +6,21 @@
  *
  * As in etcd, what differs between healthy members is left out: the applied index and term, and the storage version.
  * The configuration is in `meta`, where etcd keeps it. Two members with the same log and compactions have the same hash
- * once both have removed the compacted records. While a compaction runs, the hash means nothing, unlike HashKV.
+ * once both have removed the compacted records. While a compaction runs, the hash is meaningless, unlike HashKV.
  *
- * The small tables are read when the hash begins, the records later in slices, up to the revision of that moment.
+ * The small tables are read when the hash begins, the records later in slices, up to the revision that was current
+ * then.
  */
 import { compareBytes, utf8Encode } from '../../base/bytes.js';
 import { crc32c, crc32cRebase } from '../../base/crc32c.js';
 import { RecordWalk } from '../mvcc/record-walk.js';
 import { type MvccStorage, revisionBytes, writeRevision } from '../mvcc/storage.js';
 
-/** The tables besides the records, by their names in the state store. */
-export type HashedTable = (typeof BEFORE_RECORDS | typeof BEHIND_RECORDS)[number][0];
+/** The tables other than the records, by their names in the state store. */
+export type HashedTable = (typeof BEFORE_RECORDS | typeof AFTER_RECORDS)[number][0];
 type Pairs = readonly (readonly [key: Uint8Array, value: Uint8Array])[];
 
-/** What is hashed. */
+/** The part of the state store that the hash reads. */
 export interface HashedStorage extends Pick<MvccStorage, 'scanRecords'> {
   list(table: HashedTable): Pairs;
 }
@@ -32,7 +33,7 @@ const BEFORE_RECORDS = [
   ['authUsers', 'authUsers'],
   ['cluster', 'cluster'],
 ] as const;
-const BEHIND_RECORDS = [
+const AFTER_RECORDS = [
   ['lease', 'lease'],
   ['members', 'members'],
   ['membersRemoved', 'members_removed'],
@@ -43,7 +44,7 @@ const CONF_STATE_KEY = utf8Encode('confState');
 
 export class BackendHashJob {
   readonly #walk: RecordWalk;
-  readonly #behind: readonly (readonly [bucket: string, pairs: Pairs])[];
+  readonly #afterRecords: readonly (readonly [bucket: string, pairs: Pairs])[];
   readonly #key = revisionBytes(0, 0, false);
   readonly #tombstoneKey = revisionBytes(0, 0, true);
   #crc = 0;
@@ -51,7 +52,7 @@ export class BackendHashJob {
   /** `confState` is the configuration in etcd's JSON, `revision` the current one. */
   constructor(storage: HashedStorage, confState: Uint8Array, revision: number) {
     this.#walk = new RecordWalk(storage, revision);
-    this.#behind = BEHIND_RECORDS.map(([table, bucket]) => {
+    this.#afterRecords = AFTER_RECORDS.map(([table, bucket]) => {
       const pairs = storage.list(table);
       return [bucket, table === 'meta' ? withConfState(pairs, confState) : pairs] as const;
     });
@@ -67,7 +68,7 @@ export class BackendHashJob {
       this.#crc = crc32cRebase(crc32c(key, this.#crc), checksum, seed, value.length);
     });
     if (!isLast) return undefined;
-    for (const [bucket, pairs] of this.#behind) this.#addBucket(bucket, pairs);
+    for (const [bucket, pairs] of this.#afterRecords) this.#addBucket(bucket, pairs);
     return this.#crc;
   }
 

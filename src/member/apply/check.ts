@@ -23,8 +23,7 @@ export function checkRange(request: RangeRequest): EtcdErrorCode | undefined {
 }
 
 /**
- * Checks a range that is answered in chunks. Each chunk is a read of its own, so they cannot be sorted or filtered
- * together.
+ * Checks a range that is streamed in chunks. Each chunk is a separate read, so the result cannot be sorted or filtered.
  */
 export function checkRangeStream(request: RangeRequest): EtcdErrorCode | undefined {
   const error = checkRange(request);
@@ -48,7 +47,9 @@ export function checkDeleteRange(request: DeleteRangeRequest): EtcdErrorCode | u
 
 /** `maxTxnOps` is --max-txn-ops. Nested transactions share the limit of their parents. */
 export function checkTxn(request: TxnRequest, maxTxnOps: number): EtcdErrorCode | undefined {
-  return checkTxnShape(request, maxTxnOps) ?? duplicateKey(request.success) ?? duplicateKey(request.failure);
+  return (
+    checkTxnShape(request, maxTxnOps) ?? checkDuplicateKeys(request.success) ?? checkDuplicateKeys(request.failure)
+  );
 }
 
 /** Whether the transaction only has ranges, at any depth. It is then not written to the log. */
@@ -56,7 +57,7 @@ export function isReadOnly(request: TxnRequest): boolean {
   return [...request.success, ...request.failure].every(op => op.kind === 'range');
 }
 
-/** Whether all ranges of a read-only transaction are serializable. It is then answered without a ReadIndex. */
+/** Whether all ranges of a read-only transaction are serializable. It is then served without a ReadIndex. */
 export function isSerializable(request: TxnRequest): boolean {
   return [...request.success, ...request.failure].every(op => op.kind === 'range' && op.request.serializable);
 }
@@ -80,35 +81,35 @@ function checkOp(op: RequestOp, opsLeft: number): EtcdErrorCode | undefined {
   return op.kind === 'txn' ? checkTxnShape(op.request, opsLeft) : EtcdErrorCode.KeyNotFound;
 }
 
-/** What a list of operations may write: the keys that it puts and the ranges that it deletes. */
+/** The write set of a list of operations: the keys that it may put and the ranges that it may delete. */
 interface Writes {
   readonly puts: ReadonlySet<string>;
   readonly deletes: KeyRanges;
 }
 
-function duplicateKey(ops: readonly RequestOp[]): EtcdErrorCode | undefined {
-  return writesOf(ops) === undefined ? EtcdErrorCode.DuplicateKey : undefined;
+function checkDuplicateKeys(ops: readonly RequestOp[]): EtcdErrorCode | undefined {
+  return collectWrites(ops) === undefined ? EtcdErrorCode.DuplicateKey : undefined;
 }
 
 /**
  * Collects what `ops` may write. Returns undefined if a key is put twice, or put and deleted. Deletes may overlap, and
  * so may the two branches of a nested transaction, because only one of them runs.
  *
- * Two gaps of etcd's check are kept, because members must agree with etcd on what gets into the log. Puts of an earlier
+ * Two gaps in etcd's check remain, because members must agree with etcd on what gets into the log. Puts of an earlier
  * nested transaction do not conflict with deletes of a later one. A delete without an upper bound (a range_end of one
  * zero byte) conflicts with nothing, because its end is taken literally.
  */
-function writesOf(ops: readonly RequestOp[]): Writes | undefined {
+function collectWrites(ops: readonly RequestOp[]): Writes | undefined {
   const puts = new Set<string>();
   const deletes = new KeyRanges();
   for (const op of ops) if (op.kind === 'deleteRange') deletes.add(...boundsOf(op.request));
   for (const op of ops) {
     if (op.kind !== 'txn') continue;
-    const success = writesOf(op.request.success);
-    const failure = success === undefined ? undefined : writesOf(op.request.failure);
+    const success = collectWrites(op.request.success);
+    const failure = success === undefined ? undefined : collectWrites(op.request.failure);
     if (success === undefined || failure === undefined) return undefined;
     const either = new Set([...success.puts, ...failure.puts]);
-    for (const key of either) if (puts.has(key) || deletes.cover(key)) return undefined;
+    for (const key of either) if (puts.has(key) || deletes.covers(key)) return undefined;
     for (const key of either) puts.add(key);
     deletes.addAll(success.deletes);
     deletes.addAll(failure.deletes);
@@ -116,7 +117,7 @@ function writesOf(ops: readonly RequestOp[]): Writes | undefined {
   for (const op of ops) {
     if (op.kind !== 'put') continue;
     const key = latin1(op.request.key);
-    if (puts.has(key) || deletes.cover(key)) return undefined;
+    if (puts.has(key) || deletes.covers(key)) return undefined;
     puts.add(key);
   }
   return { puts, deletes };
@@ -152,13 +153,13 @@ class KeyRanges {
     });
   }
 
-  cover(key: string): boolean {
+  covers(key: string): boolean {
     const at = firstAbove(this.#ends, key, false);
     return at < this.#starts.length && this.#starts[at]! <= key;
   }
 }
 
-/** The position of the first text above `bound`, or at it if `inclusive`. */
+/** Returns the position of the first string greater than `bound`, or equal to it if `inclusive`. */
 function firstAbove(texts: readonly string[], bound: string, inclusive: boolean): number {
   let low = 0;
   let high = texts.length;

@@ -1,14 +1,15 @@
 /**
- * The layers around the store. Each decides about a request before or after the layer inside it. The order is etcd's:
+ * The layers around the store. Each checks a request before or after calling the next one. The order is etcd's:
  *
- *   CORRUPT alarm: refuses everything ─> NOSPACE alarm: refuses what adds data ─> auth: checks permissions (auth-layer.ts)
+ *   CORRUPT alarm: rejects everything ─> NOSPACE alarm: rejects writes that add data
+ *      ─> auth: checks permissions (auth-layer.ts)
  *      ─> quota: applies, then reports that it is exceeded ─> store
  *
- * The layer of an alarm only exists while the alarm is active, that of auth while auth is on. All members have the same
- * alarms and users at the same entry, so all refuse the same requests. The quota is checked by each member for itself.
- * It never changes what is stored, only the answer and whether this member raises NOSPACE.
+ * An alarm layer is present only while its alarm is active, the auth layer only while auth is enabled. All members
+ * have the same alarms and users at the same entry, so all reject the same requests. Each member checks its own quota.
+ * The quota never changes what is stored, only the response and whether this member raises NOSPACE.
  *
- * A layer returns undefined if the request succeeded and no answer is wanted.
+ * A layer returns undefined if the request succeeded and no response is needed.
  */
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { ResponseHeaderTemplate } from '../../wire/header.js';
@@ -52,7 +53,7 @@ export interface StoreParts {
   readonly header: ResponseHeaderTemplate;
 }
 
-/** The store itself. */
+/** The innermost layer, which applies requests to the store. */
 export class StoreLayer implements Layer {
   readonly #mvcc: Mvcc;
   readonly #background: Background;
@@ -110,8 +111,8 @@ export class StoreLayer implements Layer {
   }
 }
 
-/** Passes every request on to the layer inside it. Its subclasses override the methods for requests that concern them. */
-export abstract class PassingLayer implements Layer {
+/** Forwards every request to the next layer. Subclasses override the methods that they intercept. */
+export abstract class PassThroughLayer implements Layer {
   protected readonly next: Layer;
 
   constructor(next: Layer) {
@@ -148,10 +149,10 @@ export abstract class PassingLayer implements Layer {
 }
 
 /**
- * Applies every request, so that all members stay equal. If the quota is exceeded, the client gets an error and
+ * Applies every request, so that all members stay consistent. If the quota is exceeded, the client gets an error and
  * `exceeded` is called.
  */
-export class QuotaLayer extends PassingLayer {
+export class QuotaLayer extends PassThroughLayer {
   readonly #quota: Quota;
   readonly #exceeded: () => void;
 
@@ -164,31 +165,31 @@ export class QuotaLayer extends PassingLayer {
   override put(request: PutRequest, context: ApplyContext): Reply | undefined {
     const allowed = this.#quota.allows(costOfPut(request));
     const reply = this.next.put(request, context);
-    return allowed ? reply : this.#refused(reply);
+    return allowed ? reply : this.#rejectOverQuota(reply);
   }
 
   override txn(request: TxnRequest, context: ApplyContext): Reply | undefined {
     const allowed = this.#quota.allows(this.#quota.costOfTxn(request));
     const reply = this.next.txn(request, context);
-    return allowed ? reply : this.#refused(reply);
+    return allowed ? reply : this.#rejectOverQuota(reply);
   }
 
   override leaseGrant(request: LeaseGrantRequest, context: ApplyContext): Reply | undefined {
     const allowed = this.#quota.allows(COST_OF_LEASE_GRANT);
     const reply = this.next.leaseGrant(request, context);
-    return allowed ? reply : this.#refused(reply);
+    return allowed ? reply : this.#rejectOverQuota(reply);
   }
 
-  /** An error of the request itself takes precedence over that of the quota. */
-  #refused(reply: Reply | undefined): Reply {
+  /** An error of the request itself takes precedence over the quota error. */
+  #rejectOverQuota(reply: Reply | undefined): Reply {
     if (reply !== undefined && 'error' in reply) return reply;
     this.#exceeded();
     return NO_SPACE;
   }
 }
 
-/** Active with a NOSPACE alarm: refuses what adds to the store. */
-export class CappedLayer extends PassingLayer {
+/** Active with a NOSPACE alarm: rejects requests that add data. */
+export class CappedLayer extends PassThroughLayer {
   readonly #quota: Quota;
 
   constructor(next: Layer, quota: Quota) {
@@ -209,7 +210,7 @@ export class CappedLayer extends PassingLayer {
   }
 }
 
-/** Active with a CORRUPT alarm: refuses everything. */
+/** Active with a CORRUPT alarm: rejects everything. */
 export class CorruptLayer implements Layer {
   range(): Reply {
     return CORRUPT;

@@ -1,8 +1,8 @@
 /**
- * The requests for leases against the store, with etcd's answers.
+ * Applies lease requests to the store and encodes etcd's responses.
  *
  * A revocation deletes the lease's keys in one write and in ascending order, so that all members number the changes
- * alike (L4).
+ * identically (L4).
  */
 
 import { Histogram, type MetricCells, Scalar } from '../../transport/metric-cells.js';
@@ -60,7 +60,7 @@ export class LeaseStore {
     return this.#reply(context);
   }
 
-  /** Encodes a response with a header and what `writeRest` adds. */
+  /** Encodes a response: the header, followed by the fields that `writeRest` writes. */
   #reply({ raftTerm, wanted }: ApplyContext, writeRest?: (writer: ProtoWriter) => void): Reply | undefined {
     if (!wanted) return undefined;
     const writer = this.#writer.reset();

@@ -6,7 +6,7 @@
  *   lease grant  64
  *
  * A request without cost always passes. The NOSPACE layer decides by these costs, so all members must compute them
- * alike. Older releases do not count nested transactions. They therefore only count from the entry on that sets the
+ * identically. Older releases do not count nested transactions, so these count only after the entry that sets the
  * cluster version to 3.7.
  */
 import { quotaBytesDefault } from '../../transport/control.js';

@@ -13,13 +13,13 @@ import { ReadTxnBody } from '../mvcc/read-txn.js';
 import { chooseRanges } from '../mvcc/txn.js';
 import type { Reply } from './reply.js';
 
-/** A part of a response, which begins where the last one ended. */
-export interface ReadPiece {
-  readonly piece: Uint8Array;
+/** One chunk of a response. It continues where the previous chunk ended. */
+export interface ReadChunk {
+  readonly chunk: Uint8Array;
   readonly rest: ReadRest;
 }
 
-/** The part of a response that is still to be read. */
+/** The unread remainder of a response. */
 export type ReadRest = Pick<RangeBody, 'isLost' | 'write'>;
 
 export class Reader {
@@ -40,8 +40,8 @@ export class Reader {
     return this.beginRange(request, raftTerm, Number.POSITIVE_INFINITY) as Reply;
   }
 
-  /** The same, but of a response larger than about `bytesMax` only the first piece. `goOn` returns the others. */
-  beginRange(request: RangeRequest, raftTerm: number, bytesMax: number): Reply | ReadPiece {
+  /** Like `range`, but returns only the first chunk of a response above about `bytesMax`. See `readNext`. */
+  beginRange(request: RangeRequest, raftTerm: number, bytesMax: number): Reply | ReadChunk {
     const error = revisionError(this.#mvcc, request.revision);
     if (error !== undefined) return { error };
     const writer = this.#writer.reset();
@@ -49,8 +49,8 @@ export class Reader {
     return this.#write(new RangeBody(this.#mvcc, request), bytesMax);
   }
 
-  /** Returns the TxnResponse of a transaction without writes (isReadOnly in check.ts), or its first piece. */
-  beginTxn(request: TxnRequest, raftTerm: number, bytesMax: number): Reply | ReadPiece {
+  /** Returns the TxnResponse of a transaction without writes (isReadOnly in check.ts), or its first chunk. */
+  beginTxn(request: TxnRequest, raftTerm: number, bytesMax: number): Reply | ReadChunk {
     const chosen = chooseRanges(this.#mvcc, request);
     if (typeof chosen === 'number') return { error: chosen };
     const writer = this.#writer.reset();
@@ -59,15 +59,15 @@ export class Reader {
     return this.#write(new ReadTxnBody(this.#mvcc, chosen.ranges), bytesMax);
   }
 
-  /** Returns the next piece of a response that is not lost. `ok` has the last one. */
-  goOn(rest: ReadRest, bytesMax: number): Reply | ReadPiece {
+  /** Returns the next chunk of a response. `rest.isLost` must be false. The last chunk is returned as `ok`. */
+  readNext(rest: ReadRest, bytesMax: number): Reply | ReadChunk {
     this.#writer.reset();
     return this.#write(rest, bytesMax);
   }
 
-  #write(rest: ReadRest, bytesMax: number): Reply | ReadPiece {
+  #write(rest: ReadRest, bytesMax: number): Reply | ReadChunk {
     const isComplete = rest.write(this.#writer, bytesMax) > 0;
-    return isComplete ? { ok: this.#writer.view() } : { piece: this.#writer.view(), rest };
+    return isComplete ? { ok: this.#writer.view() } : { chunk: this.#writer.view(), rest };
   }
 
   /** Encodes a HashKVResponse. */

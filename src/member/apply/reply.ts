@@ -4,10 +4,10 @@
 import type { EtcdErrorCode } from '../../wire/errors.js';
 import type { RequestIdentity } from '../../wire/internal.js';
 
-/** What the answer depends on besides the request. */
+/** The inputs to a response other than the request. */
 export interface ApplyContext {
   readonly raftTerm: number;
-  /** Whether a client of this member waits for the answer. */
+  /** Whether a client of this member waits for the response. */
   readonly wanted: boolean;
   /** The index of the entry in the log. */
   readonly index: number;
@@ -15,9 +15,9 @@ export interface ApplyContext {
   readonly identity: RequestIdentity;
 }
 
-/** The outcome of a request: the encoded response, an error, or a compaction that is answered later. */
+/** The outcome of a request: the encoded response, an error, or a compaction whose response is deferred. */
 export type Reply =
   | { readonly ok: Uint8Array }
   | { readonly error: EtcdErrorCode; readonly detail?: string }
-  /** Answered when the compaction's records are removed and that is on disk (Applier.compactionReply). */
+  /** Respond once the removal of the compacted records is durable (Applier.compactionReply). */
   | { readonly afterCompaction: number };

@@ -13,7 +13,7 @@ import { EtcdErrorCode } from '../../wire/errors.js';
 import { InternalField } from '../../wire/internal.js';
 import type { RangeRequest } from '../../wire/kv.js';
 import type { TxnRequest } from '../../wire/txn.js';
-import type { ReadPiece, ReadRest } from '../apply/reader.js';
+import type { ReadChunk, ReadRest } from '../apply/reader.js';
 import type { Reply } from '../apply/reply.js';
 import type { HostLink } from '../host-link.js';
 import type { OpenMember } from '../open.js';
@@ -35,7 +35,7 @@ interface ReadKind<Request> {
    * Checks the client's permission and reads about `bytesMax` of the response. Both happen in one step, so the
    * permission cannot change in between.
    */
-  begin(call: OpenCall, request: Request, bytesMax: number): Reply | ReadPiece;
+  begin(call: OpenCall, request: Request, bytesMax: number): Reply | ReadChunk;
   /** Records the metrics of a read that started its first chunk at `beganMs` and finished at `nowMs`. */
   count(call: OpenCall, isFailed: boolean, nowMs: number, beganMs: number): void;
 }
@@ -111,8 +111,8 @@ const ATTEMPTS_MAX = 3;
  * Returns the cost of a chunk for the turn. Sorted ranges and transactions read a lot before they produce any output,
  * so every chunk counts as full.
  */
-function chunkCost({ piece }: ReadPiece): number {
-  return Math.max(piece.length, CHUNK_BYTES_MAX);
+function chunkCost({ chunk }: ReadChunk): number {
+  return Math.max(chunk.length, CHUNK_BYTES_MAX);
 }
 
 /** The remainder of a read that is too large for one turn. It is queued with the other reads again after each chunk. */
@@ -134,7 +134,7 @@ class ChunkedRead<Request> implements FairRead, CallHandler {
     request: Request,
     requestBytes: number,
     kind: ReadKind<Request>,
-    first: ReadPiece,
+    first: ReadChunk,
   ) {
     this.#owner = owner;
     this.#call = call;
@@ -143,8 +143,8 @@ class ChunkedRead<Request> implements FairRead, CallHandler {
     this.#kind = kind;
     this.#state = owner.open.state;
     this.#rest = first.rest;
-    this.#sentBytes = first.piece.length;
-    call.part(first.piece, true);
+    this.#sentBytes = first.chunk.length;
+    call.part(first.chunk, true);
     call.handler = this;
     owner.requeue(this);
   }
@@ -160,21 +160,21 @@ class ChunkedRead<Request> implements FairRead, CallHandler {
     const bytesMax = this.#attempts > ATTEMPTS_MAX ? Number.POSITIVE_INFINITY : CHUNK_BYTES_MAX;
     const next = isLost
       ? this.#kind.begin(this.#call, this.#request, bytesMax)
-      : state.applier.goOn(this.#rest, bytesMax);
+      : state.applier.readNext(this.#rest, bytesMax);
     if (isLost) [this.#state, this.#sentBytes] = [state, 0];
-    const bytes = 'piece' in next ? next.piece.length : 'ok' in next ? next.ok.length : 0;
+    const bytes = 'chunk' in next ? next.chunk.length : 'ok' in next ? next.ok.length : 0;
     this.#sentBytes += bytes;
     if (this.#sentBytes > RESPONSE_BYTES_MAX) {
       this.#call.end(EtcdErrorCode.ResponseTooLarge, `(${this.#sentBytes} vs. ${RESPONSE_BYTES_MAX})`);
-    } else if ('piece' in next) {
+    } else if ('chunk' in next) {
       this.#rest = next.rest;
-      this.#call.part(next.piece, isLost);
+      this.#call.part(next.chunk, isLost);
       this.#owner.requeue(this);
     } else {
       if (isLost) this.#call.part(EMPTY_BYTES, true);
       completeRead(this.#kind, this.#call, next, this.#beganMs);
     }
-    return 'piece' in next ? chunkCost(next) : bytes;
+    return 'chunk' in next ? chunkCost(next) : bytes;
   }
 
   ended(): void {
@@ -222,7 +222,7 @@ export class KeyReads {
   run<Request>(call: OpenCall, request: Request, requestBytes: number, kind: ReadKind<Request>): number {
     const beganMs = performance.now();
     const reply = kind.begin(call, request, CHUNK_BYTES_MAX);
-    if (!('piece' in reply)) return completeRead(kind, call, reply, beganMs);
+    if (!('chunk' in reply)) return completeRead(kind, call, reply, beganMs);
     new ChunkedRead(this, call, request, requestBytes, kind, reply);
     return chunkCost(reply);
   }

@@ -54,12 +54,12 @@ const USER_METHODS: ReadonlySet<number> = new Set<number>([
 type CheckResult = EtcdErrorCode | undefined;
 
 export class Principals {
-  readonly #applier: () => Pick<Applier, 'auth' | 'rights'>;
+  readonly #applier: () => Pick<Applier, 'auth' | 'permissions'>;
   /** The auth revision at the last call of `changed`; 0 while auth was off. */
   #seenRevision = 0;
 
   /** `applier` returns the applier of the current state, because a snapshot replaces it. */
-  constructor(applier: () => Pick<Applier, 'auth' | 'rights'>) {
+  constructor(applier: () => Pick<Applier, 'auth' | 'permissions'>) {
     this.#applier = applier;
   }
 
@@ -105,7 +105,7 @@ export class Principals {
   ): CheckResult {
     if (!this.#auth.enabled || principal?.kind === 'server') return undefined;
     const identity = this.#identify(principal);
-    return typeof identity === 'number' ? identity : check(this.#auth, this.#applier().rights, identity);
+    return typeof identity === 'number' ? identity : check(this.#auth, this.#applier().permissions, identity);
   }
 
   get #auth(): AuthStore {

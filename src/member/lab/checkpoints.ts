@@ -100,7 +100,7 @@ export class Checkpoints {
    * another state. Undefined while the state cannot go back, because releases without checkpoints may also read the
    * log.
    */
-  get presentState(): number | undefined {
+  get stateEpoch(): number | undefined {
     return this.#kept.size > 0 ? this.restores : undefined;
   }
 

@@ -54,7 +54,7 @@ export class LeaseExpiry {
     if (heldUp) lessor.resetAfterPause(this.#extendMs);
     const revocations = lessor.dueRevocations();
     if (revocations.length > 0) {
-      const restores = state.checkpoints.presentState;
+      const restores = state.checkpoints.stateEpoch;
       this.#open.cells.add(Scalar.leasesExpired, revocations.length);
       this.#propose(
         revocations.map(ID => this.#entry(InternalField.LeaseRevoke, encode('kvorumpb.LeaseExpiry', { ID, restores }))),

@@ -53,7 +53,7 @@ export class Publisher {
   offer(nowMs: number, { applier, checkpoints }: OpenState, led: Members | undefined): void {
     this.#alarm.wanted = applier.wantsNoSpaceAlarm;
     if (this.#due(this.#alarm, nowMs))
-      this.#propose(InternalField.Alarm, applier.noSpaceRequest(checkpoints.presentState), nowMs);
+      this.#propose(InternalField.Alarm, applier.noSpaceRequest(checkpoints.stateEpoch), nowMs);
     if (this.#due(this.#attributes, nowMs)) {
       const { id, name, clientUrls } = this.#identity;
       const request = encode('membershippb.ClusterMemberAttrSetRequest', {

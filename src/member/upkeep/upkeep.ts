@@ -12,7 +12,7 @@
 import { encodeInternalRequest, InternalField } from '../../wire/internal.js';
 import { Method } from '../../wire/methods.js';
 import { encode } from '../../wire/schema.js';
-import { AlarmType, foundAlarm } from '../apply/alarms.js';
+import { AlarmType, encodeAlarmRequest } from '../apply/alarms.js';
 import type { HostLink } from '../host-link.js';
 import { HELD_COMPACTION_ADVICE } from '../lab/checkpoints.js';
 import type { OpenMember } from '../open.js';
@@ -112,7 +112,7 @@ export class Upkeep {
     if (revision === undefined) return;
     this.#compactionTerm = raft.term;
     host.log('info', 'starting auto compaction', { revision });
-    const request = encode('kvorumpb.AutoCompaction', { revision, restores: state.checkpoints.presentState });
+    const request = encode('kvorumpb.AutoCompaction', { revision, restores: state.checkpoints.stateEpoch });
     const data = encodeInternalRequest(InternalField.Compaction, request, idMember, proposals.nextCounter());
     raft.propose([{ type: EntryType.Normal, data }]);
   }
@@ -129,9 +129,9 @@ export class Upkeep {
 
   #raiseCorrupt(memberID: MemberId): void {
     const { idMember, open, proposals } = this.#context;
-    const restores = open.state.checkpoints.presentState;
+    const restores = open.state.checkpoints.stateEpoch;
     const counter = proposals.nextCounter();
-    const body = foundAlarm(memberID, AlarmType.Corrupt, restores);
+    const body = encodeAlarmRequest(memberID, AlarmType.Corrupt, restores);
     proposals.add(counter, encodeInternalRequest(InternalField.Alarm, body, idMember, counter), this.#nowMs);
   }
 }

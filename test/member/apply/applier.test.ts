@@ -26,28 +26,28 @@ type Subject = KvSubject<MemoryStateStore>;
 
 const NOSPACE = 1;
 const CORRUPT = 2;
-const self = 0xa1n;
-const other = 0xb2n;
+const SELF = 0xa1n;
+const OTHER = 0xb2n;
 
-function subjectOf(options: SubjectOptions = {}): Subject {
+function createSubject(options: SubjectOptions = {}): Subject {
   return new KvSubject(new MemoryStateStore(), options);
 }
 
-function alarm(subject: Subject, action: number, memberID: bigint, type: number): AlarmAnswer {
+function alarm(subject: Subject, action: number, memberID: bigint, type: number): AlarmResponse {
   const body = encode('etcdserverpb.AlarmRequest', { action, memberID, alarm: type });
   const reply = subject.propose(InternalField.Alarm, body);
   assert.ok(reply !== undefined && 'ok' in reply);
   return decode('etcdserverpb.AlarmResponse', reply.ok);
 }
 
-type AlarmAnswer = DecodedMessage<'etcdserverpb.AlarmResponse'>;
+type AlarmResponse = DecodedMessage<'etcdserverpb.AlarmResponse'>;
 
-const raise = (subject: Subject, memberID: bigint, type: number): AlarmAnswer => alarm(subject, 1, memberID, type);
-const clear = (subject: Subject, memberID: bigint, type: number): AlarmAnswer => alarm(subject, 2, memberID, type);
-const listed = ({ alarms }: AlarmAnswer): string =>
+const raise = (subject: Subject, memberID: bigint, type: number): AlarmResponse => alarm(subject, 1, memberID, type);
+const clear = (subject: Subject, memberID: bigint, type: number): AlarmResponse => alarm(subject, 2, memberID, type);
+const formatAlarms = ({ alarms }: AlarmResponse): string =>
   alarms.map(({ memberID, alarm: type }) => `${memberID.toString(16)}:${type}`).join(' ');
 
-/** Everything a store holds: records, alarms and applied index. */
+/** Returns the full contents of a store: records, alarms and applied index. */
 function dump({ store }: Subject): unknown {
   const records: unknown[] = [];
   store.scanRecords(
@@ -57,8 +57,8 @@ function dump({ store }: Subject): unknown {
   return { records, alarms: store.list('alarm').map(([key]) => Buffer.from(key)), applied: store.appliedIndex };
 }
 
-test('the applied index moves with every entry, whatever came of it', () => {
-  const subject = subjectOf();
+test('the applied index advances with every entry, whatever its outcome', () => {
+  const subject = createSubject();
   const steps: (() => unknown)[] = [
     () => run(subject, put('a')),
     () => run(subject, put('a', 'v', { lease: 9n })),
@@ -67,7 +67,7 @@ test('the applied index moves with every entry, whatever came of it', () => {
     () => run(subject, remove('nothing')),
     () => compact(subject, 99),
     () => alarm(subject, 0, 0n, 0),
-    () => raise(subject, other, CORRUPT),
+    () => raise(subject, OTHER, CORRUPT),
     () => run(subject, put('refused')),
   ];
   steps.forEach((step, at) => {
@@ -79,25 +79,25 @@ test('the applied index moves with every entry, whatever came of it', () => {
   assert.equal(subject.applier.currentRevision, 2);
 });
 
-test('headers: ids, term and the current revision, also of a read at an older one', () => {
-  const subject = subjectOf();
+test('response headers carry the ids, the term and the current revision, even for a historical read', () => {
+  const subject = createSubject();
   run(subject, put('a'));
   run(subject, put('a'));
-  const expected = { cluster_id: subjectClusterId, member_id: self, revision: 3n, raft_term: BigInt(subjectTerm) };
+  const expected = { cluster_id: subjectClusterId, member_id: SELF, revision: 3n, raft_term: BigInt(subjectTerm) };
   assert.deepEqual((run(subject, range('a', { revision: 2n })) as Message).header, expected);
   assert.deepEqual(alarm(subject, 0, 0n, 0).header, expected);
 });
 
-test('an entry that asks for something unknown ends the member', () => {
+test('an entry with an unknown request type fails an assertion', () => {
   for (const field of [99, 1014, 1199, 1299, 9999]) {
-    const subject = subjectOf();
+    const subject = createSubject();
     assert.throws(() => subject.propose(field as InternalField, Buffer.alloc(0)), AssertionError);
     assert.equal(subject.store.appliedIndex, 0);
   }
 });
 
 test('an entry whose request cannot be decoded has no effect', () => {
-  const subject = subjectOf();
+  const subject = createSubject();
   const fields = [InternalField.Put, InternalField.Txn, InternalField.DeleteRange, InternalField.Range];
   for (const field of [...fields, InternalField.Compaction, InternalField.Alarm]) {
     const reply = subject.propose(field, Buffer.from([0x0a, 0x05, 0x61]), false);
@@ -107,7 +107,7 @@ test('an entry whose request cannot be decoded has no effect', () => {
   assert.equal(subject.applier.currentRevision, 1);
 });
 
-test('who waits for an answer changes nothing but the answer (etcd #18667)', () => {
+test('whether a client waits for the response does not affect the applied state (etcd #18667)', () => {
   const options = {
     undefinedSortTargets: false,
     bigValues: false,
@@ -117,7 +117,7 @@ test('who waits for an answer changes nothing but the answer (etcd #18667)', () 
   };
   for (let seed = 1; seed <= 150; seed += 1) {
     const prng = new Prng(seed);
-    const subjects = [true, false].map(wanted => ({ wanted, subject: subjectOf({ leases: programLeases }) }));
+    const subjects = [true, false].map(wanted => ({ wanted, subject: createSubject({ leases: programLeases }) }));
     for (const { method, body, request, local } of generateProgram(seed, 1n, options)) {
       if (request === undefined || local || !['Put', 'DeleteRange', 'Txn', 'Compact'].includes(method)) continue;
       const errors = subjects.map(({ subject, wanted }) => {
@@ -144,14 +144,14 @@ test('a transaction that fails at any of its operations changes nothing (etcd #1
   ];
   for (const [failure, expected] of failing) {
     for (let position = 0; position <= 3; position += 1) {
-      const subject = subjectOf();
+      const subject = createSubject();
       for (const key of ['a', 'b', 'c']) run(subject, put(key));
       compact(subject, 2);
       const operations = [put('x'), remove('b'), txn([put('y'), remove('a')])];
       operations.splice(position, 0, failure);
       const { records: before } = dump(subject) as { records: unknown };
-      const answer = run(subject, txn(operations));
-      assert.equal(typeof answer === 'string' ? answer : 'none', expected);
+      const result = run(subject, txn(operations));
+      assert.equal(typeof result === 'string' ? result : 'none', expected);
       if (expected === 'none') continue;
       assert.deepEqual((dump(subject) as { records: unknown }).records, before);
       assert.equal(subject.applier.currentRevision, 4);
@@ -159,15 +159,15 @@ test('a transaction that fails at any of its operations changes nothing (etcd #1
   }
 });
 
-test('alone a put looks for its lease first, in a transaction for its key', () => {
-  const subject = subjectOf();
+test('a standalone put checks its lease first, a put in a transaction its key', () => {
+  const subject = createSubject();
   const both = put('missing', '', { ignore_value: true, lease: 77n });
   assert.equal(run(subject, both), 'LeaseNotFound');
   assert.equal(run(subject, txn([both])), 'KeyNotFound');
 });
 
-test('leases: kept by ignore_lease, dropped by a put without one', () => {
-  const subject = subjectOf({ leases: [5n, -6n] });
+test('ignore_lease preserves the lease of a key, and a put without a lease detaches it', () => {
+  const subject = createSubject({ leases: [5n, -6n] });
   const leaseOf = (): unknown => ((run(subject, range('k')) as Message).kvs as Message[])[0]?.lease;
   run(subject, put('k', 'v', { lease: -6n }));
   assert.equal(leaseOf(), -6n);
@@ -179,40 +179,40 @@ test('leases: kept by ignore_lease, dropped by a put without one', () => {
   assert.equal(leaseOf(), 0n);
 });
 
-test('alarms are raised once, listed by type, cleared exactly, and kept', () => {
-  const subject = subjectOf();
-  assert.equal(listed(raise(subject, other, NOSPACE)), 'b2:1');
-  assert.equal(listed(raise(subject, other, NOSPACE)), 'b2:1');
-  assert.equal(listed(raise(subject, self, NOSPACE)), 'a1:1');
-  assert.equal(listed(raise(subject, 0n, CORRUPT)), '0:2');
-  assert.equal(listed(raise(subject, self, 0)), '');
+test('alarms are deduplicated, listed by type, cleared individually and persisted', () => {
+  const subject = createSubject();
+  assert.equal(formatAlarms(raise(subject, OTHER, NOSPACE)), 'b2:1');
+  assert.equal(formatAlarms(raise(subject, OTHER, NOSPACE)), 'b2:1');
+  assert.equal(formatAlarms(raise(subject, SELF, NOSPACE)), 'a1:1');
+  assert.equal(formatAlarms(raise(subject, 0n, CORRUPT)), '0:2');
+  assert.equal(formatAlarms(raise(subject, SELF, 0)), '');
   for (const restarted of [false, true]) {
     if (restarted) {
       subject.store.commit();
       subject.restart(subject.store.crash());
     }
-    assert.equal(listed(alarm(subject, 0, 0n, 0)), 'a1:1 b2:1 0:2');
-    assert.equal(listed(alarm(subject, 0, self, NOSPACE)), 'a1:1 b2:1');
-    assert.equal(listed(alarm(subject, 0, 0n, CORRUPT)), '0:2');
+    assert.equal(formatAlarms(alarm(subject, 0, 0n, 0)), 'a1:1 b2:1 0:2');
+    assert.equal(formatAlarms(alarm(subject, 0, SELF, NOSPACE)), 'a1:1 b2:1');
+    assert.equal(formatAlarms(alarm(subject, 0, 0n, CORRUPT)), '0:2');
     assert.deepEqual(subject.applier.alarmTypes(), [NOSPACE, CORRUPT]);
   }
   assert.deepEqual(
     subject.store.list('alarm').map(([key]) => Buffer.from(key).toString('hex')),
     ['08a1011001', '08b2011001', '1002'],
   );
-  assert.equal(listed(clear(subject, 0n, NOSPACE)), '');
-  assert.equal(listed(clear(subject, self, CORRUPT)), '');
-  assert.equal(listed(clear(subject, 0n, CORRUPT)), '0:2');
-  assert.equal(listed(alarm(subject, 7, self, NOSPACE)), '');
-  assert.equal(listed(alarm(subject, 0, 0n, 0)), 'a1:1 b2:1');
+  assert.equal(formatAlarms(clear(subject, 0n, NOSPACE)), '');
+  assert.equal(formatAlarms(clear(subject, SELF, CORRUPT)), '');
+  assert.equal(formatAlarms(clear(subject, 0n, CORRUPT)), '0:2');
+  assert.equal(formatAlarms(alarm(subject, 7, SELF, NOSPACE)), '');
+  assert.equal(formatAlarms(alarm(subject, 0, 0n, 0)), 'a1:1 b2:1');
 });
 
-const outcome = (answer: Message | string): string => (typeof answer === 'string' ? answer : 'ok');
+const outcome = (result: Message | string): string => (typeof result === 'string' ? result : 'ok');
 
-test('while any member has the NOSPACE alarm, only requests that add data are refused', () => {
-  const subject = subjectOf();
+test('while any member has the NOSPACE alarm, only requests that add data are rejected', () => {
+  const subject = createSubject();
   for (const key of ['a', 'b', 'c', 'd']) run(subject, put(key));
-  raise(subject, other, NOSPACE);
+  raise(subject, OTHER, NOSPACE);
   const cases: [Message, string][] = [
     [put('a'), 'NoSpace'],
     [put('a', 'v', { lease: 77n }), 'NoSpace'],
@@ -228,15 +228,15 @@ test('while any member has the NOSPACE alarm, only requests that add data are re
   for (const [op, expected] of cases) assert.equal(outcome(run(subject, op)), expected);
   assert.equal(keysOf(run(subject, range('\0', { range_end: fromKey }))), 'c d');
   assert.ok('ok' in compact(subject, 5)!);
-  clear(subject, other, NOSPACE);
+  clear(subject, OTHER, NOSPACE);
   assert.equal(outcome(run(subject, put('a'))), 'ok');
 });
 
 test('while CORRUPT is raised nothing is applied; reads are not affected', () => {
-  const subject = subjectOf();
+  const subject = createSubject();
   run(subject, put('a'));
-  raise(subject, other, NOSPACE);
-  raise(subject, self, CORRUPT);
+  raise(subject, OTHER, NOSPACE);
+  raise(subject, SELF, CORRUPT);
   for (const op of [put('a'), remove('a'), txn([remove('a')]), txn([txn([])])]) {
     assert.equal(run(subject, op), 'Corrupt');
   }
@@ -245,49 +245,53 @@ test('while CORRUPT is raised nothing is applied; reads are not affected', () =>
   assert.deepEqual(readByEntry, { error: EtcdErrorCode.Corrupt });
   assert.equal(outcome(run(subject, range('a'))), 'ok');
   assert.equal(outcome(run(subject, txn([range('a')]))), 'ok');
-  clear(subject, self, CORRUPT);
+  clear(subject, SELF, CORRUPT);
   assert.equal(run(subject, put('a')), 'NoSpace');
 });
 
-test('a write beyond the quota is made on every member, refused to its client, and raises NOSPACE', () => {
-  const subject = subjectOf({ quotaBackendBytes: 10_000 });
+test('a write over the quota is applied on every member, returns NoSpace, and raises NOSPACE', () => {
+  const subject = createSubject({ quotaBackendBytes: 10_000 });
   const cost = 256 + 'key'.length + 'value'.length;
   subject.store.reportedSizeBytes = 10_000 - cost - 1;
   assert.equal(outcome(run(subject, put('key', 'value'))), 'ok');
   assert.equal(subject.applier.wantsNoSpaceAlarm, false);
   subject.store.reportedSizeBytes += 1;
   assert.equal(run(subject, put('key', 'value')), 'NoSpace');
-  assert.equal(subject.applier.currentRevision, 3, 'the write was made');
+  assert.equal(subject.applier.currentRevision, 3, 'the write was applied');
   assert.equal(subject.applier.wantsNoSpaceAlarm, true);
-  assert.equal(run(subject, put('key', 'value', { lease: 77n })), 'LeaseNotFound', 'its own error goes first');
+  assert.equal(
+    run(subject, put('key', 'value', { lease: 77n })),
+    'LeaseNotFound',
+    'the request error takes precedence',
+  );
   assert.equal(outcome(run(subject, remove('key'))), 'ok');
   assert.equal(run(subject, txn([], [put('key', 'value')])), 'NoSpace');
   const reply = subject.propose(InternalField.Alarm, subject.applier.noSpaceRequest(undefined));
   assert.ok(reply !== undefined && 'ok' in reply);
-  assert.equal(listed(decode('etcdserverpb.AlarmResponse', reply.ok)), 'a1:1');
+  assert.equal(formatAlarms(decode('etcdserverpb.AlarmResponse', reply.ok)), 'a1:1');
   assert.equal(subject.applier.wantsNoSpaceAlarm, false);
   const revision = subject.applier.currentRevision;
   assert.equal(run(subject, put('key', 'value')), 'NoSpace');
-  assert.equal(subject.applier.currentRevision, revision, 'now it is not made any more');
+  assert.equal(subject.applier.currentRevision, revision, 'the write is no longer applied');
 });
 
 test('the quota counts nested transactions from cluster version 3.7 on', () => {
   const nested = txn([txn([put('a'), txn([], [put('b', 'value')])], [put('c')]), put('d')]);
   const cost = 3 * 256 + 'a'.length + 'b'.length + 'value'.length + 'd'.length;
-  const subject = subjectOf({ quotaBackendBytes: 10_000 });
+  const subject = createSubject({ quotaBackendBytes: 10_000 });
   subject.store.reportedSizeBytes = 10_000 - cost - 1 - 2 * 'v'.length;
   assert.equal(outcome(run(subject, nested)), 'ok');
   subject.store.reportedSizeBytes += 1;
   assert.equal(run(subject, nested), 'NoSpace');
-  raise(subject, self, NOSPACE);
-  assert.equal(run(subject, txn([txn([put('a')])])), 'NoSpace', 'while the alarm is up');
-  const older = subjectOf({ quotaBackendBytes: 10_000, clusterVersion: '3.6.0' });
+  raise(subject, SELF, NOSPACE);
+  assert.equal(run(subject, txn([txn([put('a')])])), 'NoSpace', 'while the alarm is active');
+  const older = createSubject({ quotaBackendBytes: 10_000, clusterVersion: '3.6.0' });
   older.store.reportedSizeBytes = 10_000 - 300;
   assert.equal(outcome(run(older, nested)), 'ok');
 });
 
-test('the quota is asked before proposing too', () => {
-  const subject = subjectOf({ quotaBackendBytes: 1_000 });
+test('the quota is also checked before a request is proposed', () => {
+  const subject = createSubject({ quotaBackendBytes: 1_000 });
   const small = { key: Buffer.from('k'), value: Buffer.alloc(10) };
   const large = { ...small, value: Buffer.alloc(900) };
   const putOf = (fields: typeof small): Parameters<typeof subject.applier.admitsPut>[0] => ({
@@ -303,24 +307,24 @@ test('the quota is asked before proposing too', () => {
   assert.equal(subject.applier.wantsNoSpaceAlarm, false);
   assert.equal(subject.applier.admitsTxn({ compare: [], success: [], failure: branch(large) }), false);
   assert.equal(subject.applier.wantsNoSpaceAlarm, true);
-  // The disk has its own say, and raises no alarm: nobody is to disarm it when there is room again.
-  const full = subjectOf();
+  // A full disk also rejects writes, but raises no alarm, which would need disarming after space is freed.
+  const full = createSubject();
   full.store.hasRoom = false;
   assert.equal(full.applier.admitsLeaseGrant(), false);
   assert.equal(full.applier.wantsNoSpaceAlarm, false);
   full.store.hasRoom = true;
   assert.equal(full.applier.admitsLeaseGrant(), true);
-  const unlimited = subjectOf({ quotaBackendBytes: -1 });
+  const unlimited = createSubject({ quotaBackendBytes: -1 });
   unlimited.store.reportedSizeBytes = Number.MAX_SAFE_INTEGER;
   assert.equal(unlimited.applier.admitsPut(putOf(large)), true);
-  const byDefault = subjectOf();
+  const byDefault = createSubject();
   byDefault.store.reportedSizeBytes = 2 * 1024 ** 3 - 300;
   assert.equal(byDefault.applier.admitsPut(putOf(small)), true);
   assert.equal(byDefault.applier.admitsPut(putOf(large)), false);
 });
 
-test('the empty record that a restore with a bumped revision leaves counts but is never shown', () => {
-  const subject = subjectOf();
+test('the empty record left by a restore with a revision bump sets the revision but is never returned', () => {
+  const subject = createSubject();
   run(subject, put('a'));
   subject.store.putRecord(1_000_000, 0, false, Buffer.alloc(0));
   subject.store.commit();
@@ -333,8 +337,8 @@ test('the empty record that a restore with a bumped revision leaves counts but i
   assert.equal(restored.store.recordCount, 3);
 });
 
-test('revisions beyond 32 bits', () => {
-  const subject = subjectOf();
+test('reads, restarts and compactions work with revisions beyond 32 bits', () => {
+  const subject = createSubject();
   subject.store.putRecord(2 ** 40, 0, false, Buffer.alloc(0));
   subject.store.commit();
   const far = new KvSubject(subject.store.crash());
@@ -351,16 +355,16 @@ test('revisions beyond 32 bits', () => {
   assert.equal(keysOf(run(far, range('k', { revision: 2n ** 40n + 2n }))), 'Compacted');
 });
 
-test('HashKV’s header names the revision that was hashed, also when writes come while it is made', () => {
-  const subject = subjectOf();
+test('the HashKV header carries the revision at which hashing started, despite concurrent writes', () => {
+  const subject = createSubject();
   for (let at = 0; at < 6; at++) run(subject, put('a', `v${at}`));
-  const answers: DecodedMessage<'etcdserverpb.HashKVResponse'>[] = [];
-  const take = (bytes: Uint8Array): unknown => answers.push(decode('etcdserverpb.HashKVResponse', bytes));
+  const responses: DecodedMessage<'etcdserverpb.HashKVResponse'>[] = [];
+  const take = (bytes: Uint8Array): unknown => responses.push(decode('etcdserverpb.HashKVResponse', bytes));
   subject.applier.hashKv(0, () => subjectTerm, take);
   subject.applier.hashKv(4, () => subjectTerm, take);
   while (subject.applier.background(1)) run(subject, put('a', 'meanwhile'));
   assert.deepEqual(
-    answers.map(({ header, hash_revision }) => [header?.revision, hash_revision]),
+    responses.map(({ header, hash_revision }) => [header?.revision, hash_revision]),
     [
       [7n, 7n],
       [7n, 4n],
@@ -369,8 +373,8 @@ test('HashKV’s header names the revision that was hashed, also when writes com
   assert.ok(subject.applier.currentRevision > 7);
 });
 
-test('a fresh hash at a compacted revision goes by that compaction, the known one by the one before', () => {
-  const subject = subjectOf();
+test('at the compact revision, a fresh hash uses that compaction and a cached hash the previous one', () => {
+  const subject = createSubject();
   for (let at = 0; at < 6; at++) run(subject, put('a', `v${at}`));
   compact(subject, 5);
   subject.settle();
@@ -384,7 +388,7 @@ test('a fresh hash at a compacted revision goes by that compaction, the known on
       undefined,
     );
     subject.settle();
-    return decode('etcdserverpb.HashKVResponse', response ?? assert.fail('an answer'));
+    return decode('etcdserverpb.HashKVResponse', response ?? assert.fail('expected a response'));
   };
   assert.equal(hashed(false).compact_revision, -1n);
   assert.equal(hashed(true).compact_revision, 5n);

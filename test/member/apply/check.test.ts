@@ -25,7 +25,7 @@ function check(op: Message, opsMax = 128): string {
   return nameOf(checkTxn(decodeTxnRequest(body), opsMax));
 }
 
-test('single requests, and which of several errors comes first', () => {
+test("range, put and delete validation returns the first error in etcd's order", () => {
   const cases: [Message, string][] = [
     [range(''), 'EmptyKey'],
     [range('', { sort_order: 9 }), 'EmptyKey'],
@@ -46,7 +46,7 @@ test('single requests, and which of several errors comes first', () => {
   for (const [op, expected] of cases) assert.equal(check(op), expected, describeMessage(op));
 });
 
-test('transactions: number of operations, empty keys, operations that are none', () => {
+test('transaction validation rejects too many operations, empty keys and empty operations', () => {
   const reads = (count: number): Message[] => Array.from({ length: count }, () => range('a'));
   const compares = (count: number): Message[] => Array.from({ length: count }, () => compareOf('a'));
   const cases: [Message, number, string][] = [
@@ -62,7 +62,7 @@ test('transactions: number of operations, empty keys, operations that are none',
     [txn([{}, range('')]), 4, 'KeyNotFound'],
     [txn([range('a', { sort_target: 9 })]), 4, 'InvalidSortOption'],
     [txn([], [put('a', 'v', { ignore_value: true })]), 4, 'ValueProvided'],
-    // A nested transaction may use what its parent leaves.
+    // A nested transaction may use the remainder of its parent's limit.
     [txn([txn(reads(3))]), 4, 'ok'],
     [txn([txn(reads(4))]), 4, 'TooManyOps'],
     [txn([txn([txn(reads(2))])]), 4, 'ok'],
@@ -72,7 +72,7 @@ test('transactions: number of operations, empty keys, operations that are none',
   for (const [op, opsMax, expected] of cases) assert.equal(check(op, opsMax), expected, describeMessage(op));
 });
 
-test('transactions: what must not be written together', () => {
+test('transaction validation rejects conflicting writes to one key', () => {
   const nested = (success: Message[], failure: Message[] = []): Message => txn(success, failure);
   const cases: [Message, string][] = [
     [txn([put('a'), put('a')]), 'DuplicateKey'],
@@ -98,7 +98,7 @@ test('transactions: what must not be written together', () => {
     [txn([nested([remove('a')]), put('a')]), 'DuplicateKey'],
     [txn([nested([put('a')], [remove('a')])]), 'ok'],
     [txn([nested([nested([put('a')])]), nested([nested([put('a')])])]), 'DuplicateKey'],
-    // etcd's own gaps: members must not differ about what gets into the log.
+    // Gaps in etcd's check: members must agree on what enters the log.
     [txn([nested([remove('a')]), nested([put('a')])]), 'DuplicateKey'],
     [txn([nested([put('a')]), nested([remove('a')])]), 'ok'],
     [txn([remove('a', fromKey), put('b')]), 'ok'],
@@ -106,7 +106,7 @@ test('transactions: what must not be written together', () => {
   for (const [op, expected] of cases) assert.equal(check(op), expected, describeMessage(op));
 });
 
-test('very many writes in one transaction are checked in a time that grows with their number only', () => {
+test('validation of a transaction with 40,000 writes does not take quadratic time', () => {
   const many = 20_000;
   const key = (number: number): string => String(number).padStart(6, '0');
   const deletes = Array.from({ length: many }, (_, at) => remove(`d${key(at)}`));
@@ -115,7 +115,7 @@ test('very many writes in one transaction are checked in a time that grows with 
   assert.equal(check(txn([...deletes, ...puts, put(`d${key(many - 1)}`)]), 2 * many + 1), 'DuplicateKey');
 });
 
-test('which transactions only read, and which of those are local', () => {
+test('isReadOnly and isSerializable classify transactions', () => {
   const local = { serializable: true };
   const cases: [Message, boolean, boolean][] = [
     [txn([]), true, true],

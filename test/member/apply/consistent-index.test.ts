@@ -1,6 +1,6 @@
 /**
- * R1 (etcd #13766, #13514, #12855: the consistent index was committed before what it stood for, and a crash in between
- * skipped entries): the applied index and the effects of its entry are on disk together or not at all.
+ * R1 (etcd #13766, #13514, #12855: the consistent index was committed before the effects of its entry, and a crash in
+ * between skipped entries): the applied index and the effects of its entry are on disk together or not at all.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -17,8 +17,8 @@ import { applyEntry, KvSubject } from '../../support/kv-subject.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 import { temporaryDirectory } from '../log/support.js';
 
-/** A turn of a member that has work all the time; every third one commits. */
-const turnMs = 40;
+/** Duration of one turn of a busy member. Every third turn commits. */
+const TURN_MS = 40;
 
 type Stored = Pick<StateStore, 'scanRecords' | 'list' | 'appliedIndex'>;
 
@@ -27,7 +27,7 @@ function open(directory: string): StateStore {
   return StateStore.open({ directory, stamp, mapSizeBytes: 1 << 28, disk: lmdbDiskUnsynced });
 }
 
-/** Everything that entries have made, and up to which of them. */
+/** Returns the effects of all applied entries, and the applied index. */
 function contentOf(store: Stored): unknown {
   const records: string[] = [];
   store.scanRecords({ main: 0, sub: 0 }, (main, sub, tombstone, value) => {
@@ -39,7 +39,7 @@ function contentOf(store: Stored): unknown {
   return { records, tables, appliedIndex: store.appliedIndex };
 }
 
-/** Every kind of entry that changes the key space: a put, a deletion, a transaction of both, a lease and its end. */
+/** Proposes every kind of entry that changes the key space: put, delete, transaction, lease grant and revoke. */
 function propose(twin: KvSubject<MemoryStateStore>): void {
   const lease = (ID: bigint) => {
     twin.propose(InternalField.LeaseGrant, encode('etcdserverpb.LeaseGrantRequest', { ID, TTL: 600n }));
@@ -59,14 +59,14 @@ function propose(twin: KvSubject<MemoryStateStore>): void {
   revoke(3n);
 }
 
-/** Applies what the store lacks, with commits when they are due. */
+/** Applies the entries above the store's applied index, committing when due. */
 function apply(store: StateStore, log: readonly Entry[]): KvSubject<StateStore> {
   const subject = new KvSubject(store);
   let nowMs = 0;
   for (const entry of log.slice(store.appliedIndex)) {
     subject.log.push(entry);
     applyEntry(subject.applier, entry, false);
-    nowMs += turnMs;
+    nowMs += TURN_MS;
     store.commitIfDue(nowMs);
   }
   return subject;
@@ -77,7 +77,7 @@ test('R1: a crash at any step of applying skips no entry and repeats none (etcd 
   const twin = new KvSubject(new MemoryStateStore());
   propose(twin);
   const { log } = twin;
-  // What the store must hold once it is applied up to each entry.
+  // Expected contents of the store after each entry.
   const prefixes = Array.from({ length: log.length + 1 }, (_, length) =>
     contentOf(new KvSubject(new MemoryStateStore(), {}, log.slice(0, length)).store),
   );

@@ -1,4 +1,4 @@
-/** Leases through entries: answers, keys of a revocation, alarm and quota layers, and what a restart finds. */
+/** Tests applying lease entries: responses, key deletion on revoke, the alarm and quota layers, and restarts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { minimumLeaseTtlSeconds } from '../../../src/member/apply/applier.js';
@@ -17,7 +17,7 @@ type Subject = KvSubject<MemoryStateStore>;
 const NOSPACE = 1;
 const CORRUPT = 2;
 
-function subjectOf(options: SubjectOptions = {}): Subject {
+function createSubject(options: SubjectOptions = {}): Subject {
   return new KvSubject(new MemoryStateStore(), options);
 }
 
@@ -56,18 +56,18 @@ const headerAt = (revision: bigint): unknown => ({
   raft_term: BigInt(subjectTerm),
 });
 
-test('grant answers with the id and the TTL given, and leaves the revision alone', () => {
-  const subject = subjectOf();
+test('grant returns the id and the granted TTL without changing the revision', () => {
+  const subject = createSubject();
   run(subject, put('a'));
-  const cases: [id: bigint, asked: bigint, given: bigint][] = [
+  const cases: [id: bigint, requested: bigint, given: bigint][] = [
     [5n, 100n, 100n],
     [-6n, 1n, 2n],
     [7n, -(2n ** 63n), 2n],
     [2n ** 63n - 1n, 9_000_000_000n, 9_000_000_000n],
     [-(2n ** 63n), 0n, 2n],
   ];
-  for (const [ID, asked, TTL] of cases) {
-    const reply = grant(subject, ID, asked);
+  for (const [ID, requested, TTL] of cases) {
+    const reply = grant(subject, ID, requested);
     assert.ok(reply !== undefined && 'ok' in reply);
     assert.deepEqual(decode('etcdserverpb.LeaseGrantResponse', reply.ok), { header: headerAt(2n), ID, TTL, error: '' });
   }
@@ -81,12 +81,12 @@ test('grant answers with the id and the TTL given, and leaves the revision alone
   );
   assert.equal(errorOf(grant(subject, 5n)), 'LeaseExist');
   assert.equal(errorOf(grant(subject, 8n, 9_000_000_001n)), 'LeaseTtlTooLarge');
-  assert.equal(errorOf(grant(subject, 5n, 9_000_000_001n)), 'LeaseTtlTooLarge', 'its TTL is looked at first');
+  assert.equal(errorOf(grant(subject, 5n, 9_000_000_001n)), 'LeaseTtlTooLarge', 'the TTL is checked first');
   assert.equal(errorOf(grant(subject, 0n)), 'LeaseNotFound');
   assert.equal(subject.store.list('lease').length, cases.length);
 });
 
-test('the record of a lease is etcd’s, byte for byte', () => {
+test("a lease record is byte-identical to etcd's", () => {
   const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
   assert.equal(hex(leaseKey(0x694d5765fc71500bn)), '694d5765fc71500b');
   assert.equal(hex(leaseKey(-2n)), 'fffffffffffffffe');
@@ -112,10 +112,10 @@ test('the minimum TTL is one and a half election timeouts, in whole ticks and se
 });
 
 test('revoke deletes the keys of the lease in their order, in one revision', () => {
-  const subject = subjectOf();
+  const subject = createSubject();
   grant(subject, 5n);
   grant(subject, 6n);
-  // Not in order, and neither are the slots once one is used again.
+  // Keys are put out of order. Slots are also out of order once one is reused.
   run(subject, put('z', 'v', { lease: 6n }));
   for (const key of ['n', 'b', 'n\0', '\xff', 'a']) run(subject, put(key, 'v', { lease: 5n }));
   run(subject, put('free'));
@@ -144,8 +144,8 @@ test('revoke deletes the keys of the lease in their order, in one revision', () 
   assert.deepEqual(subject.store.list('lease'), []);
 });
 
-test('a key hangs on the lease that its newest record names', () => {
-  const subject = subjectOf();
+test('a key is attached to the lease in its newest record', () => {
+  const subject = createSubject();
   for (const id of [5n, -6n]) grant(subject, id);
   const steps: [Message, five: string, six: string][] = [
     [put('a', 'v', { lease: 5n }), 'a', ''],
@@ -155,7 +155,7 @@ test('a key hangs on the lease that its newest record names', () => {
     [put('b', '', { ignore_value: true }), '', 'a'],
     [put('b', '', { ignore_value: true, lease: -6n }), '', 'a b'],
     [txn([remove('a'), put('c', 'v', { lease: 5n })]), 'c', 'b'],
-    // The lease of the last operation does not exist: nothing of the transaction happens.
+    // The last operation names an unknown lease, so the transaction has no effect.
     [txn([put('b'), put('c'), put('d', 'v', { lease: 7n })]), 'c', 'b'],
     [txn([txn([put('b', 'v', { lease: 5n })])]), 'b c', ''],
     [remove('a'), 'b c', ''],
@@ -177,8 +177,8 @@ test('a key hangs on the lease that its newest record names', () => {
 
 const text = (_name: string, value: unknown): unknown => (typeof value === 'bigint' ? String(value) : value);
 
-test('keys whose lease a restored store lacks hang on the next one of that id, restarted or not', () => {
-  const bare = subjectOf({ leases: [5n] });
+test('keys whose lease is missing from a restored store attach to the next lease with that id', () => {
+  const bare = createSubject({ leases: [5n] });
   for (const key of ['b', 'a']) run(bare, put(key, 'v', { lease: 5n }));
   bare.store.delete('lease', leaseKey(5n));
   bare.store.commit();
@@ -198,8 +198,8 @@ test('keys whose lease a restored store lacks hang on the next one of that id, r
   assert.equal(keysOf(run(subject, range('\0', { range_end: fromKey }))), '');
 });
 
-test('compaction frees slots: a new key in an old slot hangs on nothing', () => {
-  const subject = subjectOf();
+test('a new key in a slot freed by compaction is not attached to a lease', () => {
+  const subject = createSubject();
   grant(subject, 5n);
   grant(subject, 6n);
   run(subject, put('old', 'v', { lease: 5n }));
@@ -215,13 +215,13 @@ test('compaction frees slots: a new key in an old slot hangs on nothing', () => 
   assert.equal(keysOf(run(subject, range('\0', { range_end: fromKey }))), 'keep new');
 });
 
-test('a checkpoint is stored with the lease and counts for the next primary', () => {
-  const subject = subjectOf();
+test('a lease checkpoint is persisted and used by the next primary', () => {
+  const subject = createSubject();
   grant(subject, 5n, 600n);
   const reply = checkpoint(subject, 5n, 200n);
   assert.ok(reply !== undefined && 'ok' in reply);
   assert.deepEqual(decode('etcdserverpb.LeaseCheckpointResponse', reply.ok), { header: headerAt(1n) });
-  assert.equal(errorOf(checkpoint(subject, 99n, 200n)), undefined, 'an unknown lease is nothing to complain about');
+  assert.equal(errorOf(checkpoint(subject, 99n, 200n)), undefined, 'an unknown lease is not an error');
   for (const [remaining, left] of [
     [200n, 201],
     [0n, 601],
@@ -237,8 +237,8 @@ test('a checkpoint is stored with the lease and counts for the next primary', ()
   }
 });
 
-test('NOSPACE refuses grants, CORRUPT grants and revocations; checkpoints always pass', () => {
-  const subject = subjectOf();
+test('NOSPACE rejects grants, CORRUPT rejects grants and revokes, and neither rejects checkpoints', () => {
+  const subject = createSubject();
   grant(subject, 5n);
   grant(subject, 6n);
   alarm(subject, 1, NOSPACE);
@@ -255,8 +255,8 @@ test('NOSPACE refuses grants, CORRUPT grants and revocations; checkpoints always
   assert.deepEqual(subject.applier.lessor.list(), [6n, 7n]);
 });
 
-test('a grant costs 64 bytes of the quota: beyond it, it is made on every member and refused to its client', () => {
-  const subject = subjectOf({ quotaBackendBytes: 10_000 });
+test('a grant costs 64 bytes of quota; over the quota it is applied but returns NoSpace', () => {
+  const subject = createSubject({ quotaBackendBytes: 10_000 });
   subject.store.reportedSizeBytes = 10_000 - 65;
   assert.equal(subject.applier.admitsLeaseGrant(), true);
   assert.equal(errorOf(grant(subject, 5n)), undefined);
@@ -265,15 +265,15 @@ test('a grant costs 64 bytes of the quota: beyond it, it is made on every member
   assert.equal(errorOf(grant(subject, 6n)), 'NoSpace');
   assert.equal(subject.applier.lessor.has(6n), true);
   assert.equal(subject.applier.wantsNoSpaceAlarm, true);
-  assert.equal(errorOf(grant(subject, 6n)), 'LeaseExist', 'its own error goes first');
+  assert.equal(errorOf(grant(subject, 6n)), 'LeaseExist', 'the request error takes precedence');
   assert.equal(errorOf(revoke(subject, 6n)), undefined);
-  const other = subjectOf({ quotaBackendBytes: 64 });
+  const other = createSubject({ quotaBackendBytes: 64 });
   assert.equal(other.applier.admitsLeaseGrant(), false);
   assert.equal(other.applier.wantsNoSpaceAlarm, true);
 });
 
-test('an entry about leases that cannot be decoded has no effect', () => {
-  const subject = subjectOf();
+test('a lease entry that cannot be decoded has no effect', () => {
+  const subject = createSubject();
   grant(subject, 5n);
   for (const field of [InternalField.LeaseGrant, InternalField.LeaseRevoke, InternalField.LeaseCheckpoint]) {
     const reply = subject.propose(field, Buffer.from([0x0a, 0x05, 0x61]), false);

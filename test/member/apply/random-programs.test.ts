@@ -1,6 +1,6 @@
 /**
- * Seeded programs against the naive model, answer by answer and byte by byte; with slices of compaction, commits,
- * restarts and crashes between the requests.
+ * Runs seeded programs against the reference model and compares every response byte by byte. Compaction slices,
+ * commits, restarts and crashes occur between the requests.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -16,22 +16,22 @@ import { decodeMessage, encodeMessage, type Message } from '../../support/messag
 import { generateProgram, methods, type Operation, programLeases } from '../../support/programs.js';
 import { seeds } from '../../support/seeds.js';
 
-const programs = seeds(60, 1_000);
-const options = {
+const PROGRAM_SEEDS = seeds(60, 1_000);
+const PROGRAM_OPTIONS = {
   undefinedSortTargets: true,
   bigValues: false,
   operationsMax: 60,
   leases: true,
   revisionsInTxns: true,
 };
-const kvMethods = ['Range', 'Put', 'DeleteRange', 'Txn', 'Compact'] as const;
-type KvMethod = (typeof kvMethods)[number];
+const KV_METHODS = ['Range', 'Put', 'DeleteRange', 'Txn', 'Compact'] as const;
+type KvMethod = (typeof KV_METHODS)[number];
 
 function isKv(method: string): method is KvMethod {
-  return (kvMethods as readonly string[]).includes(method);
+  return (KV_METHODS as readonly string[]).includes(method);
 }
 
-/** The generator damages some requests; what etcd's decoder refuses never reaches the store. */
+/** The generator corrupts some requests. Those that etcd's decoder rejects never reach the store. */
 function isDecodable(method: KvMethod, body: Uint8Array): boolean {
   try {
     decode(`etcdserverpb.${methods[method].request}`, body);
@@ -55,21 +55,21 @@ class Run {
     if (request === undefined || !isKv(method) || !isDecodable(method, body)) return;
     const expected = this.model.execute(method, decodeMessage(methods[method].request, body));
     const reply = this.subject.execute(method, body);
-    assert.ok(reply !== undefined, 'a wanted request is answered');
+    assert.ok(reply !== undefined, 'a wanted request gets a response');
     if ('error' in expected || 'error' in reply) {
       assert.equal(
         'error' in reply ? etcdErrorName(reply.error) : 'none',
         'error' in expected ? expected.error : 'none',
       );
     } else {
-      const answered = 'ok' in reply ? reply.ok : this.#settled(reply.afterCompaction);
-      assert.deepEqual(Buffer.from(answered), encoded(method, expected));
+      const actual = 'ok' in reply ? reply.ok : this.#finishCompaction(reply.afterCompaction);
+      assert.deepEqual(Buffer.from(actual), encoded(method, expected));
     }
     this.#between();
   }
 
-  /** A physical compaction: runs to its end, is committed, then answered. */
-  #settled(revision: number): Uint8Array {
+  /** Completes and commits a physical compaction, and returns its response. */
+  #finishCompaction(revision: number): Uint8Array {
     assert.equal(BigInt(revision), this.model.compacted);
     while (!this.subject.applier.compacted(revision)) this.subject.applier.background(1 + this.#prng.nextBelow(4));
     this.subject.store.commit();
@@ -77,14 +77,14 @@ class Run {
   }
 
   #between(): void {
-    const dice = this.#prng.nextBelow(20);
-    if (dice < 6) this.subject.applier.background(1 + this.#prng.nextBelow(5));
-    if (dice === 6) this.subject.store.commit();
-    if (dice === 7) this.subject.restart(this.subject.store.crash());
-    if (dice === 8) this.#compareWithRebuilt();
+    const roll = this.#prng.nextBelow(20);
+    if (roll < 6) this.subject.applier.background(1 + this.#prng.nextBelow(5));
+    if (roll === 6) this.subject.store.commit();
+    if (roll === 7) this.subject.restart(this.subject.store.crash());
+    if (roll === 8) this.#compareWithRebuilt();
   }
 
-  /** A restart without loss builds exactly the index that is there (when no compaction is half way through). */
+  /** Asserts that a clean restart rebuilds an identical index, unless a compaction is in progress. */
   #compareWithRebuilt(): void {
     const { mvcc } = this.subject.applier;
     if (mvcc.finishedCompactRevision !== mvcc.compactRevision) return;
@@ -93,7 +93,7 @@ class Run {
     assert.deepEqual(dumpIndex(rebuilt), dumpIndex(this.subject));
   }
 
-  /** After everything: the records are those that the model's history leaves, and the indexes agree with them. */
+  /** Asserts that the final records match the model's history, and that the index matches the records. */
   finish(): void {
     this.subject.settle();
     const expected = this.model.records().map(({ main, sub, key, kv }) => ({
@@ -134,10 +134,10 @@ function dumpIndex({ applier }: KvSubject<MemoryStateStore>): unknown {
   return { keys, size: index.size, currentRevision, compactRevision };
 }
 
-test(`${programs.length} programs answer as the model does`, () => {
-  for (const seed of programs) {
+test(`${PROGRAM_SEEDS.length} programs return the same responses as the model`, () => {
+  for (const seed of PROGRAM_SEEDS) {
     const run = new Run(seed);
-    const program = generateProgram(seed, 1n, options);
+    const program = generateProgram(seed, 1n, PROGRAM_OPTIONS);
     program.forEach((operation, at) => {
       try {
         run.step(operation);

@@ -1,4 +1,4 @@
-/** Apply over the real state store: what is on disk after closing, crashing and compacting is what was applied. */
+/** Tests the applier on the real state store: the data on disk after a close, crash or compaction is as applied. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -21,7 +21,7 @@ import { KvSubject } from '../../support/kv-subject.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 import { generateProgram } from '../../support/programs.js';
 
-const options = {
+const PROGRAM_OPTIONS = {
   undefinedSortTargets: false,
   bigValues: false,
   operationsMax: 60,
@@ -56,21 +56,21 @@ function recordsOf(store: Pick<StateStore, 'scanRecords'>): string[] {
   return records;
 }
 
-test('programs over LMDB answer as over the disk in memory, and leave the same records', async () => {
+test('programs give the same responses and records on LMDB as on the in-memory disk', async () => {
   for (let seed = 1; seed <= 25; seed += 1) {
     const prng = new Prng(seed);
     const name = `program-${opened++}`;
     const subject = new KvSubject<StateStore>(open(name));
     const memory = new KvSubject(new MemoryStateStore());
-    for (const { method, body, request, local } of generateProgram(seed, 1n, options)) {
+    for (const { method, body, request, local } of generateProgram(seed, 1n, PROGRAM_OPTIONS)) {
       if (request === undefined || local || !['Range', 'Put', 'DeleteRange', 'Txn', 'Compact'].includes(method))
         continue;
       assert.deepEqual(subject.execute(method as 'Put', body), memory.execute(method as 'Put', body));
       subject.applier.background(1 + prng.nextBelow(3));
-      const dice = prng.nextBelow(12);
-      if (dice === 0) subject.store.commit();
-      if (dice !== 1) continue;
-      // Closing does not commit: the next run applies again what was lost.
+      const roll = prng.nextBelow(12);
+      if (roll === 0) subject.store.commit();
+      if (roll !== 1) continue;
+      // Closing does not commit, so the restart replays the lost entries.
       await subject.store.close();
       subject.restart(open(name));
     }
@@ -97,7 +97,7 @@ test('R9: a crash at any step of compacting the newest delete keeps the revision
       for (const op of [put('k'), put('k'), remove('k')]) run(subject, op);
       subject.store.commit();
       points.crashAfter(steps);
-      // Scheduled, a record a slice, finished: each on disk before the next.
+      // Commit after every step: scheduling, each one-record slice, and completion.
       compact(subject, 4);
       do subject.store.commit();
       while (subject.applier.background(1));
@@ -176,7 +176,7 @@ test('leases, their checkpoints and their keys survive a restart and a transfer 
   await Promise.all([subject.store.close(), store.close()]);
 });
 
-/** Every lease of a member that becomes primary: id, seconds left and granted, keys. */
+/** Promotes the lessor and describes each lease: id, remaining and granted seconds, keys. */
 function leasesOf({ applier }: KvSubject<StateStore>): string[] {
   const { lessor, mvcc } = applier;
   lessor.check();

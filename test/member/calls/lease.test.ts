@@ -47,7 +47,7 @@ class Fixture {
   readonly #peers: PeerLinks;
 
   readonly auth = new AuthStore(new MemoryStateStore(), 300);
-  readonly rights = new KeyPermissions(this.auth, { keysOf: () => [] });
+  readonly permissions = new KeyPermissions(this.auth, { keysOf: () => [] });
 
   constructor() {
     const peers = {
@@ -68,7 +68,7 @@ class Fixture {
         state: { applier: { lessor: this.lessor, currentRevision: 1 } },
       } as unknown as OpenMember,
       header: new ResponseHeaderTemplate(9n, SELF),
-      principals: new Principals(() => ({ auth: this.auth, rights: this.rights })),
+      principals: new Principals(() => ({ auth: this.auth, permissions: this.permissions })),
       clearCheckpoint: id => this.cleared.push(id),
     });
   }

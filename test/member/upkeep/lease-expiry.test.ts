@@ -17,7 +17,7 @@ class Stage {
   readonly lessor = new Lessor({ storage: new MemoryStateStore(), minimumTtlSeconds: 2, checkpointPersist: true });
   readonly raft = { isLeader: false, propose: (entries: { data: Uint8Array }[]) => entries.forEach(this.#take, this) };
   readonly expiry: LeaseExpiry;
-  readonly checkpoints: { presentState: number | undefined } = { presentState: undefined };
+  readonly checkpoints: { stateEpoch: number | undefined } = { stateEpoch: undefined };
   /** Who the entries name. */
   readonly identities = new Set<string>();
   readonly auth = new AuthStore(new MemoryStateStore(), 300);
@@ -149,6 +149,6 @@ test('while the state may go back, a revocation says for which state it is', () 
   const stage = new Stage();
   stage.lessor.grant(5n, 2n);
   stage.lead(true);
-  stage.checkpoints.presentState = 3;
+  stage.checkpoints.stateEpoch = 3;
   assert.deepEqual(stage.pass(3_000), ['revoke 5 of state 3']);
 });
