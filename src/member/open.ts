@@ -19,7 +19,7 @@ import { RaftLog } from './log/raft-log.js';
 import { bootstrapLog } from './membership/bootstrap.js';
 import { type AppliedConfChange, Members } from './membership/members.js';
 import { migrateDirectory } from './migration.js';
-import type { IndexImage } from './mvcc/index-image.js';
+import type { IndexSnapshot } from './mvcc/index-snapshot.js';
 import { Raft } from './raft/raft.js';
 import type { Entry, SnapshotMetadata } from './raft/types.js';
 import { type CopiedRecords, Defragmenter } from './store/defragmenter.js';
@@ -248,7 +248,7 @@ export function exportState(open: OpenMember): { exporter: StateExporter; metada
 export function forkMember(
   open: OpenMember,
   members: ForkOptions['members'],
-  image: IndexImage | undefined,
+  image: IndexSnapshot | undefined,
   rebuiltTerm = 0,
 ): void {
   const { boot, disk, log, state } = open;

@@ -1,6 +1,7 @@
 /**
- * Known mistakes of this field, to be planted into the product while it is loaded (plant-loader.ts): what a simulation is
- * worth is what it finds. Nothing of them is in the sources, so they cost nothing and cannot be switched on elsewhere.
+ * Known mistakes of this field, to be planted into the product while it is loaded (plant-loader.ts): what a simulation
+ * is worth is what it finds. Nothing of them is in the sources, so they cost nothing and cannot be switched on
+ * elsewhere.
  *
  * A plant replaces one piece of a compiled file. A test holds that each piece is there exactly once.
  */
@@ -43,8 +44,8 @@ const anyLoss = ['law', 'disk', 'events', 'answers', 'hashes', 'logs', 'progress
 const lostWrite = [...anyLoss, ...anyRead];
 
 /**
- * Leaders are cut off while they stand still: when they go on, they have not heard that somebody else leads. These seeds
- * choose the leader, 7.7 s and 4.3 s.
+ * Leaders are cut off while they stand still: when they go on, they have not heard that somebody else leads. These
+ * seeds choose the leader, 7.7 s and 4.3 s.
  */
 const lateLeaders = [30, 70, 110, 150, 180].flatMap((after): Fault[] => [
   { kind: 'isolated', after, seed: 32 },
@@ -391,7 +392,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     by: anyLoss,
   },
   'an index image loses the sign of a lease id': {
-    file: 'mvcc/index-image',
+    file: 'mvcc/index-snapshot',
     from: 'BigInt(attached[at + 1]) << 32n',
     to: 'BigInt(attached[at + 1] >>> 0) << 32n',
     by: anyLoss,

@@ -1,19 +1,19 @@
 /**
- * Runs compactions and hashes, which read all records, in slices between the turns' other work.
+ * Runs compactions and hashes, which read all records, in slices interleaved with the member's other work.
  *
- *   step(recordsMax)   hashes first, in the order asked; then compactions, in the order scheduled
+ *   step(recordsMax)   hashes first, in request order; then compactions, in schedule order
  *
- * Compactions stand still while a hash runs, because the hash must see the records of one moment. They also stand still
- * while the store is copied: the copy leaves out the compacted records, and then only the index has to be swept. A
- * sweep is also needed after the index was read from an image that is older than a compaction.
+ * Compactions are paused while a hash runs, because the hash needs a consistent set of records. They are also paused
+ * while the store is copied: the copy omits the compacted records, so only the index has to be swept afterwards. A
+ * sweep is also needed after the index was restored from a snapshot that predates a compaction.
  */
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { CompactionJob } from './compaction.js';
 import { HashCache, HashJob, type KvHash } from './hash.js';
 import type { Mvcc } from './mvcc.js';
-import { IndexSweep } from './survivors.js';
+import { IndexSweep } from './retained-revisions.js';
 
-interface Scheduled {
+interface ScheduledCompaction {
   readonly job: CompactionJob;
   /**
    * Whether the previous compaction had finished when this one was requested. Otherwise its hash does not cover all
@@ -22,32 +22,32 @@ interface Scheduled {
   readonly hashCounts: boolean;
 }
 
-/** A hash that is being computed. */
+/** A hash computation in progress. */
 export interface SlicedHash<Result> {
   /** Hashes up to `recordsMax` records. Returns the result after the last slice. */
   step(recordsMax: number): Result | undefined;
 }
 
 /** Runs a slice of a hash. Returns true after the last one, when the result is delivered. */
-type Asked = (recordsMax: number) => boolean;
+type HashStep = (recordsMax: number) => boolean;
 
 export class Background {
   readonly #mvcc: Mvcc;
-  #compactions: Scheduled[] = [];
+  #compactions: ScheduledCompaction[] = [];
   #sweep: IndexSweep | undefined;
-  readonly #hashes: Asked[] = [];
+  readonly #hashes: HashStep[] = [];
   readonly #cache = new HashCache();
   /** Compactions above this revision remove nothing yet, because a checkpoint needs their records. */
   heldAbove = Number.POSITIVE_INFINITY;
 
-  /** Continues a compaction that was not finished before the member's last stop. */
+  /** Resumes a compaction that was unfinished when the member last stopped. */
   constructor(mvcc: Mvcc) {
     this.#mvcc = mvcc;
     const { compactRevision, finishedCompactRevision } = mvcc;
     if (compactRevision > finishedCompactRevision) {
       const job = new CompactionJob(mvcc, compactRevision, finishedCompactRevision);
       this.#compactions.push({ job, hashCounts: false });
-    } else if (mvcc.listsRemoved) {
+    } else if (mvcc.needsSweep) {
       this.#sweep = new IndexSweep(mvcc, compactRevision);
     }
   }
@@ -63,12 +63,12 @@ export class Background {
     return next !== undefined && next.job.revision <= this.heldAbove;
   }
 
-  /** Whether a hash is under way. */
+  /** Whether a hash is in progress. */
   get isHashing(): boolean {
     return this.#hashes.length > 0;
   }
 
-  /** A copy without the records that compactions up to `revision` would remove has replaced the store. */
+  /** Reports that the store was replaced by a copy without the records that compactions up to `revision` remove. */
   removed(revision: number): void {
     this.#compactions = this.#compactions.filter(({ job }) => job.revision > revision);
     this.#sweep = new IndexSweep(this.#mvcc, revision);
@@ -87,10 +87,9 @@ export class Background {
   }
 
   /**
-   * Hashes the store at `revision`; 0 means the latest. `done` is called at once if a compaction has computed the hash,
-   * otherwise in a later step. `currentRevision` is the latest revision at the moment that was hashed. Returns the
-   * error if the revision cannot be hashed. With `fresh` the hash of a compaction is not used, because it belongs to
-   * the compact revision before that.
+   * Hashes the store at `revision`; 0 means the latest. `done` is called immediately if a compaction has cached the
+   * hash, otherwise in a later step. `currentRevision` is the latest revision when hashing started. Returns an error if
+   * the revision cannot be hashed. `fresh` bypasses the cache, whose hashes refer to the previous compact revision.
    */
   hashKv(
     revision: number,
@@ -115,7 +114,7 @@ export class Background {
     return this.#cache.hashes;
   }
 
-  /** Adds a hash to those that are being computed; `done` is called in a later step. */
+  /** Queues a hash job. `done` is called in a later step. */
   hash<Result>(job: SlicedHash<Result>, done: (result: Result) => void): void {
     this.#hashes.push(recordsMax => {
       const result = job.step(recordsMax);
@@ -126,13 +125,13 @@ export class Background {
   }
 
   /**
-   * Runs one slice of one job, at most `recordsMax` records; with `compacts` false only of a hash. Returns whether
-   * there is more to do.
+   * Runs one slice of one job, at most `recordsMax` records. If `compacts` is false, only hashes run. Returns whether
+   * work remains.
    */
   step(recordsMax: number, compacts = true): boolean {
-    const asked = this.#hashes[0];
-    if (asked !== undefined) {
-      if (asked(recordsMax)) this.#hashes.shift();
+    const hashStep = this.#hashes[0];
+    if (hashStep !== undefined) {
+      if (hashStep(recordsMax)) this.#hashes.shift();
       return this.busy;
     }
     if (!compacts) return false;
@@ -146,7 +145,7 @@ export class Background {
     if (hash !== undefined) {
       this.#compactions.shift();
       if (scheduled.hashCounts) this.#cache.add(hash);
-      if (this.#mvcc.listsRemoved) this.#sweep = new IndexSweep(this.#mvcc, hash.revision);
+      if (this.#mvcc.needsSweep) this.#sweep = new IndexSweep(this.#mvcc, hash.revision);
     }
     return this.busy;
   }

@@ -7,14 +7,14 @@
  * A slice walks through the records in revision order. Of each key it keeps the newest record at or below R, unless
  * that is a tombstone older than R. All earlier records are removed:
  *
- *   R = 9    k: 5.0 put, 7.0 put     -> 5.0 goes, 7.0 stays
- *            l: 3.0 put, 6.0 delete  -> both go, and with them the key
- *            m: 4.0 put, 9.0 delete  -> 4.0 goes; 9.0 stays for a watch that starts at 9
+ *   R = 9    k: 5.0 put, 7.0 put     -> 5.0 is removed, 7.0 stays
+ *            l: 3.0 put, 6.0 delete  -> both are removed, and so is the key
+ *            m: 4.0 put, 9.0 delete  -> 4.0 is removed; 9.0 stays for a watch that starts at 9
  *
  * The index drops a key's revisions when the walk reaches the newest one at R. Until then it still lists records that
- * are already removed, but no read can ask for them.
+ * are already removed, but no read can request them.
  *
- * The walk also computes the HashKV at R with the former compact revision P, which etcd calls the hash of the
+ * The walk also computes the HashKV at R with the previous compact revision P, which etcd calls the hash of the
  * compaction.
  */
 import { assert } from '../../base/assert.js';
@@ -23,7 +23,7 @@ import type { Mvcc } from './mvcc.js';
 import { recordKey } from './record.js';
 import { RecordWalk } from './record-walk.js';
 
-interface Doomed {
+interface ObsoleteRecord {
   readonly main: number;
   readonly sub: number;
   readonly tombstone: boolean;
@@ -49,21 +49,21 @@ export class CompactionJob {
   /** Processes up to `recordsMax` records. Returns the hash after the last slice, when the compaction is finished. */
   step(recordsMax: number): KvHash | undefined {
     this.#keepsAny ??= this.#keepsAnything();
-    const doomed: Doomed[] = [];
+    const obsolete: ObsoleteRecord[] = [];
     const isLast = this.#walk.step(recordsMax, (main, sub, tombstone, value, checksum, seed) => {
       const kept = this.#visit(main, sub, tombstone, value);
-      if (!kept) doomed.push({ main, sub, tombstone });
+      if (!kept) obsolete.push({ main, sub, tombstone });
       if (!this.#counts(main, tombstone, kept)) return;
       this.#hasher.add(main, sub, tombstone, value.length, checksum, seed);
     });
-    for (const { main, sub, tombstone } of doomed) this.#mvcc.storage.deleteRecord(main, sub, tombstone);
-    this.#mvcc.countCompacted(doomed.length);
+    for (const { main, sub, tombstone } of obsolete) this.#mvcc.storage.deleteRecord(main, sub, tombstone);
+    this.#mvcc.countCompacted(obsolete.length);
     if (!isLast) return undefined;
     this.#mvcc.finishCompaction(this.revision);
     return { hash: this.#hasher.value, compactRevision: this.#previous, revision: this.revision };
   }
 
-  /** Returns whether the record stays. If it is the newest of its key at R, also updates the index. */
+  /** Returns whether the record is retained. If it is the newest of its key at R, also updates the index. */
   #visit(main: number, sub: number, tombstone: boolean, value: Uint8Array): boolean {
     const { index } = this.#mvcc;
     const slot = index.find(recordKey(value));
@@ -75,7 +75,7 @@ export class CompactionJob {
     return kept;
   }
 
-  /** Whether the record counts for the hash: the rule in hash.ts with R and P for its R and C. */
+  /** Whether the record is included in the hash: the rule in hash.ts, with P as the compact revision C. */
   #counts(main: number, tombstone: boolean, kept: boolean): boolean {
     if (main > this.#previous) return true;
     if (main === this.#previous && tombstone) return false;

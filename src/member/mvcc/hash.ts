@@ -1,16 +1,15 @@
 /**
- * HashKV: a checksum of what a store holds at a revision. It is equal on all members, whatever their files look like.
+ * HashKV: a checksum of the store's contents at a revision. It is equal on all members, whatever their file layout.
  *
  *   crc32c over "key", then for every record in order that counts: its revision bytes, its value
  *
  *   counts at revision R of a store compacted at C:
  *     main <= R
  *     and, when any key exists at R: main > C, or it is the newest put of its key at R    (what compaction may remove)
- *     and it is no tombstone at exactly C                              (older etcd removes those, newer ones keep them)
+ *     and it is not a tombstone at exactly C                              (older etcd removes those, newer ones keep them)
  *
- * If no key exists at R, etcd counts every record at or below C that is still there. That depends on how far the
- * compaction at C has come. kvorum leaves out what the compaction is going to remove, so that the result is the same at
- * any time.
+ * If no key exists at R, etcd counts every remaining record at or below C, which depends on the progress of the
+ * compaction at C. kvorum omits the records that the compaction will remove, so that the result is stable.
  */
 
 import { utf8Encode } from '../../base/bytes.js';
@@ -32,7 +31,7 @@ export interface KvHash {
 const CACHED_MAX = 10;
 const BUCKET_NAME = utf8Encode('key');
 
-/** The checksum as it is being computed. Its callers decide which records count. */
+/** An incremental checksum of records. The caller decides which records to include. */
 export class RecordHasher {
   readonly #key = revisionBytes(0, 0, false);
   readonly #tombstoneKey = revisionBytes(0, 0, true);
@@ -42,7 +41,7 @@ export class RecordHasher {
     return this.#crc;
   }
 
-  /** Adds a record of a walk. Reading it has already computed the checksum of its value, which is combined here. */
+  /** Adds a record from a walk, reusing the value checksum that was computed when the record was read. */
   add(main: number, sub: number, tombstone: boolean, valueBytes: number, checksum: number, seed: number): void {
     const key = tombstone ? this.#tombstoneKey : this.#key;
     writeRevision(key, main, sub);
@@ -104,14 +103,11 @@ function isKept(index: KeyIndex, record: Uint8Array, atMain: number, main: numbe
   return slot !== -1 && index.keptAt(slot, atMain, main, sub);
 }
 
-/**
- * The hashes computed by the last compactions, by revision. Like etcd, the member answers with these for their
- * revisions.
- */
+/** Hashes computed by recent compactions. As in etcd, HashKV returns these for their revisions. */
 export class HashCache {
   #hashes: KvHash[] = [];
 
-  /** By revision. */
+  /** Cached hashes in ascending order of revision. */
   get hashes(): readonly KvHash[] {
     return this.#hashes;
   }

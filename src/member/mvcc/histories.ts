@@ -1,16 +1,17 @@
 /**
- * What the key table knows of keys that were written more than once: their revisions before the newest, and the generation
- * of the newest. A history is a number, which may change with every change of its content.
+ * Histories of keys that were written more than once: the revisions before the newest, and the generation of the
+ * newest. A history is identified by a number, which may change whenever its content changes.
  *
- *     block   [ created, version, count | main, mark, main, mark, ... ]       room for a power of two of revisions
+ *     block   [ created, version, count | main, mark, main, mark, ... ]       the capacity is a power of two
  *
- * Invariant: while an image is copied (index-image.ts), every number of its parts is saved before it changes.
+ * Invariant: while an index snapshot is copied (index-snapshot.ts), every element is saved before it changes.
  */
-import type { BeforeImages } from './before-images.js';
+
 import type { Part, PartReader } from './index-parts.js';
 import { Slabs } from './slab.js';
+import type { UndoLog } from './undo-log.js';
 
-/** It has no revisions and no generation. Any other history is the address of its block plus one. */
+/** The empty history, without revisions or generation. Any other history is its block's address plus one. */
 export const NO_HISTORY = 0;
 
 const CREATED = 0;
@@ -23,8 +24,8 @@ const CHUNK_SHIFT = 16;
 const OFFSET_MASK = 2 ** CHUNK_SHIFT - 1;
 
 export class Histories {
-  /** Set while an image is copied. */
-  before: BeforeImages | undefined;
+  /** Set while an index snapshot is copied. */
+  undoLog: UndoLog | undefined;
   readonly #blocks = new Slabs<Float64Array>(CHUNK_SHIFT, length => new Float64Array(length));
 
   createdMain(history: number): number {
@@ -60,22 +61,24 @@ export class Histories {
     return low - 1;
   }
 
-  /** Adds a revision behind the others, and returns the history. Its generation is to be set afterwards. */
+  /** Appends a revision and returns the history. The caller must set the generation afterwards. */
   push(history: number, main: number, mark: number): number {
     const count = this.count(history);
     const isFull = (count & (count - 1)) === 0;
     const grown = isFull ? this.#move(history, 0, count, count + 1) : history;
     const chunk = this.#chunk(grown);
     const at = offsetOf(grown);
-    this.before?.save(chunk, at + COUNT, 1);
-    this.before?.save(chunk, at + REVISIONS + count * 2, 2);
+    this.undoLog?.save(chunk, at + COUNT, 1);
+    this.undoLog?.save(chunk, at + REVISIONS + count * 2, 2);
     chunk[at + COUNT] = count + 1;
     chunk[at + REVISIONS + count * 2] = main;
     chunk[at + REVISIONS + count * 2 + 1] = mark;
     return grown;
   }
 
-  /** Keeps `count` revisions from position `first` on, and returns the history. Its generation is to be set afterwards. */
+  /**
+   * Keeps `count` revisions from position `first` on and returns the history. The caller must then set the generation.
+   */
   keep(history: number, first: number, count: number): number {
     if (count > 0) return this.#move(history, first, count, count);
     if (history !== NO_HISTORY) this.#blocks.release(history - 1, blockLength(this.count(history)));
@@ -87,18 +90,18 @@ export class Histories {
     const made = history === NO_HISTORY ? this.#move(history, 0, 0, 0) : history;
     const chunk = this.#chunk(made);
     const at = offsetOf(made);
-    this.before?.save(chunk, at, 2);
+    this.undoLog?.save(chunk, at, 2);
     chunk[at + CREATED] = createdMain;
     chunk[at + VERSION] = version;
     return made;
   }
 
-  /** Adds the histories to an image. */
+  /** Adds the histories to an index snapshot. */
   capture(parts: Part[]): void {
     this.#blocks.capture(parts, numbers => numbers);
   }
 
-  /** Takes over what `capture` gave; only while there is no history. */
+  /** Restores the parts that `capture` added. There must be no histories yet. */
   restore(parts: PartReader): void {
     this.#blocks.restore(parts, numbers => numbers);
   }
@@ -107,20 +110,20 @@ export class Histories {
     return this.#blocks.chunks[(history - 1) >>> CHUNK_SHIFT]!;
   }
 
-  /** Moves `count` revisions from position `first` on to the front of a block for `room` revisions, maybe the same. */
-  #move(history: number, first: number, count: number, room: number): number {
-    const formerLength = history === NO_HISTORY ? 0 : blockLength(this.count(history));
-    const moved = blockLength(room) === formerLength ? history : this.#blocks.allocate(blockLength(room)) + 1;
+  /** Moves `count` revisions, from position `first`, to the start of a new or the same block of size `capacity`. */
+  #move(history: number, first: number, count: number, capacity: number): number {
+    const previousLength = history === NO_HISTORY ? 0 : blockLength(this.count(history));
+    const moved = blockLength(capacity) === previousLength ? history : this.#blocks.allocate(blockLength(capacity)) + 1;
     const target = this.#chunk(moved);
     const to = offsetOf(moved) + REVISIONS;
-    this.before?.save(target, offsetOf(moved) + COUNT, 1 + count * 2);
+    this.undoLog?.save(target, offsetOf(moved) + COUNT, 1 + count * 2);
     target[offsetOf(moved) + COUNT] = count;
     if (history === NO_HISTORY) return moved;
     const source = this.#chunk(history);
     const from = offsetOf(history) + REVISIONS + first * 2;
-    // Towards lower offsets when it is the same block: front to back is safe.
+    // Within one block the target offset is lower, so copying forwards is safe.
     for (let index = 0; index < count * 2; index += 1) target[to + index] = source[from + index]!;
-    if (moved !== history) this.#blocks.release(history - 1, formerLength);
+    if (moved !== history) this.#blocks.release(history - 1, previousLength);
     return moved;
   }
 }
@@ -129,7 +132,7 @@ function offsetOf(history: number): number {
   return (history - 1) & OFFSET_MASK;
 }
 
-/** Elements of the block for `count` revisions. */
+/** Returns the number of elements in a block for `count` revisions. */
 function blockLength(count: number): number {
   return REVISIONS + (count <= 1 ? count * 2 : 4 * (1 << (31 - Math.clz32(count - 1))));
 }

@@ -1,12 +1,9 @@
-/**
- * The arrays that an image of the key index consists of, in one order for those who give them and those who take them
- * back.
- */
+/** The arrays that make up an index snapshot. Writers and readers must use the same order. */
 import { assert } from '../../base/assert.js';
 
 export type Part = Float64Array | Int32Array | Uint8Array;
 
-/** Hands out the parts of an image, one after the other. */
+/** Returns the parts of an index snapshot in order. */
 export class PartReader {
   readonly #parts: readonly Part[];
   #next = 0;
@@ -33,7 +30,7 @@ export class PartReader {
 
   #take<Kind extends Part>(kind: new () => Kind): Kind {
     const part = this.#parts[this.#next];
-    assert(part instanceof kind, 'an image has the parts that its layout names', { part: this.#next });
+    assert(part instanceof kind, 'the parts of an index snapshot match its layout', { part: this.#next });
     this.#next += 1;
     return part;
   }

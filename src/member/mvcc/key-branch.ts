@@ -6,19 +6,19 @@ import type { Part, PartReader } from './index-parts.js';
 
 const HEAD_BYTES = 6;
 
-/** Not a branch's number: those are negative. */
+/** Cannot collide with a branch's node number, which is negative. */
 export const NO_PARENT = 0;
 
 export class KeyBranch {
   /** The node number of the parent branch, or NO_PARENT. */
   parent = NO_PARENT;
-  /** Keys below that exist at their newest revision. */
+  /** Number of keys in the subtree that exist at their newest revision. */
   live = 0;
-  /** The largest main revision of any key below, or more. */
+  /** Upper bound on the main revisions in the subtree. */
   newestMain = 0;
-  /** Bytes that all keys below share. */
+  /** Length of the prefix that all keys in the subtree share. */
   skip = 0;
-  /** headOf the separators. */
+  /** The head of each separator. */
   readonly heads: number[] = [];
   readonly separators: Uint8Array[] = [];
   /** Node numbers: one more than separators. */
@@ -56,7 +56,7 @@ export function headOf(key: Uint8Array, skip: number): number {
   return head + 0.5;
 }
 
-/** Number of bytes that both begin with. */
+/** Returns the length of the common prefix. */
 export function commonPrefix(left: Uint8Array, right: Uint8Array): number {
   let shared = 0;
   while (shared < left.length && left[shared] === right[shared]) shared += 1;
@@ -64,8 +64,8 @@ export function commonPrefix(left: Uint8Array, right: Uint8Array): number {
 }
 
 /**
- * The branches as they are now, for an image: two parts each, its numbers and its separators' bytes, made when they are
- * asked for. A separator never changes, so that to copy the lists is enough for now.
+ * Captures the branches for an index snapshot. Each branch yields two parts, built lazily: its numbers and its
+ * separator bytes. Separators are immutable, so a shallow copy of the lists is enough.
  */
 export function captureBranches(branches: readonly KeyBranch[]): Iterable<Part> {
   const captured = branches.map(({ parent, live, newestMain, skip, children, separators }) => {
@@ -92,7 +92,7 @@ function* partsOf(captured: readonly { numbers: number[]; separators: readonly U
   }
 }
 
-/** A branch of an image. */
+/** Reads a branch from an index snapshot. */
 export function restoreBranch(parts: PartReader): KeyBranch {
   const numbers = parts.numbers();
   const bytes = parts.bytes();
@@ -101,7 +101,7 @@ export function restoreBranch(parts: PartReader): KeyBranch {
   branch.live = numbers[1]!;
   branch.newestMain = numbers[2]!;
   branch.skip = numbers[3]!;
-  // A child more than separators; one that was given up has neither.
+  // A branch has one more child than separators. A freed branch has neither.
   const lengthsAt = 4 + Math.ceil((numbers.length - 4) / 2);
   for (let at = 4; at < lengthsAt; at += 1) branch.children.push(numbers[at]!);
   let from = 0;

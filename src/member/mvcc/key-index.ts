@@ -1,21 +1,21 @@
 /**
- * The key index, as in etcd: from user keys to revisions, in memory. A start restores it from an image (index-image.ts)
- * and the records that are newer.
+ * The in-memory key index, as in etcd: maps user keys to revisions. Startup restores it from an index snapshot
+ * (index-snapshot.ts) and the newer records.
  *
  *     table    slot -> key, revisions; key -> slot     exact lookups, the common case
  *     tree     the slots in key order                  ranges, counts
  *
  * A range is [from, to): `to` undefined means the single key `from`, null means no upper bound.
  *
- * Invariants (V3, V4): every slot in use is in the tree and has a revision; what lies at or below the last finished
- * compaction is only what compaction keeps.
+ * Invariants (V3, V4): every slot in use is in the tree and has a revision; at or below the last finished compaction,
+ * the index contains only the revisions that compaction retains.
  */
 import { assert } from '../../base/assert.js';
 import { EMPTY_BYTES } from '../../base/bytes.js';
-import { BeforeImages } from './before-images.js';
 import type { Part, PartReader } from './index-parts.js';
 import { KeyTable } from './key-table.js';
 import { KeyTree } from './key-tree.js';
+import { UndoLog } from './undo-log.js';
 
 export type RangeEnd = Uint8Array | null | undefined;
 
@@ -49,10 +49,12 @@ export class KeyIndex {
     return this.table.find(key);
   }
 
-  /** Records a put and returns the key's slot, which then tells createdMain and version. `key` is copied when new. */
+  /**
+   * Records a put and returns the key's slot, which then provides createdMain and version. `key` is copied when new.
+   */
   put(key: Uint8Array, main: number, sub: number): number {
     const { table } = this;
-    const slot = this.#obtain(key);
+    const slot = this.#findOrAdd(key);
     if (table.live(slot)) {
       table.put(slot, main, sub, table.createdMain(slot), table.version(slot) + 1);
       this.#tree.changed(slot, main, 0);
@@ -70,9 +72,9 @@ export class KeyIndex {
     this.#tree.changed(slot, main, -1);
   }
 
-  /** Adds a stored put at start, in revision order, with what its record says about its generation. Returns the slot. */
+  /** Adds a stored put at startup, in revision order, with the generation from its record. Returns the slot. */
   restorePut(key: Uint8Array, main: number, sub: number, createdMain: number, version: number): number {
-    const slot = this.#obtain(key);
+    const slot = this.#findOrAdd(key);
     const liveChange = this.table.live(slot) ? 0 : 1;
     this.table.put(slot, main, sub, createdMain, version);
     this.#tree.changed(slot, main, liveChange);
@@ -81,7 +83,7 @@ export class KeyIndex {
 
   /** Adds a stored tombstone at start, in revision order; compaction may have kept it without any put before it. */
   restoreTombstone(key: Uint8Array, main: number, sub: number): number {
-    const slot = this.#obtain(key);
+    const slot = this.#findOrAdd(key);
     const liveChange = this.table.live(slot) ? -1 : 0;
     this.table.tombstone(slot, main, sub);
     this.#tree.changed(slot, main, liveChange);
@@ -105,7 +107,7 @@ export class KeyIndex {
     const { table } = this;
     const selection: Selection = { slots: [], mains: [], subs: [] };
     this.#visit(from, to, slot => {
-      // The newest revision is found without a look at the key's history.
+      // The newest revision is found without reading the key's history.
       if (table.newestMain(slot) <= atMain) {
         if (!table.live(slot)) return true;
         selection.mains.push(table.newestMain(slot));
@@ -153,7 +155,7 @@ export class KeyIndex {
     return position;
   }
 
-  /** Forgets the `positions` oldest revisions of a key; a key without any revision left leaves the index. */
+  /** Drops the `positions` oldest revisions of a key. A key without revisions is removed from the index. */
   dropOldest(slot: number, positions: number): void {
     this.table.dropOldest(slot, positions);
     if (this.table.count(slot) > 0) return;
@@ -162,8 +164,8 @@ export class KeyIndex {
   }
 
   /**
-   * Takes back the revisions of a key above `main`, the store's revision from now on; a key without any left leaves the
-   * index. `createdMain` and `version`: as its record at `main` says, 0 if the key does not exist there.
+   * Drops the revisions of a key above `main`, the store's new revision. A key without revisions is removed from the
+   * index. `createdMain` and `version` come from the key's record at `main`, and are 0 if the key does not exist there.
    */
   rollBack(slot: number, main: number, createdMain: number, version: number): void {
     const { table } = this;
@@ -175,12 +177,12 @@ export class KeyIndex {
     table.remove(slot);
   }
 
-  /** Every key in order. */
+  /** Visits every key in order. */
   visitAll(visit: (slot: number) => boolean): void {
     this.#tree.visit(EMPTY_BYTES, null, visit);
   }
 
-  /** Up to `limit` keys in order, from the first one at or behind `key`. */
+  /** Returns the slots of up to `limit` keys in order, starting at the first key >= `key`. */
   slotsFrom(key: Uint8Array, limit: number): number[] {
     const slots: number[] = [];
     this.#tree.visit(key, null, slot => slots.push(slot) < limit);
@@ -188,24 +190,24 @@ export class KeyIndex {
   }
 
   /**
-   * The arrays of the index as parts of an image. They continue to change; `before` restores what they hold now, until
-   * `release`. The parts in `rest` follow them and do not change.
+   * Returns the arrays of the index as snapshot parts. They continue to change; until `release`, `undoLog` records
+   * their original contents. The parts in `rest` follow them and are immutable.
    */
-  capture(): { parts: Part[]; rest: Iterable<Part>; before: BeforeImages } {
-    assert(this.table.before === undefined, 'one image at a time');
+  capture(): { parts: Part[]; rest: Iterable<Part>; undoLog: UndoLog } {
+    assert(this.table.undoLog === undefined, 'only one index snapshot is in progress');
     const parts: Part[] = [];
     this.table.capture(parts);
     const rest = this.#tree.capture(parts);
-    const before = new BeforeImages(parts);
-    this.table.before = before;
-    this.#tree.before = before;
-    return { parts, rest, before };
+    const undoLog = new UndoLog(parts);
+    this.table.undoLog = undoLog;
+    this.#tree.undoLog = undoLog;
+    return { parts, rest, undoLog };
   }
 
   /** Stops saving changes. */
   release(): void {
-    this.table.before = undefined;
-    this.#tree.before = undefined;
+    this.table.undoLog = undefined;
+    this.#tree.undoLog = undefined;
   }
 
   /** Restores an empty index from what `capture` returned. */
@@ -233,7 +235,7 @@ export class KeyIndex {
     if (slot !== -1) visit(slot);
   }
 
-  #obtain(key: Uint8Array): number {
+  #findOrAdd(key: Uint8Array): number {
     const found = this.table.find(key);
     if (found !== -1) return found;
     const slot = this.table.add(key);

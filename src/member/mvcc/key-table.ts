@@ -1,18 +1,18 @@
 /**
- * What is known about each user key: its bytes and its revisions that compaction has not removed.
+ * Stores the bytes and the uncompacted revisions of each user key.
  *
- * A key is a number, its slot: the address of a block of eight-byte elements. The key lies right behind the numbers
- * that go with it, so that to find a key is two or three fetches from memory: the hash entry, and one or two lines of
- * the block. Revisions before the newest lie in the key's history (histories.ts), because nearly every operation asks for
- * the newest alone:
+ * A key is identified by its slot: the address of a block of eight-byte elements. The key bytes directly follow the
+ * key's metadata, so a lookup takes two or three memory fetches: the hash entry, and one or two cache lines of the
+ * block. Older revisions are stored in the key's history (histories.ts), because nearly every operation needs only the
+ * newest:
  *
  *     block   [ main | mark, key length, leaf, history | key bytes ]       mark = sub * 2 + (1 for a tombstone)
  *               eight  four bytes each
- *     shards  256 hash tables of (hash, slot + 1) pairs; they grow one at a time, so that no growth is long
+ *     shards  256 hash tables of (hash, slot + 1) pairs; they grow one at a time, which keeps each rehash short
  *
  * A tombstone ends a generation. `created` (main of the generation's first put) and `version` (puts since) describe the
  * generation of the newest revision and are 0 when that is a tombstone. Older generations need neither: their records
- * carry both. They are part of the history, too. A key that was put once has none: its one revision tells both.
+ * carry both. They are part of the history, too. A key that was put once has no history: its revision implies both.
  *
  *     operation        revisions afterwards ("t" = tombstone)       created  version
  *     put at 5         5.0                                                5        1
@@ -23,23 +23,23 @@
  *     compact at 9     9.0t  12.0             the tombstone is exactly at 9: kept (etcd 3.6)
  *     compact at 11    12.0                   newest at or below 11 is the tombstone 9.0t: dropped
  *
- * Invariants (V3): revisions of a key ascend strictly by (main, sub); created <= main of the generation's puts. While an
- * image is copied (index-image.ts), every number of its parts is saved before it changes.
+ * Invariants (V3): revisions of a key ascend strictly by (main, sub); created <= main of the generation's puts. While
+ * an index snapshot is copied (index-snapshot.ts), every element is saved before it changes.
  */
 import { assert } from '../../base/assert.js';
-import type { BeforeImages } from './before-images.js';
 import { Histories, NO_HISTORY } from './histories.js';
 import type { Part, PartReader } from './index-parts.js';
 import { Slabs } from './slab.js';
+import type { UndoLog } from './undo-log.js';
 
-/** Places in a block that is seen as numbers of eight bytes, and as integers of four. */
+/** Offsets in a block: MAIN in eight-byte elements, the others in four-byte integers. */
 const MAIN = 0;
 const MARK = 2;
 const KEY_LENGTH = 3;
 const LEAF = 4;
 const HISTORY = 5;
 type IntegerField = typeof MARK | typeof KEY_LENGTH | typeof LEAF | typeof HISTORY;
-/** The elements before the key, and their bytes. */
+/** Size of the metadata before the key, in elements and in bytes. */
 const ROW_LENGTH = 3;
 const ROW_BYTES = ROW_LENGTH * 8;
 
@@ -49,7 +49,7 @@ const ROW_OFFSET_MASK = 2 ** ROW_CHUNK_SHIFT - 1;
 const SHARD_MASK = 255;
 const SHARD_CAPACITY_MIN = 16;
 
-/** One memory, seen as numbers, as integers and as bytes. */
+/** Three views of the same memory. */
 interface RowChunk {
   readonly numbers: Float64Array;
   readonly integers: Int32Array;
@@ -59,18 +59,18 @@ interface RowChunk {
 export class KeyTable {
   readonly #rows = new Slabs<RowChunk>(ROW_CHUNK_SHIFT, length => rowChunk(new Float64Array(length)));
   readonly #histories = new Histories();
-  readonly #shards = emptyShards();
+  readonly #shards = createShards();
   readonly #shardSizes = new Int32Array(SHARD_MASK + 1);
-  #before: BeforeImages | undefined;
+  #undoLog: UndoLog | undefined;
 
-  /** Set while an image is copied. */
-  get before(): BeforeImages | undefined {
-    return this.#before;
+  /** Set while an index snapshot is copied. */
+  get undoLog(): UndoLog | undefined {
+    return this.#undoLog;
   }
 
-  set before(before: BeforeImages | undefined) {
-    this.#before = before;
-    this.#histories.before = before;
+  set undoLog(undoLog: UndoLog | undefined) {
+    this.#undoLog = undoLog;
+    this.#histories.undoLog = undoLog;
   }
 
   /** The slot of a key, or -1. */
@@ -85,13 +85,13 @@ export class KeyTable {
     }
   }
 
-  /** A new slot for a key that is not in the table; `key` is copied. It has no revision yet. */
+  /** Allocates a slot, without revisions, for a key that is not in the table. `key` is copied. */
   add(key: Uint8Array): number {
     const slot = this.#rows.allocate(blockLength(key.length));
     const { numbers, integers, bytes } = this.#rows.chunks[slot >>> ROW_CHUNK_SHIFT]!;
     const at = slot & ROW_OFFSET_MASK;
-    // A key that was removed meanwhile may have lain here.
-    this.#before?.save(numbers, at, blockLength(key.length));
+    // The block may have belonged to a key that was removed during the snapshot.
+    this.#undoLog?.save(numbers, at, blockLength(key.length));
     numbers.fill(0, at, at + ROW_LENGTH);
     integers[at * 2 + KEY_LENGTH] = key.length;
     const keyAt = at * 8 + ROW_BYTES;
@@ -101,9 +101,9 @@ export class KeyTable {
     return slot;
   }
 
-  /** Forgets a key that has no revision any more. */
+  /** Removes a key that has no revisions left. */
   remove(slot: number): void {
-    assert(this.count(slot) === 0, 'only a key without revisions is forgotten');
+    assert(this.count(slot) === 0, 'only a key without revisions is removed');
     const key = this.key(slot);
     this.#erase(hashOf(key), slot + 1);
     this.#rows.release(slot, blockLength(key.length));
@@ -131,13 +131,13 @@ export class KeyTable {
     return length - other.length;
   }
 
-  /** Where the tree keeps the key. */
+  /** Returns the tree leaf that contains the key. */
   leaf(slot: number): number {
     return this.#integer(slot, LEAF);
   }
 
   setLeaf(slot: number, leaf: number): void {
-    this.#before?.save(this.#row(slot), this.#at(slot) + (LEAF >> 1), 1);
+    this.#undoLog?.save(this.#row(slot), this.#at(slot) + (LEAF >> 1), 1);
     this.#setInteger(slot, LEAF, leaf);
   }
 
@@ -176,11 +176,11 @@ export class KeyTable {
 
   /** Adds a put. `version` 1 starts a generation; `createdMain` is the main of its first put. */
   put(slot: number, main: number, sub: number, createdMain: number, version: number): void {
-    assert(createdMain <= main && version >= 1, 'a put lies in its generation', { main, createdMain, version });
+    assert(createdMain <= main && version >= 1, 'a put belongs to its generation', { main, createdMain, version });
     this.#setHistory(slot, this.#push(slot, main, sub * 2), createdMain, version);
   }
 
-  /** Adds the end of the generation. */
+  /** Adds a tombstone, which ends the generation. */
   tombstone(slot: number, main: number, sub: number): void {
     this.#setHistory(slot, this.#push(slot, main, sub * 2 + 1), 0, 0);
   }
@@ -212,40 +212,40 @@ export class KeyTable {
     return position >= 0 && !this.tombstoneAt(slot, position);
   }
 
-  /** Forgets the `positions` oldest revisions, because their records are gone. */
+  /** Drops the `positions` oldest revisions, whose records were removed. */
   dropOldest(slot: number, positions: number): void {
     const count = this.count(slot);
-    assert(positions >= 0 && positions <= count, 'drops revisions that it has', { positions });
+    assert(positions >= 0 && positions <= count, 'only existing revisions are dropped', { positions });
     if (positions === 0) return;
     assert(positions < count || !this.live(slot), 'the newest revision of a key that exists is never dropped');
     const createdMain = this.createdMain(slot);
     const version = this.version(slot);
-    this.#before?.save(this.#row(slot), this.#at(slot), ROW_LENGTH);
+    this.#undoLog?.save(this.#row(slot), this.#at(slot), ROW_LENGTH);
     if (positions === count) this.#setNewest(slot, 0, 0);
     const history = this.#histories.keep(this.#integer(slot, HISTORY), positions, Math.max(count - 1 - positions, 0));
     this.#setHistory(slot, history, createdMain, version);
   }
 
   /**
-   * Takes back every revision behind `position` (-1: all). `createdMain` and `version` are those of the revision that is
-   * the newest then; 0 for a tombstone, or for none.
+   * Drops every revision after `position` (-1: all). `createdMain` and `version` describe the newest remaining
+   * revision; they are 0 if it is a tombstone or there is none.
    */
   rollBack(slot: number, position: number, createdMain: number, version: number): void {
-    assert(this.#before === undefined, 'nothing is taken back while an image is copied');
+    assert(this.#undoLog === undefined, 'no rollback occurs while an index snapshot is copied');
     if (position < 0) this.#setNewest(slot, 0, 0);
     else this.#setNewest(slot, this.mainAt(slot, position), this.#markAt(slot, position));
     const history = this.#histories.keep(this.#integer(slot, HISTORY), 0, Math.max(position, 0));
     this.#setHistory(slot, history, createdMain, version);
   }
 
-  /** Adds the table to an image. */
+  /** Adds the table to an index snapshot. */
   capture(parts: Part[]): void {
     this.#rows.capture(parts, ({ numbers }) => numbers);
     this.#histories.capture(parts);
     parts.push(this.#shardSizes.slice(), ...this.#shards);
   }
 
-  /** Takes over what `capture` gave; only of a new table. */
+  /** Restores the parts that `capture` added. The table must be new. */
   restore(parts: PartReader): void {
     this.#rows.restore(parts, rowChunk);
     this.#histories.restore(parts);
@@ -275,14 +275,14 @@ export class KeyTable {
     return isOlder ? this.#histories.markAt(history, position) : this.#integer(slot, MARK);
   }
 
-  /** Sets a newer revision. Returns the history with the former one, for `#setHistory`. */
+  /** Sets a newer revision. Returns the history with the previous one, for `#setHistory`. */
   #push(slot: number, main: number, mark: number): number {
     const newestMain = this.newestMain(slot);
     const newestMark = this.#integer(slot, MARK);
     if (main < newestMain || (main === newestMain && mark >>> 1 <= newestMark >>> 1)) {
       assert(false, 'revisions of a key ascend', { main, mark, newestMain, newestMark });
     }
-    this.#before?.save(this.#row(slot), this.#at(slot), ROW_LENGTH);
+    this.#undoLog?.save(this.#row(slot), this.#at(slot), ROW_LENGTH);
     this.#setNewest(slot, main, mark);
     return newestMain === 0 ? NO_HISTORY : this.#histories.push(this.#integer(slot, HISTORY), newestMain, newestMark);
   }
@@ -292,11 +292,15 @@ export class KeyTable {
     this.#setInteger(slot, MARK, mark);
   }
 
-  /** Gives the key its history, with the generation of the newest revision unless that revision tells it. */
+  /** Sets the key's history and stores the generation, unless the newest revision implies it. */
   #setHistory(slot: number, history: number, createdMain: number, version: number): void {
-    const isTold =
+    const isImplied =
       history === NO_HISTORY && (version === 0 || (version === 1 && createdMain === this.newestMain(slot)));
-    this.#setInteger(slot, HISTORY, isTold ? NO_HISTORY : this.#histories.setGeneration(history, createdMain, version));
+    this.#setInteger(
+      slot,
+      HISTORY,
+      isImplied ? NO_HISTORY : this.#histories.setGeneration(history, createdMain, version),
+    );
   }
 
   #keyEquals(slot: number, key: Uint8Array): boolean {
@@ -315,36 +319,36 @@ export class KeyTable {
     let shard = this.#shards[shardNumber]!;
     const size = this.#shardSizes[shardNumber]! + 1;
     this.#shardSizes[shardNumber] = size;
-    // At most three quarters full: size of length / 2 places.
+    // Keep the load factor at most 3/4. The capacity is length / 2 entries.
     if (size * 8 > shard.length * 3) {
-      shard = doubled(shard);
+      shard = growShard(shard);
       this.#shards[shardNumber] = shard;
     }
-    const at = placeFor(shard, hash);
-    this.#before?.save(shard, at, 2);
+    const at = findFreeEntry(shard, hash);
+    this.#undoLog?.save(shard, at, 2);
     shard[at] = hash;
     shard[at + 1] = entry;
   }
 
-  /** Takes an entry out and closes the gap, so that probing needs no marks for erased entries. */
+  /** Removes an entry by backward shifting, so that probing needs no deletion markers. */
   #erase(hash: number, entry: number): void {
     const shard = this.#shards[hash & SHARD_MASK]!;
     const mask = shard.length / 2 - 1;
     let gap = (hash >>> 8) & mask;
     while (shard[gap * 2 + 1] !== entry) {
-      assert(shard[gap * 2 + 1] !== 0, 'the hash table knows the key');
+      assert(shard[gap * 2 + 1] !== 0, 'the hash table contains the key');
       gap = (gap + 1) & mask;
     }
     for (let at = (gap + 1) & mask; shard[at * 2 + 1] !== 0; at = (at + 1) & mask) {
       const home = (shard[at * 2]! >>> 8) & mask;
-      // An entry may move back to the gap unless its home lies behind the gap.
+      // An entry may move back to the gap unless its home position is after the gap.
       if (((at - home) & mask) < ((at - gap) & mask)) continue;
-      this.#before?.save(shard, gap * 2, 2);
+      this.#undoLog?.save(shard, gap * 2, 2);
       shard[gap * 2] = shard[at * 2]!;
       shard[gap * 2 + 1] = shard[at * 2 + 1]!;
       gap = at;
     }
-    this.#before?.save(shard, gap * 2, 2);
+    this.#undoLog?.save(shard, gap * 2, 2);
     shard[gap * 2] = 0;
     shard[gap * 2 + 1] = 0;
     this.#shardSizes[hash & SHARD_MASK]! -= 1;
@@ -360,7 +364,7 @@ function rowChunk(numbers: Float64Array): RowChunk {
   };
 }
 
-/** Signed 32-bit hash of the bytes. It decides about speed only, never about a result. */
+/** Returns a signed 32-bit hash of the bytes. It affects only performance, never results. */
 function hashOf(key: Uint8Array): number {
   const length = key.length;
   const endOfWords = length - (length & 3);
@@ -377,33 +381,33 @@ function hashOf(key: Uint8Array): number {
   return hash ^ (hash >>> 13);
 }
 
-/** They begin as parts of one array, because each allocation outside of V8's heap costs microseconds. */
-function emptyShards(): Int32Array[] {
+/** Creates the shards as views of one array, because each allocation outside V8's heap costs microseconds. */
+function createShards(): Int32Array[] {
   const length = SHARD_CAPACITY_MIN * 2;
   const all = new Int32Array((SHARD_MASK + 1) * length);
   return Array.from({ length: SHARD_MASK + 1 }, (_, at) => all.subarray(at * length, (at + 1) * length));
 }
 
-/** Where a shard has room for a new entry of this hash. */
-function placeFor(shard: Int32Array, hash: number): number {
+/** Returns the offset of the first free entry for this hash. */
+function findFreeEntry(shard: Int32Array, hash: number): number {
   const mask = shard.length / 2 - 1;
   let at = (hash >>> 8) & mask;
   while (shard[at * 2 + 1] !== 0) at = (at + 1) & mask;
   return at * 2;
 }
 
-function doubled(shard: Int32Array): Int32Array {
+function growShard(shard: Int32Array): Int32Array {
   const larger = new Int32Array(shard.length * 2);
   for (let at = 0; at < shard.length; at += 2) {
     if (shard[at + 1] === 0) continue;
-    const to = placeFor(larger, shard[at]!);
+    const to = findFreeEntry(larger, shard[at]!);
     larger[to] = shard[at]!;
     larger[to + 1] = shard[at + 1]!;
   }
   return larger;
 }
 
-/** Elements of the block of a key. */
+/** Returns the number of elements in a key's block. */
 function blockLength(keyLength: number): number {
   return (ROW_BYTES + keyLength + 7) >>> 3;
 }

@@ -1,39 +1,38 @@
 /**
- * The user keys in byte order: a B+tree over the slots of a KeyTable, whose nodes know how many of their keys exist.
+ * The user keys in byte order: a B+tree over the slots of a KeyTable, with a count of live keys in every node.
  *
  *     branch   separators  [ "g",   "p" ]          children[i] holds keys in [separators[i-1], separators[i])
  *              children    [ *,  *,  * ]
  *     leaf     slots       [ a, c, f ]             ascending by key
  *
- * A node is a number: a leaf is >= 0 and a block of numbers in `#blocks`, of which there are many; a branch is < 0, its
- * complement the place in `#branches`, of which there are few.
+ * A node is a number. A leaf is >= 0 and addresses a block in `#blocks`; leaves are numerous. A branch is < 0, and its
+ * complement is an index into `#branches`; branches are few.
  *
  *     leaf block   [ count, live, newest main, skip, parent, -, -, - | 64 heads | 64 slots of four bytes ]
  *
  * Every node carries two numbers about the keys below it, changed along one path when a key changes:
  *
  *     live         keys that exist at their newest revision
- *     newest main  the largest main revision of any of them, or more
+ *     newest main  an upper bound on their main revisions
  *
  * They make counting cheap: a subtree with newest main <= R has exactly `live` keys at revision R, whatever its size.
  * So the count of a range at the current revision takes one path down each edge, and at an older revision only the
- * leaves that changed since are looked through.
+ * leaves that changed since are scanned.
  *
  * Searching by comparing keys is slow because every comparison fetches a key from memory. So a node also has heads: the
- * six bytes of each key behind the `skip` ones that all keys of the node share, as one number. Only keys with equal
- * heads are compared byte by byte. What they share is known without looking: it is the common prefix of the separators
- * around the node, and changes only when the node is split or joined.
+ * six bytes of each key after the `skip` bytes that all keys of the node share, as one number. Only keys with equal
+ * heads are compared byte by byte. The shared prefix is known without reading keys: it is the common prefix of the
+ * separators around the node, and changes only when the node is split or joined.
  *
  *     between "/registry/pods/a" and "/registry/pods/c":  skip = 15, "/registry/pods/bob" has the head of "bob"
  *
- * Nodes split when full: in halves, or where keys arrive in order at their place, so that they fill the leaves. A node that
- * falls below a quarter is joined with a neighbour of the same parent if both fit in three quarters.
+ * A full node splits in half, or at the insertion point if keys arrive in order, so that they fill the leaves. A node
+ * below a quarter full is joined with a sibling if both fit in three quarters.
  *
- * While an image is copied (index-image.ts), leaf blocks are saved before they change; branches were copied at once.
+ * While an index snapshot is copied, leaf blocks are saved before they change. Branches are copied up front.
  */
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
-import type { BeforeImages } from './before-images.js';
 import type { Part, PartReader } from './index-parts.js';
 import {
   captureBranches,
@@ -45,6 +44,7 @@ import {
   restoreBranch,
 } from './key-branch.js';
 import type { KeyTable } from './key-table.js';
+import type { UndoLog } from './undo-log.js';
 
 const NODE_MAX = 64;
 const NODE_SMALL = 16;
@@ -62,8 +62,8 @@ const BLOCK_SHIFT = 6;
 const BLOCK_MASK = (1 << BLOCK_SHIFT) - 1;
 
 export class KeyTree {
-  /** Set while an image is copied. */
-  before: BeforeImages | undefined;
+  /** Set while an index snapshot is copied. */
+  undoLog: UndoLog | undefined;
   readonly #table: KeyTable;
   readonly #blocks: Float64Array[] = [];
   /** The same memory as `#blocks`. */
@@ -74,10 +74,10 @@ export class KeyTree {
   #leaves = 0;
   #root: number;
   #size = 0;
-  /** The place behind the key that was inserted last, where the next one goes if keys arrive in order; -1: unknown. */
+  /** The position after the last inserted key, where the next one goes if keys arrive in order; -1 if unknown. */
   #nextLeaf = -1;
   #nextAt = 0;
-  /** Whether the last key went to such a place. */
+  /** Whether the last key was inserted at the predicted position. */
   #isInOrder = false;
 
   constructor(table: KeyTable) {
@@ -114,7 +114,7 @@ export class KeyTree {
     this.#size += 1;
   }
 
-  /** Takes out a key that does not exist any more. */
+  /** Removes a deleted key. */
   remove(slot: number): void {
     assert(!this.#table.live(slot), 'only a deleted key leaves the tree');
     const leaf = this.#table.leaf(slot);
@@ -133,14 +133,14 @@ export class KeyTree {
   }
 
   /**
-   * Tells the nodes above a slot that it got a revision at `main`, at least as new as any other in the tree;
-   * `liveChange` is 1 when the key began to exist, -1 when it ceased to, else 0.
+   * Updates the ancestors of a slot that got a revision at `main`, which is at least as new as any other in the tree.
+   * `liveChange` is 1 if the key was created, -1 if it was deleted, otherwise 0.
    */
   changed(slot: number, main: number, liveChange: number): void {
     const leaf = this.#table.leaf(slot);
     const block = this.#block(leaf);
     const offset = this.#offset(leaf);
-    this.before?.save(block, offset + LIVE, 2);
+    this.undoLog?.save(block, offset + LIVE, 2);
     block[offset + NEWEST_MAIN] = main;
     block[offset + LIVE]! += liveChange;
     for (let node = block[offset + PARENT]!; node !== NO_PARENT; ) {
@@ -161,20 +161,20 @@ export class KeyTree {
     return to === null || compareBytes(to, from) > 0 ? this.#count(this.#root, from, to, atMain) : 0;
   }
 
-  /** Asserts what the header of this file promises about every node; for tests, it looks at everything. */
+  /** Asserts the invariants of every node. Visits the whole tree, so it is meant for tests. */
   check(): void {
     const counted = this.#check(this.#root, null, null);
-    assert(counted === this.#size, 'the tree holds as many keys as it says', { counted, size: this.#size });
+    assert(counted === this.#size, 'the tree size matches its number of keys', { counted, size: this.#size });
   }
 
-  /** Adds the tree to an image, and returns what comes behind everything else. */
+  /** Adds the tree to an index snapshot. Returns the branch parts, which follow all others. */
   capture(parts: Part[]): Iterable<Part> {
     parts.push(new Float64Array([this.#blocks.length, this.#branches.length, this.#leaves, this.#root, this.#size]));
     parts.push(new Int32Array(this.#freeLeaves), new Int32Array(this.#freeBranches), ...this.#blocks);
     return captureBranches(this.#branches);
   }
 
-  /** Takes over what `capture` gave; only of a new tree, whose table has taken over its part. */
+  /** Restores the parts that `capture` added. The tree must be new, and its table already restored. */
   restore(parts: PartReader): void {
     const numbers = parts.numbers() as unknown as [number, number, number, number, number];
     const [blocks, branches, leaves, root, size] = numbers;
@@ -187,9 +187,9 @@ export class KeyTree {
     for (let branch = 0; branch < branches; branch += 1) this.#branches.push(restoreBranch(parts));
   }
 
-  /** To be called before a leaf's block changes. */
+  /** Must be called before a leaf's block changes. */
   #save(leaf: number): void {
-    this.before?.save(this.#block(leaf), this.#offset(leaf), BLOCK_LENGTH);
+    this.undoLog?.save(this.#block(leaf), this.#offset(leaf), BLOCK_LENGTH);
   }
 
   #block(leaf: number): Float64Array {
@@ -235,9 +235,9 @@ export class KeyTree {
   }
 
   #newBranch(): number {
-    const place = this.#freeBranches.pop() ?? this.#branches.length;
-    this.#branches[place] = new KeyBranch();
-    return ~place;
+    const index = this.#freeBranches.pop() ?? this.#branches.length;
+    this.#branches[index] = new KeyBranch();
+    return ~index;
   }
 
   #leafOf(key: Uint8Array): number {
@@ -249,11 +249,11 @@ export class KeyTree {
     return node;
   }
 
-  /** Whether `key` belongs at position `at` > 0 of a leaf. It takes two comparisons, and a search twenty. */
+  /** Whether `key` belongs at position `at` > 0 of a leaf. Takes two comparisons, where a search takes twenty. */
   #belongsAt(leaf: number, at: number, key: Uint8Array): boolean {
     if (this.#table.compareKey(this.#slot(leaf, at - 1), key) > 0) return false;
     if (at < this.#sizeOf(leaf)) return this.#table.compareKey(this.#slot(leaf, at), key) > 0;
-    const upper = this.#separatorBehind(leaf);
+    const upper = this.#separatorAfter(leaf);
     return upper === undefined || compareBytes(key, upper) < 0;
   }
 
@@ -275,20 +275,20 @@ export class KeyTree {
     return low;
   }
 
-  /** Splits a full leaf into which `key` shall go at position `at`; returns the half that it belongs to. */
+  /** Splits a full leaf before `key` is inserted at `at`. Returns the half that the key belongs to. */
   #splitLeaf(leaf: number, at: number, key: Uint8Array): number {
     this.#save(leaf);
     const right = this.#newLeaf();
     const staysFull = (this.#isInOrder && at > NODE_MAX >>> 1) || (at === NODE_MAX && this.#isRightmost(leaf));
     const kept = staysFull ? at : NODE_MAX >>> 1;
-    this.#handOver(leaf, kept, right);
+    this.#moveSlots(leaf, kept, right);
     const separator = (kept === NODE_MAX ? key : this.#table.key(this.#slot(right, 0))).slice();
     this.#insertChild(leaf, separator, right);
     return compareBytes(key, separator) < 0 ? leaf : right;
   }
 
-  /** Moves the slots of a leaf from position `first` on to the end of another. Both are saved, and to be refreshed. */
-  #handOver(source: number, first: number, target: number): void {
+  /** Moves the slots of a leaf from `first` on to the end of another. The caller saves and then refreshes both. */
+  #moveSlots(source: number, first: number, target: number): void {
     let count = this.#sizeOf(target);
     for (let at = first; at < this.#sizeOf(source); at += 1) {
       const slot = this.#slot(source, at);
@@ -311,7 +311,7 @@ export class KeyTree {
     this.#insertChild(node, separator, rightNode);
   }
 
-  /** Puts `right`, cut off from `left`, behind it; splits upward where needed. */
+  /** Inserts `right`, which was split from `left`, after it. Splits ancestors as needed. */
   #insertChild(left: number, separator: Uint8Array, right: number): void {
     let parent = this.#parent(left);
     if (parent === NO_PARENT) {
@@ -334,7 +334,7 @@ export class KeyTree {
     if (branch.children.length > NODE_MAX) this.#splitBranch(parent);
   }
 
-  /** Joins a small node with a neighbour if there is one small enough; a root with one child gives way to it. */
+  /** Joins a small node with a sibling that is small enough. A root with one child is replaced by that child. */
   #join(node: number): void {
     const parent = this.#parent(node);
     if (parent === NO_PARENT) {
@@ -361,7 +361,7 @@ export class KeyTree {
   #absorbLeaf(left: number, right: number): void {
     this.#save(left);
     this.#save(right);
-    this.#handOver(right, 0, left);
+    this.#moveSlots(right, 0, left);
     this.#freeLeaves.push(right);
   }
 
@@ -374,7 +374,7 @@ export class KeyTree {
     this.#freeBranches.push(~rightNode);
   }
 
-  /** The neighbours to join, as the position of the left one; -1 when both are too large. Empty nodes always go. */
+  /** Returns the left position of the siblings to join, or -1 if both are too large. Empty nodes are always joined. */
   #leftOfPair(branch: KeyBranch, node: number): number {
     const { children } = branch;
     const at = children.indexOf(node);
@@ -400,16 +400,16 @@ export class KeyTree {
     }
     const block = this.#block(node);
     const at = this.#offset(node) + PARENT;
-    this.before?.save(block, at, 1);
+    this.undoLog?.save(block, at, 1);
     block[at] = parent;
   }
 
   #isRightmost(node: number): boolean {
-    return this.#separatorBehind(node) === undefined;
+    return this.#separatorAfter(node) === undefined;
   }
 
   /** The upper bound of a node's keys; undefined at the right edge of the tree. */
-  #separatorBehind(node: number): Uint8Array | undefined {
+  #separatorAfter(node: number): Uint8Array | undefined {
     for (let child = node; ; ) {
       const parent = this.#parent(child);
       if (parent === NO_PARENT) return undefined;
@@ -420,7 +420,7 @@ export class KeyTree {
     }
   }
 
-  /** Sets what a node derives from its content and its place: counts, skip and heads. */
+  /** Recomputes the derived fields of a node: counts, skip and heads. */
   #refresh(node: number): void {
     const skip = this.#sharedBytes(node);
     if (node >= 0) {
@@ -480,7 +480,7 @@ export class KeyTree {
     }
   }
 
-  /** Returns false when `visit` has had enough. null bounds are open: the whole node lies inside. */
+  /** Returns false if `visit` stopped the iteration. null bounds are open: the whole node lies inside. */
   #visit(node: number, from: Uint8Array | null, to: Uint8Array | null, visit: (slot: number) => boolean): boolean {
     if (node >= 0) {
       const end = to === null ? this.#sizeOf(node) : this.#lowerBound(node, to);
@@ -528,11 +528,14 @@ export class KeyTree {
       const slot = this.#slot(node, at);
       const key = this.#table.key(slot);
       assert(at === 0 || this.#table.compareKey(this.#slot(node, at - 1), key) < 0, 'keys ascend');
-      assert(lower === null || compareBytes(lower, key) <= 0, 'keys lie above the separator');
-      assert(upper === null || compareBytes(key, upper) < 0, 'keys lie below the separator');
-      assert(block[offset + HEADS + at] === headOf(key, block[offset + SKIP]!), 'heads are those of the keys');
-      assert(this.#table.leaf(slot) === node, 'a slot knows its leaf');
-      assert(this.#table.newestMain(slot) <= block[offset + NEWEST_MAIN]!, 'no key is newer than its leaf says');
+      assert(lower === null || compareBytes(lower, key) <= 0, 'keys are at or above the separator');
+      assert(upper === null || compareBytes(key, upper) < 0, 'keys are below the separator');
+      assert(block[offset + HEADS + at] === headOf(key, block[offset + SKIP]!), 'heads match the keys');
+      assert(this.#table.leaf(slot) === node, 'a slot points to its leaf');
+      assert(
+        this.#table.newestMain(slot) <= block[offset + NEWEST_MAIN]!,
+        'no key is newer than the bound of its leaf',
+      );
       if (this.#table.live(slot)) live += 1;
     }
     assert(live === block[offset + LIVE], 'a leaf counts its live keys', { live, counted: block[offset + LIVE] });
@@ -548,8 +551,8 @@ export class KeyTree {
     branch.children.forEach((child, at) => {
       const childLower = at === 0 ? lower : branch.separators[at - 1]!;
       const childUpper = at === last ? upper : branch.separators[at]!;
-      assert(this.#parent(child) === node, 'a node knows its parent');
-      assert(this.#newestMain(child) <= branch.newestMain, 'no node is newer than its parent says');
+      assert(this.#parent(child) === node, 'a node points to its parent');
+      assert(this.#newestMain(child) <= branch.newestMain, 'no node is newer than the bound of its parent');
       count += this.#check(child, childLower, childUpper);
       live += this.#live(child);
     });

@@ -16,9 +16,9 @@
 import { assert } from '../../base/assert.js';
 import { MetricCells, Scalar } from '../../transport/metric-cells.js';
 import { decodeKeyValue, viewKeyValue } from '../../wire/kv.js';
-import { type Attached, IndexImage, StoredImage } from './index-image.js';
+import { IndexSnapshot, type LeasedKeys, StoredIndexSnapshot } from './index-snapshot.js';
 import { KeyIndex, type RangeEnd } from './key-index.js';
-import { copyRecord, recordKey, type Source, summedValue, tombstoneRecord } from './record.js';
+import { checksummedValue, copyRecord, recordKey, type Source, tombstoneRecord } from './record.js';
 import {
   FINISHED_COMPACT_KEY,
   type MvccStorage,
@@ -27,7 +27,7 @@ import {
   writeMetaRevision,
 } from './storage.js';
 
-/** Is called for the changes of the key space as they are made, but not for those read at start. */
+/** Receives changes to the key space as they are made. Not called for records that are read at startup. */
 export interface ChangeListener {
   /**
    * Called for each change of the current write, in order. `record` is the stored record; that of a tombstone only has
@@ -36,8 +36,8 @@ export interface ChangeListener {
   changed(main: number, sub: number, tombstone: boolean, slot: number, record: Uint8Array): void;
 }
 
-/** Keeps which lease the newest record of every existing key names. */
-export interface LeaseAttachments extends Attached {
+/** Tracks the lease in the newest record of every existing key. */
+export interface LeaseAttachments extends LeasedKeys {
   /** Called for a put, with the lease in its record (0n for none), and for a deletion, with 0n. */
   attach(slot: number, lease: bigint): void;
 }
@@ -45,7 +45,7 @@ export interface LeaseAttachments extends Attached {
 const FIRST_REVISION = 1;
 /** The compact revision of a store that was never compacted. */
 const NEVER_COMPACTED = -1;
-const NOBODY: LeaseAttachments = { attach() {}, attached: [] };
+const NO_ATTACHMENTS: LeaseAttachments = { attach() {}, attached: [] };
 
 export class Mvcc {
   readonly storage: MvccStorage;
@@ -58,26 +58,26 @@ export class Mvcc {
   #currentRevision = FIRST_REVISION;
   #compactRevision = NEVER_COMPACTED;
   #finishedCompactRevision = NEVER_COMPACTED;
-  /** The newest revision in the image from which the index was restored; 0 without one. */
-  readonly imageRevision: number;
+  /** Revision of the snapshot from which the index was restored; 0 if there was none. */
+  readonly indexSnapshotRevision: number;
   #addedRecords = 0;
-  #listsRemoved = false;
+  #needsSweep = false;
   #writing = false;
   /** The number of changes in the current write. */
   #changes = 0;
   /** The number of puts, deletions and reads in the current write. */
   #operations = 0;
 
-  /** Restores the index from its image, if there is one, and from the newer records in revision order. */
-  constructor(storage: MvccStorage, attachments: LeaseAttachments = NOBODY, cells = new MetricCells()) {
+  /** Restores the index from its snapshot, if there is one, and from the newer records in revision order. */
+  constructor(storage: MvccStorage, attachments: LeaseAttachments = NO_ATTACHMENTS, cells = new MetricCells()) {
     this.storage = storage;
     this.#cells = cells;
     this.#attachments = attachments;
     this.#finishedCompactRevision = readMetaRevision(storage, FINISHED_COMPACT_KEY) ?? NEVER_COMPACTED;
     const scheduled = readMetaRevision(storage, SCHEDULED_COMPACT_KEY) ?? NEVER_COMPACTED;
     this.#compactRevision = Math.max(this.#finishedCompactRevision, scheduled);
-    this.imageRevision = this.#restoreImage();
-    const newest = this.#readRecords(this.imageRevision);
+    this.indexSnapshotRevision = this.#restoreIndexSnapshot();
+    const newest = this.#readRecords(this.indexSnapshotRevision);
     this.#currentRevision = Math.max(FIRST_REVISION, newest, this.#compactRevision);
   }
 
@@ -90,7 +90,7 @@ export class Mvcc {
     return this.#compactRevision;
   }
 
-  /** The last compaction whose records are all removed. Lower than compactRevision while one is under way. */
+  /** The last compaction whose records are all removed. Lower than compactRevision while one is in progress. */
   get finishedCompactRevision(): number {
     return this.#finishedCompactRevision;
   }
@@ -100,12 +100,12 @@ export class Mvcc {
     return this.#changes > 0 ? this.#currentRevision + 1 : this.#currentRevision;
   }
 
-  /** How many records were added to the index that the image had, at the start and since. Compactions do not lower it. */
+  /** Number of records added to the index on top of its snapshot, at startup and since. Compactions do not lower it. */
   get addedRecords(): number {
     return this.#addedRecords;
   }
 
-  /** Number of changes so far in the write under way. */
+  /** Number of changes so far in the current write. */
   get changes(): number {
     return this.#changes;
   }
@@ -141,7 +141,7 @@ export class Mvcc {
     const createRevision = this.index.table.createdMain(slot);
     const version = this.index.table.version(slot);
     const record = viewKeyValue({ key, createRevision, modRevision: main, version, value, lease });
-    this.storage.putRecord(main, sub, false, record, this.source && summedValue(record, value, this.source));
+    this.storage.putRecord(main, sub, false, record, this.source && checksummedValue(record, value, this.source));
     this.#attachments.attach(slot, lease);
     this.listener?.changed(main, sub, false, slot, record);
     return main;
@@ -168,7 +168,7 @@ export class Mvcc {
     return slots.length;
   }
 
-  /** Counts a range, whether by itself or within a transaction. */
+  /** Counts a range, standalone or within a transaction. */
   countRange(): void {
     this.#operations += 1;
     this.#cells.add(Scalar.ranges);
@@ -204,23 +204,23 @@ export class Mvcc {
   }
 
   /**
-   * Whether the index may list records that a compaction has removed, because it was restored from an older image. No
-   * read asks for them. A sweep removes them from the index, after the compaction that is under way.
+   * Whether the index may list records that a compaction has removed, because it was restored from an older snapshot.
+   * No read requests them. A sweep removes them from the index after the current compaction.
    */
-  get listsRemoved(): boolean {
-    return this.#listsRemoved;
+  get needsSweep(): boolean {
+    return this.#needsSweep;
   }
 
-  /** The index no longer lists removed records. */
-  swept(): void {
-    this.#listsRemoved = false;
+  /** Records that the index no longer lists removed records. */
+  markSwept(): void {
+    this.#needsSweep = false;
   }
 
-  /** Starts an image of the present index. There must be nothing left to sweep. */
-  createImage(): IndexImage {
-    assert(!this.#writing && !this.#listsRemoved, 'an image shows the index between two writes, swept');
+  /** Starts a snapshot of the current index. The index must be fully swept. */
+  createIndexSnapshot(): IndexSnapshot {
+    assert(!this.#writing && !this.#needsSweep, 'an index snapshot is taken between writes, from a swept index');
     const revisions = { revision: this.#currentRevision, compacted: this.#finishedCompactRevision };
-    return new IndexImage(this.index, this.#attachments, revisions);
+    return new IndexSnapshot(this.index, this.#attachments, revisions);
   }
 
   /** The last step of a compaction: all its records are removed. */
@@ -235,14 +235,14 @@ export class Mvcc {
   }
 
   /**
-   * Puts the key space back to `revision`, compacted up to `compactRevision`. The cost depends on what was written
+   * Rolls the key space back to `revision`, compacted up to `compactRevision`. The cost depends on what was written
    * since. No compaction may have removed records above `compactRevision`. The change listener is removed.
    */
   rollBack(revision: number, compactRevision: number): void {
-    assert(!this.#writing && revision <= this.#currentRevision, 'the key space goes back between two writes', {
+    assert(!this.#writing && revision <= this.#currentRevision, 'a rollback occurs between writes', {
       revision,
     });
-    assert(this.#finishedCompactRevision <= compactRevision, 'what was compacted cannot be had again', {
+    assert(this.#finishedCompactRevision <= compactRevision, 'a rollback cannot restore compacted records', {
       compactRevision,
     });
     const slots = new Set<number>();
@@ -276,14 +276,14 @@ export class Mvcc {
     this.index.rollBack(slot, revision, createRevision, version);
   }
 
-  /** Restores the index from the store's image. Returns the image's revision, or 0 without a usable one. */
-  #restoreImage(): number {
-    const bytes = this.storage.readImage?.();
-    const image = bytes === undefined ? undefined : StoredImage.from(bytes);
-    if (image === undefined) return 0;
-    image.restore(this.index, (slot, lease) => this.#attachments.attach(slot, lease));
-    this.#listsRemoved = this.#compactRevision > image.compacted;
-    return image.revision;
+  /** Restores the index from the stored snapshot. Returns its revision, or 0 if there is no usable snapshot. */
+  #restoreIndexSnapshot(): number {
+    const bytes = this.storage.readIndexSnapshot?.();
+    const snapshot = bytes === undefined ? undefined : StoredIndexSnapshot.from(bytes);
+    if (snapshot === undefined) return 0;
+    snapshot.restore(this.index, (slot, lease) => this.#attachments.attach(slot, lease));
+    this.#needsSweep = this.#compactRevision > snapshot.compacted;
+    return snapshot.revision;
   }
 
   /** Adds the records above a revision to the index and to the attachments. Returns the highest revision. */

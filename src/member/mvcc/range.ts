@@ -1,9 +1,9 @@
 /**
- * Range: which keys, at which revision, in which order (semantics of etcd's RangeRequest).
+ * Executes range requests with the semantics of etcd's RangeRequest.
  *
  *   candidates in key order ─> filters ─> sort ─> limit sets `more` ─> keys_only
  *
- * `count` is taken before all of that. Without sort order and filters the candidates are limited to limit + 1 at once;
+ * `count` is taken before all of that. Without sort order and filters the candidates are limited to limit + 1 up front;
  * a sort target without an order sorts only those, as etcd does.
  */
 import { compareBytes, isOpenEnded } from '../../base/bytes.js';
@@ -24,13 +24,13 @@ import type { RangeEnd, Selection } from './key-index.js';
 import type { Mvcc } from './mvcc.js';
 import { copyRecord } from './record.js';
 
-/** The end of a range as requests give it: empty means the single key, one zero byte no upper bound. */
+/** Converts a request's range_end: empty means the single key, one zero byte means no upper bound. */
 export function rangeEndOf(rangeEnd: Uint8Array): RangeEnd {
   if (rangeEnd.length === 0) return undefined;
   return isOpenEnded(rangeEnd) ? null : rangeEnd;
 }
 
-/** Why a range cannot be read at `revision` (<= 0: newest); undefined when it can. */
+/** Returns the error for a read at `revision` (<= 0: newest), or undefined if it is readable. */
 export function revisionError(mvcc: Mvcc, revision: number): EtcdErrorCode | undefined {
   if (revision > mvcc.readRevision) return EtcdErrorCode.FutureRev;
   if (revision > 0 && revision < mvcc.compactRevision) return EtcdErrorCode.Compacted;
@@ -55,19 +55,19 @@ export function executeRange(mvcc: Mvcc, request: RangeRequest): RangeResult {
   return { kvs, more, count };
 }
 
-const NOTHING: Selection = { slots: [], mains: [], subs: [] };
+const EMPTY_SELECTION: Selection = { slots: [], mains: [], subs: [] };
 
-/** The cost of a record besides its bytes: a thousand small ones take longer than a large one. */
-const recordOverheadBytes = 128;
+/** Fixed cost per record, in byte equivalents: many small records take longer than one large one. */
+const RECORD_OVERHEAD_BYTES = 128;
 
 /**
- * The same as the body of a RangeResponse, written in pieces of bounded work directly from the store. Records are only
+ * Writes the body of a RangeResponse in chunks of bounded work directly from the store. Records are only
  * copied if the request sorts or filters.
  *
  *     const body = new RangeBody(mvcc, request);
- *     while (body.write(writer, bytesMax) === 0) ...take what `writer` holds, and begin it anew...
+ *     while (body.write(writer, bytesMax) === 0) ...send the contents of `writer` and reset it...
  *
- * The store may change between two pieces; all of them show the revision at which the body began. Once `isLost` is
+ * The store may change between chunks; all of them reflect the revision at which the body began. Once `isLost` is
  * true, a compaction may have removed records of that revision, and the body must not be continued.
  */
 export class RangeBody {
@@ -90,7 +90,7 @@ export class RangeBody {
     this.#request = request;
     this.#atMain = request.revision > 0 ? request.revision : newest;
     if (request.countOnly) {
-      this.#selection = NOTHING;
+      this.#selection = EMPTY_SELECTION;
       this.#count = mvcc.index.count(request.key, to, this.#atMain);
     } else {
       this.#selection = select(mvcc, request, to, this.#atMain);
@@ -103,7 +103,7 @@ export class RangeBody {
     return this.#mvcc.compactRevision > this.#atMain;
   }
 
-  /** Writes about `bytesMax`. Returns what is left of that, which is above 0 once the body is complete. */
+  /** Writes about `bytesMax` bytes. Returns the unused budget, which is above 0 once the body is complete. */
   write(writer: ProtoWriter, bytesMax: number): number {
     const { limit, keysOnly } = this.#request;
     let bytesLeft = bytesMax;
@@ -121,13 +121,13 @@ export class RangeBody {
       if (bytesLeft <= 0) return 0;
       const record = this.#arranged?.[this.#at] ?? this.#mvcc.record(mains[this.#at]!, subs[this.#at]!);
       writeRangeKv(writer, keysOnly ? keyValueWithoutValue(record) : record);
-      bytesLeft -= record.length + recordOverheadBytes;
+      bytesLeft -= record.length + RECORD_OVERHEAD_BYTES;
     }
     writeRangeSummary(writer, { more, count: this.#count });
     return Math.max(bytesLeft, 1);
   }
 
-  /** Copies about `bytesMax` of records. Returns what is left of that, which is above 0 once all records are copied. */
+  /** Copies about `bytesMax` bytes of records. Returns the unused budget, which is above 0 once all are copied. */
   #find(found: Uint8Array[], bytesMax: number): number {
     const { mains, subs } = this.#selection;
     let bytesLeft = bytesMax;
@@ -135,7 +135,7 @@ export class RangeBody {
       if (bytesLeft <= 0) return 0;
       const record = copyRecord(this.#mvcc.record(mains[this.#at]!, subs[this.#at]!));
       found.push(record);
-      bytesLeft -= record.length + recordOverheadBytes;
+      bytesLeft -= record.length + RECORD_OVERHEAD_BYTES;
     }
     return Math.max(bytesLeft, 1);
   }
@@ -155,14 +155,14 @@ function countOf(mvcc: Mvcc, request: RangeRequest, to: RangeEnd, atMain: number
   return cut ? mvcc.index.count(request.key, to, atMain) : found;
 }
 
-/** Whether the limit applies to the candidates already: they need no other order, or none was asked for. */
+/** Whether the limit can be applied during selection, because no filter or reordering is requested. */
 function isLimited(request: RangeRequest): boolean {
   const { limit, sortOrder, sortTarget } = request;
   const asFound = sortOrder === SortOrder.None || (sortOrder === SortOrder.Ascend && sortTarget === SortTarget.Key);
   return limit > 0 && asFound && !isFiltered(request);
 }
 
-/** Whether only keys whose revisions lie between bounds are wanted. */
+/** Whether the request filters by create or mod revision. */
 export function isFiltered(request: RangeRequest): boolean {
   return (
     request.minModRevision !== 0 ||
@@ -177,7 +177,7 @@ function isArranged(request: RangeRequest): boolean {
   return isFiltered(request) || sortTarget !== SortTarget.Key || sortOrder === SortOrder.Descend;
 }
 
-/** Filters and sorts. Equal sort keys stay in key order; etcd leaves theirs open. */
+/** Filters and sorts. Equal sort keys stay in key order; in etcd their order is unspecified. */
 function arrange(request: RangeRequest, records: readonly Uint8Array[]): Uint8Array[] {
   const candidates = records.map(record => ({ record, kv: decodeKeyValue(record) }));
   const kept = candidates.filter(({ kv }) => passes(request, kv));

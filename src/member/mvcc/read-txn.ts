@@ -1,11 +1,11 @@
 /**
- * Reads a transaction that has only ranges, and writes the body of its TxnResponse, in pieces of bounded work:
+ * Reads a transaction that has only ranges, and writes the body of its TxnResponse, in chunks of bounded work:
  *
- *     the ranges of one branch ─> one is read in pieces ─> and written in pieces, behind its length ─> the next
+ *     the ranges of one branch ─> one is read in chunks ─> and written in chunks, after its length ─> the next
  *
- * The store may change between two pieces. A range without a revision is therefore read at the revision at which the
+ * The store may change between chunks. A range without a revision is therefore read at the revision at which the
  * transaction started. Once `isLost` is true, a compaction may have removed records that are still to be read, and the
- * body must not go on.
+ * body must not be continued.
  */
 import type { RangeRequest } from '../../wire/kv.js';
 import { ProtoWriter } from '../../wire/proto.js';
@@ -20,9 +20,9 @@ export class ReadTxnBody {
   /** The number of ranges that were read to their end. */
   #done = 0;
   #range: RangeBody | undefined;
-  /** The pieces of the range that is being read. */
+  /** The chunks of the range that is being read. */
   #reading: Uint8Array[] = [];
-  /** The pieces of the last whole range that are still to be written. */
+  /** The chunks of the last complete range that are still to be written. */
   #read: Uint8Array[] = [];
 
   /** `ranges` are those that chooseRanges (txn.ts) returned. */
@@ -37,16 +37,16 @@ export class ReadTxnBody {
     return unread.some(({ revision }) => (revision > 0 ? revision : this.#revision) < this.#mvcc.compactRevision);
   }
 
-  /** Writes about `bytesMax`. Returns what is left of that, which is above 0 once the body is complete. */
+  /** Writes about `bytesMax` bytes. Returns the unused budget, which is above 0 once the body is complete. */
   write(writer: ProtoWriter, bytesMax: number): number {
     let bytesLeft = bytesMax;
     while (bytesLeft > 0) {
-      const piece = this.#read.shift();
-      if (piece !== undefined) {
-        writer.raw(piece);
-        bytesLeft -= piece.length;
+      const chunk = this.#read.shift();
+      if (chunk !== undefined) {
+        writer.raw(chunk);
+        bytesLeft -= chunk.length;
       } else if (this.#done < this.#ranges.length) {
-        bytesLeft = this.#readOn(writer, bytesLeft);
+        bytesLeft = this.#readNext(writer, bytesLeft);
       } else {
         return bytesLeft;
       }
@@ -55,7 +55,7 @@ export class ReadTxnBody {
   }
 
   /** Reads about `bytesMax` of a range. Once all of it is read, writes its head. Returns as `write` does. */
-  #readOn(writer: ProtoWriter, bytesMax: number): number {
+  #readNext(writer: ProtoWriter, bytesMax: number): number {
     const range = this.#range ?? new RangeBody(this.#mvcc, this.#ranges[this.#done]!, this.#revision);
     const bytesLeft = range.write(scratch.reset(), bytesMax);
     if (bytesLeft === 0) {
@@ -76,5 +76,5 @@ export class ReadTxnBody {
   }
 }
 
-/** A member's thread reads one piece at a time, so all transactions share one buffer. */
+/** A member's thread reads one chunk at a time, so all transactions share one buffer. */
 const scratch = new ProtoWriter();

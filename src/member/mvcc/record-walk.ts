@@ -16,7 +16,7 @@ export class RecordWalk {
   readonly #lastMain: number;
   #next: Revision = { main: 0, sub: 0 };
 
-  /** From the first record to the last of revision `lastMain`. */
+  /** Covers all records up to and including revision `lastMain`. */
   constructor(storage: Pick<MvccStorage, 'scanRecords'>, lastMain: number) {
     this.#storage = storage;
     this.#lastMain = lastMain;

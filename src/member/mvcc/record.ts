@@ -1,5 +1,5 @@
 /**
- * Records as the store keeps them: a marshalled KeyValue, for a tombstone one with nothing but the key.
+ * Records as the store keeps them: a marshalled KeyValue, for a tombstone one with only the key.
  *
  *   0a len key  [10 create] [18 mod] [20 version] [2a len value] [30 lease]
  */
@@ -27,10 +27,10 @@ export interface Source {
 }
 
 /**
- * The value in a record with its checksum, which is made from that of the request. Undefined unless `value` is a view of
- * nearly all of the request, because its other bytes have to be looked at one by one.
+ * Returns the value in a record with its checksum, derived from the request's checksum. Returns undefined unless
+ * `value` is a view of nearly all of the request, because the remaining bytes have to be processed individually.
  */
-export function summedValue(
+export function checksummedValue(
   record: Uint8Array,
   value: Uint8Array,
   { data, checksum }: Source,
@@ -48,11 +48,11 @@ export function tombstoneRecord(key: Uint8Array): Uint8Array {
   return encodeKeyValue({ key, createRevision: 0, modRevision: 0, version: 0, value: EMPTY_BYTES, lease: 0n });
 }
 
-/** A copy that stays valid when the store is used again. */
+/** Returns a copy that stays valid across later store calls. */
 export function copyRecord(record: Uint8Array): Uint8Array {
   copies.reset().raw(record);
   return copies.finish();
 }
 
-/** Slabs for the copies: an array of its own for each would cost ten times as much. */
+/** Slab allocator for the copies. A separate array for each would cost ten times as much. */
 const copies = new ProtoWriter();

@@ -7,14 +7,14 @@
  *     chunks   [ chunk 0 | chunk 1 | ... ]          each of 2^chunkShift elements
  *     address  = chunk number * 2^chunkShift + offset in the chunk
  *
- * A block never crosses a chunk. A block longer than a chunk gets a chunk of its own. Released blocks are reused for
+ * A block never crosses a chunk. A block longer than a chunk gets a dedicated chunk. Released blocks are reused for
  * the same length; callers round lengths up, so that there are few different ones. The caller decides what an element
  * is.
  */
 import { assert } from '../../base/assert.js';
 import type { Part, PartReader } from './index-parts.js';
 
-/** Addresses fit in 31 bits, so that bit operations take them apart: 16 GiB of 8-byte elements. */
+/** Addresses fit in 31 bits, so that bit operations can split them: 16 GiB of 8-byte elements. */
 const ADDRESS_MAX = 2 ** 31;
 
 export class Slabs<Chunk> {
@@ -51,7 +51,7 @@ export class Slabs<Chunk> {
     return address;
   }
 
-  /** Gives back a block; `length` as it was allocated. */
+  /** Frees a block. `length` must be the allocated length. */
   release(address: number, length: number): void {
     if (length > this.offsetMask + 1) {
       const chunk = address >>> this.chunkShift;
@@ -64,7 +64,7 @@ export class Slabs<Chunk> {
     else released.push(address);
   }
 
-  /** Adds the slab to an image: a copy of its lists, then the chunks themselves. */
+  /** Adds the slab to an index snapshot: a copy of its lists, then the chunks themselves. */
   capture(parts: Part[], numbersOf: (chunk: Chunk) => Float64Array): void {
     parts.push(new Float64Array([this.chunks.length, this.#bumpChunk, this.#bumpOffset, ...this.#free.keys()]));
     parts.push(new Int32Array(this.#freeChunks));

@@ -1,10 +1,10 @@
 /**
- * What the key space needs of the state store, and the few numbers that it stores there besides the records.
+ * The state store interface that the key space uses, and the metadata that it stores in addition to the records.
  *
- *   meta  scheduledCompactRev   revision (17 bytes) of the last compaction asked for      written at its logical step
- *         finishedCompactRev    revision of the last compaction whose records are gone    written behind the last one
+ *   meta  scheduledCompactRev   revision (17 bytes) of the last requested compaction      written at its logical step
+ *         finishedCompactRev    revision of the last compaction whose records are gone    written after the last removal
  *
- * Both are etcd's keys and bytes. The current revision needs no key of its own (V1). Every revision leaves a record,
+ * Both are etcd's keys and bytes. The current revision needs no separate key (V1). Every revision leaves a record,
  * and a compaction at R only removes records at or below R. The newest revision therefore has a record, or it is not
  * above scheduledCompactRev, which is written before the first removal.
  */
@@ -32,7 +32,7 @@ export type RecordVisitor = (
 
 /** The part of the state store that the key space uses. StateStore describes each method. */
 export interface MvccStorage {
-  putRecord(main: number, sub: number, tombstone: boolean, value: Uint8Array, summed?: ChecksummedPart): void;
+  putRecord(main: number, sub: number, tombstone: boolean, value: Uint8Array, checksummed?: ChecksummedPart): void;
   /** A view, valid until the next call. */
   getRecord(main: number, sub: number): Uint8Array | undefined;
   deleteRecord(main: number, sub: number, tombstone: boolean): void;
@@ -40,8 +40,8 @@ export interface MvccStorage {
   rollBack(main: number): void;
   /** The visitor must not change the store. */
   scanRecords(from: Revision, visit: RecordVisitor): void;
-  /** The image of the key index that shows this store at some revision, whole; undefined: there is none. */
-  readImage?(): Uint8Array | undefined;
+  /** Returns the complete index snapshot of this store at some revision, or undefined if there is none. */
+  readIndexSnapshot?(): Uint8Array | undefined;
   /** Returns the error for damage that was found in the stored records. */
   damaged(problem: string): Error;
   get(table: 'meta', key: Uint8Array): Uint8Array | undefined;

@@ -5,7 +5,7 @@
  *         ─> preconditions of every operation in them, in order ─> the first that fails ends it without any effect (V6)
  *         ─> operations in order, each seeing the changes of those before it ─> one revision for all
  *
- * If `wanted` is false, no client of this member waits for the answer, and results are not collected. This must not
+ * If `wanted` is false, no client of this member waits for the response, and results are not collected. This must not
  * change what is stored, nor whether the transaction fails, because the members would diverge (S9, etcd #18667).
  */
 import { assert } from '../../base/assert.js';
@@ -44,7 +44,7 @@ export interface DeleteOutcome {
 
 export interface TxnOutcome {
   readonly revision: number;
-  /** Undefined if no client waits for it. */
+  /** Undefined if no client waits for the response. */
   readonly result: TxnResult | undefined;
 }
 
@@ -57,7 +57,7 @@ export function applyPut(
 ): PutOutcome | EtcdErrorCode {
   // As in etcd, the lease is checked first here, and the key first within a transaction.
   if (request.lease !== 0n && !leases.has(request.lease)) return EtcdErrorCode.LeaseNotFound;
-  if (!hasFormer(mvcc, request)) return EtcdErrorCode.KeyNotFound;
+  if (!hasPrevious(mvcc, request)) return EtcdErrorCode.KeyNotFound;
   mvcc.begin();
   const outcome = put(mvcc, request, wanted);
   mvcc.end();
@@ -72,27 +72,27 @@ export function applyDeleteRange(mvcc: Mvcc, request: DeleteRangeRequest, wanted
   return outcome;
 }
 
-/** A transaction with writes. */
+/** Applies a transaction with writes. */
 export function applyTxn(
   mvcc: Mvcc,
   leases: LeaseLookup,
   request: TxnRequest,
   wanted: boolean,
 ): TxnOutcome | EtcdErrorCode {
-  const path = pathOf(mvcc, request);
-  const error = preconditions(mvcc, leases, request, new PathCursor(path));
+  const path = evaluatePath(mvcc, request);
+  const error = checkPreconditions(mvcc, leases, request, new PathCursor(path));
   if (error !== undefined) return error;
   mvcc.begin();
   const result = execute(mvcc, request, new PathCursor(path), wanted);
   return { revision: mvcc.end(), result };
 }
 
-/** Returns the branch that a read-only transaction takes in the present state, or why one of its ranges cannot be read. */
+/** Returns the branch that a read-only transaction takes in the current state, or the error of an unreadable range. */
 export function chooseRanges(
   mvcc: Mvcc,
   request: TxnRequest,
 ): { readonly succeeded: boolean; readonly ranges: readonly RangeRequest[] } | EtcdErrorCode {
-  const succeeded = request.compare.every(compare => holds(mvcc, compare));
+  const succeeded = request.compare.every(compare => evaluateCompare(mvcc, compare));
   const ranges: RangeRequest[] = [];
   for (const op of succeeded ? request.success : request.failure) {
     assert(op.kind === 'range', 'a transaction that only reads has no other operation');
@@ -124,29 +124,29 @@ class PathCursor {
  * The outcome of the transaction's compares, followed by those of the nested transactions in the chosen branch, in
  * order.
  */
-function pathOf(mvcc: Mvcc, request: TxnRequest, path: boolean[] = []): boolean[] {
-  const succeeded = request.compare.every(compare => holds(mvcc, compare));
+function evaluatePath(mvcc: Mvcc, request: TxnRequest, path: boolean[] = []): boolean[] {
+  const succeeded = request.compare.every(compare => evaluateCompare(mvcc, compare));
   path.push(succeeded);
   for (const op of succeeded ? request.success : request.failure) {
-    if (op.kind === 'txn') pathOf(mvcc, op.request, path);
+    if (op.kind === 'txn') evaluatePath(mvcc, op.request, path);
   }
   return path;
 }
 
 /** Whether every key of the compare's range satisfies it; without any key, a missing key is compared. */
-function holds(mvcc: Mvcc, compare: Compare): boolean {
+function evaluateCompare(mvcc: Mvcc, compare: Compare): boolean {
   const { index } = mvcc;
   const { slots } = index.select(compare.key, rangeEndOf(compare.rangeEnd), mvcc.currentRevision, 0);
-  if (slots.length === 0) return compare.target !== CompareTarget.Value && holdsForMissing(compare);
-  return slots.every(slot => holdsFor(mvcc, compare, slot));
+  if (slots.length === 0) return compare.target !== CompareTarget.Value && evaluateForMissingKey(compare);
+  return slots.every(slot => evaluateForKey(mvcc, compare, slot));
 }
 
-function holdsForMissing(compare: Compare): boolean {
+function evaluateForMissingKey(compare: Compare): boolean {
   if (compare.target === CompareTarget.Lease) return decide(compare, compareIntegers(0n, leaseOperand(compare)));
   return decide(compare, compareIntegers(0, integerOperand(compare)));
 }
 
-function holdsFor(mvcc: Mvcc, compare: Compare, slot: number): boolean {
+function evaluateForKey(mvcc: Mvcc, compare: Compare, slot: number): boolean {
   const { table } = mvcc.index;
   switch (compare.target) {
     case CompareTarget.Version:
@@ -203,7 +203,7 @@ function branch(request: TxnRequest, path: PathCursor): readonly RequestOp[] {
 }
 
 /** The error of the first precondition that fails; undefined if all operations can run. */
-function preconditions(
+function checkPreconditions(
   mvcc: Mvcc,
   leases: LeaseLookup,
   request: TxnRequest,
@@ -213,7 +213,7 @@ function preconditions(
     let error: EtcdErrorCode | undefined;
     if (op.kind === 'range') error = innerRangeError(mvcc, op.request);
     else if (op.kind === 'put') error = innerPutError(mvcc, leases, op.request);
-    else if (op.kind === 'txn') error = preconditions(mvcc, leases, op.request, path);
+    else if (op.kind === 'txn') error = checkPreconditions(mvcc, leases, op.request, path);
     if (error !== undefined) return error;
   }
   return undefined;
@@ -226,12 +226,12 @@ function innerRangeError(mvcc: Mvcc, { revision }: RangeRequest): EtcdErrorCode 
 }
 
 function innerPutError(mvcc: Mvcc, leases: LeaseLookup, request: PutRequest): EtcdErrorCode | undefined {
-  if (!hasFormer(mvcc, request)) return EtcdErrorCode.KeyNotFound;
+  if (!hasPrevious(mvcc, request)) return EtcdErrorCode.KeyNotFound;
   return request.lease !== 0n && !leases.has(request.lease) ? EtcdErrorCode.LeaseNotFound : undefined;
 }
 
-/** Whether the previous value and lease exist to which ignore_value and ignore_lease refer. */
-function hasFormer(mvcc: Mvcc, request: PutRequest): boolean {
+/** Whether the previous record that ignore_value and ignore_lease refer to exists. */
+function hasPrevious(mvcc: Mvcc, request: PutRequest): boolean {
   if (!request.ignoreValue && !request.ignoreLease) return true;
   const slot = mvcc.index.find(request.key);
   return slot !== -1 && mvcc.index.table.live(slot);
@@ -258,15 +258,15 @@ function execute(mvcc: Mvcc, request: TxnRequest, path: PathCursor, wanted: bool
   return wanted ? { succeeded, responses } : undefined;
 }
 
-/** A put within a write that has begun. What ignore_value and ignore_lease refer to exists. */
+/** Executes a put within an open write. The previous record must exist if ignore_value or ignore_lease is set. */
 function put(mvcc: Mvcc, request: PutRequest, wanted: boolean): PutOutcome {
   let { value, lease } = request;
   let prevKv: Uint8Array | undefined;
   if (request.ignoreValue || request.ignoreLease || (wanted && request.prevKv)) {
-    const former = mvcc.get(request.key);
-    if (former !== undefined) {
-      // `value` also uses the copy, because the record is a view that ends when the store is used again.
-      prevKv = copyRecord(former);
+    const previous = mvcc.get(request.key);
+    if (previous !== undefined) {
+      // `value` also uses the copy, because the record is a view that the next store call invalidates.
+      prevKv = copyRecord(previous);
       const kv = decodeKeyValue(prevKv);
       if (request.ignoreValue) value = kv.value;
       if (request.ignoreLease) lease = kv.lease;
@@ -276,7 +276,7 @@ function put(mvcc: Mvcc, request: PutRequest, wanted: boolean): PutOutcome {
   return { revision, prevKv: request.prevKv ? prevKv : undefined };
 }
 
-/** A deletion within a write that has begun. */
+/** Executes a deletion within an open write. */
 function deleteRange(mvcc: Mvcc, request: DeleteRangeRequest, wanted: boolean): DeleteOutcome {
   const prevKvs: Uint8Array[] = [];
   const deleted = mvcc.deleteRange(

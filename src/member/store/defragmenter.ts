@@ -25,7 +25,7 @@ import type { StateStore } from './state-store.js';
 import { StorageError, StorageErrorKind } from './storage-error.js';
 import { APPLIED_KEY, beforeRevision, CHECKSUM_BYTES, mainOf, RECORD_PREFIX, STAMP_KEY, subOf } from './tables.js';
 
-/** Which records up to a revision are copied (mvcc/survivors.ts). */
+/** Which records up to a revision are copied (mvcc/retained-revisions.ts). */
 export interface CopiedRecords {
   readonly revision: number;
   /** The number of these records. */

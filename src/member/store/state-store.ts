@@ -361,7 +361,7 @@ export class StateStore {
   }
 
   /** The bytes of the named image; undefined if it is missing or damaged. */
-  readImage(): Uint8Array | undefined {
+  readIndexSnapshot(): Uint8Array | undefined {
     return this.#durableImage === undefined
       ? undefined
       : readImageFile(this.#files, this.#environment.directory, this.#durableImage);

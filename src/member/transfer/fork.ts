@@ -6,7 +6,7 @@
  */
 import { FORMAT_VERSION } from '../../base/format.js';
 import { RaftLog } from '../log/raft-log.js';
-import type { IndexImage } from '../mvcc/index-image.js';
+import type { IndexSnapshot } from '../mvcc/index-snapshot.js';
 import { NO_MEMBER, type SnapshotMetadata } from '../raft/types.js';
 import { copyState } from '../store/copy-state.js';
 import type { Disk } from '../store/disk.js';
@@ -22,7 +22,7 @@ export interface ForkOptions {
   /** The index, term and configuration of the state. */
   readonly metadata: SnapshotMetadata;
   /** An image of the current key index; undefined if the state is too small to need one. */
-  readonly image: IndexImage | undefined;
+  readonly image: IndexSnapshot | undefined;
   /** For members that are rebuilt within this cluster: the term in which they start, and the log to copy. */
   readonly rebuilt?: { readonly term: number; readonly log: RaftLog } | undefined;
   readonly clusterId: bigint;
@@ -72,7 +72,7 @@ function copyLog(from: RaftLog, to: RaftLog, term: number): void {
 }
 
 /** Adds the image, so that the new members start without reading every record. */
-function addImage(options: StateStoreOptions, image: IndexImage): void {
+function addImage(options: StateStoreOptions, image: IndexSnapshot): void {
   const file = new ImageFile(options.disk.files, options.directory);
   for (let piece = image.next(); piece !== undefined; piece = image.next()) file.write(piece);
   const store = StateStore.open(options);

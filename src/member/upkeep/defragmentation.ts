@@ -15,7 +15,7 @@ import { EMPTY_BYTES } from '../../base/bytes.js';
 import { Histogram, Scalar } from '../../transport/metric-cells.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { HostLink } from '../host-link.js';
-import { Survivors } from '../mvcc/survivors.js';
+import { RetainedRevisions } from '../mvcc/retained-revisions.js';
 import { defragmenterOf, type OpenMember } from '../open.js';
 import type { Waiter } from '../pending/open-calls.js';
 import type { Defragmenter } from '../store/defragmenter.js';
@@ -29,7 +29,7 @@ interface Run {
   readonly callers: readonly Waiter[];
   readonly startedMs: number;
   readonly bytesBefore: number;
-  readonly survivors: Survivors | undefined;
+  readonly survivors: RetainedRevisions | undefined;
 }
 
 export class Defragmentation {
@@ -39,7 +39,7 @@ export class Defragmentation {
   #waiting: Waiter[] = [];
   #run: Run | undefined;
   /** The records that the compactions under way will keep, as far as they are known. */
-  #survivors: Survivors | undefined;
+  #survivors: RetainedRevisions | undefined;
 
   constructor(host: HostLink, open: OpenMember) {
     this.#host = host;
@@ -155,7 +155,7 @@ export class Defragmentation {
       if (compactRevision <= finishedCompactRevision || applier.isCompactionHeld) return true;
       // A hash that began before the compaction still needs the records that the compaction removes.
       if (applier.isHashing) return false;
-      this.#survivors = new Survivors(applier.mvcc);
+      this.#survivors = new RetainedRevisions(applier.mvcc);
     }
     return !this.#survivors.search(keysPerTurn);
   }

@@ -1,5 +1,5 @@
 /**
- * Writes images of the key index beside the state, so that a start need not read every record (mvcc/index-image.ts).
+ * Writes images of the key index beside the state, so that a start need not read every record (mvcc/index-snapshot.ts).
  *
  *   due ─> begun at the end of a turn ─> a slice each turn ─> a commit names the new image ─> the former image is removed
  *
@@ -11,7 +11,7 @@
  * is short.
  */
 import type { HostLink } from '../host-link.js';
-import type { IndexImage } from '../mvcc/index-image.js';
+import type { IndexSnapshot } from '../mvcc/index-snapshot.js';
 import type { MemberLimits, OpenMember } from '../open.js';
 import { ImageFile, type ImageName, removeOtherImages } from '../store/image-file.js';
 import { stateDirectory } from '../store/state-directory.js';
@@ -37,7 +37,7 @@ const INTERVAL_RECORDS_FACTOR = 10;
 const pauseMs = 1_000;
 
 interface Copying {
-  readonly image: IndexImage;
+  readonly image: IndexSnapshot;
   readonly file: ImageFile;
 }
 
@@ -100,12 +100,12 @@ export class IndexImages {
    * An image of the current index, for a copy of the state that has to open quickly. Returns undefined if the copy
    * opens quickly without one. The caller closes it.
    */
-  take(): IndexImage | undefined {
+  take(): IndexSnapshot | undefined {
     const { store, applier } = this.#open.state;
     const isSmall = store.treeEntries() < this.#recordsMin;
-    if (isSmall || store.image !== undefined || applier.mvcc.listsRemoved) return undefined;
+    if (isSmall || store.image !== undefined || applier.mvcc.needsSweep) return undefined;
     this.abandon();
-    return applier.mvcc.createImage();
+    return applier.mvcc.createIndexSnapshot();
   }
 
   /** Starts again if the state, or its directory, has been replaced. */
@@ -115,7 +115,7 @@ export class IndexImages {
     if (store === this.#store && log.stateGeneration === this.#generation) return;
     const directory = stateDirectory(boot.directory, log.stateGeneration);
     this.abandon();
-    const isRead = applier.mvcc.imageRevision > 0;
+    const isRead = applier.mvcc.indexSnapshotRevision > 0;
     if (store !== this.#store && !isRead) this.#sayWhatWasRead(store);
     removeOtherImages(disk.files, directory, isRead ? store.image : undefined);
     if (store !== this.#store) this.#records = { named: 0, begun: applier.mvcc.addedRecords, seen: 0 };
@@ -138,7 +138,7 @@ export class IndexImages {
   /** Whether a start would have to read many records, and at least this share of all. */
   #isWorthIt(shareMin: number): boolean {
     const { store, applier } = this.#open.state;
-    if (applier.mvcc.listsRemoved) return false;
+    if (applier.mvcc.needsSweep) return false;
     const records = store.treeEntries();
     const behind = store.image === undefined ? records : applier.mvcc.addedRecords - this.#records.named;
     return behind >= Math.max(this.#recordsMin, records * shareMin);
@@ -147,7 +147,7 @@ export class IndexImages {
   #begin(): void {
     const { disk, state } = this.#open;
     this.#records.begun = state.applier.mvcc.addedRecords;
-    const image = state.applier.mvcc.createImage();
+    const image = state.applier.mvcc.createIndexSnapshot();
     try {
       if (disk.hasPlenty(this.#directory, image.bytes)) {
         this.#copying = { image, file: new ImageFile(disk.files, this.#directory) };

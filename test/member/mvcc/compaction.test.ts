@@ -12,7 +12,7 @@ import { KvSubject, subjectTerm } from '../../support/kv-subject.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 import { decodeMessage, type Message } from '../../support/messages.js';
 
-function subjectOf(...operations: readonly Message[]): KvSubject<MemoryStateStore> {
+function createSubject(...operations: readonly Message[]): KvSubject<MemoryStateStore> {
   const subject = new KvSubject(new MemoryStateStore());
   for (const operation of operations) run(subject, operation);
   return subject;
@@ -26,12 +26,12 @@ function recordsOf({ store }: KvSubject<MemoryStateStore>): string {
   return records.join(' ');
 }
 
-/** The history of the tables in the sources: k 2 put 3 put 4 delete 5 put; l 6 put 7 delete; m 8 put. */
+/** Creates this history: k 2 put 3 put 4 delete 5 put; l 6 put 7 delete; m 8 put. */
 function history(): KvSubject<MemoryStateStore> {
-  return subjectOf(put('k'), put('k'), remove('k'), put('k'), put('l'), remove('l'), put('m'));
+  return createSubject(put('k'), put('k'), remove('k'), put('k'), put('l'), remove('l'), put('m'));
 }
 
-const kept: readonly [number, string][] = [
+const RETAINED_RECORDS: readonly [number, string][] = [
   [0, '2.0 3.0 4.0t 5.0 6.0 7.0t 8.0'],
   [1, '2.0 3.0 4.0t 5.0 6.0 7.0t 8.0'],
   [2, '2.0 3.0 4.0t 5.0 6.0 7.0t 8.0'],
@@ -44,12 +44,16 @@ const kept: readonly [number, string][] = [
 ];
 
 for (const recordsMax of [1, 2, 3, 1_000]) {
-  test(`every revision of a history, in slices of ${recordsMax}: exactly what is not needed goes`, () => {
-    for (const [revision, records] of kept) {
+  test(`compaction at each revision removes exactly the obsolete records, in slices of ${recordsMax}`, () => {
+    for (const [revision, records] of RETAINED_RECORDS) {
       const subject = history();
       compact(subject, revision);
       while (subject.applier.background(recordsMax)) {
-        assert.deepEqual(keysOf(run(subject, range('\0', { range_end: fromKey }))), 'k m', 'reads go on meanwhile');
+        assert.deepEqual(
+          keysOf(run(subject, range('\0', { range_end: fromKey }))),
+          'k m',
+          'reads work during compaction',
+        );
       }
       assert.equal(recordsOf(subject), records, `compacted at ${revision}`);
       subject.applier.mvcc.index.check();
@@ -58,7 +62,7 @@ for (const recordsMax of [1, 2, 3, 1_000]) {
   });
 }
 
-test('reads at the compact revision and above go on, below they fail, from the logical step on', () => {
+test('once a compaction is scheduled, reads below its revision fail and other reads succeed', () => {
   const subject = history();
   compact(subject, 5);
   for (const settled of [false, true]) {
@@ -69,18 +73,18 @@ test('reads at the compact revision and above go on, below they fail, from the l
   }
 });
 
-test('a compaction below or at the last one, or in the future, is refused and changes nothing', () => {
+test('a compaction below or at the last one, or in the future, is rejected and changes nothing', () => {
   const subject = history();
-  const answers = [9, 5, 5, 4, -1, 6, 6].map(revision => {
+  const outcomes = [9, 5, 5, 4, -1, 6, 6].map(revision => {
     const reply = compact(subject, revision);
     return reply !== undefined && 'error' in reply ? etcdErrorName(reply.error) : 'done';
   });
-  assert.deepEqual(answers, ['FutureRev', 'done', 'Compacted', 'Compacted', 'Compacted', 'done', 'Compacted']);
+  assert.deepEqual(outcomes, ['FutureRev', 'done', 'Compacted', 'Compacted', 'Compacted', 'done', 'Compacted']);
   assert.equal(subject.applier.currentRevision, 8);
 });
 
 test('a delete at exactly the compact revision is kept for watches from there (etcd #18089, #19179)', () => {
-  const subject = subjectOf(put('k'), remove('k'), put('other'));
+  const subject = createSubject(put('k'), remove('k'), put('other'));
   compact(subject, 3);
   subject.settle(1);
   const { index } = subject.applier.mvcc;
@@ -100,7 +104,7 @@ test('a delete at exactly the compact revision is kept for watches from there (e
 test('R9: the revision survives compacting the newest delete, at every crash (etcd #17780, #16693, #6633)', () => {
   for (let steps = 0; steps < 6; steps += 1) {
     for (const committedAfter of [0, 1, 2, 3]) {
-      const subject = subjectOf(put('k'), remove('k'));
+      const subject = createSubject(put('k'), remove('k'));
       subject.store.commit();
       compact(subject, 3);
       for (let step = 0; step < steps; step += 1) {
@@ -118,7 +122,7 @@ test('R9: the revision survives compacting the newest delete, at every crash (et
   }
 });
 
-test('the revision of a store whose newest record an older etcd removed comes from its compaction', () => {
+test('the revision is derived from the compaction if an older etcd removed the newest record', () => {
   const store = new MemoryStateStore();
   writeMetaRevision(store, SCHEDULED_COMPACT_KEY, 9);
   writeMetaRevision(store, FINISHED_COMPACT_KEY, 8);
@@ -129,7 +133,7 @@ test('the revision of a store whose newest record an older etcd removed comes fr
   assert.equal(revisionOf(run(subject, put('next'))), 10);
 });
 
-test('a crash in the middle of a compaction: the next run ends it', () => {
+test('a compaction that is interrupted by a crash completes after the restart', () => {
   const subject = history();
   subject.store.commit();
   compact(subject, 7);
@@ -148,7 +152,7 @@ test('a crash in the middle of a compaction: the next run ends it', () => {
   assert.equal(readMetaRevision(subject.store, FINISHED_COMPACT_KEY), 7);
 });
 
-test('a compaction asked for while another is under way waits for it', () => {
+test('a compaction that is requested during another one waits for it', () => {
   const subject = history();
   compact(subject, 4);
   subject.applier.background(1);
@@ -160,7 +164,7 @@ test('a compaction asked for while another is under way waits for it', () => {
   assert.equal(recordsOf(subject), '5.0 8.0');
 });
 
-test('a physical compaction is answered when its records are gone', () => {
+test('a physical compaction responds after its records are removed', () => {
   const subject = history();
   const reply = compact(subject, 5, true);
   assert.deepEqual(reply, { afterCompaction: 5 });
@@ -172,7 +176,7 @@ test('a physical compaction is answered when its records are gone', () => {
   assert.equal((header as Message).revision, 9n);
 });
 
-test('revisions and versions go on as if nothing had been compacted', () => {
+test('compaction does not affect create revisions and versions', () => {
   const subject = history();
   compact(subject, 8);
   subject.settle(1);

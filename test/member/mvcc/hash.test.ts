@@ -12,8 +12,8 @@ import { generateProgram, methods } from '../../support/programs.js';
 
 type Subject = KvSubject<MemoryStateStore>;
 
-const writes = new Set(['Put', 'DeleteRange', 'Txn', 'Compact']);
-const options = {
+const WRITE_METHODS = new Set(['Put', 'DeleteRange', 'Txn', 'Compact']);
+const PROGRAM_OPTIONS = {
   undefinedSortTargets: true,
   bigValues: false,
   operationsMax: 60,
@@ -27,8 +27,8 @@ function writesOf(seed: number): {
   requests: { method: 'Put' | 'DeleteRange' | 'Txn' | 'Compact'; body: Buffer }[];
 } {
   const model = new KvModel();
-  const requests = generateProgram(seed, 1n, options).flatMap(({ method, request, body, local }) => {
-    if (!writes.has(method) || request === undefined || local) return [];
+  const requests = generateProgram(seed, 1n, PROGRAM_OPTIONS).flatMap(({ method, request, body, local }) => {
+    if (!WRITE_METHODS.has(method) || request === undefined || local) return [];
     const write = method as 'Put' | 'DeleteRange' | 'Txn' | 'Compact';
     model.execute(write, decodeMessage(methods[write].request, body));
     return [{ method: write, body }];
@@ -45,7 +45,11 @@ function compareAll(subject: Subject, model: KvModel): void {
     if (BigInt(found.compactRevision) === model.compacted) {
       assert.equal(found.hash, hashOf(model, BigInt(revision), model.compacted), `at ${revision}`);
     } else {
-      assert.equal(BigInt(revision), model.compacted, 'only the hash of the last compaction has an older limit');
+      assert.equal(
+        BigInt(revision),
+        model.compacted,
+        'only the hash of the last compaction has an older compact revision',
+      );
       assert.equal(found.hash, hashOfCompaction(model, BigInt(revision), BigInt(found.compactRevision)));
     }
   }
@@ -69,33 +73,33 @@ test('random histories hash as defined, before, during and after compactions and
   }
 });
 
-test('members with different lives have equal hashes for equal revisions and limits', () => {
+test('members with different restart and compaction timing have equal hashes at equal revisions', () => {
   for (let seed = 1_000; seed < 1_100; seed += 1) {
     const { model, requests } = writesOf(seed);
     const prng = new Prng(seed);
     const lazy: Subject = new KvSubject(new MemoryStateStore());
-    const restless: Subject = new KvSubject(new MemoryStateStore());
+    const restarting: Subject = new KvSubject(new MemoryStateStore());
     for (const { method, body } of requests) {
       lazy.execute(method, body, false);
-      restless.execute(method, body);
-      restless.applier.background(1 + prng.nextBelow(3));
-      if (prng.nextBelow(4) === 0) restless.store.commit();
-      if (prng.nextBelow(6) === 0) restless.restart(restless.store.crash());
+      restarting.execute(method, body);
+      restarting.applier.background(1 + prng.nextBelow(3));
+      if (prng.nextBelow(4) === 0) restarting.store.commit();
+      if (prng.nextBelow(6) === 0) restarting.restart(restarting.store.crash());
     }
     for (let revision = Number(model.compacted) + 1; revision <= Number(model.revision); revision += 1) {
-      assert.deepEqual(lazy.hash(revision), restless.hash(revision), `seed ${seed}, revision ${revision}`);
+      assert.deepEqual(lazy.hash(revision), restarting.hash(revision), `seed ${seed}, revision ${revision}`);
     }
   }
 });
 
-function subjectOf(...operations: readonly Message[]): Subject {
+function createSubject(...operations: readonly Message[]): Subject {
   const subject = new KvSubject(new MemoryStateStore());
   for (const operation of operations) run(subject, operation);
   return subject;
 }
 
-test('revision 0 is the newest; compacted and future ones are refused', () => {
-  const subject = subjectOf(put('a'), put('b'), put('c'));
+test('HashKV treats revision 0 as the newest and rejects compacted and future revisions', () => {
+  const subject = createSubject(put('a'), put('b'), put('c'));
   assert.deepEqual(subject.hash(0), subject.hash(4));
   compact(subject, 3);
   const errorAt = (revision: number): string => {
@@ -109,8 +113,8 @@ test('revision 0 is the newest; compacted and future ones are refused', () => {
   assert.deepEqual([2, 3, 5].map(errorAt), ['Compacted', 'none', 'FutureRev']);
 });
 
-test('the hash of a compaction is kept with the limit of before, until a restart', () => {
-  const subject = subjectOf(put('a'), put('a'), put('b'), remove('a'));
+test('the hash of a compaction is cached with the previous compact revision until a restart', () => {
+  const subject = createSubject(put('a'), put('a'), put('b'), remove('a'));
   const before = subject.hash(4);
   compact(subject, 4);
   subject.settle(1);
@@ -120,16 +124,16 @@ test('the hash of a compaction is kept with the limit of before, until a restart
   compact(subject, 5);
   subject.settle(1);
   assert.equal(subject.hash(5)?.compactRevision, 4);
-  assert.equal(subject.hash(4)?.compactRevision, -1, 'also below the limit');
+  assert.equal(subject.hash(4)?.compactRevision, -1, 'also below the compact revision');
   subject.store.commit();
   subject.restart(subject.store.crash());
   assert.equal(subject.hash(5)?.compactRevision, 5);
   assert.equal(subject.hash(4), undefined);
 });
 
-test('a compaction that keeps nothing but a delete at its revision', () => {
+test('the hash is correct for a compaction that retains only a tombstone at its revision', () => {
   const model = new KvModel();
-  const subject = subjectOf();
+  const subject = createSubject();
   for (const op of [put('a'), remove('a')]) {
     run(subject, op);
     const member = Object.keys(op)[0] === 'request_put' ? 'Put' : 'DeleteRange';
@@ -141,9 +145,9 @@ test('a compaction that keeps nothing but a delete at its revision', () => {
   assert.equal(subject.hash(3)?.hash, hashOfCompaction(model, 3n, 2n));
 });
 
-test('a compaction that keeps nothing at all: at a revision that a restore has skipped', () => {
+test('the hash is correct for a compaction that retains nothing, at a revision skipped by a restore', () => {
   const model = new KvModel();
-  const subject = subjectOf(put('a'));
+  const subject = createSubject(put('a'));
   compact(subject, 2);
   subject.settle(1);
   run(subject, remove('a'));
@@ -160,8 +164,8 @@ test('a compaction that keeps nothing at all: at a revision that a restore has s
   assert.equal(subject.hash(500)?.hash, hashOfCompaction(model, 500n, 2n));
 });
 
-test('only ten hashes are kept', () => {
-  const subject = subjectOf(...Array.from({ length: 14 }, () => put('a')));
+test('the hash cache holds ten hashes', () => {
+  const subject = createSubject(...Array.from({ length: 14 }, () => put('a')));
   for (let revision = 2; revision <= 13; revision += 1) {
     compact(subject, revision);
     subject.settle();
@@ -171,8 +175,8 @@ test('only ten hashes are kept', () => {
   assert.equal(subject.hash(13)?.compactRevision, 12);
 });
 
-test('a compaction that began before the one before it ended keeps no hash', () => {
-  const subject = subjectOf(put('a'), put('a'), put('a'), put('b'));
+test('a compaction that is scheduled before the previous one finishes caches no hash', () => {
+  const subject = createSubject(put('a'), put('a'), put('a'), put('b'));
   compact(subject, 3);
   compact(subject, 5);
   subject.settle(1);
@@ -180,24 +184,24 @@ test('a compaction that began before the one before it ended keeps no hash', () 
   assert.equal(subject.hash(5)?.compactRevision, 5);
 });
 
-test('a hash under way holds compaction back, and sees the records of its moment', () => {
-  const subject = subjectOf(put('a'), put('a'), put('b'), put('a'));
+test('a hash in progress pauses compaction and sees a consistent set of records', () => {
+  const subject = createSubject(put('a'), put('a'), put('b'), put('a'));
   const expected = subject.hash(5);
-  let answer: Uint8Array | undefined;
+  let encoded: Uint8Array | undefined;
   subject.applier.hashKv(
     5,
     () => 0,
     response => {
-      answer = response;
+      encoded = response;
     },
   );
   subject.applier.background(1);
   compact(subject, 5);
   run(subject, put('c'));
-  while (answer === undefined) subject.applier.background(1);
-  assert.equal(decodeMessage('HashKVResponse', answer).hash, expected?.hash);
-  assert.equal(decodeMessage('HashKVResponse', answer).compact_revision, -1n);
-  assert.equal((decodeMessage('HashKVResponse', answer).header as Message).revision, 5n);
+  while (encoded === undefined) subject.applier.background(1);
+  assert.equal(decodeMessage('HashKVResponse', encoded).hash, expected?.hash);
+  assert.equal(decodeMessage('HashKVResponse', encoded).compact_revision, -1n);
+  assert.equal((decodeMessage('HashKVResponse', encoded).header as Message).revision, 5n);
   assert.equal(subject.applier.mvcc.finishedCompactRevision, -1);
   subject.settle(1);
   assert.equal(subject.applier.mvcc.finishedCompactRevision, 5);

@@ -22,7 +22,7 @@ function revisionsOf(index: KeyIndex, key: string): string {
   }).join(' ');
 }
 
-/** What compaction does with one key of the index, without any records. */
+/** Applies a compaction to one key of the index, without any records. */
 function compactKey(index: KeyIndex, key: string, revision: number): void {
   const slot = index.find(bytes(key));
   const position = index.table.positionAt(slot, revision);
@@ -40,7 +40,7 @@ function example(): KeyIndex {
   return index;
 }
 
-test('the example of the table: generations, versions and compactions', () => {
+test('the example in key-table.ts gives the documented generations, versions and compaction results', () => {
   const index = new KeyIndex();
   const { table } = index;
   const steps: [() => void, string, number, number][] = [
@@ -71,7 +71,7 @@ test('the example of the table: generations, versions and compactions', () => {
   }
 });
 
-test('a key knows its generation when its older revisions are gone, or were never read', () => {
+test('a key keeps its generation when its older revisions are compacted or were never loaded', () => {
   const index = new KeyIndex();
   const generationOf = (slot: number) => [index.table.createdMain(slot), index.table.version(slot)];
   const compacted = index.put(bytes('compacted'), 2, 0);
@@ -89,7 +89,7 @@ test('a key knows its generation when its older revisions are gone, or were neve
   assert.equal(revisionsOf(index, 'restored'), `${2 ** 50}.0`);
 });
 
-test('a key that was put once takes less than 60 bytes besides its own', () => {
+test('a key that was put once has less than 60 bytes of overhead', () => {
   const index = new KeyIndex();
   const keys = 100_000;
   for (let main = 1; main <= keys; main += 1) index.put(bytes(String(main).padStart(16, '0')), main, 0);
@@ -97,7 +97,7 @@ test('a key that was put once takes less than 60 bytes besides its own', () => {
   assert.ok(indexBytes / keys - 16 < 60, `${indexBytes / keys} bytes a key`);
 });
 
-test('a key whose last revision is dropped leaves the index, and its slot serves another', () => {
+test('a key whose last revision is dropped leaves the index, and its slot is reused', () => {
   const index = new KeyIndex();
   const slot = index.put(bytes('gone'), 2, 0);
   index.tombstone(slot, 3, 0);
@@ -111,7 +111,7 @@ test('a key whose last revision is dropped leaves the index, and its slot serves
   index.check();
 });
 
-test('keys that come in order fill their leaves, also before a greater key', () => {
+test('keys that are inserted in order fill their leaves, also before a greater key', () => {
   const index = new KeyIndex();
   index.put(bytes('z'), 1, 0);
   const slots = Array.from({ length: 6_400 }, (_, at) => index.put(bytes(`a${10_000 + at}`), 2 + at, 0));
@@ -140,7 +140,7 @@ test('runs of ascending keys that cross other keys, and removals between them, k
   }
 });
 
-test('a key that is put very often keeps all its revisions, and gives the memory back', () => {
+test('a key with 5,000 revisions keeps all of them until it is compacted', () => {
   const index = new KeyIndex();
   for (let main = 1; main <= 5_000; main += 1) index.put(bytes('hot'), main, main % 3);
   const slot = index.find(bytes('hot'));
@@ -173,7 +173,7 @@ test('since lists the changes of a range in the order of their revisions', () =>
   assert.equal(list('k', undefined, 15), '');
 });
 
-/** The index beside a map of lists, fed with the same changes and asked the same questions. */
+/** The index and a reference model (a map of lists), which receive the same changes and queries. */
 class Pair {
   readonly index = new KeyIndex();
   readonly model = new Map<string, ModelRevision[]>();
@@ -249,15 +249,15 @@ class Pair {
   }
 }
 
-const shapes: [string, number, (number: number) => string][] = [
+const KEY_SHAPES: [string, number, (number: number) => string][] = [
   ['few keys', 12, number => 'k'.repeat(1 + (number % 6)) + (number < 6 ? '' : '\xff')],
   ['random keys', 3_000, number => (Math.imul(number + 1, 0x9e3779b1) >>> 0).toString(36)],
   ['keys with a long common part', 2_000, number => `/registry/pods/default/${number.toString(2).padStart(12, 'a')}`],
-  ['keys that differ far behind', 700, number => `${'x'.repeat(40)}${number % 7}${'y'.repeat(20)}${number}`],
+  ['keys that differ only near the end', 700, number => `${'x'.repeat(40)}${number % 7}${'y'.repeat(20)}${number}`],
   ['bytes at both ends', 400, number => String.fromCharCode(number % 2 === 0 ? 0 : 255).repeat(number % 40)],
 ];
 
-for (const [name, keys, keyOf] of shapes) {
+for (const [name, keys, keyOf] of KEY_SHAPES) {
   test(`the index agrees with a map of lists: ${name}`, () => {
     const pair = new Pair(keys, keys, keyOf);
     for (let step = 0; step < fewOrMany(2_000, 6_000); step += 1) {
@@ -271,7 +271,7 @@ for (const [name, keys, keyOf] of shapes) {
   });
 }
 
-test('keys that come in order, and that go again in any order', () => {
+test('keys can be inserted in order and removed in any order', () => {
   const index = new KeyIndex();
   const keys = Array.from({ length: 20_000 }, (_, number) => `/n/${String(number).padStart(6, '0')}`);
   keys.forEach((key, at) => {

@@ -1,6 +1,4 @@
-/**
- * A key space that goes back is the one that was there: index, records, leases, compact revision, as if read anew.
- */
+/** Tests that a rollback restores the index, records, leases and compact revision, in memory and after a restart. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
@@ -9,7 +7,7 @@ import { Background } from '../../../src/member/mvcc/background.js';
 import { Mvcc } from '../../../src/member/mvcc/mvcc.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 
-/** Everything that an index says of its keys, and which hang on which lease. */
+/** Describes all keys of an index and their lease attachments. */
 function contentOf(mvcc: Mvcc, attachments: Attachments): unknown {
   const { table } = mvcc.index;
   const keys: unknown[] = [];
@@ -43,7 +41,7 @@ function write(mvcc: Mvcc, prng: Prng): void {
   mvcc.end();
 }
 
-test('after any writes and compactions the key space is as it was, and as a restart reads it', () => {
+test('a rollback undoes any writes and compactions, in memory and after a restart', () => {
   for (let seed = 1; seed <= 60; seed += 1) {
     const prng = new Prng(seed);
     const store = new MemoryStateStore();
@@ -64,7 +62,7 @@ test('after any writes and compactions the key space is as it was, and as a rest
       mvcc.rollBack(currentRevision, compactRevision);
       assert.deepEqual(contentOf(mvcc, attachments), before, `seed ${seed}`);
       const reread = new Attachments();
-      assert.deepEqual(contentOf(new Mvcc(store, reread), reread), before, `seed ${seed}, read anew`);
+      assert.deepEqual(contentOf(new Mvcc(store, reread), reread), before, `seed ${seed}, after a restart`);
     }
   }
 });

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
 import { Slabs } from '../../../src/member/mvcc/slab.js';
 
-test('blocks do not overlap, whatever is allocated and released in which order', () => {
+test('slab blocks never overlap, for any order of allocations and releases', () => {
   const prng = new Prng(3);
   const slabs = new Slabs(6, length => new Uint8Array(length));
   const blocks = new Map<number, { readonly address: number; readonly length: number }>();
@@ -27,13 +27,13 @@ test('blocks do not overlap, whatever is allocated and released in which order',
       assert.equal(content.length, size, 'a block does not leave its chunk');
       assert.ok(
         content.every(byte => byte === owner),
-        'nobody else writes here',
+        'no other block overwrites this one',
       );
     }
   }
 });
 
-test('released blocks are used again', () => {
+test('released slab blocks are reused', () => {
   const slabs = new Slabs(10, length => new Float64Array(length));
   const addresses = Array.from({ length: 100 }, () => slabs.allocate(8));
   const chunks = slabs.chunks.length;
@@ -42,5 +42,5 @@ test('released blocks are used again', () => {
   assert.equal(slabs.chunks.length, chunks);
   const long = slabs.allocate(5_000);
   slabs.release(long, 5_000);
-  assert.equal(slabs.allocate(6_000), long, 'a long block leaves its chunk to the next long one');
+  assert.equal(slabs.allocate(6_000), long, 'the chunk of a long block is reused');
 });

@@ -1,6 +1,6 @@
 /**
- * Images of the key index beside a member's state, with the member's turns made by hand: when they are written, and that
- * every start knows what one without an image knows, whatever happened to the files.
+ * Images of the key index beside a member's state, with the member's turns made by hand: when they are written, and
+ * that every start knows what one without an image knows, whatever happened to the files.
  */
 import assert from 'node:assert/strict';
 import nodeFs, { cpSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
@@ -95,7 +95,7 @@ class Life {
 async function knowledge(directory: string, bare = false): Promise<{ lines: string[]; log: string[]; image: number }> {
   if (bare) for (const file of imagesIn(directory)) rmSync(file);
   const life = new Life(directory);
-  const { index, currentRevision, imageRevision } = life.mvcc;
+  const { index, currentRevision, indexSnapshotRevision } = life.mvcc;
   const { table } = index;
   const { lessor } = life.member.state.applier;
   const lines = [`revision ${currentRevision}, compacted ${life.mvcc.compactRevision}`];
@@ -116,7 +116,7 @@ async function knowledge(directory: string, bare = false): Promise<{ lines: stri
     );
   }
   await life.close();
-  return { lines, log: life.log, image: imageRevision };
+  return { lines, log: life.log, image: indexSnapshotRevision };
 }
 
 async function assertKnows(directory: string, what: string): Promise<void> {
@@ -278,12 +278,12 @@ test('what compactions remove behind an image makes it void, and what they remov
     compact(life, revision);
     await life.close();
     const resumed = new Life(directory);
-    assert.ok(resumed.mvcc.imageRevision > 0, 'no record is gone yet');
+    assert.ok(resumed.mvcc.indexSnapshotRevision > 0, 'no record is gone yet');
     while (resumed.member.state.applier.background(1_000));
     resumed.member.state.store.commit();
     await resumed.close();
     const next = new Life(directory);
-    assert.equal(next.mvcc.imageRevision === 0, isVoid, `compacted at ${revision}`);
+    assert.equal(next.mvcc.indexSnapshotRevision === 0, isVoid, `compacted at ${revision}`);
     while (next.member.state.applier.background(1_000));
     const swept = next.mvcc.index.size;
     await next.close();

@@ -1,9 +1,9 @@
 /**
- * Finds the records that the compactions under way will keep, while the others still exist. A copy of the store can
- * then leave out the others without waiting for their removal.
+ * Finds the records that pending compactions will retain, while the others still exist. A copy of the store can then
+ * omit the others without waiting for their removal.
  *
  *   search(keysMax) ... search(keysMax) ─> false: all keys are known
- *   nextMain(main), keeps(main, sub, record)       what stays, in the order of the records
+ *   nextMain(main), keeps(main, sub, record)       the retained records, in record order
  *
  * Writes may continue, because their revisions are above the compact revision. No compaction may make progress until
  * the copy is done.
@@ -12,7 +12,7 @@ import { EMPTY_BYTES, successorKey } from '../../base/bytes.js';
 import type { Mvcc } from './mvcc.js';
 import { recordKey } from './record.js';
 
-export class Survivors {
+export class RetainedRevisions {
   /** The compact revision. All records above it stay. */
   readonly revision: number;
   readonly #mvcc: Mvcc;
@@ -91,7 +91,7 @@ export class IndexSweep {
       index.dropOldest(slot, isKept ? position : position + 1);
     }
     if (!isLast) return false;
-    this.#mvcc.swept();
+    this.#mvcc.markSwept();
     if (this.revision > this.#mvcc.finishedCompactRevision) this.#mvcc.finishCompaction(this.revision);
     return true;
   }
