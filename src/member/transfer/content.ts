@@ -31,7 +31,7 @@ export function visitTuple(treeKey: Uint8Array, stored: Uint8Array, visitor: Con
     return;
   }
   const table = tableOf(prefix);
-  // Checkpoints are only for members.
+  // Lab checkpoints are internal to members.
   if (table === undefined || table === 'lab') return;
   const { key, value } = decodeSmall(treeKey, stored);
   visitor.entry(table, key, value);

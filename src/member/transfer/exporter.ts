@@ -11,13 +11,12 @@ import type { StateStore } from '../store/state-store.js';
 import { END_KEY, FIRST_KEY, STAMP_KEY } from '../store/tables.js';
 import { encodeEnd, FRAME_HEADER_BYTES, FrameKind, sealFrame, streamChecksum, TUPLE_HEADER_BYTES } from './frame.js';
 
-/** The maximum length of a frame, including its header. */
 export const FRAME_BYTES_MAX = 256 << 10;
 const PAYLOAD_BYTES_MAX = FRAME_BYTES_MAX - FRAME_HEADER_BYTES;
 const NO_BYTES = new Uint8Array(0);
 
 export class StateExporter {
-  /** The last entry whose effects the state has. */
+  /** Index of the last entry applied to the exported state. */
   readonly appliedIndex: number;
   readonly appliedTerm: number;
   readonly #view: View;
@@ -43,7 +42,7 @@ export class StateExporter {
     return new StateExporter(store);
   }
 
-  /** The next frame as a new array; undefined after the last one. A call reads at most as many bytes as a frame has. */
+  /** Returns the next frame as a new array, or undefined after the last one. Reads at most one frame of data. */
   next(): Uint8Array | undefined {
     assert(!this.#closed, 'state exporter used after close');
     if (this.#state === 'over') return undefined;
@@ -68,11 +67,11 @@ export class StateExporter {
     const frame = new Uint8Array(FRAME_BYTES_MAX);
     let used = this.#take(frame, FRAME_HEADER_BYTES, this.#rest);
     // The scan includes the last key of the previous frame, which is skipped. Keys ascend.
-    let former = this.#lastKey;
+    let previous = this.#lastKey;
     if (used < FRAME_BYTES_MAX) {
-      this.#view.scan(former, END_KEY, (key, value) => {
-        if (former.length > 0 && compareBytes(key, former) <= 0) return true;
-        former = NO_BYTES;
+      this.#view.scan(previous, END_KEY, (key, value) => {
+        if (previous.length > 0 && compareBytes(key, previous) <= 0) return true;
+        previous = NO_BYTES;
         if (key.length === STAMP_KEY.length && key[0] === STAMP_KEY[0]) return true;
         this.#lastKey = key;
         this.#tuples += 1;

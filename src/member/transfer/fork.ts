@@ -21,7 +21,7 @@ export interface ForkOptions {
   readonly from: string;
   /** The index, term and configuration of the state. */
   readonly metadata: SnapshotMetadata;
-  /** An image of the current key index; undefined if the state is too small to need one. */
+  /** A snapshot of the current key index; undefined if the state is too small to need one. */
   readonly image: IndexSnapshot | undefined;
   /** For members that are rebuilt within this cluster: the term in which they start, and the log to copy. */
   readonly rebuilt?: { readonly term: number; readonly log: RaftLog } | undefined;
@@ -50,7 +50,7 @@ export function forkState({
       const generation = log.stateGeneration + 1;
       const to = stateDirectory(directory, generation);
       copyState({ from: source, to, stamp, mapSizeBytes, durable: disk.durable });
-      if (source === from && image !== undefined) addImage({ disk, directory: to, stamp, mapSizeBytes }, image);
+      if (source === from && image !== undefined) addIndexSnapshot({ disk, directory: to, stamp, mapSizeBytes }, image);
       source = to;
       log.installSnapshot(metadata, generation, { term: metadata.term, vote: NO_MEMBER, commit: metadata.index });
       if (rebuilt !== undefined) copyLog(rebuilt.log, log, rebuilt.term);
@@ -71,10 +71,10 @@ function copyLog(from: RaftLog, to: RaftLog, term: number): void {
   to.append([], { ...hardState, commit: Math.max(hardState.commit, source.commit) }, true);
 }
 
-/** Adds the image, so that the new members start without reading every record. */
-function addImage(options: StateStoreOptions, image: IndexSnapshot): void {
+/** Adds the index snapshot, so that the new members start without reading every record. */
+function addIndexSnapshot(options: StateStoreOptions, image: IndexSnapshot): void {
   const file = new ImageFile(options.disk.files, options.directory);
-  for (let piece = image.next(); piece !== undefined; piece = image.next()) file.write(piece);
+  for (let chunk = image.next(); chunk !== undefined; chunk = image.next()) file.write(chunk);
   const store = StateStore.open(options);
   try {
     store.nameImage(file.finish(image.revision));

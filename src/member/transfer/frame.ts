@@ -1,5 +1,5 @@
 /**
- * The format in which a state travels between members: a stream of tuples, cut into frames of bounded size.
+ * The wire format of a state transfer: a stream of tuples, split into frames of bounded size.
  *
  *   stream   tuple*                         in the order of the store's tree; then the end
  *   tuple    key length u16, value length u32, key, value      as stored, including checksums
@@ -7,7 +7,7 @@
  *              kind 0: bytes of the stream (a tuple may begin in one frame and end in a later one)
  *              kind 1: the end: tuples u64, crc32c u32 of all frames' checksums, applied index u64, applied term u64
  *
- * All numbers are little-endian. The stamp is not part of the stream, because the receiver has its own.
+ * All numbers are little-endian. The identity header is not part of the stream, because the receiver has its own.
  */
 import { crc32c } from '../../base/crc32c.js';
 import { getUint64, setUint64, viewOf } from '../store/numbers.js';
@@ -52,7 +52,7 @@ export function openFrame(frame: Uint8Array, expectedSequence: number): { kind: 
   if (sequence !== expectedSequence) {
     throw new StorageError(
       StorageErrorKind.Corrupt,
-      `frame ${sequence} of the state transfer came where frame ${expectedSequence} was due`,
+      `state transfer frame out of order: expected ${expectedSequence}, got ${sequence}`,
     );
   }
   return { kind: frame[8]!, payload: frame.subarray(FRAME_HEADER_BYTES) };
@@ -71,7 +71,7 @@ export function encodeEnd(end: StreamEnd, sequence: number): Uint8Array {
 
 export function decodeEnd(payload: Uint8Array): StreamEnd {
   if (payload.length !== END_BYTES) {
-    throw new StorageError(StorageErrorKind.Corrupt, 'the end of the state transfer has an impossible length');
+    throw new StorageError(StorageErrorKind.Corrupt, 'the end of the state transfer has an invalid length');
   }
   const view = viewOf(payload);
   return {

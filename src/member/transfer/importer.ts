@@ -3,11 +3,11 @@
  * current one.
  *
  *   write(frame)*   verifies and buffers tuples, and commits them in bounded transactions    nothing refers to them yet
- *   finish()        checks the end, the count and the checksum; the last commit adds the stamp
+ *   finish()        checks the end, the count and the checksum; the last commit adds the identity header
  *   log.installSnapshot(metadata, importer.generation)      makes the new state current, atomically
  *
  * After a crash before the last step, the old state is still current, and the next open removes the new directory. A
- * state without a stamp is never opened.
+ * state without an identity header is never opened.
  */
 import { assert } from '../../base/assert.js';
 import { decodeApplied, encodeApplied } from '../store/applied.js';
@@ -65,7 +65,7 @@ export class StateImporter {
    * which the import must be abandoned, `mapFull` or `io`.
    */
   write(frame: Uint8Array): void {
-    assert(this.#state === 'open', 'state importer used after its end');
+    assert(this.#state === 'open', 'state importer used after finish or abandon');
     this.#stream.write(frame.slice());
     if (this.#pendingBytes >= COMMIT_BYTES_MAX) this.#commitPending();
   }
@@ -75,14 +75,14 @@ export class StateImporter {
    * current. Returns the index and term of the exported state. Throws StorageError `corrupt` if a part is missing.
    */
   finish(): { appliedIndex: number; appliedTerm: number } {
-    assert(this.#state === 'open', 'state importer used after its end');
+    assert(this.#state === 'open', 'state importer used after finish or abandon');
     const end = this.#stream.finish();
     this.#commitPending();
     const applied = this.#environment.getCopy(APPLIED_KEY);
     if (applied === undefined) throw brokenStream('it has no applied index');
     const { index, term } = decodeApplied(applied);
     if (index !== end.appliedIndex || term !== end.appliedTerm) {
-      throw brokenStream('its applied index is not the announced one');
+      throw brokenStream('its applied index differs from the one in the end frame');
     }
     this.#environment.commit(0, writer => {
       writer.put(APPLIED_KEY, encodeApplied({ index, term }));

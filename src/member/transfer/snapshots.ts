@@ -5,15 +5,15 @@
  *
  *     leader                                     follower
  *     export store at its applied index
- *     piece 0, 1, 2 … (at most `windowPieces` unacknowledged)  -->  import into a fresh store
+ *     chunk 0, 1, 2 … (at most WINDOW_CHUNKS unacknowledged)   -->  import into a fresh store
  *                                               <--  acknowledge each
- *     last piece: the MsgSnap itself            -->  verify, hand MsgSnap to Raft, which installs the store
+ *     last chunk: the MsgSnap itself            -->  verify, hand MsgSnap to Raft, which installs the store
  *
- * A piece is one byte of kind and its payload. Pieces can get lost in a full ring or a cut link. A transfer without
- * progress for `stallMs` is abandoned, and Raft, which is told, starts another. The follower removes its half
- * of the store a while later, because there may be no other transfer to replace it.
+ * A chunk is a kind byte followed by its payload. Chunks can be lost in a full ring or on a cut link. A transfer
+ * without progress for STALL_MS is abandoned; Raft is notified and starts another. The follower removes its partial
+ * store somewhat later, because there may be no other transfer to replace it.
  *
- * Invariants: pieces are accepted strictly in order. A store becomes visible only after all pieces of one transfer.
+ * Invariants: chunks are accepted strictly in order. A store becomes visible only after all chunks of one transfer.
  */
 import { assert } from '../../base/assert.js';
 import { Histogram, type MetricCells, PeerHistogram, PeerScalar } from '../../transport/metric-cells.js';
@@ -24,19 +24,19 @@ import { isCorruption, isShortage } from '../store/storage-error.js';
 import type { StateExporter } from './exporter.js';
 import type { StateImporter } from './importer.js';
 
-const windowPieces = 16;
-/** The pieces that a turn sends. Each costs about a millisecond, and the leader has to send heartbeats in time. */
-const piecesPerTurn = 4;
-const stallMs = 5_000;
+const WINDOW_CHUNKS = 16;
+/** Chunks sent per turn. Each costs about a millisecond, and the leader has to send heartbeats in time. */
+const CHUNKS_PER_TURN = 4;
+const STALL_MS = 5_000;
 
-const Piece = { state: 0, message: 1 } as const;
+const ChunkKind = { state: 0, message: 1 } as const;
 
-interface Outgoing {
+interface OutgoingTransfer {
   readonly message: Message;
   readonly transferId: number;
   readonly exporter: StateExporter;
-  /** A piece for which the ring had no room. */
-  held: Uint8Array | undefined;
+  /** A chunk that did not fit in the ring. */
+  unsent: Uint8Array | undefined;
   sent: number;
   acknowledged: number;
   lastSent: boolean;
@@ -49,10 +49,10 @@ export class SnapshotSender {
   readonly #links: PeerLinks;
   readonly #cells: MetricCells;
   readonly #finished: (to: MemberId, ok: boolean) => void;
-  readonly #outgoing = new Map<MemberId, Outgoing>();
+  readonly #outgoing = new Map<MemberId, OutgoingTransfer>();
   #nextTransferId: number;
 
-  /** `finished` is called at the end of each transfer. `ok` means that all pieces were acknowledged. */
+  /** `finished` is called at the end of each transfer. `ok` means that all chunks were acknowledged. */
   constructor(
     links: PeerLinks,
     cells: MetricCells,
@@ -80,7 +80,7 @@ export class SnapshotSender {
     this.#nextTransferId = (transferId + 1) >>> 0;
     this.#count(message.to, PeerScalar.snapshotSendsInflight, 1);
     const counters = { sent: 0, acknowledged: 0, lastSent: false, progressMs: nowMs, startedMs: nowMs };
-    this.#outgoing.set(message.to, { message, transferId, exporter, held: undefined, ...counters });
+    this.#outgoing.set(message.to, { message, transferId, exporter, unsent: undefined, ...counters });
   }
 
   acknowledge(from: MemberId, transferId: number, sequence: number, nowMs: number): void {
@@ -92,15 +92,15 @@ export class SnapshotSender {
     if (transfer.lastSent && transfer.acknowledged === transfer.sent) this.#end(transfer, true, nowMs);
   }
 
-  /** Sends as many pieces as the windows allow, and abandons transfers without progress. */
+  /** Sends as many chunks as the windows allow, and abandons transfers without progress. */
   pump(nowMs: number): void {
     for (const transfer of this.#outgoing.values()) {
-      if (nowMs - transfer.progressMs > stallMs) this.#end(transfer, false, nowMs);
+      if (nowMs - transfer.progressMs > STALL_MS) this.#end(transfer, false, nowMs);
       else this.#fill(transfer);
     }
   }
 
-  /** This member no longer leads, so its transfers end. */
+  /** Aborts all transfers. Called when this member loses leadership. */
   abandon(): void {
     for (const transfer of this.#outgoing.values()) {
       transfer.exporter.close();
@@ -110,28 +110,28 @@ export class SnapshotSender {
     this.#outgoing.clear();
   }
 
-  #fill(transfer: Outgoing): void {
-    for (let piece = 0; piece < piecesPerTurn; piece++) {
-      if (transfer.lastSent || transfer.sent - transfer.acknowledged >= windowPieces) return;
-      const bytes = transfer.held ?? this.#nextPiece(transfer);
+  #fill(transfer: OutgoingTransfer): void {
+    for (let chunk = 0; chunk < CHUNKS_PER_TURN; chunk++) {
+      if (transfer.lastSent || transfer.sent - transfer.acknowledged >= WINDOW_CHUNKS) return;
+      const bytes = transfer.unsent ?? this.#nextChunk(transfer);
       if (!this.#links.sendChunk(transfer.message.to, transfer.transferId, transfer.sent & 0xffff, bytes)) {
-        transfer.held = bytes;
+        transfer.unsent = bytes;
         return;
       }
-      transfer.held = undefined;
+      transfer.unsent = undefined;
       transfer.sent += 1;
-      transfer.lastSent = bytes[0] === Piece.message;
+      transfer.lastSent = bytes[0] === ChunkKind.message;
     }
   }
 
-  #nextPiece(transfer: Outgoing): Uint8Array {
-    const chunk = transfer.exporter.next();
-    return chunk === undefined
-      ? withKind(Piece.message, new MessageEncoder().encode(transfer.message))
-      : withKind(Piece.state, chunk);
+  #nextChunk(transfer: OutgoingTransfer): Uint8Array {
+    const frame = transfer.exporter.next();
+    return frame === undefined
+      ? withKind(ChunkKind.message, new MessageEncoder().encode(transfer.message))
+      : withKind(ChunkKind.state, frame);
   }
 
-  #end({ exporter, message, startedMs }: Outgoing, ok: boolean, nowMs: number): void {
+  #end({ exporter, message, startedMs }: OutgoingTransfer, ok: boolean, nowMs: number): void {
     exporter.close();
     this.#outgoing.delete(message.to);
     this.#count(message.to, PeerScalar.snapshotSendsInflight, -1);
@@ -153,7 +153,7 @@ export interface ReceivedSnapshot {
   readonly importer: StateImporter;
 }
 
-/** The follower's side. A new transfer replaces one that is under way. */
+/** The follower's side. A new transfer replaces one that is in progress. */
 export class SnapshotReceiver {
   readonly #createImporter: () => StateImporter;
   readonly #cells: MetricCells;
@@ -172,8 +172,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Handles a piece. `acknowledge` tells whether to acknowledge it; `received` is the snapshot after the last piece.
-   * The payload is a view and only valid during the call.
+   * Handles a chunk. `acknowledge` is whether to acknowledge it; `received` is the snapshot after the last chunk. The
+   * payload is a view and only valid during the call.
    */
   take(
     from: MemberId,
@@ -183,7 +183,7 @@ export class SnapshotReceiver {
   ): { acknowledge: boolean; received?: ReceivedSnapshot } {
     const fresh = from !== this.#from || transferId !== this.#transferId;
     if (fresh) {
-      if (sequence !== 0 || payload[0] !== Piece.state) return { acknowledge: false };
+      if (sequence !== 0 || payload[0] !== ChunkKind.state) return { acknowledge: false };
       this.abandon();
       this.#importer = this.#create();
       if (this.#importer === undefined) return { acknowledge: false };
@@ -198,16 +198,16 @@ export class SnapshotReceiver {
     if (importer === undefined || sequence !== (this.#nextSequence & 0xffff)) return { acknowledge: false };
     this.#nextSequence += 1;
     try {
-      if (payload[0] === Piece.state) {
+      if (payload[0] === ChunkKind.state) {
         importer.write(payload.subarray(1));
         this.#progressMs = performance.now();
         return { acknowledge: true };
       }
       const finishMs = performance.now();
       importer.finish();
-      this.#succeeded(finishMs);
+      this.#recordSuccess(finishMs);
     } catch (error) {
-      // A damaged piece or a full disk ends this transfer but not the member. The sender notices and starts another.
+      // A corrupted chunk or a full disk aborts this transfer, not the member. The sender times out and retries.
       if (!isCorruption(error) && !isShortage(error)) throw error;
       this.abandon();
       return { acknowledge: false };
@@ -216,12 +216,12 @@ export class SnapshotReceiver {
     return { acknowledge: true, received: { message: decodeMessage(payload.subarray(1)), importer } };
   }
 
-  /** Called each tick: abandons a transfer that its sender has given up. */
+  /** Called each tick: abandons a transfer that its sender has stopped. */
   tick(nowMs: number): void {
-    if (nowMs - this.#progressMs > 2 * stallMs) this.abandon();
+    if (nowMs - this.#progressMs > 2 * STALL_MS) this.abandon();
   }
 
-  /** Ends the transfer under way, if there is one, and removes what it has brought. */
+  /** Aborts the current transfer, if any, and removes its data. */
   abandon(): void {
     if (this.#importer === undefined) return;
     this.#importer.abandon();
@@ -230,7 +230,7 @@ export class SnapshotReceiver {
     this.#count(PeerScalar.snapshotReceiveFailures, 1);
   }
 
-  /** Returns undefined if the disk has no room. */
+  /** Creates an importer. Returns undefined if the disk is full. */
   #create(): StateImporter | undefined {
     try {
       return this.#createImporter();
@@ -240,7 +240,7 @@ export class SnapshotReceiver {
     }
   }
 
-  #succeeded(finishMs: number): void {
+  #recordSuccess(finishMs: number): void {
     const nowMs = performance.now();
     const seconds = (nowMs - this.#startedMs) / 1_000;
     this.#count(PeerScalar.snapshotReceivesInflight, -1);
@@ -256,8 +256,8 @@ export class SnapshotReceiver {
 }
 
 function withKind(kind: number, bytes: Uint8Array): Uint8Array {
-  const piece = new Uint8Array(bytes.length + 1);
-  piece[0] = kind;
-  piece.set(bytes, 1);
-  return piece;
+  const chunk = new Uint8Array(bytes.length + 1);
+  chunk[0] = kind;
+  chunk.set(bytes, 1);
+  return chunk;
 }

@@ -47,7 +47,7 @@ export class TupleStream {
     const end = this.#end;
     if (end === undefined || this.#carriedBytes > 0) throw brokenStream('it ends early');
     if (end.tuples !== this.#tuples || end.checksum !== this.#checksum) {
-      throw brokenStream(`${this.#tuples} entries arrived where ${end.tuples} were sent, or their checksum differs`);
+      throw brokenStream(`${this.#tuples} of ${end.tuples} entries arrived, or their checksum differs`);
     }
     return end;
   }
@@ -58,7 +58,7 @@ export class TupleStream {
     while (this.#carriedBytes > 0 && rest.length > 0) {
       // The length of a tuple is known once its header is complete, so the buffer grows twice.
       const wanted = tupleBytes(this.#carry.subarray(0, this.#carriedBytes), 0);
-      if (this.#carry.length < wanted) this.#carryIn(new Uint8Array(wanted));
+      if (this.#carry.length < wanted) this.#growCarry(new Uint8Array(wanted));
       const part = rest.subarray(0, wanted - this.#carriedBytes);
       this.#carry.set(part, this.#carriedBytes);
       this.#carriedBytes += part.length;
@@ -72,7 +72,7 @@ export class TupleStream {
     return rest;
   }
 
-  #carryIn(larger: Uint8Array): void {
+  #growCarry(larger: Uint8Array): void {
     larger.set(this.#carry.subarray(0, this.#carriedBytes));
     this.#carry = larger;
   }

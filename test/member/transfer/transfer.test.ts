@@ -21,7 +21,7 @@ function openStore(directory: string, stamp = STAMP): StateStore {
   return StateStore.open({ directory, stamp, mapSizeBytes: MAP_SIZE_BYTES, disk: lmdbDiskUnsynced });
 }
 
-function importerIn(directory: string, generation: number): StateImporter {
+function createImporter(directory: string, generation: number): StateImporter {
   return new StateImporter({ disk: lmdbDisk, directory, generation, stamp: RECEIVER, mapSizeBytes: MAP_SIZE_BYTES });
 }
 
@@ -29,8 +29,8 @@ function fails(kind: StorageErrorKind): (error: unknown) => boolean {
   return error => error instanceof StorageError && error.kind === kind;
 }
 
-/** A store applied to METADATA's index: records of all sizes, one larger than several frames, small tables. */
-function filledStore(directory: string): StateStore {
+/** Creates a store at METADATA's index with small tables and records of all sizes, one spanning several frames. */
+function createFilledStore(directory: string): StateStore {
   const store = openStore(directory);
   for (let main = 2; main < 1500; main += 1) {
     store.putRecord(main, 0, main % 7 === 0, new Uint8Array((main * 37) % 700).fill(main));
@@ -63,11 +63,11 @@ function contentOf(store: StateStore): unknown {
 }
 
 describe('state transfer', () => {
-  test('half of a state is removed when its sender has gone silent', async context => {
+  test('a partial state is removed when its sender stops sending', async context => {
     const directory = await temporaryDirectory(context);
-    const sender = filledStore(path.join(directory, 'sender'));
+    const sender = createFilledStore(path.join(directory, 'sender'));
     context.after(() => sender.close());
-    const receiver = new SnapshotReceiver(() => importerIn(directory, 2), new MetricCells());
+    const receiver = new SnapshotReceiver(() => createImporter(directory, 2), new MetricCells());
     const beganMs = performance.now();
     assert.ok(receiver.take(1n, 1, 0, new Uint8Array([0, ...framesOf(sender)[0]!])).acknowledge);
     receiver.tick(beganMs + 9_000);
@@ -76,12 +76,12 @@ describe('state transfer', () => {
     assert.deepEqual(await fs.readdir(directory), ['sender']);
   });
 
-  test('the receiver has what the sender had when it began, under its own stamp', async context => {
+  test("the receiver gets the sender's state as of the start of the transfer, with its own identity header", async context => {
     const directory = await temporaryDirectory(context);
-    const sender = filledStore(path.join(directory, 'sender'));
+    const sender = createFilledStore(path.join(directory, 'sender'));
     const before = contentOf(sender);
     const exporter = StateExporter.start(sender);
-    const importer = importerIn(directory, 2);
+    const importer = createImporter(directory, 2);
     let frames = 0;
     for (let frame = exporter.next(); frame !== undefined; frame = exporter.next()) {
       assert.ok(frame.length <= FRAME_BYTES_MAX);
@@ -108,19 +108,19 @@ describe('state transfer', () => {
   test('an empty state can be transferred', async context => {
     const directory = await temporaryDirectory(context);
     const sender = openStore(path.join(directory, 'sender'));
-    const importer = importerIn(directory, 3);
+    const importer = createImporter(directory, 3);
     for (const frame of framesOf(sender)) importer.write(frame);
     assert.deepEqual(importer.finish(), { appliedIndex: 0, appliedTerm: 0 });
     await sender.close();
   });
 
-  test('a lost, repeated, damaged or missing frame is noticed', async context => {
+  test('a lost, repeated, damaged or missing frame is detected', async context => {
     const directory = await temporaryDirectory(context);
-    const sender = filledStore(path.join(directory, 'sender'));
+    const sender = createFilledStore(path.join(directory, 'sender'));
     const frames = framesOf(sender);
     await sender.close();
     const attempt = (change: (frames: Uint8Array[]) => Uint8Array[]) => () => {
-      const importer = importerIn(directory, 2);
+      const importer = createImporter(directory, 2);
       try {
         for (const frame of change([...frames])) importer.write(frame);
         importer.finish();
@@ -157,7 +157,7 @@ describe('state transfer', () => {
 
   test('a crash at any step leaves the old state with the old log or the new with the new', async context => {
     const base = await temporaryDirectory(context);
-    const sender = filledStore(path.join(base, 'sender'));
+    const sender = createFilledStore(path.join(base, 'sender'));
     const frames = framesOf(sender);
     await sender.close();
     const steps = frames.length + 4;
@@ -179,14 +179,14 @@ describe('state transfer', () => {
     }
   });
 
-  test('an import over a leftover begins anew', async context => {
+  test('an import replaces a leftover directory of the same generation', async context => {
     const directory = await temporaryDirectory(context);
-    const sender = filledStore(path.join(directory, 'sender'));
+    const sender = createFilledStore(path.join(directory, 'sender'));
     const frames = framesOf(sender);
-    const first = importerIn(directory, 2);
+    const first = createImporter(directory, 2);
     for (const frame of frames) first.write(frame);
     first.finish();
-    const second = importerIn(directory, 2);
+    const second = createImporter(directory, 2);
     for (const frame of frames) second.write(frame);
     second.finish();
     const received = openStore(stateDirectory(directory, 2), RECEIVER);
@@ -195,7 +195,7 @@ describe('state transfer', () => {
   });
 });
 
-/** A member with ten entries of which three are applied; `during` runs while its log is open and ends in a crash. */
+/** Opens a member with ten entries, three of them applied. Runs `during` while the log is open, then crashes. */
 async function openOld(directory: string, during: (log: RaftLog) => void): Promise<void> {
   const log = openLog(directory, { stamp: RECEIVER });
   log.append(entries(1, 10, 1), hardState(1, 3), true);
@@ -206,10 +206,10 @@ async function openOld(directory: string, during: (log: RaftLog) => void): Promi
   await Promise.all([log.abandon(), store.close()]);
 }
 
-/** The steps of an installation, cut after `step` of them: create, frames, finish, install, append. */
+/** Runs the first `step` steps of an installation: create, frames, finish, install, append. */
 function crashAfter(step: number, directory: string, log: RaftLog, frames: readonly Uint8Array[]): void {
   if (step === 0) return;
-  const importer = importerIn(directory, 2);
+  const importer = createImporter(directory, 2);
   for (const frame of frames.slice(0, step - 1)) importer.write(frame);
   if (step < frames.length + 2) return;
   importer.finish();
