@@ -399,13 +399,13 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   'only the newest checkpoint holds back compaction': {
     file: 'lab/checkpoints',
-    from: '...[...this.#kept.values()].map(',
-    to: '...[...this.#kept.values()].slice(-1).map(',
+    from: '...[...this.#checkpoints.values()].map(',
+    to: '...[...this.#checkpoints.values()].slice(-1).map(',
     by: ['law'],
   },
   'a restore keeps a checkpoint of the same revision with a later compaction': {
     file: 'lab/checkpoints',
-    from: ' || other.compactRevision > kept.compactRevision',
+    from: ' || other.compactRevision > checkpoint.compactRevision',
     to: '',
     by: ['hashes'],
   },

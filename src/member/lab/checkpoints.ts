@@ -1,35 +1,35 @@
 /**
- * Checkpoints of the replicated state. They are made and restored by log entries, so every member does the same at the
- * same index.
+ * Checkpoints of the replicated state. Log entries create and restore them, so every member does so at the same index.
  *
- *   keep      copies the small tables into one row of the table `lab`, with the revision of the key space and the remaining
- *             time of the leases, which the leader put into the entry
- *   restore   puts the small tables back and deletes what the key space has above that revision (Mvcc.rollBack)
+ *   keep      copies the small tables into one row of the table `lab`, with the revision of the key space and the
+ *             remaining time of the leases, which the leader put into the entry
+ *   restore   restores the small tables and deletes all records above that revision (Mvcc.rollBack)
  *
- * A restore therefore costs what was written since, not what the store holds. For Raft it is one more entry: term and
- * index go on. While a checkpoint exists, compactions above it are answered but remove nothing.
+ * The cost of a restore is therefore proportional to the writes since, not to the size of the store. For Raft it is an
+ * ordinary entry: term and index keep increasing. While a checkpoint exists, compactions above it succeed but remove
+ * nothing.
  *
- * The host repeats a request if it does not know its outcome, and the first copy may still be applied later. The
- * requests of one host process (a session) have ascending numbers, and a number that is not above the last one has no
- * effect. Checkpoints end with their session: the next leader releases them.
+ * The host retries a request whose outcome is unknown, and the first copy may still be applied later. The requests of
+ * one host process (a session) have ascending numbers, and a number that is not above the last one has no effect.
+ * Checkpoints expire with their session: the next leader releases them.
  *
- * Invariants: all records of a checkpoint's revision still exist. Membership belongs to Raft and never goes back.
+ * Invariants: all records of a checkpoint's revision still exist. Membership belongs to Raft and is never rolled back.
  */
 import { compareBytes, utf8Encode } from '../../base/bytes.js';
 import { decode, encode, type Message, type MessageInput } from '../../wire/schema.js';
 import type { Login } from '../auth/auth-store.js';
 import type { Members } from '../membership/members.js';
 
-/** The tables that a restore puts back. */
-const tables = ['cluster', 'lease', 'alarm', 'auth', 'authUsers', 'authRoles'] as const;
-type KeptTable = (typeof tables)[number] | 'members';
+/** The tables that a restore rolls back. */
+const RESTORED_TABLES = ['cluster', 'lease', 'alarm', 'auth', 'authUsers', 'authRoles'] as const;
+type CheckpointTable = (typeof RESTORED_TABLES)[number] | 'members';
 
 /** The part of the state store that checkpoints use. */
 export interface CheckpointStorage {
   get(table: 'lab', key: Uint8Array): Uint8Array | undefined;
-  put(table: KeptTable | 'lab', key: Uint8Array, value: Uint8Array): void;
-  delete(table: KeptTable | 'lab', key: Uint8Array): void;
-  list(table: KeptTable | 'lab'): [key: Uint8Array, value: Uint8Array][];
+  put(table: CheckpointTable | 'lab', key: Uint8Array, value: Uint8Array): void;
+  delete(table: CheckpointTable | 'lab', key: Uint8Array): void;
+  list(table: CheckpointTable | 'lab'): [key: Uint8Array, value: Uint8Array][];
 }
 
 export interface KeySpaceRevisions {
@@ -37,42 +37,42 @@ export interface KeySpaceRevisions {
   readonly compactRevision: number;
 }
 
-export interface Kept extends KeySpaceRevisions {
+export interface Checkpoint extends KeySpaceRevisions {
   readonly session: bigint;
   readonly number: number;
-  /** The logins of that moment. A member that restarts loses them, as in etcd. */
+  /** The logins at the time of the checkpoint. A member loses them when it restarts, as in etcd. */
   logins?: readonly Login[];
 }
 
-export interface Restored extends Kept {
+export interface RestoredCheckpoint extends Checkpoint {
   /** The remaining time of the leases in milliseconds. */
   readonly timesLeft: ReadonlyMap<bigint, number>;
 }
 
 /** The outcome of a request. */
 export interface Outcome {
-  readonly kept?: Kept;
-  /** The small tables are restored; the caller has to restore the key space. */
-  readonly restored?: Restored;
-  readonly refusal?: string;
-  /** The refusal is about a checkpoint that no longer exists, not about the members. */
+  readonly checkpoint?: Checkpoint;
+  /** Set after a restore of the small tables. The caller must roll back the key space. */
+  readonly restored?: RestoredCheckpoint;
+  readonly rejection?: string;
+  /** Whether the request was rejected because the checkpoint no longer exists, not because of the membership. */
   readonly isGone?: boolean;
 }
 
 type Request = Message<'kvorumpb.LabRequest'>;
 export const HISTORY_KEY = utf8Encode('history');
 const GONE: Outcome = {
-  refusal: 'this checkpoint is gone: it was released, or an older one was restored',
+  rejection: 'this checkpoint is gone: it was released, or an older one was restored',
   isGone: true,
 };
 
-/** For the log, when a compaction frees nothing or the store is full. */
+/** Log message for a compaction that frees nothing, or for a full store. */
 export const HELD_COMPACTION_ADVICE =
   'a checkpoint holds back compaction; release it (checkpoint.release() or kvorum lab release) to free space';
 
 export class Checkpoints {
   readonly #storage: CheckpointStorage;
-  readonly #kept = new Map<string, Kept>();
+  readonly #checkpoints = new Map<string, Checkpoint>();
   #history: Message<'kvorumpb.LabHistory'>;
 
   constructor(storage: CheckpointStorage) {
@@ -87,118 +87,123 @@ export class Checkpoints {
 
   /** Compactions above this revision may remove nothing. Infinite without checkpoints. */
   get holdsAbove(): number {
-    return Math.min(...[...this.#kept.values()].map(({ compactRevision }) => compactRevision));
+    return Math.min(...[...this.#checkpoints.values()].map(({ compactRevision }) => compactRevision));
   }
 
-  /** How often the state went back. */
+  /** Number of restores so far. */
   get restores(): number {
     return this.#history.restores;
   }
 
   /**
-   * Names the present state in entries that a member proposes because of what it found there: they have no effect on
-   * another state. Undefined while the state cannot go back, because releases without checkpoints may also read the
-   * log.
+   * Identifies the current state in entries that a member proposes based on that state, so that they have no effect
+   * after a restore. Undefined while there is no checkpoint, because releases without checkpoint support may also read
+   * the log.
    */
   get stateEpoch(): number | undefined {
-    return this.#kept.size > 0 ? this.restores : undefined;
+    return this.#checkpoints.size > 0 ? this.restores : undefined;
   }
 
-  /** Whether there are checkpoints of host processes that have ended. */
+  /** Whether there are checkpoints of host processes other than `session`. */
   hasOthersThan(session: bigint): boolean {
-    for (const kept of this.#kept.values()) if (kept.session !== session) return true;
+    for (const checkpoint of this.#checkpoints.values()) if (checkpoint.session !== session) return true;
     return false;
   }
 
-  /** Applies a request. `now` are the revisions of the key space. */
+  /** Applies a request. `now` has the current revisions of the key space. */
   apply(request: Request, now: KeySpaceRevisions, members: Members): Outcome {
     const { session, number } = request;
     if (request.release_others !== undefined) {
-      for (const kept of [...this.#kept.values()]) if (kept.session !== session) this.#release(kept);
+      for (const checkpoint of [...this.#checkpoints.values()])
+        if (checkpoint.session !== session) this.#release(checkpoint);
       return {};
     }
     const isRepeated = session === this.#history.session && number <= this.#history.number;
     const target = request.keep !== undefined ? number : (request.restore ?? request.release ?? 0);
-    const kept = this.#kept.get(nameOf({ session, number: target }));
+    const checkpoint = this.#checkpoints.get(nameOf({ session, number: target }));
     if (request.release !== undefined) {
-      if (kept !== undefined) this.#release(kept);
+      if (checkpoint !== undefined) this.#release(checkpoint);
       return {};
     }
-    if (isRepeated) return kept === undefined ? GONE : { kept };
+    if (isRepeated) return checkpoint === undefined ? GONE : { checkpoint };
     if (request.keep !== undefined) {
       this.#record({ session, number });
-      return { kept: this.#keep({ session, number, ...now }, request.lease_times) };
+      return { checkpoint: this.#create({ session, number, ...now }, request.lease_times) };
     }
-    if (kept === undefined) return GONE;
-    const timesLeft = this.#restore(kept, members);
-    if (typeof timesLeft === 'string') return { refusal: timesLeft };
+    if (checkpoint === undefined) return GONE;
+    const timesLeft = this.#restore(checkpoint, members);
+    if (typeof timesLeft === 'string') return { rejection: timesLeft };
     this.#record({ session, number, restores: this.restores + 1 });
-    return { kept, restored: { ...kept, timesLeft } };
+    return { checkpoint, restored: { ...checkpoint, timesLeft } };
   }
 
-  #keep(kept: Kept, lease_times: Request['lease_times']): Kept {
-    const copies = [...tables, 'members' as const].map(name => {
+  #create(checkpoint: Checkpoint, lease_times: Request['lease_times']): Checkpoint {
+    const copies = [...RESTORED_TABLES, 'members' as const].map(name => {
       return { name, rows: this.#storage.list(name).map(([key, value]) => ({ key, value })) };
     });
-    const { compactRevision: compact_revision, ...numbers } = kept;
-    const checkpoint = encode('kvorumpb.Checkpoint', { ...numbers, compact_revision, tables: copies, lease_times });
-    this.#storage.put('lab', checkpointKey(kept), checkpoint);
-    return this.#add(kept);
+    const { compactRevision: compact_revision, ...numbers } = checkpoint;
+    const encoded = encode('kvorumpb.Checkpoint', { ...numbers, compact_revision, tables: copies, lease_times });
+    this.#storage.put('lab', checkpointKey(checkpoint), encoded);
+    return this.#add(checkpoint);
   }
 
   /**
-   * Restores the small tables and returns the remaining time of the leases. If the members cannot be restored, returns the
-   * reason and changes nothing.
+   * Restores the small tables and returns the remaining time of the leases. If the members cannot be restored, returns
+   * the reason and changes nothing.
    */
-  #restore(kept: Kept, members: Members): Restored['timesLeft'] | string {
-    const stored = this.#storage.get('lab', checkpointKey(kept))?.slice();
+  #restore(checkpoint: Checkpoint, members: Members): RestoredCheckpoint['timesLeft'] | string {
+    const stored = this.#storage.get('lab', checkpointKey(checkpoint))?.slice();
     const { tables: copies, lease_times: times } = decode('kvorumpb.Checkpoint', stored ?? new Uint8Array());
-    const rowsOf = (table: KeptTable) => copies.find(({ name }) => name === table)?.rows ?? [];
-    const refusal = members.restore(rowsOf('members').map(({ value }) => value));
-    if (refusal !== undefined) return refusal;
-    for (const table of tables) this.#putBack(table, rowsOf(table));
-    // A restore only goes back: later checkpoints need records, or a compaction, that are about to be undone.
-    for (const other of [...this.#kept.values()]) {
-      if (other.revision > kept.revision || other.compactRevision > kept.compactRevision) this.#release(other);
+    const rowsOf = (table: CheckpointTable) => copies.find(({ name }) => name === table)?.rows ?? [];
+    const rejection = members.restore(rowsOf('members').map(({ value }) => value));
+    if (rejection !== undefined) return rejection;
+    for (const table of RESTORED_TABLES) this.#restoreTable(table, rowsOf(table));
+    // Release later checkpoints: they depend on records, or a compaction, that are about to be undone.
+    for (const other of [...this.#checkpoints.values()]) {
+      if (other.revision > checkpoint.revision || other.compactRevision > checkpoint.compactRevision)
+        this.#release(other);
     }
     return new Map(times?.ids.map((id, at) => [id, Number(times.left_ms[at])]));
   }
 
-  #putBack(table: KeptTable, rows: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[]): void {
+  #restoreTable(
+    table: CheckpointTable,
+    rows: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[],
+  ): void {
     const wanted = new Map(rows.map(row => [Buffer.from(row.key).toString('latin1'), row]));
     for (const [key, value] of this.#storage.list(table)) {
       const name = Buffer.from(key).toString('latin1');
-      const former = wanted.get(name);
-      if (former === undefined) this.#storage.delete(table, key);
-      else if (compareBytes(former.value, value) === 0) wanted.delete(name);
+      const saved = wanted.get(name);
+      if (saved === undefined) this.#storage.delete(table, key);
+      else if (compareBytes(saved.value, value) === 0) wanted.delete(name);
     }
     for (const { key, value } of wanted.values()) this.#storage.put(table, key, value);
   }
 
-  #add(kept: Kept): Kept {
-    this.#kept.set(nameOf(kept), kept);
-    return kept;
+  #add(checkpoint: Checkpoint): Checkpoint {
+    this.#checkpoints.set(nameOf(checkpoint), checkpoint);
+    return checkpoint;
   }
 
-  #release(kept: Kept): void {
-    this.#kept.delete(nameOf(kept));
-    this.#storage.delete('lab', checkpointKey(kept));
+  #release(checkpoint: Checkpoint): void {
+    this.#checkpoints.delete(nameOf(checkpoint));
+    this.#storage.delete('lab', checkpointKey(checkpoint));
   }
 
-  #record(news: MessageInput<'kvorumpb.LabHistory'>): void {
-    const history = encode('kvorumpb.LabHistory', { ...this.#history, ...news });
+  #record(update: MessageInput<'kvorumpb.LabHistory'>): void {
+    const history = encode('kvorumpb.LabHistory', { ...this.#history, ...update });
     this.#storage.put('lab', HISTORY_KEY, history);
     this.#history = decode('kvorumpb.LabHistory', history);
   }
 }
 
-type Id = Pick<Kept, 'session' | 'number'>;
+type CheckpointId = Pick<Checkpoint, 'session' | 'number'>;
 
-function nameOf({ session, number }: Id): string {
+function nameOf({ session, number }: CheckpointId): string {
   return `${session} ${number}`;
 }
 
 /** Returns the key of a checkpoint in the table `lab`. */
-export function checkpointKey(id: Id): Uint8Array {
+export function checkpointKey(id: CheckpointId): Uint8Array {
   return utf8Encode(nameOf(id));
 }

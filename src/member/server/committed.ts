@@ -145,9 +145,13 @@ export class CommittedEntries {
     // Members commit at different moments, so another one's file may be full while this one's is not.
     const wasFull = applier.alarmTypes().includes(AlarmType.NoSpace);
     const { currentRevision: revision, compactRevision } = applier.mvcc;
-    const { kept, restored, refusal, isGone } = checkpoints.apply(request, { revision, compactRevision }, members);
+    const { checkpoint, restored, rejection, isGone } = checkpoints.apply(
+      request,
+      { revision, compactRevision },
+      members,
+    );
     holdCompactions(this.#open.state);
-    if (kept !== undefined) kept.logins ??= auth.logins();
+    if (checkpoint !== undefined) checkpoint.logins ??= auth.logins();
     if (restored !== undefined) {
       const { indexImages, leaseExpiry, publisher, host } = this.#services;
       indexImages.abandon();
@@ -158,7 +162,7 @@ export class CommittedEntries {
       host.log('info', 'restored a checkpoint', { revision: restored.revision });
     }
     const isFull = wasFull || this.#open.state.applier.isNearlyFull;
-    return { revision: kept?.revision, refusal, is_gone: isGone, is_full: isFull };
+    return { revision: checkpoint?.revision, refusal: rejection, is_gone: isGone, is_full: isFull };
   }
 
   /** Sends the member table to the host, which starts and stops threads to match it. */
