@@ -47,8 +47,8 @@ const uncommittedBytesMax = 64 * 1024 * 1024;
 
 /** Limits that a simulation changes, so that rare events happen. */
 export interface MemberLimits extends Pick<RaftLogOptions, 'cacheBytesMax' | 'walFileBytes' | 'moveEntriesMax'> {
-  readonly imageRecordsMin?: number;
-  readonly imageBytesPerTurn?: number;
+  readonly indexSnapshotRecordsMin?: number;
+  readonly indexSnapshotBytesPerTurn?: number;
   readonly inflightMessagesMax?: number;
   readonly messageBytesMax?: number;
   readonly streakWrites?: number;

@@ -11,6 +11,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
+import { Defragmentation } from '../../src/member/background/defragmentation.js';
 import type { HostLink } from '../../src/member/host-link.js';
 import { applyConfChange, createImporter, type OpenMember, openMember, replaceState } from '../../src/member/open.js';
 import { OpenCalls } from '../../src/member/pending/open-calls.js';
@@ -19,7 +20,6 @@ import { type Entry, EntryType, MessageType, type Ready } from '../../src/member
 import { lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js';
 import { StateExporter } from '../../src/member/transfer/exporter.js';
 import type { StateImporter } from '../../src/member/transfer/importer.js';
-import { Defragmentation } from '../../src/member/upkeep/defragmentation.js';
 import type { MemberBoot } from '../../src/transport/control.js';
 import { CrashPoints } from '../support/crash-points.js';
 import { fewOrMany, newSeed } from '../support/seeds.js';
@@ -169,8 +169,8 @@ async function leaderFrames(t: TestContext): Promise<Uint8Array[]> {
 }
 
 /**
- * Crashes at every step of what `life` does to a new directory, in `npm test` at every third from a random one on; returns
- * how many there were.
+ * Crashes at every step of what `life` does to a new directory, in `npm test` at every third from a random one on;
+ * returns how many there were.
  */
 async function crashEverywhere(
   t: TestContext,

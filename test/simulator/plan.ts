@@ -82,7 +82,10 @@ export function planOf(seed: number, calls = 200): Plan {
       : {},
   };
   const labFaults = draw(prng.nextBelow(2 + Math.ceil(calls / 100)), LAB_FAULTS);
-  const images = { imageRecordsMin: oneOf(1, 3, 5_000, 5_000), imageBytesPerTurn: oneOf(32 << 10, 1 << 20) };
+  const images = {
+    indexSnapshotRecordsMin: oneOf(1, 3, 5_000, 5_000),
+    indexSnapshotBytesPerTurn: oneOf(32 << 10, 1 << 20),
+  };
   const damageFaults = draw(prng.nextBelow(2 + Math.floor(calls / 100)), DAMAGE_FAULTS);
   return {
     ...plan,

@@ -17,19 +17,19 @@ import { EMPTY_BYTES } from '../../base/bytes.js';
 import { ClockOffset } from '../../transport/clock-offset.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { encode, type Message } from '../../wire/schema.js';
+import type { IndexSnapshotWriter } from '../background/index-snapshot-writer.js';
+import type { PeriodicTasks } from '../background/periodic-tasks.js';
 import { forkMember, type OpenMember } from '../open.js';
 import type { OpenCall } from '../pending/open-calls.js';
 import { CallRead, type Reads } from '../pending/reads.js';
-import type { IndexImages } from '../upkeep/index-images.js';
-import type { Upkeep } from '../upkeep/upkeep.js';
 import type { LeaseCalls } from './lease.js';
 
 interface LabCallsContext {
   readonly open: OpenMember;
   readonly leases: LeaseCalls;
-  readonly upkeep: Upkeep;
+  readonly periodicTasks: PeriodicTasks;
   readonly reads: Reads;
-  readonly indexImages: IndexImages;
+  readonly indexSnapshots: IndexSnapshotWriter;
 }
 
 /** A time jump whose response is pending. */
@@ -60,11 +60,11 @@ export class LabCalls {
 
   /** Sets the clocks of leases and tokens. Called at the start of a turn, and when the state was replaced. */
   advanceClocks(realMs: number): void {
-    const { open, upkeep } = this.#context;
+    const { open, periodicTasks } = this.#context;
     const hasJumped = this.#offsetMs !== this.#offset.ms;
     this.#realMs = realMs;
     this.#offsetMs = this.#offset.ms;
-    if (hasJumped) upkeep.clockJumped(this.nowMs);
+    if (hasJumped) periodicTasks.clockJumped(this.nowMs);
     open.state.applier.lessor.advance(this.nowMs);
     open.state.applier.auth.tokens.advance(this.nowMs);
   }
@@ -101,13 +101,13 @@ export class LabCalls {
 
   /** Creates the forked cluster's stores with everything that has been committed so far. */
   fork(call: OpenCall, { members, rebuilt_term }: Message<'kvorumpb.Fork'>): void {
-    const { open, reads, indexImages } = this.#context;
+    const { open, reads, indexSnapshots } = this.#context;
     const fork = (): void => {
       if (!open.state.store.commitIfRoom()) {
         call.end(EtcdErrorCode.NoSpace);
         return;
       }
-      const image = indexImages.take();
+      const image = indexSnapshots.take();
       try {
         forkMember(open, members, image, Number(rebuilt_term));
         call.reply(EMPTY_BYTES);
@@ -127,7 +127,7 @@ export class LabCalls {
     const { call, held } = this.#jump;
     const { lessor } = this.#context.open.state.applier;
     if (lessor.forceScan()) return true;
-    if ((lessor.isRevoking || this.#context.upkeep.isCompacting) && !call.closed) return false;
+    if ((lessor.isRevoking || this.#context.periodicTasks.isCompacting) && !call.closed) return false;
     this.#jump = undefined;
     const expired = lessor.takeExpired();
     call.reply(encode('kvorumpb.LabResponse', { expired, held }));

@@ -18,6 +18,7 @@ import { decode, encode } from '../../wire/schema.js';
 import type { AlarmMember } from '../apply/alarms.js';
 import type { Applier } from '../apply/applier.js';
 import { QUOTA_BYTES_DEFAULT } from '../apply/quota.js';
+import type { PeriodicTasks } from '../background/periodic-tasks.js';
 import type { HostLink } from '../host-link.js';
 import { downgradeTargetOf, parseTargetVersion } from '../membership/downgrade.js';
 import type { OpenMember } from '../open.js';
@@ -25,7 +26,6 @@ import type { OpenCall } from '../pending/open-calls.js';
 import type { Proposals } from '../pending/proposals.js';
 import { CallRead, type Reads } from '../pending/reads.js';
 import { type MemberId, NO_MEMBER } from '../raft/types.js';
-import type { Upkeep } from '../upkeep/upkeep.js';
 
 interface MaintenanceContext {
   readonly host: HostLink;
@@ -34,7 +34,7 @@ interface MaintenanceContext {
   readonly open: OpenMember;
   readonly idMember: number;
   readonly requestTimeoutMs: number;
-  readonly upkeep: Upkeep;
+  readonly periodicTasks: PeriodicTasks;
 }
 
 const DowngradeAction = { Validate: 0, Enable: 1, Cancel: 2 } as const;
@@ -89,7 +89,7 @@ export class Maintenance {
         return this.#downgrade(call, payload);
       case Method.Defragment:
         decode('etcdserverpb.DefragmentRequest', payload);
-        this.#context.upkeep.defragmentation.request(call);
+        this.#context.periodicTasks.defragmentation.request(call);
         return undefined;
       default:
         return EtcdErrorCode.UnknownMethod;

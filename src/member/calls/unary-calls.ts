@@ -32,13 +32,13 @@ import {
   isSerializable,
 } from '../apply/check.js';
 import type { Reply } from '../apply/reply.js';
+import { CompactionTimer } from '../background/compaction-timer.js';
 import type { HostLink } from '../host-link.js';
 import { memberMessage } from '../membership/members.js';
 import type { OpenMember } from '../open.js';
 import type { OpenCall } from '../pending/open-calls.js';
 import type { Proposals } from '../pending/proposals.js';
 import { CallRead, type Reads } from '../pending/reads.js';
-import { CompactionPace } from '../upkeep/compaction-pace.js';
 import { createAuthProposal, encodePasswordResponse, loginReply } from './auth.js';
 import { KeyReads, respond } from './key-reads.js';
 import type { LabCalls } from './lab.js';
@@ -66,12 +66,12 @@ export class UnaryCalls {
   readonly #ids: { cluster_id: bigint; member_id: bigint };
   /** Compactions with `physical` set whose records are not yet removed on disk. */
   #compactions: { readonly call: OpenCall; readonly revision: number }[] = [];
-  readonly #pace: CompactionPace;
+  readonly #compactionTimer: CompactionTimer;
   readonly keyReads: KeyReads;
 
   constructor(context: RequestContext) {
     this.#context = context;
-    this.#pace = new CompactionPace(context.open.cells);
+    this.#compactionTimer = new CompactionTimer(context.open.cells);
     this.keyReads = new KeyReads(context);
     const { boot, identity } = context.open;
     this.#ids = { cluster_id: boot.clusterId, member_id: identity.id };
@@ -103,7 +103,7 @@ export class UnaryCalls {
   background(recordsMax: number, compacts: boolean): boolean {
     const { state, raft } = this.#context.open;
     // Removed records stay in memory until they are committed, so nothing is removed while the disk is full.
-    const more = this.#pace.step(state.applier, recordsMax, compacts && !state.store.waitsForRoom);
+    const more = this.#compactionTimer.step(state.applier, recordsMax, compacts && !state.store.waitsForRoom);
     if (this.#compactions.length === 0) return more;
     this.#compactions = this.#compactions.filter(({ call }) => !call.closed);
     const done = this.#compactions.filter(({ revision }) => state.applier.compacted(revision));

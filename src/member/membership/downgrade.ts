@@ -5,7 +5,7 @@
  *                                  {"target-version":"","enabled":false}        after it was canceled
  *
  * The target is always one minor version below the cluster version. While a downgrade is enabled, the leader lowers the
- * cluster version to the target. After a cancel it raises the version again (upkeep/publisher.ts).
+ * cluster version to the target. After a cancel it raises the version again (background/publisher.ts).
  */
 import { utf8Decode, utf8Encode } from '../../base/bytes.js';
 

@@ -6,7 +6,7 @@
  *   counts at revision R of a store compacted at C:
  *     main <= R
  *     and, when any key exists at R: main > C, or it is the newest put of its key at R    (what compaction may remove)
- *     and it is not a tombstone at exactly C                              (older etcd removes those, newer ones keep them)
+ *     and it is not a tombstone at exactly C                          (older etcd removes those, newer ones keep them)
  *
  * If no key exists at R, etcd counts every remaining record at or below C, which depends on the progress of the
  * compaction at C. kvorum omits the records that the compaction will remove, so that the result is stable.

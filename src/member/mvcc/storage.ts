@@ -2,7 +2,7 @@
  * The state store interface that the key space uses, and the metadata that it stores in addition to the records.
  *
  *   meta  scheduledCompactRev   revision (17 bytes) of the last requested compaction      written at its logical step
- *         finishedCompactRev    revision of the last compaction whose records are gone    written after the last removal
+ *         finishedCompactRev    revision of the last compaction whose records are gone    written after removal
  *
  * Both are etcd's keys and bytes. The current revision needs no separate key (V1). Every revision leaves a record,
  * and a compaction at R only removes records at or below R. The newest revision therefore has a record, or it is not

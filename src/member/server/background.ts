@@ -57,17 +57,17 @@ export class BackgroundTasks {
       if (hasApplied) this.#maintainStorage(nowMs);
       return false;
     }
-    const { unaryCalls, maintenance, upkeep, lab, streams, indexImages, peers } = this.#services;
+    const { unaryCalls, maintenance, periodicTasks, lab, streams, indexSnapshots, peers } = this.#services;
     scheduler.countBackgroundTurn();
     this.#snapshots.advance(nowMs);
     // Compactions pause during a defragmentation, which omits the records that they would remove.
-    let more = unaryCalls.background(BACKGROUND_RECORDS_PER_TURN, !upkeep.defragmentation.isRunning);
+    let more = unaryCalls.background(BACKGROUND_RECORDS_PER_TURN, !periodicTasks.defragmentation.isRunning);
     maintenance.turn(nowMs);
-    more = upkeep.turn(nowMs, lab.nowMs) || more;
+    more = periodicTasks.turn(nowMs, lab.nowMs) || more;
     more = lab.turn() || more;
     more = streams.pump() || more;
     this.#maintainStorage(nowMs);
-    more = indexImages.turn(nowMs) || more;
+    more = indexSnapshots.turn(nowMs) || more;
     peers.flush();
     if (more || this.#snapshots.sender.active) scheduler.scheduleBackground();
     return more;
@@ -75,8 +75,8 @@ export class BackgroundTasks {
 
   /** Cancels all work that copies the state, to or from this member. */
   cancelCopies(): void {
-    this.#services.upkeep.stateReplaced();
-    this.#services.indexImages.abandon();
+    this.#services.periodicTasks.stateReplaced();
+    this.#services.indexSnapshots.abandon();
     this.#snapshots.sender.abandon();
     this.#snapshots.receiver.abandon();
   }
@@ -103,8 +103,8 @@ export class BackgroundTasks {
   }
 
   #announceIfReady(): void {
-    const { publisher, upkeep, status, host } = this.#services;
-    if (!publisher.published || !upkeep.mayServe) return;
+    const { publisher, periodicTasks, status, host } = this.#services;
+    if (!publisher.published || !periodicTasks.mayServe) return;
     this.#hasAnnouncedReady = true;
     status.set(Cell.publishedAttributes, 1);
     host.ready();

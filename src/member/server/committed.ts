@@ -38,7 +38,7 @@ export class CommittedEntries {
 
   /** Calls `replace`, which replaces the whole state, and moves the services to the new one. */
   replaceState(replace: () => void): void {
-    const { watches, lab, principals, maintenance, upkeep, scheduler } = this.#services;
+    const { watches, lab, principals, maintenance, periodicTasks, scheduler } = this.#services;
     // Undelivered watch events are read from the previous state.
     watches.deliver();
     replace();
@@ -47,7 +47,7 @@ export class CommittedEntries {
     watches.replaceStore(applier.mvcc, checkpoints.restores);
     if (principals.changed()) watches.permissionsChanged();
     maintenance.stateReplaced();
-    upkeep.stateReplaced();
+    periodicTasks.stateReplaced();
     this.publishState();
   }
 
@@ -153,8 +153,8 @@ export class CommittedEntries {
     holdCompactions(this.#open.state);
     if (checkpoint !== undefined) checkpoint.logins ??= auth.logins();
     if (restored !== undefined) {
-      const { indexImages, leaseExpiry, publisher, host } = this.#services;
-      indexImages.abandon();
+      const { indexSnapshots, leaseExpiry, publisher, host } = this.#services;
+      indexSnapshots.abandon();
       this.replaceState(() => rollBackState(this.#open, restored));
       this.#open.state.applier.auth.resume([...(restored.logins ?? []), ...auth.logins()]);
       leaseExpiry.leads(this.#open.raft.isLeader, restored.timesLeft);

@@ -9,8 +9,8 @@
  * loop.ts sleeps.
  *
  * Invariants: nothing that depends on an entry leaves this thread before the entry is durable here (acknowledgements)
- * or on a quorum (responses). applied <= committed, and the state on disk is never ahead of the log on disk. Any error of
- * the log or the store stops the member.
+ * or on a quorum (responses). applied <= committed, and the state on disk is never ahead of the log on disk. Any error
+ * of the log or the store stops the member.
  */
 import type {
   KeyRevision,
@@ -164,11 +164,11 @@ export class Member implements Turning, PeerHandler {
   }
 
   peerCall(from: bigint, method: number, callId: number, payload: Uint8Array): void {
-    const { scheduler, peers, membership, upkeep, leases } = this.#services;
+    const { scheduler, peers, membership, periodicTasks, leases } = this.#services;
     scheduler.scheduleBackground();
     const request = new PeerRequest(peers, from, callId);
     if (method === Method.MemberPromote) membership.peerCall(request, payload);
-    else if (method === Method.HashKv || method === Method.KvCompact) upkeep.peerCall(request, method, payload);
+    else if (method === Method.HashKv || method === Method.KvCompact) periodicTasks.peerCall(request, method, payload);
     else leases.peerCall(request, method, payload);
   }
 
@@ -232,8 +232,8 @@ export class Member implements Turning, PeerHandler {
   }
 
   /**
-   * Stops the loop after the current turn. After `stop`, `close` commits and closes the store; `crash` leaves everything
-   * as it is; `hand-over` is a stop that first transfers the leadership.
+   * Stops the loop after the current turn. After `stop`, `close` commits and closes the store; `crash` leaves
+   * everything as it is; `hand-over` is a stop that first transfers the leadership.
    */
   end(how: 'hand-over' | 'stop' | 'crash'): void {
     if (this.#ending === 'crash') return;
@@ -247,9 +247,11 @@ export class Member implements Turning, PeerHandler {
     this.#services.host.flush();
   }
 
-  /** Called after the loop. Fails the open calls, and commits and closes the store. After a crash nothing is written. */
+  /**
+   * Called after the loop. Fails the open calls, and commits and closes the store. After a crash nothing is written.
+   */
   async close(): Promise<void> {
-    const { streams, openCalls, host, indexImages } = this.#services;
+    const { streams, openCalls, host, indexSnapshots } = this.#services;
     // Also after a crash: a read transaction that outlives its thread would pin its pages until the process exits.
     streams.abortSnapshots();
     if (this.#ending === 'crash') return;
@@ -257,7 +259,7 @@ export class Member implements Turning, PeerHandler {
     this.#background.cancelCopies();
     host.flush();
     this.#open.state.store.commitIfRoom();
-    indexImages.close();
+    indexSnapshots.close();
     await this.#open.state.store.close();
     await this.#open.log.close();
   }

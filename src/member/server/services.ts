@@ -2,6 +2,10 @@
 import { Prng } from '../../base/prng.js';
 import { grpcOverheadBytes, requestTimeoutMs, StatusCells } from '../../transport/control.js';
 import { ResponseHeaderTemplate } from '../../wire/header.js';
+import { IndexSnapshotWriter } from '../background/index-snapshot-writer.js';
+import { LeaseExpiry } from '../background/lease-expiry.js';
+import { PeriodicTasks } from '../background/periodic-tasks.js';
+import { Publisher } from '../background/publisher.js';
 import { HostInbox } from '../calls/inbox.js';
 import { LabCalls } from '../calls/lab.js';
 import { LeaseCalls } from '../calls/lease.js';
@@ -17,10 +21,6 @@ import { OpenCalls } from '../pending/open-calls.js';
 import { PeerCalls } from '../pending/peer-calls.js';
 import { Proposals } from '../pending/proposals.js';
 import { Reads } from '../pending/reads.js';
-import { IndexImages } from '../upkeep/index-images.js';
-import { LeaseExpiry } from '../upkeep/lease-expiry.js';
-import { Publisher } from '../upkeep/publisher.js';
-import { Upkeep } from '../upkeep/upkeep.js';
 import { WatchHub, type WatchOptions } from '../watch/watch-hub.js';
 import { MemberMetrics } from './metrics.js';
 import { Scheduler } from './scheduler.js';
@@ -56,7 +56,7 @@ export function createServices(open: OpenMember, callbacks: ServiceCallbacks, li
     idMember: Number(open.identity.id & 0xffffn),
     requestTimeoutMs: requestTimeoutMs(boot.settings),
   };
-  const indexImages = new IndexImages(host, open, limits);
+  const indexSnapshots = new IndexSnapshotWriter(host, open, limits);
   const publisher = new Publisher(boot, proposals);
   const leaseExpiry = new LeaseExpiry(open, proposals, shared.idMember);
   const leases = new LeaseCalls({ ...shared, header, clearCheckpoint: id => leaseExpiry.clearCheckpoint(id) });
@@ -76,9 +76,9 @@ export function createServices(open: OpenMember, callbacks: ServiceCallbacks, li
   const watches = new WatchHub(open.state.applier.mvcc, watchOptions, open.state.checkpoints.restores);
   const streams = new Streams({ ...shared, watches, leases });
   const membership = new MembershipCalls({ ...shared, unixSeconds: () => Math.floor(Date.now() / 1_000) });
-  const upkeep = new Upkeep(shared);
-  const maintenance = new Maintenance({ ...shared, upkeep });
-  const lab = new LabCalls({ ...shared, leases, upkeep, indexImages });
+  const periodicTasks = new PeriodicTasks(shared);
+  const maintenance = new Maintenance({ ...shared, periodicTasks });
+  const lab = new LabCalls({ ...shared, leases, periodicTasks, indexSnapshots });
   const unaryCalls = new UnaryCalls({ ...shared, lab, settings: boot.settings, leases, membership, maintenance });
   const onNonKeyRecord = (): void => scheduler.scheduleBackground();
   const inbox = new HostInbox({ ...shared, unaryCalls, streams, isLearner, hasLeader, peerGone, onNonKeyRecord });
@@ -89,14 +89,14 @@ export function createServices(open: OpenMember, callbacks: ServiceCallbacks, li
     isLearner,
     scheduler,
     metrics,
-    indexImages,
+    indexSnapshots,
     publisher,
     leaseExpiry,
     leases,
     watches,
     streams,
     membership,
-    upkeep,
+    periodicTasks,
     maintenance,
     lab,
     unaryCalls,

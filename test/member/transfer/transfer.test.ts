@@ -76,7 +76,7 @@ describe('state transfer', () => {
     assert.deepEqual(await fs.readdir(directory), ['sender']);
   });
 
-  test("the receiver gets the sender's state as of the start of the transfer, with its own identity header", async context => {
+  test('the receiver gets the state as of the start of the transfer, with its own stamp', async context => {
     const directory = await temporaryDirectory(context);
     const sender = createFilledStore(path.join(directory, 'sender'));
     const before = contentOf(sender);

@@ -1,14 +1,14 @@
 /**
- * Lets leases expire and saves the remaining time of long ones. Only the leader does either.
+ * Expires leases and checkpoints the remaining time of long ones. Only the leader does either.
  *
- *     new leader ─> lessor.promote: every lease gets its whole TTL plus an election timeout. The same happens after the
- *                   thread was stopped for long, because clients could not renew their leases meanwhile.
+ *     new leader ─> lessor.promote: every lease gets its full TTL plus an election timeout. The same happens after the
+ *                   thread was paused for a long time, because clients could not renew their leases meanwhile.
  *     each turn  ─> a LeaseRevoke entry for every lease that is due; when applied, it deletes the keys in one revision
  *
  * Invariant (L7, V10; etcd #15247): a revocation is proposed in the turn that finds the lease due, by a member that
- * leads in that turn, and is never queued or forwarded. A deposed leader that does not know it yet can only write it to
- * its own log, where it dies with the leader's term. If the state goes back to a checkpoint before the entry is
- * applied, the lease has its time again. The entry therefore names the state that it was made for and has no effect on
+ * leads in that turn, and is never queued or forwarded. A deposed leader that has not noticed yet can only write it to
+ * its own log, where it is later overwritten. If a checkpoint is restored before the entry is applied, the lease gets
+ * its remaining time back. The entry therefore identifies the state that it was proposed for and has no effect on
  * another.
  */
 import { Scalar } from '../../transport/metric-cells.js';
@@ -36,7 +36,8 @@ export class LeaseExpiry {
   }
 
   /**
-   * The member's Raft role or its state may have changed. `timesLeft` is the remaining time of each lease, if known.
+   * Promotes or demotes the lessor after the Raft role or the state may have changed. `timesLeft` is the remaining time
+   * of each lease, if known.
    */
   leads(leading: boolean, timesLeft?: ReadonlyMap<bigint, number>): void {
     const { lessor } = this.#open.state.applier;
@@ -44,14 +45,14 @@ export class LeaseExpiry {
     else if (!leading && lessor.isPrimary) lessor.demote();
   }
 
-  /** Proposes what is due now. */
+  /** Proposes the revocations and lease checkpoints that are due. */
   turn(nowMs: number): void {
     const { raft, state } = this.#open;
     const { lessor } = state.applier;
-    const heldUp = nowMs - this.#turnMs > this.#extendMs;
+    const wasPaused = nowMs - this.#turnMs > this.#extendMs;
     this.#turnMs = nowMs;
     if (!raft.isLeader || !lessor.isPrimary) return;
-    if (heldUp) lessor.resetAfterPause(this.#extendMs);
+    if (wasPaused) lessor.resetAfterPause(this.#extendMs);
     const revocations = lessor.dueRevocations();
     if (revocations.length > 0) {
       const restores = state.checkpoints.stateEpoch;

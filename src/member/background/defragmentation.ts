@@ -1,15 +1,15 @@
 /**
  * Serves Maintenance.Defragment: copies the store a slice each turn, and replaces its file at the end.
  *
- *     request ─> commit, begin ─> a slice a turn ─> last turn: commit, finish, log names it, store adopts it ─> answer
- *                                                                                   former directory removed
+ *     request ─> commit, begin ─> one slice per turn ─> last turn: commit, finish, switch the log's generation,
+ *                                                       adopt the copy, remove the old directory ─> respond
  *
- * Operators usually compact before they defragment, and a compaction is answered before its records are removed. A run
- * does not copy those records: finding the survivors in the index is faster than first removing the rest. Compactions
- * therefore stand still during a run and are complete after it.
+ * Operators usually compact before they defragment, and a compaction responds before its records are removed. A run
+ * does not copy those records: finding the retained revisions in the index is faster than first removing the rest.
+ * Compactions are therefore paused during a run and are complete after it.
  *
- * The state in memory does not change; only its file is replaced. Requests that arrive during a run are answered by the
- * next one. If the disk refuses the copy, the run fails and the member keeps its file.
+ * The state in memory does not change; only its file is replaced. Requests that arrive during a run are served by the
+ * next one. If the copy cannot be written, the run fails and the member keeps its file.
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { Histogram, Scalar } from '../../transport/metric-cells.js';
@@ -21,60 +21,60 @@ import type { Waiter } from '../pending/open-calls.js';
 import type { Defragmenter } from '../store/defragmenter.js';
 import { isCorruption, StorageError, StorageErrorKind } from '../store/storage-error.js';
 
-/** The keys that a turn examines for survivors of a compaction, which takes some milliseconds. */
-const keysPerTurn = 20_000;
+/** Keys examined per turn in the search for retained revisions. This takes a few milliseconds. */
+const KEYS_PER_TURN = 20_000;
 
 interface Run {
   readonly defragmenter: Defragmenter;
   readonly callers: readonly Waiter[];
   readonly startedMs: number;
   readonly bytesBefore: number;
-  readonly survivors: RetainedRevisions | undefined;
+  readonly retained: RetainedRevisions | undefined;
 }
 
 export class Defragmentation {
   readonly #host: HostLink;
   readonly #open: OpenMember;
-  /** The calls that the next run answers. */
+  /** Calls that wait for the next run. */
   #waiting: Waiter[] = [];
   #run: Run | undefined;
-  /** The records that the compactions under way will keep, as far as they are known. */
-  #survivors: RetainedRevisions | undefined;
+  /** The records that pending compactions will retain, as far as they have been found. */
+  #retained: RetainedRevisions | undefined;
 
   constructor(host: HostLink, open: OpenMember) {
     this.#host = host;
     this.#open = open;
   }
 
-  /** Requests a run. It begins after the present one. */
+  /** Requests a run. It begins after the current one. */
   request(caller: Waiter): void {
     this.#waiting.push(caller);
   }
 
-  /** Compactions stand still while this is true. */
+  /** Compactions are paused while this is true. */
   get isRunning(): boolean {
-    return this.#run !== undefined || this.#survivors !== undefined;
+    return this.#run !== undefined || this.#retained !== undefined;
   }
 
-  /** Does a slice of the work. Returns whether there is more to do at once. */
+  /** Does a slice of the work. Returns whether there is more to do immediately. */
   turn(nowMs: number): boolean {
     if (this.#run === undefined) {
       this.#waiting = this.#waiting.filter(({ closed }) => !closed);
       if (this.#waiting.length === 0) return false;
-      if (!this.#knowsSurvivors()) return true;
+      if (!this.#searchRetained()) return true;
       if (!this.#commit()) return false;
     }
     try {
       this.#run ??= this.#begin(nowMs);
-      this.#inflight(1);
+      this.#setInflight(1);
       if (this.#run.defragmenter.step()) return true;
     } catch (error) {
       this.#fail(error);
-      this.#inflight(0);
+      this.#setInflight(0);
       return this.#waiting.length > 0;
     }
     if (this.#commit()) this.#switch(this.#run, nowMs);
-    this.#inflight(0);
+    this.#setInflight(0);
     return this.#waiting.length > 0;
   }
 
@@ -85,17 +85,17 @@ export class Defragmentation {
   stateReplaced(): void {
     const run = this.#run;
     this.#run = undefined;
-    this.#survivors = undefined;
+    this.#retained = undefined;
     run?.defragmenter.abandon();
-    this.#inflight(0);
+    this.#setInflight(0);
     this.#waiting = [...(run?.callers ?? []), ...this.#waiting];
   }
 
   /**
-   * Counts the run. With the gate StopGRPCServiceOnDefrag, gRPC health reports "not serving" meanwhile; as in etcd,
-   * calls are still served.
+   * Updates the in-flight gauge. With the StopGRPCServiceOnDefrag feature gate, gRPC health reports "not serving"
+   * during a run; as in etcd, calls are still served.
    */
-  #inflight(runs: 0 | 1): void {
+  #setInflight(runs: 0 | 1): void {
     const { boot, cells } = this.#open;
     if (cells.get(Scalar.defragmentationsInflight) === runs) return;
     cells.set(Scalar.defragmentationsInflight, runs);
@@ -108,9 +108,9 @@ export class Defragmentation {
     try {
       const bytesBefore = this.#open.state.store.sizeBytes();
       this.#host.log('info', 'starting defragmentation', { 'current-db-size-bytes': bytesBefore });
-      const survivors = this.#survivors;
-      const defragmenter = defragmenterOf(this.#open, survivors);
-      return { defragmenter, callers, startedMs: nowMs, bytesBefore, survivors };
+      const retained = this.#retained;
+      const defragmenter = defragmenterOf(this.#open, retained);
+      return { defragmenter, callers, startedMs: nowMs, bytesBefore, retained };
     } catch (error) {
       this.#waiting = callers;
       throw error;
@@ -118,7 +118,7 @@ export class Defragmentation {
   }
 
   #switch(run: Run, nowMs: number): void {
-    const { defragmenter, callers, startedMs, bytesBefore, survivors } = run;
+    const { defragmenter, callers, startedMs, bytesBefore, retained } = run;
     const { log, state } = this.#open;
     let environment: ReturnType<Defragmenter['finish']>;
     try {
@@ -130,11 +130,11 @@ export class Defragmentation {
     }
     this.#run = undefined;
     this.#open.cells.observe(Histogram.backendDefragmentation, (nowMs - startedMs) / 1_000);
-    // From here an error ends the member, because the log may or may not have named the new state.
+    // From here on an error stops the member, because the log may or may not point to the new state.
     log.switchState(defragmenter.generation);
     state.store.adopt(environment).discard();
-    if (survivors !== undefined) state.applier.removedCompacted(survivors.revision);
-    this.#survivors = undefined;
+    if (retained !== undefined) state.applier.removedCompacted(retained.revision);
+    this.#retained = undefined;
     const bytes = state.store.sizeBytes();
     this.#host.log('info', 'finished defragmentation', {
       'current-db-size-bytes': bytes,
@@ -148,20 +148,20 @@ export class Defragmentation {
    * Searches for the records to copy, a slice at a time. Returns true when they are known, or when all records are to
    * be copied.
    */
-  #knowsSurvivors(): boolean {
+  #searchRetained(): boolean {
     const { applier } = this.#open.state;
     const { compactRevision, finishedCompactRevision } = applier.mvcc;
-    if (this.#survivors === undefined) {
+    if (this.#retained === undefined) {
       if (compactRevision <= finishedCompactRevision || applier.isCompactionHeld) return true;
       // A hash that began before the compaction still needs the records that the compaction removes.
       if (applier.isHashing) return false;
-      this.#survivors = new RetainedRevisions(applier.mvcc);
+      this.#retained = new RetainedRevisions(applier.mvcc);
     }
-    return !this.#survivors.search(keysPerTurn);
+    return !this.#retained.search(KEYS_PER_TURN);
   }
 
   /**
-   * Commits the state. Returns false if the disk has no room: there is then none for a copy either. Other errors end
+   * Commits the state. Returns false if the disk is full, in which case a copy would not fit either. Other errors stop
    * the member.
    */
   #commit(): boolean {
@@ -171,11 +171,11 @@ export class Defragmentation {
     return false;
   }
 
-  /** The new file could not be written. The member goes on with the old one, unless that is damaged. */
+  /** Handles a failure to write the new file. The member continues with the old one, unless that is corrupted. */
   #fail(error: unknown): void {
     const run = this.#run;
     this.#run = undefined;
-    this.#survivors = undefined;
+    this.#retained = undefined;
     run?.defragmenter.abandon();
     if (!(error instanceof StorageError) || isCorruption(error)) throw error;
     this.#host.log('error', 'defragmentation failed', { error: error.message });

@@ -1,30 +1,30 @@
 /**
- * Compares the hashes that the members computed for the same history, and tells which members agree, which differ and
- * which are unknown. A member is unknown if it did not answer or has compacted to another revision. It never counts as
+ * Compares the hashes that the members computed for the same history, and classifies the members as agreeing, different
+ * or unknown. A member is unknown if it did not respond or has compacted to another revision. It never counts as
  * healthy.
  */
 import { decode } from '../../wire/schema.js';
 import type { MemberId } from '../raft/types.js';
 
 /** The outcome of a HashKV request to one member. */
-export interface HashAnswer {
+export interface HashResult {
   readonly hash: number;
   readonly revision: number;
   readonly compactRevision: number;
-  /** The member's latest revision when it answered. */
+  /** The member's latest revision when it responded. */
   readonly currentRevision: number;
 }
 
-export interface Evidence {
+export interface HashComparison {
   readonly self: MemberId;
-  readonly own: HashAnswer;
+  readonly own: HashResult;
   /** The hash of every other member at `own.revision`; undefined if that member did not provide it. */
-  readonly others: ReadonlyMap<MemberId, HashAnswer | undefined>;
+  readonly others: ReadonlyMap<MemberId, HashResult | undefined>;
   /**
-   * The leader's own hash, computed again after a ReadIndex that followed all other answers. No healthy member can be
+   * The leader's own hash, computed again after a ReadIndex that followed all other responses. No healthy member can be
    * ahead of it. Undefined if the member that compares need not be the leader.
    */
-  readonly confirmed: HashAnswer | undefined;
+  readonly confirmed: HashResult | undefined;
 }
 
 export interface Verdict {
@@ -35,10 +35,10 @@ export interface Verdict {
 }
 
 /**
- * If a majority of all members has the same hash, the members with another hash differ. Without a majority the members
- * that disagree with this one do, as in etcd.
+ * If a majority of all members has the same hash, the members with another hash are different. Without a majority, the
+ * members that disagree with this one are, as in etcd.
  */
-export function judgeHashes({ self, own, others, confirmed }: Evidence): Verdict {
+export function compareHashes({ self, own, others, confirmed }: HashComparison): Verdict {
   const different = new Set<MemberId>();
   const unknown: MemberId[] = [];
   const comparable = new Map<MemberId, number>([[self, own.hash]]);
@@ -47,10 +47,10 @@ export function judgeHashes({ self, own, others, confirmed }: Evidence): Verdict
     confirmed.hash !== own.hash &&
     confirmed.revision === own.revision &&
     confirmed.compactRevision === own.compactRevision;
-  for (const [id, answer] of others) {
-    if (answer === undefined) unknown.push(id);
-    else if (confirmed !== undefined && isAhead(answer, confirmed)) different.add(id);
-    else if (answer.compactRevision === own.compactRevision) comparable.set(id, answer.hash);
+  for (const [id, result] of others) {
+    if (result === undefined) unknown.push(id);
+    else if (confirmed !== undefined && isAhead(result, confirmed)) different.add(id);
+    else if (result.compactRevision === own.compactRevision) comparable.set(id, result.hash);
     else unknown.push(id);
   }
   const right = majorityHash([...comparable.values()], others.size + 1) ?? own.hash;
@@ -60,13 +60,13 @@ export function judgeHashes({ self, own, others, confirmed }: Evidence): Verdict
   return { different: [...different], unknown, agreeing };
 }
 
-/** Whether a majority of all members has the same hash. Without one, nobody can tell which members are right. */
+/** Whether a majority of all members has the same hash. Without one, it is unknown which members are right. */
 export function isDecided({ different, agreeing }: Verdict, self: MemberId, members: number): boolean {
   return different.includes(self) || agreeing.length + 1 > members / 2;
 }
 
 /** Decodes a HashKVResponse. */
-export function answerOf(response: Uint8Array): HashAnswer {
+export function decodeHashResult(response: Uint8Array): HashResult {
   const { header, hash, compact_revision, hash_revision } = decode('etcdserverpb.HashKVResponse', response);
   return {
     hash,
@@ -76,8 +76,8 @@ export function answerOf(response: Uint8Array): HashAnswer {
   };
 }
 
-function isAhead(answer: HashAnswer, confirmed: HashAnswer): boolean {
-  return answer.currentRevision > confirmed.currentRevision || answer.compactRevision > confirmed.compactRevision;
+function isAhead(result: HashResult, confirmed: HashResult): boolean {
+  return result.currentRevision > confirmed.currentRevision || result.compactRevision > confirmed.compactRevision;
 }
 
 function majorityHash(hashes: readonly number[], members: number): number | undefined {

@@ -1,10 +1,10 @@
 /**
- * Proposes what the cluster has to know of this member, and repeats each proposal until it is applied:
+ * Publishes information about this member to the cluster, and retries each proposal until it is applied:
  *
  *     after a start           its name and client URLs
  *     quota exceeded          the NOSPACE alarm
  *     while it is the leader  the cluster version: that of this release, or the target of an enabled downgrade (as etcd);
- *                             the end of checkpoints that were made before the cluster's last start
+ *                             the release of checkpoints that were made before the cluster's last start
  */
 import { CLUSTER_VERSION } from '../../base/version.js';
 import type { MemberBoot, MemberIdentity } from '../../transport/control.js';
@@ -14,26 +14,26 @@ import type { Members } from '../membership/members.js';
 import type { OpenState } from '../open.js';
 import type { Proposals } from '../pending/proposals.js';
 
-/** A proposal that is not applied after this time may have been lost with its leader and is made again. */
-const againMs = 1_000;
+/** A proposal that is not applied after this time may have been lost with its leader and is retried. */
+const RETRY_DELAY_MS = 1_000;
 
 /** etcd's monitorVersionInterval. */
-const versionCheckMs = 4_000;
+const VERSION_CHECK_INTERVAL_MS = 4_000;
 
-interface Wish {
+interface PendingPublish {
   wanted: boolean;
-  askedMs: number;
+  proposedMs: number;
 }
 
 export class Publisher {
   readonly #identity: MemberIdentity;
   readonly #session: bigint;
   readonly #proposals: Proposals;
-  readonly #attributes: Wish = { wanted: true, askedMs: Number.NEGATIVE_INFINITY };
-  readonly #version: Wish = { wanted: false, askedMs: Number.NEGATIVE_INFINITY };
-  readonly #alarm: Wish = { wanted: false, askedMs: Number.NEGATIVE_INFINITY };
+  readonly #attributes: PendingPublish = { wanted: true, proposedMs: Number.NEGATIVE_INFINITY };
+  readonly #version: PendingPublish = { wanted: false, proposedMs: Number.NEGATIVE_INFINITY };
+  readonly #alarm: PendingPublish = { wanted: false, proposedMs: Number.NEGATIVE_INFINITY };
   /** Removes the checkpoints that were made before the cluster's last start. */
-  readonly #release: Wish = { wanted: false, askedMs: Number.NEGATIVE_INFINITY };
+  readonly #release: PendingPublish = { wanted: false, proposedMs: Number.NEGATIVE_INFINITY };
 
   #wantedVersion: string = CLUSTER_VERSION;
   #versionCheckDueMs = Number.NEGATIVE_INFINITY;
@@ -49,8 +49,10 @@ export class Publisher {
     return !this.#attributes.wanted;
   }
 
-  /** Makes the proposals that are due. `led` is the member table if this member leads, otherwise undefined. */
-  offer(nowMs: number, { applier, checkpoints }: OpenState, led: Members | undefined): void {
+  /**
+   * Makes the proposals that are due. `leaderMembers` is the member table if this member leads, otherwise undefined.
+   */
+  offer(nowMs: number, { applier, checkpoints }: OpenState, leaderMembers: Members | undefined): void {
     this.#alarm.wanted = applier.wantsNoSpaceAlarm;
     if (this.#due(this.#alarm, nowMs))
       this.#propose(InternalField.Alarm, applier.noSpaceRequest(checkpoints.stateEpoch), nowMs);
@@ -62,42 +64,42 @@ export class Publisher {
       });
       this.#propose(InternalField.ClusterMemberAttrSet, request, nowMs);
     }
-    this.#release.wanted = led !== undefined && checkpoints.hasOthersThan(this.#session);
+    this.#release.wanted = leaderMembers !== undefined && checkpoints.hasOthersThan(this.#session);
     if (this.#due(this.#release, nowMs)) {
       const request = encode('kvorumpb.LabRequest', { session: this.#session, release_others: true });
       this.#propose(InternalField.Lab, request, nowMs);
     }
-    this.#checkVersion(nowMs, led);
+    this.#checkVersion(nowMs, leaderMembers);
     if (this.#due(this.#version, nowMs)) {
       const request = encode('membershippb.ClusterVersionSetRequest', { ver: this.#wantedVersion });
       this.#propose(InternalField.ClusterVersionSet, request, nowMs);
     }
   }
 
-  /** This member has become leader and committed an entry in its term: the cluster version is checked now. */
+  /** Schedules an immediate cluster version check. Called when a new leader has committed an entry in its term. */
   leads(): void {
     this.#versionCheckDueMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** An entry was applied. `mine`: this member has proposed it since its start. */
-  applied(field: number, mine: boolean): void {
-    if (field === InternalField.ClusterMemberAttrSet && mine) this.#attributes.wanted = false;
+  /** Called for each applied entry. `isOwn` is whether this member proposed it since it started. */
+  applied(field: number, isOwn: boolean): void {
+    if (field === InternalField.ClusterMemberAttrSet && isOwn) this.#attributes.wanted = false;
     if (field === InternalField.ClusterVersionSet) this.#version.wanted = false;
   }
 
-  #checkVersion(nowMs: number, led: Members | undefined): void {
-    if (led === undefined) this.#version.wanted = false;
+  #checkVersion(nowMs: number, leaderMembers: Members | undefined): void {
+    if (leaderMembers === undefined) this.#version.wanted = false;
     else if (nowMs >= this.#versionCheckDueMs) {
-      this.#versionCheckDueMs = nowMs + versionCheckMs;
-      const { enabled, targetVersion } = led.downgrade;
+      this.#versionCheckDueMs = nowMs + VERSION_CHECK_INTERVAL_MS;
+      const { enabled, targetVersion } = leaderMembers.downgrade;
       this.#wantedVersion = enabled ? targetVersion : CLUSTER_VERSION;
-      this.#version.wanted = led.clusterVersion !== this.#wantedVersion;
+      this.#version.wanted = leaderMembers.clusterVersion !== this.#wantedVersion;
     }
   }
 
-  #due(wish: Wish, nowMs: number): boolean {
-    if (!wish.wanted || nowMs - wish.askedMs < againMs) return false;
-    wish.askedMs = nowMs;
+  #due(pending: PendingPublish, nowMs: number): boolean {
+    if (!pending.wanted || nowMs - pending.proposedMs < RETRY_DELAY_MS) return false;
+    pending.proposedMs = nowMs;
     return true;
   }
 

@@ -4,7 +4,7 @@
 import { Histogram, type MetricCells, Scalar } from '../../transport/metric-cells.js';
 import type { Applier } from '../apply/applier.js';
 
-export class CompactionPace {
+export class CompactionTimer {
   readonly #cells: MetricCells;
   /** When the current compaction began to remove records. */
   #beganMs: number | undefined;

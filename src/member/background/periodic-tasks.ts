@@ -1,13 +1,13 @@
 /**
- * What a member does without being asked. This file runs the parts whose order in the turn (member.ts) does not matter,
- * a slice each turn.
+ * A member's self-initiated maintenance. This file runs, one slice per turn, the tasks whose order within the turn does
+ * not matter.
  *
  *     auto-compaction        the leader compacts by age or by number of revisions
- *     defragmentation        runs when a client requests it, beside the member's other work
+ *     defragmentation        runs when a client requests it, interleaved with the member's other work
  *     corruption checks      the leader compares the members' hashes and raises the CORRUPT alarm
  *
  * The member itself runs lease-expiry.ts and publisher.ts, because their proposals must be ready before it offers
- * proposals to Raft. calls/ runs compaction-pace.ts, because clients wait for compactions.
+ * proposals to Raft. calls/ runs compaction-timer.ts, because clients wait for compactions.
  */
 import { encodeInternalRequest, InternalField } from '../../wire/internal.js';
 import { Method } from '../../wire/methods.js';
@@ -26,7 +26,7 @@ import { CompactHashCheck } from './compact-hash-check.js';
 import { CorruptionCheck } from './corruption-check.js';
 import { Defragmentation } from './defragmentation.js';
 
-interface UpkeepContext {
+interface PeriodicTasksContext {
   readonly host: HostLink;
   readonly calls: PeerCalls;
   readonly proposals: Proposals;
@@ -36,9 +36,9 @@ interface UpkeepContext {
   readonly requestTimeoutMs: number;
 }
 
-export class Upkeep {
+export class PeriodicTasks {
   readonly defragmentation: Defragmentation;
-  readonly #context: UpkeepContext;
+  readonly #context: PeriodicTasksContext;
   #autoCompaction: AutoCompaction;
   readonly #corruption: CorruptionCheck;
   readonly #compactHashes: CompactHashCheck;
@@ -47,7 +47,7 @@ export class Upkeep {
   #compactionTerm = 0;
   #wasCompactionHeld = false;
 
-  constructor(context: UpkeepContext) {
+  constructor(context: PeriodicTasksContext) {
     this.#context = context;
     const checkContext = { ...context, raise: (id: MemberId) => this.#raiseCorrupt(id) };
     this.defragmentation = new Defragmentation(context.host, context.open);
@@ -56,7 +56,7 @@ export class Upkeep {
     this.#compactHashes = new CompactHashCheck(checkContext);
   }
 
-  /** False until the corruption check at start has passed. The member is not ready before. */
+  /** False until the corruption check at startup has passed. The member is not ready until then. */
   get mayServe(): boolean {
     return this.#corruption.passedInitial;
   }
@@ -67,14 +67,14 @@ export class Upkeep {
     return isLeader && term === this.#compactionTerm && this.#autoCompaction.isPending;
   }
 
-  /** The lab has advanced the clock to `labMs`, and nothing was written on the way. */
+  /** Reports that the lab advanced the clock to `labMs`, with no writes in between. */
   clockJumped(labMs: number): void {
     this.#autoCompaction.skipTo(labMs, this.#context.open.state.applier.mvcc.currentRevision);
   }
 
   /**
-   * Does what is due, and a slice of a defragmentation. `labMs` is the time for auto-compaction, which the lab can
-   * advance (calls/lab.ts). Returns whether there is more to do at once.
+   * Runs the tasks that are due and a slice of a defragmentation. `labMs` is the time for auto-compaction, which the
+   * lab can advance (calls/lab.ts). Returns whether more work is ready.
    */
   turn(nowMs: number, labMs: number): boolean {
     this.#nowMs = nowMs;
@@ -88,12 +88,12 @@ export class Upkeep {
   /**
    * Serves another member's request for a hash: of a revision, or with KvCompact the hash that a compaction computed.
    */
-  peerCall(question: Waiter, method: number, payload: Uint8Array): void {
-    if (method === Method.KvCompact) this.#compactHashes.peerCall(question, payload);
-    else this.#corruption.peerCall(question, payload);
+  peerCall(waiter: Waiter, method: number, payload: Uint8Array): void {
+    if (method === Method.KvCompact) this.#compactHashes.peerCall(waiter, payload);
+    else this.#corruption.peerCall(waiter, payload);
   }
 
-  /** The state was replaced: work on the former state starts again. */
+  /** Restarts all tasks after the state was replaced. */
   stateReplaced(): void {
     // The samples may be revisions of a history that a restore has undone.
     this.#autoCompaction = new AutoCompaction(this.#context.open.boot.settings.autoCompaction);

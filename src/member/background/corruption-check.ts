@@ -5,14 +5,14 @@
  *                ─> [periodic check: ReadIndex, then the own HashKV again]
  *                ─> verdict (hash-verdict.ts): the CORRUPT alarm for members that differ, a warning for unknown ones
  *
- * The leader runs the periodic check (--corrupt-check-time). With the gate InitialCorruptCheck, every member also runs
- * a check at its start before it is ready, and stops if its own data differ.
+ * The leader runs the periodic check (--corrupt-check-time). With InitialCorruptCheck, every member also runs
+ * a check at startup before it is ready, and stops if its own data differ.
  *
- * A member that has not applied the revision yet is asked again. So is a member if it, or this one, has yet to go back to
- * a checkpoint: until both have, the same revision is another state there. A member that does not answer is logged as
- * unknown. It never counts as healthy, as it once did in etcd.
+ * The request is retried if a member has not applied the revision yet, or if it or this member has yet to apply a
+ * checkpoint restore: until both have, the same revision denotes different states. A member that does not respond is
+ * logged as unknown. It never counts as healthy, as it once did in etcd.
  *
- * Invariant: one round at a time. Answers to a round that was abandoned have no effect.
+ * Invariant: one round at a time. Responses to an abandoned round have no effect.
  */
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
@@ -25,7 +25,7 @@ import type { PeerCalls } from '../pending/peer-calls.js';
 import type { Reads } from '../pending/reads.js';
 import { type MemberId, NO_MEMBER } from '../raft/types.js';
 import { StorageError, StorageErrorKind } from '../store/storage-error.js';
-import { answerOf, type HashAnswer, judgeHashes, type Verdict } from './hash-verdict.js';
+import { compareHashes, decodeHashResult, type HashResult, type Verdict } from './hash-verdict.js';
 
 export interface CorruptionCheckContext {
   readonly host: HostLink;
@@ -36,24 +36,24 @@ export interface CorruptionCheckContext {
   readonly raise: (memberId: MemberId) => void;
 }
 
-/** The delay before a member that has not applied the revision yet is asked again. */
-const askAgainMs = 100;
+/** Delay before retrying a member that has not applied the revision yet. */
+const RETRY_DELAY_MS = 100;
 /**
- * How long a round may last, in election timeouts. Hashing a large store takes time; the check at start only waits for
- * members that are running.
+ * Timeout of a round, in election timeouts. Hashing a large store takes time; the initial check only waits for running
+ * members.
  */
-const patienceElections = { periodic: 30, initial: 5 } as const;
+const ROUND_TIMEOUT_ELECTIONS = { periodic: 30, initial: 5 } as const;
 
 interface CorruptionRound {
   readonly kind: 'periodic' | 'initial';
   readonly untilMs: number;
-  own: HashAnswer | undefined;
+  own: HashResult | undefined;
   confirming: boolean;
-  readonly answers: Map<MemberId, HashAnswer | undefined>;
-  /** The members still to be asked, each with the time from which it may be. */
-  readonly toAsk: Map<MemberId, number>;
-  /** The members whose answer is awaited. */
-  readonly asked: Set<MemberId>;
+  readonly results: Map<MemberId, HashResult | undefined>;
+  /** Members that still need a request, each with the earliest time to send it. */
+  readonly unsent: Map<MemberId, number>;
+  /** Members with a request in flight. */
+  readonly inFlight: Set<MemberId>;
 }
 
 export class CorruptionCheck {
@@ -73,12 +73,12 @@ export class CorruptionCheck {
     this.#initial = initialCorruptCheck ? 'due' : 'done';
   }
 
-  /** False until the check at start has passed. */
+  /** False until the initial check has passed. */
   get passedInitial(): boolean {
     return this.#initial === 'done';
   }
 
-  /** Throws StorageError if the check at start finds that this member's data differ. */
+  /** Throws StorageError if the initial check finds that this member's data differ. */
   turn(nowMs: number): void {
     this.#nowMs = nowMs;
     const { raft } = this.#context.open;
@@ -97,26 +97,25 @@ export class CorruptionCheck {
     else this.#proceed(round);
   }
 
-  /** Serves another member's request for a hash. The payload is a HashQuestion. */
-  peerCall(question: Waiter, payload: Uint8Array): void {
+  /** Serves another member's request for a hash. The payload is a PeerHashRequest. */
+  peerCall(waiter: Waiter, payload: Uint8Array): void {
     const { open } = this.#context;
     const { revision, restores } = decode('kvorumpb.PeerHashRequest', payload);
     if (restores !== open.state.checkpoints.restores) {
-      question.end(EtcdErrorCode.FutureRev);
+      waiter.end(EtcdErrorCode.FutureRev);
       return;
     }
     const error = open.state.applier.hashKv(
       Number(revision),
       () => open.raft.term,
-      response => question.reply(response),
-      // The asking member also compares compact revisions, so a hash that began before the last compaction is useless
-      // to it.
+      response => waiter.reply(response),
+      // The requester also compares compact revisions, so it cannot use a hash that began before the last compaction.
       true,
     );
-    if (error !== undefined) question.end(error);
+    if (error !== undefined) waiter.end(error);
   }
 
-  /** The state was replaced, and the hashes under way are gone with it. */
+  /** Drops the current round, because hashes in progress are lost when the state is replaced. */
   stateReplaced(): void {
     this.#round = undefined;
   }
@@ -126,41 +125,41 @@ export class CorruptionCheck {
     const others = state.members.list().filter(({ id }) => id !== identity.id);
     const round: CorruptionRound = {
       kind,
-      untilMs: this.#nowMs + patienceElections[kind] * this.#electionMs,
+      untilMs: this.#nowMs + ROUND_TIMEOUT_ELECTIONS[kind] * this.#electionMs,
       own: undefined,
       confirming: false,
-      answers: new Map(others.map(({ id }) => [id, undefined])),
-      toAsk: new Map(),
-      asked: new Set(),
+      results: new Map(others.map(({ id }) => [id, undefined])),
+      unsent: new Map(),
+      inFlight: new Set(),
     };
     this.#round = round;
     this.#hash(round, own => {
       round.own = own;
-      for (const { id } of others) round.toAsk.set(id, this.#nowMs);
+      for (const { id } of others) round.unsent.set(id, this.#nowMs);
     });
   }
 
   /** Computes this member's hash at its latest revision. */
-  #hash(round: CorruptionRound, done: (answer: HashAnswer) => void): void {
+  #hash(round: CorruptionRound, done: (result: HashResult) => void): void {
     const { open } = this.#context;
     open.state.applier.hashKv(
       0,
       () => open.raft.term,
       response => {
-        if (this.#round === round) done(answerOf(response));
+        if (this.#round === round) done(decodeHashResult(response));
       },
     );
   }
 
   #proceed(round: CorruptionRound): void {
     if (round.own === undefined || round.confirming) return;
-    const over = this.#nowMs >= round.untilMs;
-    for (const [id, atMs] of round.toAsk) {
-      if (atMs > this.#nowMs || over) continue;
-      round.toAsk.delete(id);
-      this.#ask(round, id, round.own.revision);
+    const timedOut = this.#nowMs >= round.untilMs;
+    for (const [id, atMs] of round.unsent) {
+      if (atMs > this.#nowMs || timedOut) continue;
+      round.unsent.delete(id);
+      this.#sendRequest(round, id, round.own.revision);
     }
-    if (!over && (round.toAsk.size > 0 || round.asked.size > 0)) return;
+    if (!timedOut && (round.unsent.size > 0 || round.inFlight.size > 0)) return;
     if (round.kind === 'initial') {
       this.#conclude(round, undefined);
       return;
@@ -168,7 +167,7 @@ export class CorruptionCheck {
     round.confirming = true;
     this.#context.reads.add({
       closed: false,
-      // Confirmed: this member was still the leader after all others had answered.
+      // Confirmed: this member was still the leader after all others had responded.
       confirmed: () => {
         if (this.#round === round) this.#hash(round, again => this.#conclude(round, again));
       },
@@ -183,18 +182,18 @@ export class CorruptionCheck {
     this.#context.host.log('warn', 'skipped peer corruption check: leadership was not confirmed');
   }
 
-  #ask(round: CorruptionRound, id: MemberId, revision: number): void {
-    round.asked.add(id);
-    const settle = (answer: HashAnswer | undefined): void => {
-      round.asked.delete(id);
-      round.answers.set(id, answer);
+  #sendRequest(round: CorruptionRound, id: MemberId, revision: number): void {
+    round.inFlight.add(id);
+    const settle = (result: HashResult | undefined): void => {
+      round.inFlight.delete(id);
+      round.results.set(id, result);
     };
     const again = (): void => {
-      round.asked.delete(id);
-      round.toAsk.set(id, this.#nowMs + askAgainMs);
+      round.inFlight.delete(id);
+      round.unsent.set(id, this.#nowMs + RETRY_DELAY_MS);
     };
     const caller = {
-      onResponse: (payload: Uint8Array) => settle(answerOf(payload)),
+      onResponse: (payload: Uint8Array) => settle(decodeHashResult(payload)),
       onError: (error: number) => (error === EtcdErrorCode.FutureRev ? again() : settle(undefined)),
       onLost: again,
     };
@@ -204,16 +203,16 @@ export class CorruptionCheck {
     this.#context.calls.call(id, Method.HashKv, payload, caller, this.#nowMs, { anyRole: true, timeoutMs });
   }
 
-  #conclude(round: CorruptionRound, confirmed: HashAnswer | undefined): void {
+  #conclude(round: CorruptionRound, confirmed: HashResult | undefined): void {
     this.#round = undefined;
     const { identity } = this.#context.open;
-    const own = round.own as HashAnswer;
-    const verdict = judgeHashes({ self: identity.id, own, others: round.answers, confirmed });
+    const own = round.own as HashResult;
+    const verdict = compareHashes({ self: identity.id, own, others: round.results, confirmed });
     if (round.kind === 'initial') this.#concludeInitial(own, verdict);
     else this.#concludePeriodic(own, verdict);
   }
 
-  #concludePeriodic({ revision }: HashAnswer, { different, unknown, agreeing }: Verdict): void {
+  #concludePeriodic({ revision }: HashResult, { different, unknown, agreeing }: Verdict): void {
     const { host, open, raise } = this.#context;
     const alarms = open.state.applier.alarms();
     for (const id of different) {
@@ -224,16 +223,16 @@ export class CorruptionCheck {
     host.log(unknown.length > 0 ? 'warn' : 'info', 'finished peer corruption check', numbers);
   }
 
-  #concludeInitial({ revision }: HashAnswer, { different, unknown }: Verdict): void {
+  #concludeInitial({ revision }: HashResult, { different, unknown }: Verdict): void {
     const { host, open } = this.#context;
     const { id, name } = open.identity;
-    if (different.includes(id)) throw inconsistent(name, id, revision);
+    if (different.includes(id)) throw inconsistencyError(name, id, revision);
     this.#initial = 'done';
     for (const other of different)
       host.log('error', 'found different hash values', { 'remote-peer-id': hex(other), revision });
-    // If two members differ, nobody knows which one is right, so neither may serve.
+    // Without a majority it is unknown which member is right, so none may serve.
     if (different.length > 0 && this.#isOutnumbered(different.length, unknown.length)) {
-      throw inconsistent(name, id, revision);
+      throw inconsistencyError(name, id, revision);
     }
     if (unknown.length === 0) host.log('info', 'initial corruption checking passed', { revision });
     else host.log('warn', 'initial corruption checking is incomplete', { revision, unknown: idsOf(unknown) });
@@ -246,7 +245,7 @@ export class CorruptionCheck {
   }
 }
 
-function inconsistent(name: string, id: MemberId, revision: number): StorageError {
+function inconsistencyError(name: string, id: MemberId, revision: number): StorageError {
   return new StorageError(
     StorageErrorKind.Inconsistent,
     `member ${name} (${hex(id)}) found data inconsistency with peers at revision ${revision}`,

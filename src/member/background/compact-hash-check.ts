@@ -1,16 +1,16 @@
 /**
- * etcd's gate CompactHashCheck: the leader compares hashes that the members computed during compactions, at no extra
- * cost.
+ * etcd's CompactHashCheck feature gate: the leader compares hashes that the members computed during compactions, at no
+ * extra cost.
  *
  *     own unchecked hash, newest first ─> every other member's hash of the same compaction (PeerCall)
  *         all agree        ─> checked up to this revision; done
  *         some differ      ─> CORRUPT alarm for the members outside the majority, for member 0 without one; done
  *         some are unknown ─> continue with the next older hash
  *
- * A member forgets its hashes when it restarts, and has none while it is still compacting. Such a member is unknown: it
- * does not count as healthy, and it is no reason for an alarm.
+ * A member loses its hashes when it restarts, and has none while it is still compacting. Such a member is unknown: it
+ * does not count as healthy, and does not trigger an alarm.
  *
- * Invariant: one round at a time. Answers to a round that was abandoned have no effect.
+ * Invariant: one round at a time. Responses to an abandoned round have no effect.
  */
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
@@ -21,7 +21,7 @@ import type { OpenMember } from '../open.js';
 import type { Waiter } from '../pending/open-calls.js';
 import type { PeerCalls } from '../pending/peer-calls.js';
 import type { MemberId } from '../raft/types.js';
-import { answerOf, type HashAnswer, isDecided, judgeHashes } from './hash-verdict.js';
+import { compareHashes, decodeHashResult, type HashResult, isDecided } from './hash-verdict.js';
 
 export interface CompactHashCheckContext {
   readonly host: HostLink;
@@ -33,13 +33,13 @@ export interface CompactHashCheckContext {
 }
 
 /** The member id of the alarm if there is no majority, as in etcd. */
-const wholeCluster = 0n;
+const WHOLE_CLUSTER_ID = 0n;
 
 interface CompactHashRound {
   /** The hashes still to compare, newest first. The first is being compared. */
-  hashes: readonly HashAnswer[];
+  hashes: readonly HashResult[];
   checked: number;
-  readonly answers: Map<MemberId, HashAnswer | undefined>;
+  readonly results: Map<MemberId, HashResult | undefined>;
   waiting: number;
 }
 
@@ -69,13 +69,13 @@ export class CompactHashCheck {
   }
 
   /** Serves another member's request for the hash of its compaction at a revision. The payload is a HashKVRequest. */
-  peerCall(question: Waiter, payload: Uint8Array): void {
+  peerCall(waiter: Waiter, payload: Uint8Array): void {
     const { open } = this.#context;
     const revision = Number(decode('etcdserverpb.HashKVRequest', payload).revision);
     const { applier } = open.state;
     const hash = applier.compactionHashes().find(other => other.revision === revision);
-    if (hash === undefined) question.end(EtcdErrorCode.Compacted);
-    else question.reply(applier.hashKvReply(hash, open.raft.term));
+    if (hash === undefined) waiter.end(EtcdErrorCode.Compacted);
+    else waiter.reply(applier.hashKvReply(hash, open.raft.term));
   }
 
   /** The state was replaced. If its revision is lower, later compactions above that revision are new and unchecked. */
@@ -90,7 +90,7 @@ export class CompactHashCheck {
     const { currentRevision } = applier.mvcc;
     const hashes = applier.compactionHashes().filter(({ revision }) => revision > this.#checkedRevision);
     const newestFirst = hashes.map(hash => ({ ...hash, currentRevision })).reverse();
-    const round: CompactHashRound = { hashes: newestFirst, checked: 0, answers: new Map(), waiting: 0 };
+    const round: CompactHashRound = { hashes: newestFirst, checked: 0, results: new Map(), waiting: 0 };
     this.#round = round;
     this.#compareNext(round);
   }
@@ -104,13 +104,13 @@ export class CompactHashCheck {
     round.waiting = others.length;
     const payload = encode('etcdserverpb.HashKVRequest', { revision: hash.revision });
     for (const { id } of others) {
-      const settle = (answer: HashAnswer | undefined): void => {
-        round.answers.set(id, answer);
+      const settle = (result: HashResult | undefined): void => {
+        round.results.set(id, result);
         round.waiting -= 1;
-        if (round.waiting === 0 && this.#round === round) this.#judge(round, hash);
+        if (round.waiting === 0 && this.#round === round) this.#evaluate(round, hash);
       };
       const caller = {
-        onResponse: (response: Uint8Array) => settle(answerOf(response)),
+        onResponse: (response: Uint8Array) => settle(decodeHashResult(response)),
         onError: () => settle(undefined),
         onLost: () => settle(undefined),
       };
@@ -118,12 +118,12 @@ export class CompactHashCheck {
     }
   }
 
-  #judge(round: CompactHashRound, own: HashAnswer): void {
+  #evaluate(round: CompactHashRound, own: HashResult): void {
     const { host, open } = this.#context;
     const self = open.identity.id;
-    const others = new Map(round.answers);
-    round.answers.clear();
-    const verdict = judgeHashes({ self, own, others, confirmed: undefined });
+    const others = new Map(round.results);
+    round.results.clear();
+    const verdict = compareHashes({ self, own, others, confirmed: undefined });
     const { different, unknown, agreeing } = verdict;
     const { revision, compactRevision } = own;
     if (different.length > 0) {
@@ -132,7 +132,7 @@ export class CompactHashCheck {
       for (const id of different) {
         host.log('error', 'Detected compaction hash mismatch', { ...fields, 'peer-ids': id.toString(16) });
       }
-      for (const id of isKnown ? different : [wholeCluster]) this.#raise(id);
+      for (const id of isKnown ? different : [WHOLE_CLUSTER_ID]) this.#raise(id);
       return this.#finish(round);
     }
     if (unknown.length === 0) {
@@ -142,7 +142,10 @@ export class CompactHashCheck {
       return this.#finish(round);
     }
     host.log('warn', 'skipped revision in compaction hash check; was not able to check all peers', {
-      ...{ 'number-of-peers-checked': agreeing.length, 'number-of-peers': others.size, revision, compactRevision },
+      'number-of-peers-checked': agreeing.length,
+      'number-of-peers': others.size,
+      revision,
+      compactRevision,
     });
     round.hashes = round.hashes.slice(1);
     this.#compareNext(round);

@@ -1,12 +1,13 @@
 /**
- * A member's defragmentation with its turns made by hand: who is answered when, what a full disk does, and a snapshot
- * of the leader that replaces the state under it, at every moment (R20, etcd #20271).
+ * Tests defragmentation with manually driven turns: when calls get their response, a full disk, and a snapshot from the
+ * leader that replaces the state at any point (R20, etcd #20271).
  */
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { Prng } from '../../../src/base/prng.js';
+import { Defragmentation } from '../../../src/member/background/defragmentation.js';
 import type { HostLink } from '../../../src/member/host-link.js';
 import type { Mvcc } from '../../../src/member/mvcc/mvcc.js';
 import { createImporter, type OpenMember, openMember, replaceState } from '../../../src/member/open.js';
@@ -14,7 +15,6 @@ import { OpenCalls } from '../../../src/member/pending/open-calls.js';
 import { EntryType } from '../../../src/member/raft/types.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
 import { StateExporter } from '../../../src/member/transfer/exporter.js';
-import { Defragmentation } from '../../../src/member/upkeep/defragmentation.js';
 import type { MemberBoot } from '../../../src/transport/control.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import {
@@ -27,11 +27,18 @@ import { encode } from '../../../src/wire/schema.js';
 import { temporaryDirectory } from '../log/support.js';
 
 const settings = {
-  ...{ heartbeatIntervalMs: 100, electionTimeoutMs: 1_000, snapshotCount: 10_000, snapshotCatchUpEntries: 5_000 },
-  ...{ maxTxnOps: 128, maxRequestBytes: 1_572_864, quotaBackendBytes: 0, leaseCheckpointIntervalMs: 0, durable: false },
+  heartbeatIntervalMs: 100,
+  electionTimeoutMs: 1_000,
+  snapshotCount: 10_000,
+  snapshotCatchUpEntries: 5_000,
+  maxTxnOps: 128,
+  maxRequestBytes: 1_572_864,
+  quotaBackendBytes: 0,
+  leaseCheckpointIntervalMs: 0,
+  durable: false,
 };
 
-/** A member alone, opened without a thread; its state holds `records` of a kilobyte. */
+/** Opens a single member without a thread. Its state holds `records` records of 1 kB. */
 function open(directory: string, records: number, appliedIndex = 1): OpenMember {
   const identity = { id: 0xa1n, name: 'm1', peerUrls: ['http://127.0.0.1:12380'], clientUrls: [] };
   const stores = { directory, mayFound: true, settings, seed: 1 };
@@ -44,7 +51,7 @@ function open(directory: string, records: number, appliedIndex = 1): OpenMember 
   return member;
 }
 
-/** A KeyValue with nothing but a key and a value. */
+/** A KeyValue with only a key and a value. */
 function record(main: number): Uint8Array {
   const key = Buffer.from(`key ${main}`);
   const value = Buffer.alloc(1_000, main);
@@ -53,8 +60,8 @@ function record(main: number): Uint8Array {
 }
 
 /**
- * A key that was written `times` times, between one that was written once and one that is deleted; and compacted: the
- * records are removed by the background work that follows.
+ * Opens a member with one key written once, one deleted and one written `times` times, and schedules a compaction.
+ * Subsequent background work removes the records.
  */
 function compacted(directory: string, times: number): OpenMember {
   const member = open(directory, 0);
@@ -85,7 +92,7 @@ function compact({ state }: OpenMember, revision: number): void {
   state.applier.apply({ type: EntryType.Normal, term: 1, index, data }, request, 1, false);
 }
 
-class Stage {
+class Fixture {
   readonly replies: number[] = [];
   readonly failures: string[] = [];
   readonly defragmentation: Defragmentation;
@@ -130,45 +137,45 @@ function stateDirectories(directory: string): string[] {
   return readdirSync(directory).filter(name => name.startsWith('state-'));
 }
 
-test('a run answers the requests made before it, the next run those made during it', async t => {
+test('a run serves the requests made before it, the next run those made during it', async t => {
   const directory = await temporaryDirectory(t);
-  const stage = new Stage(open(directory, 2_000));
-  assert.equal(stage.defragmentation.turn(0), false, 'nobody asked');
-  stage.request(1);
-  stage.request(2);
-  stage.request(9);
-  stage.calls.cancel(9);
-  stage.turns(2);
-  stage.request(3);
-  assert.deepEqual(stage.replies, []);
-  while (stage.replies.length === 0) stage.defragmentation.turn(0);
-  assert.deepEqual(stage.replies, [1, 2]);
-  assert.equal(stage.member.log.stateGeneration, 2);
-  stage.turns();
-  assert.deepEqual(stage.replies, [1, 2, 3]);
-  assert.equal(stage.member.log.stateGeneration, 3);
+  const fixture = new Fixture(open(directory, 2_000));
+  assert.equal(fixture.defragmentation.turn(0), false, 'there is no request');
+  fixture.request(1);
+  fixture.request(2);
+  fixture.request(9);
+  fixture.calls.cancel(9);
+  fixture.turns(2);
+  fixture.request(3);
+  assert.deepEqual(fixture.replies, []);
+  while (fixture.replies.length === 0) fixture.defragmentation.turn(0);
+  assert.deepEqual(fixture.replies, [1, 2]);
+  assert.equal(fixture.member.log.stateGeneration, 2);
+  fixture.turns();
+  assert.deepEqual(fixture.replies, [1, 2, 3]);
+  assert.equal(fixture.member.log.stateGeneration, 3);
   await nextRound();
   assert.deepEqual(stateDirectories(directory), ['state-3']);
-  await closed(stage.member);
+  await closed(fixture.member);
 });
 
-test('"compact, defragment": what is compacted is not copied, and the compaction is over with the run', async t => {
+test('defragmentation after a compaction skips the compacted records and completes the compaction', async t => {
   const directory = await temporaryDirectory(t);
-  const stage = new Stage(compacted(directory, 3_000));
-  const { applier, store } = stage.member.state;
+  const fixture = new Fixture(compacted(directory, 3_000));
+  const { applier, store } = fixture.member.state;
   const before = store.sizeBytes();
-  // Some of it is gone already.
+  // Remove some of the records first.
   applier.background(500);
   store.commit();
-  stage.request(1);
-  assert.ok(stage.turns() < 5, 'as fast as what is left');
-  assert.deepEqual(stage.replies, [1]);
+  fixture.request(1);
+  assert.ok(fixture.turns() < 5, 'the run copies only the retained records');
+  assert.deepEqual(fixture.replies, [1]);
   assert.ok(store.sizeBytes() < before / 10, `${store.sizeBytes()} of ${before} bytes`);
   while (applier.background(1_000));
   assert.equal(applier.compacted(3_004), true);
-  check(stage.member);
+  check(fixture.member);
   store.commit();
-  await closed(stage.member);
+  await closed(fixture.member);
   const again = open(directory, 0);
   check(again);
   await closed(again);
@@ -176,17 +183,17 @@ test('"compact, defragment": what is compacted is not copied, and the compaction
   function check({ state }: OpenMember): void {
     const { mvcc } = state.applier;
     mvcc.index.check();
-    assert.equal(mvcc.index.size, 2, 'the deleted key is forgotten');
+    assert.equal(mvcc.index.size, 2, 'the deleted key is removed from the index');
     assert.equal(Buffer.from(mvcc.get(Buffer.from('key')) ?? []).includes(Buffer.alloc(1_000, 2_999)), true);
     assert.notEqual(mvcc.get(Buffer.from('first')), undefined);
   }
 });
 
 for (const seed of [1, 2, 3, 4, 5, 6]) {
-  test(`a defragmentation at any moment of writes and compactions changes nothing that can be seen (${seed})`, async t => {
-    const stage = new Stage(open(await temporaryDirectory(t), 0));
+  test(`a defragmentation at any moment of writes and compactions has no visible effect (${seed})`, async t => {
+    const fixture = new Fixture(open(await temporaryDirectory(t), 0));
     const other = open(await temporaryDirectory(t), 0);
-    const members = [stage.member, other];
+    const members = [fixture.member, other];
     const prng = new Prng(seed);
     for (let round = 0; round < 60; round += 1) {
       for (let times = prng.nextBelow(60); times > 0; times -= 1) {
@@ -203,13 +210,13 @@ for (const seed of [1, 2, 3, 4, 5, 6]) {
       const revision = currentRevision - prng.nextBelow(30);
       if (prng.nextBelow(3) === 0 && revision > compactRevision)
         for (const member of members) compact(member, revision);
-      if (prng.nextBelow(4) === 0) stage.request(round);
-      stage.defragmentation.turn(round);
-      if (!stage.defragmentation.isRunning) stage.member.state.applier.background(prng.nextBelow(200) + 1);
-      if (prng.nextBelow(2) === 0) stage.member.state.store.commit();
+      if (prng.nextBelow(4) === 0) fixture.request(round);
+      fixture.defragmentation.turn(round);
+      if (!fixture.defragmentation.isRunning) fixture.member.state.applier.background(prng.nextBelow(200) + 1);
+      if (prng.nextBelow(2) === 0) fixture.member.state.store.commit();
     }
-    stage.turns();
-    assert.ok(stage.replies.length > 5 && stage.failures.length === 0, stage.failures.join());
+    fixture.turns();
+    assert.ok(fixture.replies.length > 5 && fixture.failures.length === 0, fixture.failures.join());
     const seen = members.map(({ state: { applier, store } }) => {
       while (applier.background(1_000));
       applier.mvcc.index.check();
@@ -225,48 +232,48 @@ for (const seed of [1, 2, 3, 4, 5, 6]) {
   });
 }
 
-test('a member that stops in the middle leaves the state it had', async t => {
+test('a member that stops during a defragmentation keeps its previous state', async t => {
   const directory = await temporaryDirectory(t);
-  const stage = new Stage(open(directory, 2_000));
-  stage.request(1);
-  stage.turns(2);
-  stage.request(2);
-  stage.calls.endAll(EtcdErrorCode.Stopped);
-  stage.defragmentation.stateReplaced();
-  assert.equal(stage.turns(), 0, 'nobody waits for another run');
-  assert.deepEqual([stage.replies.length, stage.failures.length], [0, 2]);
+  const fixture = new Fixture(open(directory, 2_000));
+  fixture.request(1);
+  fixture.turns(2);
+  fixture.request(2);
+  fixture.calls.endAll(EtcdErrorCode.Stopped);
+  fixture.defragmentation.stateReplaced();
+  assert.equal(fixture.turns(), 0, 'no call waits for another run');
+  assert.deepEqual([fixture.replies.length, fixture.failures.length], [0, 2]);
   assert.deepEqual(stateDirectories(directory), ['state-1']);
-  await closed(stage.member);
+  await closed(fixture.member);
 });
 
-test('R20: a snapshot that replaces the state at any turn: its state is defragmented (etcd #20271)', async t => {
+test('R20: a snapshot that replaces the state at any turn is defragmented (etcd #20271)', async t => {
   for (let turns = 0; turns < 12; turns += 1) await replacedAfter(t, turns);
 });
 
-test('R20: a snapshot that began to come before a defragmentation ended is still installed (etcd #20271)', async t => {
+test('R20: a snapshot that began to arrive before a defragmentation ended is still installed (etcd #20271)', async t => {
   const directory = await temporaryDirectory(t);
-  const stage = new Stage(open(directory, 2_000));
-  const install = await snapshotFor(t, stage.member, 700);
-  stage.request(1);
-  stage.turns();
-  assert.deepEqual(stage.replies, [1]);
+  const fixture = new Fixture(open(directory, 2_000));
+  const install = await snapshotFor(t, fixture.member, 700);
+  fixture.request(1);
+  fixture.turns();
+  assert.deepEqual(fixture.replies, [1]);
   install();
-  stage.defragmentation.stateReplaced();
-  await checkReplaced(directory, stage.member);
+  fixture.defragmentation.stateReplaced();
+  await checkReplaced(directory, fixture.member);
 });
 
 async function replacedAfter(t: TestContext, turns: number): Promise<void> {
   const directory = await temporaryDirectory(t);
-  const stage = new Stage(open(directory, 2_000));
-  stage.request(1);
-  stage.turns(turns);
-  const early = stage.replies.length;
-  const install = await snapshotFor(t, stage.member, 700);
+  const fixture = new Fixture(open(directory, 2_000));
+  fixture.request(1);
+  fixture.turns(turns);
+  const early = fixture.replies.length;
+  const install = await snapshotFor(t, fixture.member, 700);
   install();
-  stage.defragmentation.stateReplaced();
-  stage.turns();
-  assert.deepEqual(stage.replies, [1], `after ${turns} turns, ${early} of them`);
-  await checkReplaced(directory, stage.member);
+  fixture.defragmentation.stateReplaced();
+  fixture.turns();
+  assert.deepEqual(fixture.replies, [1], `after ${turns} turns, ${early} of them`);
+  await checkReplaced(directory, fixture.member);
 }
 
 /** Receives the state of another member, applied to entry 500; the returned function installs it. */
@@ -287,7 +294,7 @@ async function snapshotFor(t: TestContext, member: OpenMember, records: number):
   };
 }
 
-/** What is written now is there after a restart, and nothing of other states is left. */
+/** Asserts that new writes survive a restart and that no other state directory remains. */
 async function checkReplaced(directory: string, member: OpenMember): Promise<void> {
   assert.equal(lastMain(member), 701);
   member.state.store.putRecord(702, 0, false, record(702));

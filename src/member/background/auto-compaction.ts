@@ -1,5 +1,5 @@
 /**
- * Decides when the leader compacts by itself, and to which revision. The two modes are etcd's.
+ * Decides when the leader compacts automatically, and to which revision. The two modes are etcd's.
  *
  *   periodic P   Every member samples the revision every min(P, 1 h) / 10 and keeps the samples of the last P. The leader
  *                compacts to the oldest sample: first after P, then every min(P, 1 h), unless nothing has changed.
@@ -14,8 +14,8 @@ export interface AutoCompactionSettings {
   readonly retention: number;
 }
 
-/** What `turn` bases its decision on. */
-interface CompactionSight {
+/** The inputs of `turn`. */
+interface CompactionInput {
   readonly nowMs: number;
   readonly currentRevision: number;
   readonly compactRevision: number;
@@ -39,8 +39,8 @@ export class AutoCompaction {
   #succeededMs: number | undefined;
   #hasCompacted = false;
   #lastRevision = 0;
-  #askedRevision = 0;
-  #askedMs = 0;
+  #proposedRevision = 0;
+  #proposedMs = 0;
 
   constructor(settings: AutoCompactionSettings) {
     this.#settings = settings;
@@ -51,33 +51,33 @@ export class AutoCompaction {
   }
 
   /** The revision to compact to now, or undefined. Every member calls this every turn. */
-  turn(sight: CompactionSight): number | undefined {
-    const { nowMs } = sight;
+  turn(input: CompactionInput): number | undefined {
+    const { nowMs } = input;
     if (this.#settings.retention <= 0) return undefined;
-    if (this.#askedRevision > 0 && sight.compactRevision >= this.#askedRevision) this.#succeeded();
+    if (this.#proposedRevision > 0 && input.compactRevision >= this.#proposedRevision) this.#succeeded();
     if (this.#sampledMs === undefined) {
       this.#succeededMs = nowMs;
-      this.#sample(sight);
+      this.#sample(input);
       return undefined;
     }
     if (nowMs - this.#sampledMs < this.#sampleMs) return undefined;
-    const revision = this.#due(sight);
-    this.#sample(sight);
+    const revision = this.#due(input);
+    this.#sample(input);
     if (revision !== undefined) {
-      this.#askedRevision = revision;
-      this.#askedMs = nowMs;
+      this.#proposedRevision = revision;
+      this.#proposedMs = nowMs;
     }
     return revision;
   }
 
   /** Whether the revision that `turn` last returned has not been compacted to yet. */
   get isPending(): boolean {
-    return this.#askedRevision > 0;
+    return this.#proposedRevision > 0;
   }
 
   /**
-   * The clock has jumped to `nowMs`, and the revision was `currentRevision` all the while. Takes the samples that were
-   * skipped, except the last one: `turn` takes that, and compacts once for the whole jump.
+   * Handles a clock jump to `nowMs`, during which the revision stayed at `currentRevision`. Adds the skipped samples
+   * except the last one: `turn` takes that, and compacts once for the whole jump.
    */
   skipTo(nowMs: number, currentRevision: number): void {
     if (this.#sampledMs === undefined) return;
@@ -89,19 +89,19 @@ export class AutoCompaction {
     this.#samples = samples.slice(Math.max(0, samples.length - this.#samplesMax));
   }
 
-  #due(sight: CompactionSight): number | undefined {
-    if (!sight.leads) return undefined;
+  #due(input: CompactionInput): number | undefined {
+    if (!input.leads) return undefined;
     if (this.#settings.mode === 'revision') {
-      const revision = sight.currentRevision - this.#settings.retention;
+      const revision = input.currentRevision - this.#settings.retention;
       return revision <= 0 || revision === this.#lastRevision ? undefined : revision;
     }
     const waitMs = this.#hasCompacted ? this.#intervalMs : this.#settings.retention;
-    if (sight.nowMs - (this.#succeededMs as number) < waitMs) return undefined;
+    if (input.nowMs - (this.#succeededMs as number) < waitMs) return undefined;
     const revision = this.#samples[0] as number;
     return revision === this.#lastRevision ? undefined : revision;
   }
 
-  #sample({ nowMs, currentRevision }: CompactionSight): void {
+  #sample({ nowMs, currentRevision }: CompactionInput): void {
     this.#sampledMs = nowMs;
     if (this.#samplesMax === 0) return;
     this.#samples.push(currentRevision);
@@ -110,8 +110,8 @@ export class AutoCompaction {
 
   #succeeded(): void {
     this.#hasCompacted = true;
-    this.#lastRevision = this.#askedRevision;
-    this.#askedRevision = 0;
-    this.#succeededMs = this.#askedMs;
+    this.#lastRevision = this.#proposedRevision;
+    this.#proposedRevision = 0;
+    this.#succeededMs = this.#proposedMs;
   }
 }

@@ -1,0 +1,215 @@
+/**
+ * Writes snapshots of the key index next to the state, so that startup need not read every record
+ * (mvcc/index-snapshot.ts).
+ *
+ *   due ─> started at the end of a turn ─> a slice each turn ─> a commit references it ─> the previous one is removed
+ *
+ * A snapshot is due when startup would have to read many records that are newer than the last one. Writing it costs
+ * about as much as reading a fiftieth of the records. Under load one is written every ten seconds, or sooner at a high
+ * write rate; otherwise after a second without writes, and when the member stops.
+ *
+ * Index snapshots affect only startup time. Non-durable clusters write none, and none is written while disk space is
+ * low.
+ */
+import type { HostLink } from '../host-link.js';
+import type { IndexSnapshot } from '../mvcc/index-snapshot.js';
+import type { MemberLimits, OpenMember } from '../open.js';
+import { ImageFile, type ImageName, removeOtherImages } from '../store/image-file.js';
+import { stateDirectory } from '../store/state-directory.js';
+import type { StateStore } from '../store/state-store.js';
+
+/**
+ * Bytes copied per turn, which takes about a millisecond. Each chunk also has a fixed cost, equivalent to
+ * CHUNK_OVERHEAD_BYTES.
+ */
+const BYTES_PER_TURN = 2 ** 20;
+const CHUNK_OVERHEAD_BYTES = 2 ** 12;
+/** A turn that has added many records copies more, so that the snapshot is not out of date when it is complete. */
+const BYTES_PER_RECORD = 2 ** 12;
+const BYTES_PER_TURN_MAX = 2 ** 22;
+/** A snapshot is written only if this many records, and this share of all records, are newer than the last one. */
+const RECORDS_MIN = 5_000;
+const RECORDS_SHARE_MIN = 1 / 16;
+/** The minimum share when the member is idle or stops, because no writer waits for that snapshot. */
+const IDLE_SHARE_MIN = 1 / 128;
+const INTERVAL_MS = 10_000;
+/** This multiple of RECORDS_MIN ends an interval early. Startup reads that many records in a quarter of a second. */
+const INTERVAL_RECORDS_FACTOR = 10;
+const IDLE_DELAY_MS = 1_000;
+
+interface PendingSnapshot {
+  readonly image: IndexSnapshot;
+  readonly file: ImageFile;
+}
+
+export class IndexSnapshotWriter {
+  readonly #host: HostLink;
+  readonly #open: OpenMember;
+  readonly #recordsMin: number;
+  readonly #bytesPerTurn: number;
+  #store: StateStore | undefined;
+  /** The directory of the current state. Defragmentation changes it. */
+  #directory = '';
+  /** The number of that directory, which is compared in every turn. */
+  #generation = -1;
+  #pending: PendingSnapshot | undefined;
+  /** When the next snapshot may begin. */
+  #dueMs: number | undefined;
+  /** Mvcc.addedRecords at the start of the committed snapshot, at the last attempt or startup, and in the last turn. */
+  #records = { committed: 0, begun: 0, seen: 0 };
+  /** When the idle time since the last record makes a snapshot due. */
+  #idleAtMs = Number.POSITIVE_INFINITY;
+
+  constructor(host: HostLink, open: OpenMember, limits: MemberLimits = {}) {
+    this.#host = host;
+    this.#open = open;
+    this.#recordsMin = limits.indexSnapshotRecordsMin ?? RECORDS_MIN;
+    this.#bytesPerTurn = limits.indexSnapshotBytesPerTurn ?? BYTES_PER_TURN;
+  }
+
+  /** Writes a slice of a snapshot, if one is due. Returns whether there is more of it. */
+  turn(nowMs: number): boolean {
+    if (!this.#open.disk.durable) return false;
+    this.#trackState();
+    this.#dueMs ??= nowMs + INTERVAL_MS;
+    const { addedRecords } = this.#open.state.applier.mvcc;
+    const newRecords = Math.abs(addedRecords - this.#records.seen);
+    this.#records.seen = addedRecords;
+    if (newRecords > 0) this.#idleAtMs = nowMs + IDLE_DELAY_MS;
+    const isIdle = nowMs >= this.#idleAtMs;
+    const intervalRecords = INTERVAL_RECORDS_FACTOR * this.#recordsMin;
+    const isDue = isIdle || nowMs >= this.#dueMs || addedRecords - this.#records.begun >= intervalRecords;
+    if (this.#pending === undefined && isDue && this.#isWorthwhile(isIdle ? IDLE_SHARE_MIN : RECORDS_SHARE_MIN)) {
+      this.#dueMs = nowMs + INTERVAL_MS;
+      this.#idleAtMs = Number.POSITIVE_INFINITY;
+      this.#begin();
+    }
+    return this.#copy(Math.min(this.#bytesPerTurn + newRecords * BYTES_PER_RECORD, BYTES_PER_TURN_MAX));
+  }
+
+  /** Called when the member stops and everything is committed: writes a snapshot if worthwhile. */
+  close(): void {
+    if (!this.#open.disk.durable) return;
+    this.#trackState();
+    this.abandon();
+    if (!this.#isWorthwhile(IDLE_SHARE_MIN)) return;
+    this.#begin();
+    this.#copy(Number.POSITIVE_INFINITY);
+  }
+
+  /**
+   * Starts a snapshot of the current index, for a copy of the state that has to open quickly. Returns undefined if the
+   * copy opens quickly without one. The caller closes it.
+   */
+  take(): IndexSnapshot | undefined {
+    const { store, applier } = this.#open.state;
+    const isSmall = store.treeEntries() < this.#recordsMin;
+    if (isSmall || store.image !== undefined || applier.mvcc.needsSweep) return undefined;
+    this.abandon();
+    return applier.mvcc.createIndexSnapshot();
+  }
+
+  /** Resets the writer if the state or its directory was replaced. */
+  #trackState(): void {
+    const { boot, disk, log, state } = this.#open;
+    const { store, applier } = state;
+    if (store === this.#store && log.stateGeneration === this.#generation) return;
+    const directory = stateDirectory(boot.directory, log.stateGeneration);
+    this.abandon();
+    const isRead = applier.mvcc.indexSnapshotRevision > 0;
+    if (store !== this.#store && !isRead) this.#logRebuild(store);
+    removeOtherImages(disk.files, directory, isRead ? store.image : undefined);
+    if (store !== this.#store) this.#records = { committed: 0, begun: applier.mvcc.addedRecords, seen: 0 };
+    this.#store = store;
+    this.#directory = directory;
+    this.#generation = log.stateGeneration;
+  }
+
+  /** Logs why startup was slow. */
+  #logRebuild(store: StateStore): void {
+    const fields = { records: store.treeEntries() };
+    if (store.image !== undefined) {
+      this.#host.log(
+        'warn',
+        'rebuilt the key index from all records: the index snapshot is damaged or missing',
+        fields,
+      );
+      store.nameImage(undefined);
+    } else if (fields.records >= this.#recordsMin) {
+      this.#host.log('info', 'rebuilt the key index from all records: there is no index snapshot', fields);
+    }
+  }
+
+  /** Whether a start would have to read many records, and at least this share of all. */
+  #isWorthwhile(shareMin: number): boolean {
+    const { store, applier } = this.#open.state;
+    if (applier.mvcc.needsSweep) return false;
+    const records = store.treeEntries();
+    const behind = store.image === undefined ? records : applier.mvcc.addedRecords - this.#records.committed;
+    return behind >= Math.max(this.#recordsMin, records * shareMin);
+  }
+
+  #begin(): void {
+    const { disk, state } = this.#open;
+    this.#records.begun = state.applier.mvcc.addedRecords;
+    const image = state.applier.mvcc.createIndexSnapshot();
+    try {
+      if (disk.hasPlenty(this.#directory, image.bytes)) {
+        this.#pending = { image, file: new ImageFile(disk.files, this.#directory) };
+      }
+    } catch (error) {
+      this.#logDiskError(error);
+    }
+    if (this.#pending === undefined) image.close();
+  }
+
+  /** Copies up to `bytesMax`. Returns whether there is more. */
+  #copy(bytesMax: number): boolean {
+    if (this.#pending === undefined) return false;
+    const { image, file } = this.#pending;
+    try {
+      // Other files grow on the same disk, so its space is checked for every slice.
+      if (!this.#open.disk.hasPlenty(this.#directory, 0)) return this.abandon();
+      for (let bytes = 0; bytes < bytesMax; ) {
+        const chunk = image.next();
+        if (chunk === undefined) {
+          this.#pending = undefined;
+          this.#commitReference(file.finish(image.revision));
+          return false;
+        }
+        file.write(chunk);
+        bytes += chunk.length + CHUNK_OVERHEAD_BYTES;
+      }
+      return true;
+    } catch (error) {
+      this.#logDiskError(error);
+      return this.abandon();
+    }
+  }
+
+  /** Commits the reference to the new snapshot and removes the previous one. */
+  #commitReference(image: ImageName): void {
+    const { disk, state } = this.#open;
+    const { store } = state;
+    const previous = store.image;
+    store.nameImage(image);
+    if (store.commitIfRoom()) this.#records.committed = this.#records.begun;
+    else store.nameImage(previous);
+    removeOtherImages(disk.files, this.#directory, store.image);
+  }
+
+  /** Aborts the snapshot in progress, if any. Called when the index is rolled back or the member stops. */
+  abandon(): false {
+    this.#pending?.image.close();
+    this.#pending?.file.abandon();
+    this.#pending = undefined;
+    return false;
+  }
+
+  /** Logs a disk error. Any other error is a bug and is rethrown. */
+  #logDiskError(error: unknown): void {
+    const { syscall, message } = error as NodeJS.ErrnoException;
+    if (syscall === undefined) throw error;
+    this.#host.log('warn', 'failed to write the index snapshot', { error: message });
+  }
+}
