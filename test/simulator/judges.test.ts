@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { Prng } from '../../src/base/prng.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
 import { Broken, type Call, type History } from './history.js';
+import { judgeEpochs } from './judges/epochs.js';
 import { judgeRealTime } from './judges/real-time.js';
 import { judgeBySearch } from './judges/search.js';
 import { judgeSnapshots } from './judges/snapshots.js';
@@ -98,6 +99,20 @@ test('both ways to judge agree, on thousands of small histories', () => {
     if (seed % 2 === 0) assert.ok(verdicts[0], `seed ${seed}: nobody lied`);
   }
   assert.ok(refused.search > 100, `${refused.search} histories were refused`);
+});
+
+test('after a restore, calls see the writes up to the checkpoint and none after it', () => {
+  const inEpoch = (call: Call, epoch: number): Call => ({ ...call, epochMin: 1, answer: { ...call.answer!, epoch } });
+  // Revision 2 is restored, which undoes the second put.
+  const judge = (last: Call): boolean => {
+    const calls = [put('kept', 0, 1, 2n), put('undone', 2, 3, 3n, 'kept'), last];
+    return judgeEpochs({ ...history(...calls), leases: [[], []], restoredRevisions: [2n] }, 2n);
+  };
+  judge(inEpoch(get('kept', 4, 5, 2n), 1));
+  assert.throws(() => judge(inEpoch(get('undone', 4, 5, 3n), 1)), breaks('search'));
+  assert.throws(() => judge(inEpoch(get(undefined, 4, 5, 1n), 1)), breaks('real time'));
+  assert.throws(() => judge(inEpoch(get('undone', 4, 5, 3n), 0)), breaks('checkpoints'));
+  assert.throws(() => judge(inEpoch(get('kept', 4, 5, 2n), 2)), breaks('checkpoints'));
 });
 
 test('a snapshot has all that was read before, less what was compacted, and nothing else', () => {
