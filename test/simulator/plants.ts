@@ -4,7 +4,7 @@
  *
  * A plant replaces one piece of a compiled file. A test holds that each piece is there exactly once.
  */
-import type { Fault, Plan } from './plan.js';
+import type { Fault, FaultKind, Plan } from './plan.js';
 
 export interface Plant {
   /** Below dist/src/member, without its ending. */
@@ -50,6 +50,11 @@ const lateLeaders = [30, 70, 110, 150, 180].flatMap((after): Fault[] => [
   { kind: 'isolated', after, seed: 32 },
   { kind: 'pause', after, seed: 67 },
 ]);
+
+/** A plan that repeats one kind of fault, for mutants that only this fault exposes. */
+function repeated(kind: FaultKind): Partial<Plan> {
+  return { members: 3, restMs: 200, faults: [10, 50, 90, 130, 170].map(after => ({ kind, after, seed: after })) };
+}
 
 export const plants: Readonly<Record<string, Plant>> = {
   'a vote is not written to disk': {
@@ -347,42 +352,49 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: "message.uncertain ? 'uncertain' : !message.reject",
     to: '!message.reject',
     by: lostWrite,
+    plan: repeated('damaged last holder'),
   },
   'an uncertain candidate counts its own vote as a normal one': {
     file: 'raft/election',
     from: "mayHaveLostMoreThan(core, core.log.lastTerm()) ? 'uncertain' : true",
     to: 'true',
     by: lostWrite,
+    plan: repeated('damaged last holder'),
   },
   'the uncertain term is not stored': {
     file: 'log/uncertain-term',
     from: 'writeFileDurably(this.#files, this.#path, bytes);',
     to: '',
     by: lostWrite,
+    plan: repeated('damaged last holder'),
   },
   'an unreadable last record counts as unwritten': {
     file: 'log/wal-file',
     from: 'if (!isLinked && !isNumbered)',
     to: 'if (true)',
     by: lostWrite,
+    plan: repeated('damaged last holder'),
   },
   'an uncertain member stays in its term': {
     file: 'raft/uncertain-log',
     from: 'if (core.term <= term)',
     to: 'if (false)',
     by: lostWrite,
+    plan: repeated('damaged last holder'),
   },
   'uncertain votes never count': {
     file: 'raft/quorum',
     from: 'missing + rejected === 0',
     to: 'voters.length === 0',
     by: ['progress'],
+    plan: repeated('torn blackout'),
   },
   'a vote is written once': {
     file: 'log/raft-log',
     from: 'if (hardState !== undefined && this.#changesTermOrVote(hardState))',
     to: 'if (false)',
     by: lostWrite,
+    plan: repeated('damaged vote'),
   },
   'a rollback keeps the old index image': {
     file: 'store/state-store',
@@ -407,5 +419,6 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: ' || other.compactRevision > kept.compactRevision',
     to: '',
     by: ['hashes'],
+    plan: repeated('twin checkpoints'),
   },
 };

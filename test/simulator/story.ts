@@ -182,7 +182,12 @@ class Story {
     this.#until(60_000, 'no write succeeds although everything is healed', () => last > 0n);
     const hashes = new Map<string, string>();
     const ask = (member: SimulatedMember): void => {
-      const answered = (reply: Uint8Array): void => {
+      const answered = (reply: Uint8Array, epoch: number): void => {
+        // A member that has not applied a restore yet may have an undone revision with the same number.
+        if (epoch < this.#caller.timeline.epoch) {
+          refused();
+          return;
+        }
         const { hash, compact_revision } = decodeMessage('HashKVResponse', reply);
         hashes.set(member.identity.name, `${hash} behind ${compact_revision}`);
       };

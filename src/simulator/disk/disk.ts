@@ -172,6 +172,7 @@ export class SimulatedDisk implements Disk {
     const name = `${directory}/data.mdb`;
     let tree = this.#names.get(name);
     if (!(tree instanceof SimulatedTree)) {
+      if (options.mustExist === true) throw new StorageError(StorageErrorKind.Inconsistent, `${name} is missing`);
       const shortage = this.shortageFor(directory, MARGIN_BYTES);
       if (shortage !== undefined) throw new StorageError(StorageErrorKind.NoSpace, shortage);
       this.#call();
