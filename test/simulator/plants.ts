@@ -19,10 +19,11 @@ export interface Plant {
   readonly life?: { readonly seed: number; readonly calls: number };
 }
 
-/** Judges by name, `law` for an assertion, `disk` for a member that cannot open its data. */
+/** Judges by name, `law` for an assertion, `disk` for a member that cannot open its data, `TypeError` for a crash. */
 type Finder =
   | 'law'
   | 'disk'
+  | 'TypeError'
   | 'progress'
   | 'hashes'
   | 'events'
@@ -319,7 +320,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: 'if (proposed.has(id))',
     to: 'if (false)',
     by: ['answers'],
-    life: { seed: 17, calls: 50 },
+    plan: repeated('lossy'),
   },
   'a recovered record is trusted to be on disk': {
     file: 'log/raft-log',
@@ -333,7 +334,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: "if (this.#state === 'abandoned')",
     to: "if (this.#state !== 'open')",
     by: ['leaks'],
-    life: { seed: 63, calls: 100 },
+    plan: { ...repeated('lossy'), settings: { snapshotCount: 5, snapshotCatchUpEntries: 1 } },
   },
   'a snapshot keeps its view of the store': {
     file: 'calls/snapshot',
@@ -380,7 +381,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: 'if (core.term <= term)',
     to: 'if (false)',
     by: lostWrite,
-    plan: repeated('damaged last holder'),
+    plan: repeated('damaged last record'),
   },
   'uncertain votes never count': {
     file: 'raft/quorum',
@@ -400,7 +401,8 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: 'store/state-store',
     from: 'if (this.#image !== undefined && this.#image.revision > main)',
     to: 'if (false)',
-    by: anyLoss,
+    by: [...lostWrite, 'TypeError'],
+    plan: { ...repeated('checkpoints'), limits: { imageRecordsMin: 1 } },
   },
   'an index image loses the sign of a lease id': {
     file: 'mvcc/index-image',
