@@ -38,10 +38,9 @@ async function isKilledAt(call: number, args: readonly string[]): Promise<boolea
 async function checkData(options: ClusterOptions, entries: readonly string[]): Promise<void> {
   await using cluster = await startCluster({ ...options, members: 2, logLevel: 'silent' });
   for (const member of cluster.members) assert.equal((await cluster.client({ member }).get('key'))?.value, 'saved');
-  assert.deepEqual(
-    readdirSync(cluster.dataDir).sort(),
-    ['cluster.json', 'cluster.json.copy', 'lock', ...entries].sort(),
-  );
+  // The copy is optional, and is published after cluster.json.
+  const names = readdirSync(cluster.dataDir).filter(name => name !== 'cluster.json.copy');
+  assert.deepEqual(names.sort(), ['cluster.json', 'lock', ...entries].sort());
 }
 
 test("an import that is killed at any step is completed by the next start, and keeps etcd's files", async () => {

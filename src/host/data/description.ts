@@ -1,5 +1,5 @@
 /** `cluster.json`, which describes the cluster of a data directory, and the check that the members' files match it. */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { currentFolder, decodeStamp, FORMAT_VERSION, STAMP_FILE, type Stamp, stampFault } from '../../base/format.js';
@@ -50,7 +50,10 @@ export function repairDescription(
   durable: boolean,
 ): string | undefined {
   const { description, problem } = findDescription(dataDir, initial);
-  if (problem === undefined) return undefined;
+  if (problem === undefined) {
+    if (description !== undefined) refreshCopy(dataDir, description, durable);
+    return undefined;
+  }
   const path = join(dataDir, DESCRIPTION_FILE);
   const stores = storesIn(dataDir);
   if (description === undefined && !stores.some(({ stamp }) => stamp?.clusterId === fromHex(initial.clusterId))) {
@@ -68,6 +71,14 @@ export function repairDescription(
   writeDescription(dataDir, repaired, durable);
   const source = description === undefined ? "the options and the members' data" : COPY_FILE;
   return `${path} ${problem}; restored it from ${source}${previous === undefined ? '' : `, and kept it as ${previous}`}`;
+}
+
+/** Rewrites a copy that is damaged or out of date. */
+function refreshCopy(dataDir: string, description: ClusterDescription, durable: boolean): void {
+  const copy = statSync(join(dataDir, COPY_FILE), { throwIfNoEntry: false });
+  if (copy?.isFile() !== true || isDeepStrictEqual(readCopy(dataDir), description)) return;
+  checkMembers(dataDir, description);
+  writeDescription(dataDir, description, durable);
 }
 
 /** Chooses between `cluster.json` and its copy. Throws StartError for a newer format. */

@@ -61,6 +61,15 @@ for (const hasCopy of [true, false]) {
   });
 }
 
+test('a start rewrites a damaged copy', async t => {
+  const dataDir = await stoppedCluster({ members: 1 });
+  const path = join(dataDir, 'cluster.json.copy');
+  const text = readFileSync(path, 'utf8');
+  writeFileSync(path, text.replace('"m1"', '"l1"'));
+  await assertIntact(await startFor(t, { dataDir, members: 1 }));
+  assert.equal(readFileSync(path, 'utf8'), text);
+});
+
 test('no flipped bit in cluster.json changes the description, except to a newer format', async () => {
   const dataDir = await stoppedCluster({ members: 1 });
   const [description, bytes] = [clusterIn(dataDir), readFileSync(join(dataDir, 'cluster.json'))];
