@@ -5,7 +5,7 @@
  *
  * A plant replaces one piece of a compiled file. A test holds that each piece is there exactly once.
  */
-import type { Fault, Plan } from './plan.js';
+import type { Fault, FaultKind, Plan } from './plan.js';
 
 export interface Plant {
   /** Below dist/src/member, without its ending. */
@@ -20,10 +20,11 @@ export interface Plant {
   readonly life?: { readonly seed: number; readonly calls: number };
 }
 
-/** Judges by name, `law` for an assertion, `disk` for a member that cannot open its data. */
+/** Judges by name, `law` for an assertion, `disk` for a member that cannot open its data, `TypeError` for a crash. */
 type Finder =
   | 'law'
   | 'disk'
+  | 'TypeError'
   | 'progress'
   | 'hashes'
   | 'events'
@@ -51,6 +52,11 @@ const lateLeaders = [30, 70, 110, 150, 180].flatMap((after): Fault[] => [
   { kind: 'isolated', after, seed: 32 },
   { kind: 'pause', after, seed: 67 },
 ]);
+
+/** A plan that repeats one kind of fault, for mutants that only this fault exposes. */
+function repeated(kind: FaultKind): Partial<Plan> {
+  return { members: 3, restMs: 200, faults: [10, 50, 90, 130, 170].map(after => ({ kind, after, seed: after })) };
+}
 
 export const plants: Readonly<Record<string, Plant>> = {
   'a vote is not written to disk': {
@@ -315,7 +321,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: 'if (proposed.has(id))',
     to: 'if (false)',
     by: ['answers'],
-    life: { seed: 17, calls: 50 },
+    plan: repeated('lossy'),
   },
   'a recovered record is trusted to be on disk': {
     file: 'log/raft-log',
@@ -329,7 +335,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: "if (this.#state === 'abandoned')",
     to: "if (this.#state !== 'open')",
     by: ['leaks'],
-    life: { seed: 63, calls: 100 },
+    plan: { ...repeated('lossy'), settings: { snapshotCount: 5, snapshotCatchUpEntries: 1 } },
   },
   'a snapshot keeps its view of the store': {
     file: 'calls/snapshot',
@@ -348,48 +354,56 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: "message.uncertain ? 'uncertain' : !message.reject",
     to: '!message.reject',
     by: lostWrite,
+    plan: repeated('damaged last holder'),
   },
   'an uncertain candidate counts its own vote as a normal one': {
     file: 'raft/election',
     from: "mayHaveLostMoreThan(core, core.log.lastTerm()) ? 'uncertain' : true",
     to: 'true',
     by: lostWrite,
+    plan: repeated('damaged last holder'),
   },
   'the uncertain term is not stored': {
     file: 'log/uncertain-term',
     from: 'writeFileDurably(this.#files, this.#path, bytes);',
     to: '',
     by: lostWrite,
+    plan: repeated('damaged last holder'),
   },
   'an unreadable last record counts as unwritten': {
     file: 'log/wal-file',
     from: 'if (!isLinked && !isNumbered)',
     to: 'if (true)',
     by: lostWrite,
+    plan: repeated('damaged last holder'),
   },
   'an uncertain member stays in its term': {
     file: 'raft/uncertain-log',
     from: 'if (core.term <= term)',
     to: 'if (false)',
     by: lostWrite,
+    plan: repeated('damaged last record'),
   },
   'uncertain votes never count': {
     file: 'raft/quorum',
     from: 'missing + rejected === 0',
     to: 'voters.length === 0',
     by: ['progress'],
+    plan: repeated('torn blackout'),
   },
   'a vote is written once': {
     file: 'log/raft-log',
     from: 'if (hardState !== undefined && this.#changesTermOrVote(hardState))',
     to: 'if (false)',
     by: lostWrite,
+    plan: repeated('damaged vote'),
   },
   'a rollback keeps the old index image': {
     file: 'store/state-store',
     from: 'if (this.#image !== undefined && this.#image.revision > main)',
     to: 'if (false)',
-    by: anyLoss,
+    by: [...lostWrite, 'TypeError'],
+    plan: { ...repeated('checkpoints'), limits: { imageRecordsMin: 1 } },
   },
   'an index image loses the sign of a lease id': {
     file: 'mvcc/index-snapshot',
@@ -408,5 +422,6 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: ' || other.compactRevision > checkpoint.compactRevision',
     to: '',
     by: ['hashes'],
+    plan: repeated('twin checkpoints'),
   },
 };
