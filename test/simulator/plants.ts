@@ -403,7 +403,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: 'if (this.#image !== undefined && this.#image.revision > main)',
     to: 'if (false)',
     by: [...lostWrite, 'TypeError'],
-    plan: { ...repeated('checkpoints'), limits: { imageRecordsMin: 1 } },
+    plan: { ...repeated('checkpoints'), limits: { indexSnapshotRecordsMin: 1 } },
   },
   'an index image loses the sign of a lease id': {
     file: 'mvcc/index-snapshot',

@@ -66,7 +66,7 @@ test('a start rewrites a damaged copy', async t => {
   const path = join(dataDir, 'cluster.json.copy');
   const text = readFileSync(path, 'utf8');
   writeFileSync(path, text.replace('"m1"', '"l1"'));
-  await assertIntact(await startFor(t, { dataDir, members: 1 }));
+  await assertIntact(await startTestCluster(t, { dataDir, members: 1 }));
   assert.equal(readFileSync(path, 'utf8'), text);
 });
 
