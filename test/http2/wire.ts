@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
 import { createServer } from 'node:tls';
-import { deafListener } from '../../src/host/grpc/call.js';
+import { NOOP_LISTENER } from '../../src/host/grpc/call.js';
 import { createGrpcListener } from '../../src/host/grpc/server.js';
 import { CLIENT_PREFACE } from '../../src/http2/frames.js';
 import type { Http2Limits } from '../../src/http2/limits.js';
@@ -60,7 +60,7 @@ async function listen(t: TestContext, isSecure: boolean, limits: Partial<Http2Li
   const listener = createGrpcListener({
     service: call => {
       call.end(UNIMPLEMENTED, '');
-      return deafListener;
+      return NOOP_LISTENER;
     },
     limits: { earlyEndTimeoutMs: 60_000, ...limits },
     ...(isSecure ? { encrypt: (socket: Socket) => void handshakes.emit('connection', socket) } : {}),

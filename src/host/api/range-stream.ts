@@ -17,7 +17,7 @@ import { Method } from '../../wire/methods.js';
 import { ProtoError } from '../../wire/proto.js';
 import { encodeIntermediate, encodeLast, type RangeChunk, readChunk } from '../../wire/range-stream.js';
 import { decode, encode, type Message } from '../../wire/schema.js';
-import type { CallListener, StreamAnswer } from '../grpc/call.js';
+import type { CallListener, StreamResponder } from '../grpc/call.js';
 import type { CallContext } from '../member/call.js';
 import type { MemberPort, Waiter } from '../member/port.js';
 
@@ -29,7 +29,7 @@ const firstChunkKeys = 10;
  * Answers a RangeStream call with ranges from the member behind `port`. The member checks the permissions of `context`
  * for each.
  */
-export function openRangeStream(call: StreamAnswer, port: MemberPort, context: CallContext): CallListener {
+export function openRangeStream(call: StreamResponder, port: MemberPort, context: CallContext): CallListener {
   return new RangeStreamCall(call, port, context);
 }
 
@@ -50,7 +50,7 @@ function inKeyOrder(request: RangeRequest): RangeRequest {
 
 class RangeStreamCall implements CallListener, Waiter {
   readonly source: number;
-  readonly #call: StreamAnswer;
+  readonly #call: StreamResponder;
   readonly #port: MemberPort;
   readonly #context: CallContext;
   /** The request for the next chunk; undefined until the client has sent its request. */
@@ -67,7 +67,7 @@ class RangeStreamCall implements CallListener, Waiter {
   #sentKeys = 0;
   #ended = false;
 
-  constructor(call: StreamAnswer, port: MemberPort, context: CallContext) {
+  constructor(call: StreamResponder, port: MemberPort, context: CallContext) {
     this.#call = call;
     this.#port = port;
     this.#context = context;

@@ -9,7 +9,7 @@ import { read } from 'node:fs';
 import { promisify } from 'node:util';
 import { type EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { encode } from '../../wire/schema.js';
-import type { CallListener, StreamAnswer } from '../grpc/call.js';
+import type { CallListener, StreamResponder } from '../grpc/call.js';
 import type { CallContext } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
 import { SnapshotFailure, type Spooled, spoolSnapshot } from '../member/snapshots.js';
@@ -22,19 +22,19 @@ const readBytes = 16 * snapshotChunkBytes;
 const readFile = promisify(read);
 
 /** Answers a Snapshot call with a snapshot of the member behind `port`, which checks the permissions of `context`. */
-export function openSnapshot(call: StreamAnswer, port: MemberPort, context: CallContext): CallListener {
+export function openSnapshot(call: StreamResponder, port: MemberPort, context: CallContext): CallListener {
   return new SnapshotCall(call, port, context);
 }
 
 class SnapshotCall implements CallListener {
-  readonly #call: StreamAnswer;
+  readonly #call: StreamResponder;
   readonly #port: MemberPort;
   readonly #context: CallContext;
   readonly #gone = new AbortController();
   #begun = false;
   #drained: (() => void) | undefined;
 
-  constructor(call: StreamAnswer, port: MemberPort, context: CallContext) {
+  constructor(call: StreamResponder, port: MemberPort, context: CallContext) {
     this.#call = call;
     this.#port = port;
     this.#context = context;

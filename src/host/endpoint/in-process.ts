@@ -21,7 +21,7 @@ import { openRangeStream } from '../api/range-stream.js';
 import { openSnapshot } from '../api/snapshot.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { isPasswordMethod, passwordCall } from '../auth/password-calls.js';
-import type { CallListener, StreamAnswer } from '../grpc/call.js';
+import type { CallListener, StreamResponder } from '../grpc/call.js';
 import { type AskedPort, askMember, type CallContext, failure, isError } from '../member/call.js';
 import type { MemberPort, StreamWaiter } from '../member/port.js';
 import { awaited } from '../process.js';
@@ -265,14 +265,14 @@ class InProcessStream implements ClientStream, StreamWaiter {
 }
 
 /** A stream that the host answers, as it does for remote clients. */
-class HostStream implements ClientStream, StreamAnswer {
+class HostStream implements ClientStream, StreamResponder {
   readonly #listener: StreamListener;
   readonly #siblings: Set<OpenStream>;
   readonly #call: CallListener;
   #paused = false;
   #over = false;
 
-  constructor(open: (call: StreamAnswer) => CallListener, listener: StreamListener, siblings: Set<OpenStream>) {
+  constructor(open: (call: StreamResponder) => CallListener, listener: StreamListener, siblings: Set<OpenStream>) {
     this.#listener = listener;
     this.#siblings = siblings;
     this.#call = open(this);

@@ -26,7 +26,7 @@ import type { HostAuth } from '../auth/host-auth.js';
 import { isPasswordMethod, passwordCall } from '../auth/password-calls.js';
 import { type EncodedPrincipal, Principals } from '../auth/principals.js';
 import { PromisedCall } from '../auth/promised-call.js';
-import { type Call, type CallListener, deafListener, type Peer, type Service } from '../grpc/call.js';
+import { type Call, type CallListener, NOOP_LISTENER, type Peer, type Service } from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
 import type { MemberHandle } from '../member/handle.js';
 import type { MemberPort, Waiter } from '../member/port.js';
@@ -149,7 +149,7 @@ function sourceOf({ source, port }: Peer): number {
 
 function refuse(call: Call, code: GrpcCode, text: string): CallListener {
   call.end(code, text);
-  return deafListener;
+  return NOOP_LISTENER;
 }
 
 /** etcd 3.6 refuses a `client-api-version` that is not UTF-8. Header values arrive as latin1. */

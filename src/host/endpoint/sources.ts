@@ -1,7 +1,7 @@
 /**
  * Numbers for an endpoint's HTTP/2 connections, by which members share their time for reads (transport/envelope.ts).
  *
- *     connection opens ──> take ──> its reads carry the number ──> connection closes ──> give
+ *     connection opens ──> take ──> its reads carry the number ──> connection closes ──> release
  *     the client stops reading ──> pause(source, true) ──> it reads again or disconnects ──> pause(source, false)
  *
  * If no number is free, connections share hashes. These are never paused, because other connections would be paused,
@@ -27,15 +27,15 @@ export class Sources implements ConnectionSources {
     return this.#free.shift();
   }
 
-  give(source: number): void {
-    this.crowded(source, false);
+  release(source: number): void {
+    this.setBackpressure(source, false);
     this.#free.push(source);
   }
 
-  crowded(source: number, isCrowded: boolean): void {
-    if (this.#paused.has(source) === isCrowded) return;
-    if (isCrowded) this.#paused.add(source);
+  setBackpressure(source: number, isBackpressured: boolean): void {
+    if (this.#paused.has(source) === isBackpressured) return;
+    if (isBackpressured) this.#paused.add(source);
     else this.#paused.delete(source);
-    this.#pause(source, isCrowded);
+    this.#pause(source, isBackpressured);
   }
 }

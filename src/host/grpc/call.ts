@@ -1,6 +1,6 @@
 /**
- * The interface between gRPC and the code that answers calls. A Service is called for every new call, with a Call to
- * answer on. It returns a CallListener, which gets the client's messages.
+ * The interface between gRPC and the code that handles calls. A Service is invoked for every new call with a Call to
+ * respond on. It returns a CallListener, which receives the client's messages.
  *
  *     service(call) -> listener     message* halfClose?  |  then exactly one of: reply, end, or cancel
  *
@@ -10,7 +10,7 @@
  * connection's concurrent calls. A client that opens and resets calls can thus cause no more work than one that waits.
  */
 
-/** The reasons for which a call ends without its service. */
+/** Reasons why a call ends other than by its service's response. */
 export type CancelReason =
   /** The client reset the stream: it cancelled the call, or its own deadline passed. */
   | 'client'
@@ -36,7 +36,7 @@ export interface Metadata {
   getBytes(name: string): Uint8Array | undefined;
   /** The names that were sent, without repetition. */
   names(): string[];
-  /** For the service's own use. Calls with the same head share their metadata, including this. */
+  /** Cache slot for the service. Calls with the same request head share their metadata, including this field. */
   memo?: unknown;
 }
 
@@ -64,34 +64,34 @@ export interface Call {
   /** Ends the call with one message and status OK. The bytes are copied. */
   reply(message: Uint8Array): void;
   /**
-   * Sends one of several messages. Returns false if enough is queued; the caller then waits for `drain`. The bytes are
-   * copied, unless they are `given`: then they must never change. That is worth it from about 10 KiB on. `head` is the
-   * beginning of the message and `message` its rest, so that many calls can share one body. The head is copied.
+   * Sends one message of a stream. Returns false above the high-water mark; the caller then waits for `drain`. The
+   * bytes are copied unless `given` is set, in which case they must never change. That pays off from about 10 KiB.
+   * `head` is prepended to `message`, so that many calls can share one body. The head is always copied.
    */
   sendMessage(message: Uint8Array, given?: boolean, head?: Uint8Array): boolean;
   /** Ends the call with a status. Messages that were sent before still reach the client if the code is 0. */
   end(code: number, text: string): void;
 }
 
-/** What a stream is answered on: a gRPC call, or its equivalent within this process. */
-export type StreamAnswer = Pick<Call, 'sendMessage' | 'end'>;
+/** The sending side of a stream: a gRPC call, or its in-process equivalent. */
+export type StreamResponder = Pick<Call, 'sendMessage' | 'end'>;
 
 export interface CallListener {
   /** A request message. The bytes are a view and only valid during the call. */
   message(bytes: Uint8Array): void;
   /** The client has sent its last message. */
   halfClose(): void;
-  /** The call has ended without its service. Called at most once, and nothing follows. */
+  /** The call was canceled. Called at most once, and no other callback follows. */
   cancel(reason: CancelReason): void;
   /** Called after a `sendMessage` that returned false, when most of the queued data has been sent. */
   drain?(): void;
 }
 
-/** Answers calls. It may end the call before it returns; the listener then gets nothing. */
+/** Handles a call. If it ends the call before returning, the listener receives nothing. */
 export type Service = (call: Call) => CallListener;
 
-/** A listener for calls that were answered at once. */
-export const deafListener: CallListener = {
+/** Listener for calls that have already ended. */
+export const NOOP_LISTENER: CallListener = {
   message() {},
   halfClose() {},
   cancel() {},

@@ -6,13 +6,13 @@ import { GrpcCode } from '../../wire/errors.js';
 import type { Call, CallListener, CancelReason, Metadata, Peer, Service } from './call.js';
 import { type CountedMethod, countedMethod, type GrpcCounts } from './counts.js';
 
-/** The status that is counted for a call that its client or connection has ended. */
+/** Returns the status code to count for a canceled call. */
 export function cancelCode(reason: CancelReason): GrpcCode {
   if (reason === 'deadline') return GrpcCode.DeadlineExceeded;
   return reason === 'protocol' ? GrpcCode.Internal : GrpcCode.Canceled;
 }
 
-/** The same service with counted calls. */
+/** Wraps `service` so that its calls are counted. */
 export function countedService(service: Service, counts: GrpcCounts): Service {
   return call => {
     const inner = new CountedCall(call, counts);
@@ -28,7 +28,7 @@ class CountedCall implements Call {
   readonly #call: Call;
   readonly #counts: GrpcCounts;
   readonly #method: CountedMethod;
-  readonly #begunMs: number;
+  readonly #startMs: number;
   #ended = false;
 
   constructor(call: Call, counts: GrpcCounts) {
@@ -39,7 +39,7 @@ class CountedCall implements Call {
     this.#call = call;
     this.#counts = counts;
     this.#method = countedMethod(call.path);
-    this.#begunMs = counts.begin(this.#method, call.metadata.get('client-api-version') ?? 'unknown');
+    this.#startMs = counts.begin(this.#method, call.metadata.get('client-api-version') ?? 'unknown');
   }
 
   get unsentBytes(): number {
@@ -58,12 +58,12 @@ class CountedCall implements Call {
   }
 
   end(code: number, text: string): void {
-    if (!this.#ended && code !== GrpcCode.Ok) this.#counts.refused(this.#method.slot, text);
+    if (!this.#ended && code !== GrpcCode.Ok) this.#counts.recordFailure(this.#method.slot, text);
     this.#end(code);
     this.#call.end(code, text);
   }
 
-  /** Wraps the listener that the call gets. */
+  /** Wraps `listener` to count received messages and cancellations. */
   listen(listener: CallListener): CallListener {
     const { drain } = listener;
     return {
@@ -83,6 +83,6 @@ class CountedCall implements Call {
   #end(code: number): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#counts.end(this.#method.slot, code, this.#begunMs);
+    this.#counts.end(this.#method.slot, code, this.#startMs);
   }
 }

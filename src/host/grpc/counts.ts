@@ -10,18 +10,18 @@
 import { realClock } from '../../runtime/real-clock.js';
 import { METHODS, Method, type MethodInfo, MethodKind, methodByPath } from '../../wire/methods.js';
 
-const slots = METHODS.reduce((most, { method }) => Math.max(most, method + 1), 0);
+const slotCount = METHODS.reduce((most, { method }) => Math.max(most, method + 1), 0);
 
-/** gRPC status codes, 0 to 16. */
-export const codesCount = 17;
+/** Number of gRPC status codes (0 to 16). */
+export const CODES_COUNT = 17;
 
 /** The number of client versions that are counted separately. The rest count as `unknown`. */
-const versionsMax = 32;
-const versionLengthMax = 64;
+const VERSIONS_MAX = 32;
+const VERSION_LENGTH_MAX = 64;
 
 /** The upper bounds of etcd's grpc_server_handling_seconds. */
-export const handlingSeconds: readonly number[] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
-/** From 10 µs on, each twice the one before. */
+export const HANDLING_SECONDS: readonly number[] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+/** Exponential buckets that start at 10 µs. */
 export const fineHandlingSeconds: readonly number[] = Array.from({ length: 20 }, (_, at) => 1e-5 * 2 ** at);
 
 /** The number of calls in each bucket, the last one for calls above all bounds, and the sum of the durations. */
@@ -30,15 +30,15 @@ export interface Durations {
   sum: number;
 }
 
-/** What is kept of a call until its end. */
+/** Identifies the counters of a method. */
 export interface CountedMethod {
   /** -1 if the method is not counted. */
   readonly slot: number;
   readonly isStream: boolean;
 }
 
-const uncounted: CountedMethod = { slot: -1, isStream: true };
-const counted = new Map<string, CountedMethod>(METHODS.map(info => [info.path, describe(info)]));
+const UNCOUNTED: CountedMethod = { slot: -1, isStream: true };
+const COUNTED_BY_PATH = new Map<string, CountedMethod>(METHODS.map(info => [info.path, describe(info)]));
 
 function describe({ method, kind }: MethodInfo): CountedMethod {
   return { slot: method, isStream: kind !== MethodKind.Unary };
@@ -46,21 +46,21 @@ function describe({ method, kind }: MethodInfo): CountedMethod {
 
 /** Looks up how calls of a path are counted. */
 export function countedMethod(path: string): CountedMethod {
-  return (methodByPath(path) && counted.get(path)) ?? uncounted;
+  return (methodByPath(path) && COUNTED_BY_PATH.get(path)) ?? UNCOUNTED;
 }
 
 export class GrpcCounts {
-  readonly started = new Float64Array(slots);
-  readonly received = new Float64Array(slots);
-  readonly sent = new Float64Array(slots);
+  readonly started = new Float64Array(slotCount);
+  readonly received = new Float64Array(slotCount);
+  readonly sent = new Float64Array(slotCount);
   /** The number of finished calls, by slot and code: slot * codesCount + code. */
-  readonly handled = new Float64Array(slots * codesCount);
+  readonly handled = new Float64Array(slotCount * CODES_COUNT);
   /** The bytes of messages, without gRPC's framing. */
   receivedBytes = 0;
   sentBytes = 0;
   /** The number of unary calls and of streams, by client version. */
   readonly requests = new Map<string, [unary: number, stream: number]>();
-  /** The number of refused promotions of learners, by error text. */
+  /** Number of rejected learner promotions, by error text. */
   readonly promotionFailures = new Map<string, number>();
   /** The number of broken watch and keep-alive streams: `send watch`, `receive lease-keepalive`. */
   readonly streamFailures = new Map<string, number>();
@@ -71,7 +71,7 @@ export class GrpcCounts {
     this.durations = extensive ? new Map() : undefined;
   }
 
-  /** A call begins. Returns the time for `end`, if durations are measured. */
+  /** Counts a started call. Returns the start time to pass to `end`, if durations are measured. */
   begin({ slot, isStream }: CountedMethod, version: string): number {
     if (slot === -1) return 0;
     this.started[slot] = (this.started[slot] as number) + 1;
@@ -90,29 +90,29 @@ export class GrpcCounts {
     if (slot !== -1) this.sent[slot] = (this.sent[slot] as number) + 1;
   }
 
-  /** A call has ended with this status. */
-  end(slot: number, code: number, begunMs: number): void {
+  /** Counts a call that finished with `code`. */
+  end(slot: number, code: number, startMs: number): void {
     if (slot === -1) return;
-    const at = slot * codesCount + (code >= 0 && code < codesCount ? code : 2);
+    const at = slot * CODES_COUNT + (code >= 0 && code < CODES_COUNT ? code : 2);
     this.handled[at] = (this.handled[at] as number) + 1;
     if (this.durations === undefined) return;
-    const seconds = (realClock.nowMs() - begunMs) / 1_000;
+    const seconds = (realClock.nowMs() - startMs) / 1_000;
     let durations = this.durations.get(slot);
     if (durations === undefined) {
-      durations = { official: noDurations(handlingSeconds), fine: noDurations(fineHandlingSeconds) };
+      durations = { official: emptyDurations(HANDLING_SECONDS), fine: emptyDurations(fineHandlingSeconds) };
       this.durations.set(slot, durations);
     }
-    observe(durations.official, handlingSeconds, seconds);
+    observe(durations.official, HANDLING_SECONDS, seconds);
     observe(durations.fine, fineHandlingSeconds, seconds);
   }
 
-  /** A call was refused with this text. */
-  refused(slot: number, text: string): void {
+  /** Records the error text of a failed call. Only learner promotions are counted. */
+  recordFailure(slot: number, text: string): void {
     if (slot !== Method.MemberPromote) return;
     this.promotionFailures.set(text, (this.promotionFailures.get(text) ?? 0) + 1);
   }
 
-  /** A stream was cut because its client sent something invalid or did not read. */
+  /** Counts a stream that was reset because its client sent invalid data or did not read. */
   streamFailed({ path, direction }: { readonly path: string; readonly direction: 'send' | 'receive' }): void {
     const api = path.endsWith('/Watch') ? 'watch' : path.endsWith('/LeaseKeepAlive') ? 'lease-keepalive' : undefined;
     if (api === undefined) return;
@@ -121,14 +121,14 @@ export class GrpcCounts {
   }
 
   #addVersion(version: string): [number, number] {
-    const known = this.requests.size < versionsMax && version.length <= versionLengthMax ? version : 'unknown';
+    const known = this.requests.size < VERSIONS_MAX && version.length <= VERSION_LENGTH_MAX ? version : 'unknown';
     const requests = this.requests.get(known) ?? [0, 0];
     this.requests.set(known, requests);
     return requests;
   }
 }
 
-function noDurations(bounds: readonly number[]): Durations {
+function emptyDurations(bounds: readonly number[]): Durations {
   return { counts: new Float64Array(bounds.length + 1), sum: 0 };
 }
 

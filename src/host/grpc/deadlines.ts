@@ -1,5 +1,5 @@
 /**
- * Deadlines of many calls on one coarse clock: a wheel of slots, each a ring of the entries that fall due in it.
+ * A timing wheel for the deadlines of many calls. Each slot is a linked list of the entries that are due in it.
  *
  *     tick t -> slot t mod slots -> entries whose dueTick <= t fire, the others stay for a later turn of the wheel
  *
@@ -8,7 +8,7 @@
  */
 import { assert } from '../../base/assert.js';
 
-/** Something with a deadline. The fields belong to the wheel. */
+/** An object with a deadline. The wheel owns its fields. */
 export interface DeadlineEntry {
   deadlineTick: number;
   deadlineNext: DeadlineEntry | undefined;
@@ -16,10 +16,10 @@ export interface DeadlineEntry {
   deadlinePassed(): void;
 }
 
-const slotsCount = 512;
+const SLOTS_COUNT = 512;
 
 export class Deadlines {
-  readonly #slots = new Array<DeadlineEntry | undefined>(slotsCount);
+  readonly #slots = new Array<DeadlineEntry | undefined>(SLOTS_COUNT);
   readonly #tickMs: number;
   /** The last tick that was examined. */
   #tick: number;
@@ -37,9 +37,9 @@ export class Deadlines {
 
   /** Adds an entry that is due at `dueMs`, but not before the next tick. */
   add(entry: DeadlineEntry, dueMs: number): void {
-    assert(entry.deadlineTick === 0, 'an entry stands in the wheel already', { tick: entry.deadlineTick });
+    assert(entry.deadlineTick === 0, 'the entry is already in the wheel', { tick: entry.deadlineTick });
     const tick = Math.max(Math.ceil(dueMs / this.#tickMs), this.#tick + 1);
-    const slot = tick % slotsCount;
+    const slot = tick % SLOTS_COUNT;
     const first = this.#slots[slot];
     entry.deadlineTick = tick;
     entry.deadlineNext = first;
@@ -55,7 +55,7 @@ export class Deadlines {
     const { deadlineNext: next, deadlinePrevious: previous } = entry;
     if (next !== undefined) next.deadlinePrevious = previous;
     if (previous !== undefined) previous.deadlineNext = next;
-    else this.#slots[entry.deadlineTick % slotsCount] = next;
+    else this.#slots[entry.deadlineTick % SLOTS_COUNT] = next;
     entry.deadlineTick = 0;
     entry.deadlineNext = undefined;
     entry.deadlinePrevious = undefined;
@@ -66,10 +66,10 @@ export class Deadlines {
   advance(nowMs: number): void {
     const target = Math.floor(nowMs / this.#tickMs);
     if (target <= this.#tick) return;
-    const first = Math.max(this.#tick + 1, target - slotsCount + 1);
+    const first = Math.max(this.#tick + 1, target - SLOTS_COUNT + 1);
     this.#tick = target;
     for (let tick = first; tick <= target; tick += 1) {
-      for (const entry of this.#due(tick % slotsCount, target)) {
+      for (const entry of this.#due(tick % SLOTS_COUNT, target)) {
         if (entry.deadlineTick === 0) continue; // removed by an entry that has just fired
         this.remove(entry);
         entry.deadlinePassed();

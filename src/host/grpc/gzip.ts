@@ -4,10 +4,10 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
 
 /** Larger messages are sent uncompressed, because compressing them would block the main thread for too long. */
-const gzipBytesMax = 1024 * 1024;
+const GZIP_BYTES_MAX = 1024 * 1024;
 
 /** Decompresses a message. Returns `too-large` if the result would have more than `bytesMax` bytes. */
-export function unpack(bytes: Uint8Array, bytesMax: number): Uint8Array | 'too-large' | { readonly error: string } {
+export function decompress(bytes: Uint8Array, bytesMax: number): Uint8Array | 'too-large' | { readonly error: string } {
   try {
     return gunzipSync(bytes, { maxOutputLength: Math.max(1, bytesMax) });
   } catch (error) {
@@ -17,6 +17,6 @@ export function unpack(bytes: Uint8Array, bytesMax: number): Uint8Array | 'too-l
 }
 
 /** Compresses a message. Returns undefined if it should be sent as it is. */
-export function pack(bytes: Uint8Array): Uint8Array | undefined {
-  return bytes.length === 0 || bytes.length > gzipBytesMax ? undefined : gzipSync(bytes);
+export function compress(bytes: Uint8Array): Uint8Array | undefined {
+  return bytes.length === 0 || bytes.length > GZIP_BYTES_MAX ? undefined : gzipSync(bytes);
 }

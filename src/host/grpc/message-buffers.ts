@@ -17,26 +17,26 @@ import { allocateAligned } from '../../base/bytes.js';
 import type { Timer } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 
-const mib = 1024 * 1024;
+const MIB = 1024 * 1024;
 
-const connectionBytesMax = 256 * mib;
-const processBytesMax = 512 * mib;
-const shareBytes = 4 * mib;
+const CONNECTION_BYTES_MAX = 256 * MIB;
+const PROCESS_BYTES_MAX = 512 * MIB;
+const SHARE_BYTES = 4 * MIB;
 
-/** Between these sizes, buffers are powers of two plus room for a prefix, so that they are interchangeable. */
-const pooledBytesMin = mib / 16;
-const pooledBytesMax = 2 * mib;
-const prefixRoomBytes = 64;
-/** The size of the spare buffers of all connections, and how long they are kept unused. */
-const spareBytesMax = 32 * mib;
-const spareMs = 5_000;
+/** Between these sizes, buffers are a power of two plus space for a prefix, so that they can be pooled. */
+const POOLED_BYTES_MIN = MIB / 16;
+const POOLED_BYTES_MAX = 2 * MIB;
+const PREFIX_RESERVE_BYTES = 64;
+/** Maximum size of the process-wide pool, and the idle time after which it is emptied. */
+const POOL_BYTES_MAX = 32 * MIB;
+const POOL_IDLE_MS = 5_000;
 
 /** The buffers in use by all connections of the process. */
 let processBytes = 0;
 
-const spares = new Map<number, Uint8Array[]>();
-let spareBytes = 0;
-let emptying: Timer | undefined;
+const pool = new Map<number, Uint8Array[]>();
+let poolBytes = 0;
+let poolTimer: Timer | undefined;
 
 /** The buffers of one connection, which count towards its limits. */
 export class MessageBuffers {
@@ -49,31 +49,31 @@ export class MessageBuffers {
   }
 
   /**
-   * Returns a buffer of at least `bytes` that starts with the content of `buffer` and replaces it; undefined if there
-   * is no room.
+   * Returns a replacement for `buffer` with the same content and at least `bytes` of capacity, or undefined if that
+   * would exceed a limit.
    */
   grow(buffer: Uint8Array, heldBytes: number, bytes: number): Uint8Array | undefined {
     const size = sizeFor(bytes);
     const moreBytes = size - buffer.length;
     const held = this.#bytes + moreBytes;
-    if (held > connectionBytesMax + this.#messageBytesMax) return undefined;
-    if (processBytes + moreBytes > processBytesMax + this.#messageBytesMax && held > shareBytes) return undefined;
+    if (held > CONNECTION_BYTES_MAX + this.#messageBytesMax) return undefined;
+    if (processBytes + moreBytes > PROCESS_BYTES_MAX + this.#messageBytesMax && held > SHARE_BYTES) return undefined;
     this.#count(moreBytes);
-    const grown = takeSpare(size) ?? allocateAligned(0, size);
+    const grown = takeFromPool(size) ?? allocateAligned(0, size);
     grown.set(buffer.subarray(0, heldBytes));
-    keepSpare(buffer);
+    returnToPool(buffer);
     return grown;
   }
 
-  /** A message is complete, and its buffer is passed on with it. */
+  /** Stops counting the buffer of a complete message, which now belongs to its receiver. */
   release(buffer: Uint8Array): void {
     this.#count(-buffer.length);
   }
 
-  /** A message will never be complete. Its buffer can be reused, because no other code has seen it. */
+  /** Returns the buffer of an incomplete message to the pool. That is safe because no other code has seen it. */
   abandon(buffer: Uint8Array): void {
     this.#count(-buffer.length);
-    keepSpare(buffer);
+    returnToPool(buffer);
   }
 
   #count(bytes: number): void {
@@ -83,29 +83,30 @@ export class MessageBuffers {
 }
 
 function sizeFor(bytes: number): number {
-  if (bytes < pooledBytesMin || bytes > pooledBytesMax + prefixRoomBytes) return bytes;
-  return 2 ** Math.ceil(Math.log2(Math.max(pooledBytesMin, bytes - prefixRoomBytes))) + prefixRoomBytes;
+  if (bytes < POOLED_BYTES_MIN || bytes > POOLED_BYTES_MAX + PREFIX_RESERVE_BYTES) return bytes;
+  return 2 ** Math.ceil(Math.log2(Math.max(POOLED_BYTES_MIN, bytes - PREFIX_RESERVE_BYTES))) + PREFIX_RESERVE_BYTES;
 }
 
-function takeSpare(size: number): Uint8Array | undefined {
-  const spare = spares.get(size)?.pop();
-  if (spare !== undefined) spareBytes -= size;
-  return spare;
+function takeFromPool(size: number): Uint8Array | undefined {
+  const pooled = pool.get(size)?.pop();
+  if (pooled !== undefined) poolBytes -= size;
+  return pooled;
 }
 
-function keepSpare(buffer: Uint8Array): void {
+function returnToPool(buffer: Uint8Array): void {
   const size = buffer.length;
-  if (size < pooledBytesMin || size > pooledBytesMax + prefixRoomBytes || spareBytes + size > spareBytesMax) return;
-  const alike = spares.get(size);
-  if (alike === undefined) spares.set(size, [buffer]);
-  else alike.push(buffer);
-  spareBytes += size;
-  emptying ??= realClock.setTimeout(emptySpares, spareMs);
-  emptying.refresh().unref();
+  if (size < POOLED_BYTES_MIN || size > POOLED_BYTES_MAX + PREFIX_RESERVE_BYTES || poolBytes + size > POOL_BYTES_MAX)
+    return;
+  const sameSize = pool.get(size);
+  if (sameSize === undefined) pool.set(size, [buffer]);
+  else sameSize.push(buffer);
+  poolBytes += size;
+  poolTimer ??= realClock.setTimeout(emptyPool, POOL_IDLE_MS);
+  poolTimer.refresh().unref();
 }
 
-function emptySpares(): void {
-  spares.clear();
-  spareBytes = 0;
-  emptying = undefined;
+function emptyPool(): void {
+  pool.clear();
+  poolBytes = 0;
+  poolTimer = undefined;
 }

@@ -5,7 +5,7 @@
  *
  *     complete in a chunk -> passed on without a copy
  *     split by a chunk    -> collected in a buffer of at most twice the bytes that have arrived, never of the announced
- *                            size, and only while the connection has room for it
+ *                            size, and only while the connection is within its limits
  */
 import type { MessageBuffers } from './message-buffers.js';
 
@@ -15,23 +15,23 @@ export interface MessageSink {
   /** A message is announced that exceeds the limit. Nothing more is read. */
   onTooLarge(length: number): void;
   /** The connection's other messages use too much memory. Nothing more is read. */
-  onNoRoom(): void;
+  onMemoryLimit(): void;
 }
 
-export const prefixBytes = 5;
-const nothing = new Uint8Array(0);
+export const PREFIX_BYTES = 5;
+const emptyBuffer = new Uint8Array(0);
 
 export class MessageReader {
   readonly #bytesMax: number;
-  readonly #account: MessageBuffers;
+  readonly #buffers: MessageBuffers;
   /** The beginning of a split message, including its prefix. */
-  #held: Uint8Array = nothing;
+  #held: Uint8Array = emptyBuffer;
   #heldLength = 0;
 
   /** `bytesMax` limits the length of a message, `account` the memory of all messages of the connection. */
-  constructor(bytesMax: number, account: MessageBuffers) {
+  constructor(bytesMax: number, buffers: MessageBuffers) {
     this.#bytesMax = bytesMax;
-    this.#account = account;
+    this.#buffers = buffers;
   }
 
   /** Whether a message has begun and is not complete. */
@@ -39,7 +39,7 @@ export class MessageReader {
     return this.#heldLength > 0;
   }
 
-  /** The bytes that are kept of an incomplete message. */
+  /** Number of buffered bytes of an incomplete message. */
   get heldBytes(): number {
     return this.#heldLength;
   }
@@ -47,7 +47,7 @@ export class MessageReader {
   /** The bytes that are missing: of the prefix until that is complete, then of the message. */
   get missingBytes(): number {
     if (this.#heldLength === 0) return 0;
-    const wholeBytes = this.#heldLength < prefixBytes ? prefixBytes : prefixBytes + readLength(this.#held, 0);
+    const wholeBytes = this.#heldLength < PREFIX_BYTES ? PREFIX_BYTES : PREFIX_BYTES + readLength(this.#held, 0);
     return wholeBytes - this.#heldLength;
   }
 
@@ -59,60 +59,60 @@ export class MessageReader {
       if (at === -1) return;
     }
     let wholeBytes = Number.MAX_SAFE_INTEGER;
-    while (to - at >= prefixBytes) {
+    while (to - at >= PREFIX_BYTES) {
       const length = readLength(bytes, at);
       if (length > this.#bytesMax) return sink.onTooLarge(length);
-      const end = at + prefixBytes + length;
+      const end = at + PREFIX_BYTES + length;
       if (end > to) {
         wholeBytes = end - at;
         break;
       }
-      if (!sink.onMessage(bytes[at]!, bytes, at + prefixBytes, end)) return;
+      if (!sink.onMessage(bytes[at]!, bytes, at + PREFIX_BYTES, end)) return;
       at = end;
     }
-    if (at < to && !this.#hold(bytes, at, to, wholeBytes)) sink.onNoRoom();
+    if (at < to && !this.#hold(bytes, at, to, wholeBytes)) sink.onMemoryLimit();
   }
 
-  /** Drops what is kept, because nothing more will be read. */
+  /** Discards the buffered bytes. Call it when nothing more will be read. */
   drop(): void {
-    this.#account.abandon(this.#held);
-    this.#held = nothing;
+    this.#buffers.abandon(this.#held);
+    this.#held = emptyBuffer;
     this.#heldLength = 0;
   }
 
-  /** Completes the message that is kept. Returns the position after it, or -1 to stop reading. */
+  /** Continues the buffered message. Returns the position after it, or -1 to stop reading. */
   #complete(bytes: Uint8Array, from: number, to: number, sink: MessageSink): number {
-    let at = Math.min(to, from + Math.max(0, prefixBytes - this.#heldLength));
-    if (!this.#hold(bytes, from, at)) return this.#noRoom(sink);
-    if (this.#heldLength < prefixBytes) return at;
+    let at = Math.min(to, from + Math.max(0, PREFIX_BYTES - this.#heldLength));
+    if (!this.#hold(bytes, from, at)) return this.#reportMemoryLimit(sink);
+    if (this.#heldLength < PREFIX_BYTES) return at;
     const length = readLength(this.#held, 0);
     if (length > this.#bytesMax) {
       sink.onTooLarge(length);
       return -1;
     }
-    const end = Math.min(to, at + prefixBytes + length - this.#heldLength);
-    if (!this.#hold(bytes, at, end, prefixBytes + length)) return this.#noRoom(sink);
+    const end = Math.min(to, at + PREFIX_BYTES + length - this.#heldLength);
+    if (!this.#hold(bytes, at, end, PREFIX_BYTES + length)) return this.#reportMemoryLimit(sink);
     at = end;
-    if (this.#heldLength < prefixBytes + length) return at;
+    if (this.#heldLength < PREFIX_BYTES + length) return at;
     const message = this.#held;
-    this.#account.release(message);
-    this.#held = nothing;
+    this.#buffers.release(message);
+    this.#held = emptyBuffer;
     this.#heldLength = 0;
-    return sink.onMessage(message[0]!, message, prefixBytes, prefixBytes + length) ? at : -1;
+    return sink.onMessage(message[0]!, message, PREFIX_BYTES, PREFIX_BYTES + length) ? at : -1;
   }
 
-  #noRoom(sink: MessageSink): number {
-    sink.onNoRoom();
+  #reportMemoryLimit(sink: MessageSink): number {
+    sink.onMemoryLimit();
     return -1;
   }
 
-  /** Returns false if there is no room. */
+  /** Appends to the buffered message. Returns false if a memory limit is reached. */
   #hold(bytes: Uint8Array, from: number, to: number, wholeBytes = Number.MAX_SAFE_INTEGER): boolean {
     if (from === to) return true;
     const length = this.#heldLength + to - from;
     if (length > this.#held.length) {
       const grownBytes = Math.max(length, Math.min(length * 2, wholeBytes));
-      const grown = this.#account.grow(this.#held, this.#heldLength, grownBytes);
+      const grown = this.#buffers.grow(this.#held, this.#heldLength, grownBytes);
       if (grown === undefined) return false;
       this.#held = grown;
     }

@@ -1,6 +1,6 @@
 /**
- * A call with a single request message, whether a member answers it, the host (passwords), or the recipes for locks and
- * elections. Clients that send no message or more than one are refused here.
+ * Base class for calls with a single request message: those served by a member, password calls, locks and elections.
+ * Rejects clients that send no message or more than one.
  */
 import { GrpcCode } from '../../wire/errors.js';
 import type { Call, CallListener, CancelReason } from './call.js';
@@ -19,7 +19,7 @@ export abstract class OneRequest implements CallListener {
 
   message(bytes: Uint8Array): void {
     if (this.#received) {
-      this.#refuse('more than one request message for a unary call');
+      this.#reject('more than one request message for a unary call');
       return;
     }
     this.#received = true;
@@ -27,10 +27,10 @@ export abstract class OneRequest implements CallListener {
   }
 
   halfClose(): void {
-    if (!this.#received) this.#refuse('a unary call without a request message');
+    if (!this.#received) this.#reject('a unary call without a request message');
   }
 
-  #refuse(text: string): void {
+  #reject(text: string): void {
     this.call.end(GrpcCode.Internal, `kvorum: ${text}`);
     this.abandon();
   }
@@ -40,6 +40,6 @@ export abstract class OneRequest implements CallListener {
   /** Serves the request. The bytes are a view and only valid during the call. */
   protected abstract request(bytes: Uint8Array): void;
 
-  /** Stops the work for a call that has ended without its answer. */
+  /** Stops the work for a call that ended without a response. */
   protected abstract abandon(): void;
 }

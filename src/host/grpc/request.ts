@@ -9,7 +9,7 @@ import type { RequestHead } from '../../http2/request-head.js';
 import { GrpcCode } from '../../wire/errors.js';
 import type { Metadata } from './call.js';
 import { type CountedMethod, countedMethod } from './counts.js';
-import { encodingRefusal, httpRefusal } from './response-headers.js';
+import { httpErrorResponse, unsupportedEncodingResponse } from './response-headers.js';
 import { parseTimeout } from './timeout.js';
 
 /** A call as described by its head. */
@@ -41,21 +41,24 @@ function parse(head: RequestHead): CallHead | HeaderSet {
   const contentType = metadata.get('content-type') ?? '';
   if (!isGrpc(contentType)) {
     const text = `invalid gRPC request content-type ${JSON.stringify(contentType)}`;
-    return httpRefusal(415, GrpcCode.InvalidArgument, text);
+    return httpErrorResponse(415, GrpcCode.InvalidArgument, text);
   }
   if (head.method !== 'POST') {
     const text = `Received a HEADERS frame with :method ${JSON.stringify(head.method)} which should be POST`;
-    return httpRefusal(405, GrpcCode.Internal, text);
+    return httpErrorResponse(405, GrpcCode.Internal, text);
   }
   const timeout = metadata.get('grpc-timeout');
   const deadlineMs = timeout === undefined ? undefined : parseTimeout(timeout);
   if (typeof deadlineMs === 'object') {
-    return httpRefusal(400, GrpcCode.Internal, `malformed grpc-timeout: ${deadlineMs.error}`);
+    return httpErrorResponse(400, GrpcCode.Internal, `malformed grpc-timeout: ${deadlineMs.error}`);
   }
   const encoding = metadata.get('grpc-encoding') ?? 'identity';
-  if (encoding !== 'identity' && encoding !== 'gzip') return encodingRefusal(encoding);
+  if (encoding !== 'identity' && encoding !== 'gzip') return unsupportedEncodingResponse(encoding);
   return {
-    ...{ path: head.path, metadata, deadlineMs, gzip: encoding === 'gzip' },
+    path: head.path,
+    metadata,
+    deadlineMs,
+    gzip: encoding === 'gzip',
     counted: countedMethod(head.path),
     clientVersion: metadata.get('client-api-version') ?? 'unknown',
   };

@@ -8,51 +8,51 @@ import { HeaderSet } from '../../http2/hpack/encoder.js';
 import { GrpcCode } from '../../wire/errors.js';
 
 /** The longest status text, in characters before encoding, so that the headers stay small. */
-const textLengthMax = 2_048;
-const contentType = ['content-type', 'application/grpc'] as const;
-const indexedNames = ['content-type', 'grpc-status', 'grpc-encoding'];
+const TEXT_LENGTH_MAX = 2_048;
+const CONTENT_TYPE = ['content-type', 'application/grpc'] as const;
+const INDEXED_NAMES = ['content-type', 'grpc-status', 'grpc-encoding'];
 /** The compressions that clients may use. */
-const acceptEncoding = ['grpc-accept-encoding', 'identity,gzip'] as const;
+const ACCEPT_ENCODING = ['grpc-accept-encoding', 'identity,gzip'] as const;
 
-export const responseHeaders = new HeaderSet([[':status', '200'], contentType], indexedNames, true);
-export const responseHeadersGzip = new HeaderSet(
-  [[':status', '200'], contentType, ['grpc-encoding', 'gzip']],
-  indexedNames,
+export const RESPONSE_HEADERS = new HeaderSet([[':status', '200'], CONTENT_TYPE], INDEXED_NAMES, true);
+export const RESPONSE_HEADERS_GZIP = new HeaderSet(
+  [[':status', '200'], CONTENT_TYPE, ['grpc-encoding', 'gzip']],
+  INDEXED_NAMES,
   true,
 );
-export const trailersOk = new HeaderSet([['grpc-status', '0']], indexedNames, true);
+export const TRAILERS_OK = new HeaderSet([['grpc-status', '0']], INDEXED_NAMES, true);
 
 /** The trailers of a response that has begun. */
 export function trailers(code: number, text: string): HeaderSet {
-  return code === GrpcCode.Ok && text === '' ? trailersOk : new HeaderSet(statusFields(code, text));
+  return code === GrpcCode.Ok && text === '' ? TRAILERS_OK : new HeaderSet(statusFields(code, text));
 }
 
 /** A response that only consists of a status. */
 export function trailersOnly(code: number, text: string): HeaderSet {
-  return new HeaderSet([[':status', '200'], contentType, ...statusFields(code, text)], ['content-type']);
+  return new HeaderSet([[':status', '200'], CONTENT_TYPE, ...statusFields(code, text)], ['content-type']);
 }
 
-/** Refuses an unknown compression and names the known ones. */
-export function encodingRefusal(encoding: string): HeaderSet {
+/** Returns the response to an unknown compression, which lists the supported ones. */
+export function unsupportedEncodingResponse(encoding: string): HeaderSet {
   const text = `grpc: Decompressor is not installed for grpc-encoding "${encoding}"`;
   return new HeaderSet([
     [':status', '200'],
-    contentType,
+    CONTENT_TYPE,
     ...statusFields(GrpcCode.Unimplemented, text),
-    acceptEncoding,
+    ACCEPT_ENCODING,
   ]);
 }
 
 /** The response to a request that is not gRPC: an HTTP status, and a gRPC status in case the client expects one. */
-export function httpRefusal(httpStatus: number, code: number, text: string): HeaderSet {
-  return new HeaderSet([[':status', String(httpStatus)], contentType, ...statusFields(code, text)]);
+export function httpErrorResponse(httpStatus: number, code: number, text: string): HeaderSet {
+  return new HeaderSet([[':status', String(httpStatus)], CONTENT_TYPE, ...statusFields(code, text)]);
 }
 
 /** Encodes a status text for `grpc-message`: UTF-8, with everything except printable ASCII, and every `%`, as `%XX`. */
 export function percentEncode(text: string): string {
-  if (/^[\x20-\x24\x26-\x7e]*$/.test(text) && text.length <= textLengthMax) return text.replace(/^ | $/g, '%20');
+  if (/^[\x20-\x24\x26-\x7e]*$/.test(text) && text.length <= TEXT_LENGTH_MAX) return text.replace(/^ | $/g, '%20');
   let encoded = '';
-  for (const octet of new TextEncoder().encode(text.slice(0, textLengthMax))) {
+  for (const octet of new TextEncoder().encode(text.slice(0, TEXT_LENGTH_MAX))) {
     const plain = octet >= 0x20 && octet <= 0x7e && octet !== 0x25;
     encoded += plain ? String.fromCharCode(octet) : `%${octet.toString(16).toUpperCase().padStart(2, '0')}`;
   }

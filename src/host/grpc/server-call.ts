@@ -19,11 +19,11 @@ import type { Call, CallListener, CancelReason, Metadata, Peer, Service } from '
 import { cancelCode } from './counted-call.js';
 import type { GrpcCounts } from './counts.js';
 import type { DeadlineEntry, Deadlines } from './deadlines.js';
-import { pack, unpack } from './gzip.js';
+import { compress, decompress } from './gzip.js';
 import type { MessageBuffers } from './message-buffers.js';
-import { MessageReader, type MessageSink, prefixBytes } from './message-reader.js';
+import { MessageReader, type MessageSink, PREFIX_BYTES } from './message-reader.js';
 import { type CallHead, isPlain, readHead } from './request.js';
-import { responseHeaders, responseHeadersGzip, trailers, trailersOk, trailersOnly } from './response-headers.js';
+import { RESPONSE_HEADERS, RESPONSE_HEADERS_GZIP, TRAILERS_OK, trailers, trailersOnly } from './response-headers.js';
 
 /** What all calls of a server share. */
 export interface ServingContext {
@@ -33,7 +33,7 @@ export interface ServingContext {
   readonly clock: () => number;
   /** The largest request message, before and after decompression. */
   readonly receiveBytesMax: number;
-  /** Serves requests that are not gRPC calls; undefined if they are refused. */
+  /** Serves requests that are not gRPC calls; undefined if they are rejected. */
   readonly acceptPlain?: PlainAcceptor | undefined;
   readonly counts: GrpcCounts;
 }
@@ -44,15 +44,15 @@ export type PlainAcceptor = (stream: Stream, head: RequestHead, peer: Peer) => S
 const CallState = { Running: 0, Cancelled: 1, Ended: 2 } as const;
 type CallState = (typeof CallState)[keyof typeof CallState];
 
-/** The prefix of the message being sent, with room for a head. The stream copies it. */
-const start = new Uint8Array(prefixBytes + 32);
-const prefix = start.subarray(0, prefixBytes);
+/** The prefix of the message being sent, with space for a head. The stream copies it. */
+const start = new Uint8Array(PREFIX_BYTES + 32);
+const prefix = start.subarray(0, PREFIX_BYTES);
 /**
  * starts[n] is the prefix with a head of n bytes. These views are created once, because thousands of calls may share a
  * body.
  */
-const starts = Array.from({ length: start.length - prefixBytes + 1 }, (_, bytes) =>
-  start.subarray(0, prefixBytes + bytes),
+const starts = Array.from({ length: start.length - PREFIX_BYTES + 1 }, (_, bytes) =>
+  start.subarray(0, PREFIX_BYTES + bytes),
 );
 
 /** The client of a connection, and its buffers. */
@@ -61,22 +61,22 @@ export interface Client {
   readonly buffers: MessageBuffers;
 }
 
-/** Passes a request to the service as a call, or refuses it if it is not one. */
+/** Passes a request to the service as a call, or rejects it if it is not one. */
 export function acceptCall(context: ServingContext, stream: Stream, head: RequestHead, client: Client): StreamReceiver {
   const callHead = readHead(head);
   if (callHead instanceof HeaderSet) {
     if (context.acceptPlain !== undefined && isPlain(head)) return context.acceptPlain(stream, head, client.peer);
     stream.sendHeaders(callHead, true);
     stream.release();
-    return deafReceiver;
+    return NOOP_RECEIVER;
   }
   const call = new ServerCall(context, stream, callHead, client);
   call.start();
   return call;
 }
 
-/** For requests that were refused because of their head. */
-const deafReceiver: StreamReceiver = {
+/** Receiver for requests that were rejected because of their head. */
+const NOOP_RECEIVER: StreamReceiver = {
   onData() {},
   onEnd() {},
   onReset() {},
@@ -94,9 +94,9 @@ class ServerCall implements Call, StreamReceiver, MessageSink, DeadlineEntry {
   #listener: CallListener | undefined = undefined;
   #state: CallState = CallState.Running;
   #headersSent = false;
-  /** The size of a unary call's request. The call counts as work until it is answered. */
+  /** Size of a unary call's request, which counts as held until the response is sent. */
   #workBytes = 0;
-  readonly #begunMs: number;
+  readonly #startMs: number;
 
   deadlineTick = 0;
   deadlineNext: DeadlineEntry | undefined = undefined;
@@ -108,7 +108,7 @@ class ServerCall implements Call, StreamReceiver, MessageSink, DeadlineEntry {
     this.#head = head;
     this.peer = peer;
     this.#reader = new MessageReader(context.receiveBytesMax, buffers);
-    this.#begunMs = context.counts.begin(head.counted, head.clientVersion);
+    this.#startMs = context.counts.begin(head.counted, head.clientVersion);
   }
 
   /** Passes the call to the service. */
@@ -137,14 +137,14 @@ class ServerCall implements Call, StreamReceiver, MessageSink, DeadlineEntry {
   }
 
   reply(message: Uint8Array): void {
-    if (!this.#mayEnd(GrpcCode.Ok)) return;
+    if (!this.#tryEnd(GrpcCode.Ok)) return;
     this.#context.counts.messageSent(this.#head.counted.slot, message.length);
     if (this.#headersSent || this.#head.gzip) {
       this.#send(message, false);
-      this.#stream.end(trailersOk);
+      this.#stream.end(TRAILERS_OK);
     } else {
       writePrefix(0, message.length);
-      this.#stream.respond(responseHeaders, prefix, message, trailersOk, false);
+      this.#stream.respond(RESPONSE_HEADERS, prefix, message, TRAILERS_OK, false);
     }
     this.#stream.release();
   }
@@ -156,8 +156,8 @@ class ServerCall implements Call, StreamReceiver, MessageSink, DeadlineEntry {
   }
 
   end(code: number, text: string): void {
-    if (!this.#mayEnd(code)) return;
-    if (code !== GrpcCode.Ok) this.#context.counts.refused(this.#head.counted.slot, text);
+    if (!this.#tryEnd(code)) return;
+    if (code !== GrpcCode.Ok) this.#context.counts.recordFailure(this.#head.counted.slot, text);
     this.#sendStatus(code, text);
     this.#stream.release();
   }
@@ -170,7 +170,7 @@ class ServerCall implements Call, StreamReceiver, MessageSink, DeadlineEntry {
 
   onEnd(_trailers: readonly HeaderField[]): void {
     if (this.#state !== CallState.Running) return;
-    if (this.#reader.midMessage) this.#refuse(GrpcCode.Internal, 'unexpected EOF');
+    if (this.#reader.midMessage) this.#reject(GrpcCode.Internal, 'unexpected EOF');
     else this.#listener?.halfClose();
   }
 
@@ -193,20 +193,20 @@ class ServerCall implements Call, StreamReceiver, MessageSink, DeadlineEntry {
   // The messages in the stream's bytes (MessageSink). -----------------------------------------------------------------
 
   onMessage(flag: number, bytes: Uint8Array, from: number, to: number): boolean {
-    if (!this.#head.counted.isStream) this.#workBytes += prefixBytes + to - from;
+    if (!this.#head.counted.isStream) this.#workBytes += PREFIX_BYTES + to - from;
     const message = bytes.subarray(from, to);
     if (flag === 0) this.#received(message);
-    else this.#compressed(flag, message);
+    else this.#receiveCompressed(flag, message);
     return this.#state === CallState.Running;
   }
 
   onTooLarge(length: number): void {
     const max = this.#context.receiveBytesMax;
-    this.#refuse(GrpcCode.ResourceExhausted, `grpc: received message larger than max (${length} vs. ${max})`);
+    this.#reject(GrpcCode.ResourceExhausted, `grpc: received message larger than max (${length} vs. ${max})`);
   }
 
-  onNoRoom(): void {
-    this.#refuse(GrpcCode.ResourceExhausted, 'kvorum: too many unfinished messages');
+  onMemoryLimit(): void {
+    this.#reject(GrpcCode.ResourceExhausted, 'kvorum: too many unfinished messages');
   }
 
   /** Called by the wheel of deadlines (DeadlineEntry). */
@@ -224,11 +224,11 @@ class ServerCall implements Call, StreamReceiver, MessageSink, DeadlineEntry {
   }
 
   /** Ends the call for the service. Returns false if it had ended before; its work has now stopped. */
-  #mayEnd(code: number): boolean {
+  #tryEnd(code: number): boolean {
     if (this.#state === CallState.Cancelled) this.#stream.release();
     if (this.#state !== CallState.Running) return false;
     this.#state = CallState.Ended;
-    this.#context.counts.end(this.#head.counted.slot, code, this.#begunMs);
+    this.#context.counts.end(this.#head.counted.slot, code, this.#startMs);
     this.#context.deadlines.remove(this);
     this.#reader.drop();
     return true;
@@ -238,7 +238,7 @@ class ServerCall implements Call, StreamReceiver, MessageSink, DeadlineEntry {
     if (this.#state !== CallState.Running) return;
     this.#state = CallState.Cancelled;
     const { counts } = this.#context;
-    counts.end(this.#head.counted.slot, code, this.#begunMs);
+    counts.end(this.#head.counted.slot, code, this.#startMs);
     if (reason === 'protocol') counts.streamFailed({ path: this.path, direction: 'receive' });
     if (reason === 'slow-reader') counts.streamFailed({ path: this.path, direction: 'send' });
     this.#context.deadlines.remove(this);
@@ -246,8 +246,8 @@ class ServerCall implements Call, StreamReceiver, MessageSink, DeadlineEntry {
     this.#listener?.cancel(reason);
   }
 
-  /** Ends the call because of something that the client has sent. */
-  #refuse(code: number, text: string): void {
+  /** Fails the call because of invalid input from the client. */
+  #reject(code: number, text: string): void {
     this.#sendStatus(code, text);
     this.#cancel('protocol', code);
   }
@@ -259,36 +259,36 @@ class ServerCall implements Call, StreamReceiver, MessageSink, DeadlineEntry {
 
   #send(message: Uint8Array, given: boolean, head = EMPTY_BYTES): boolean {
     const whole = this.#head.gzip && head.length > 0 ? concatBytes(head, message) : message;
-    const packed = this.#head.gzip ? pack(whole) : undefined;
+    const compressed = this.#head.gzip ? compress(whole) : undefined;
     if (!this.#headersSent) {
       this.#headersSent = true;
-      this.#stream.sendHeaders(this.#head.gzip ? responseHeadersGzip : responseHeaders, false);
+      this.#stream.sendHeaders(this.#head.gzip ? RESPONSE_HEADERS_GZIP : RESPONSE_HEADERS, false);
     }
-    if (packed !== undefined) {
-      writePrefix(1, packed.length);
-      return this.#stream.sendData(prefix, packed, true);
+    if (compressed !== undefined) {
+      writePrefix(1, compressed.length);
+      return this.#stream.sendData(prefix, compressed, true);
     }
     writePrefix(0, head.length + message.length);
     if (head.length === 0) return this.#stream.sendData(prefix, message, given);
     const beginning = starts[head.length];
     if (beginning === undefined) return this.#stream.sendData(concatBytes(prefix, head), message, given);
-    copyBytes(head, start, prefixBytes);
+    copyBytes(head, start, PREFIX_BYTES);
     return this.#stream.sendData(beginning, message, given);
   }
 
-  #compressed(flag: number, message: Uint8Array) {
-    if (flag !== 1) return this.#refuse(GrpcCode.Internal, `grpc: received unexpected payload format ${flag}`);
+  #receiveCompressed(flag: number, message: Uint8Array) {
+    if (flag !== 1) return this.#reject(GrpcCode.Internal, `grpc: received unexpected payload format ${flag}`);
     if (!this.#head.gzip) {
-      return this.#refuse(GrpcCode.Internal, 'grpc: compressed flag set with identity or empty encoding');
+      return this.#reject(GrpcCode.Internal, 'grpc: compressed flag set with identity or empty encoding');
     }
     const max = this.#context.receiveBytesMax;
-    const unpacked = unpack(message, max);
-    if (unpacked === 'too-large') {
+    const decompressed = decompress(message, max);
+    if (decompressed === 'too-large') {
       const text = `grpc: received message after decompression larger than max ${max}`;
-      return this.#refuse(GrpcCode.ResourceExhausted, text);
+      return this.#reject(GrpcCode.ResourceExhausted, text);
     }
-    if (isByteArray(unpacked)) this.#received(unpacked);
-    else this.#refuse(GrpcCode.Internal, `grpc: failed to decompress the received message: ${unpacked.error}`);
+    if (isByteArray(decompressed)) this.#received(decompressed);
+    else this.#reject(GrpcCode.Internal, `grpc: failed to decompress the received message: ${decompressed.error}`);
   }
 }
 

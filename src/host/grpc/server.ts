@@ -13,21 +13,21 @@ import { Deadlines } from './deadlines.js';
 import { MessageBuffers } from './message-buffers.js';
 import { acceptCall, type Client, type PlainAcceptor, type ServingContext } from './server-call.js';
 
-/** Numbers for connections. It is also told which connections do not take their answers. */
+/** Allocates source numbers to connections, and is notified of their backpressure. */
 export interface ConnectionSources {
   /** Returns a number for a new connection; undefined if none is free. */
   take(): number | undefined;
-  /** The connection was closed. */
-  give(source: number): void;
-  /** See Http2Limits.highWaterMarkBytes. */
-  crowded(source: number, isCrowded: boolean): void;
+  /** Frees the number of a closed connection. */
+  release(source: number): void;
+  /** Reports whether a connection's unsent data exceeds `Http2Limits.highWaterMarkBytes`. */
+  setBackpressure(source: number, isBackpressured: boolean): void;
 }
 
 export interface GrpcListenerOptions {
   readonly service: Service;
   /** Serves HTTP/1 on the same port; undefined if such connections are closed. */
   readonly httpServer?: HttpServer;
-  /** Serves HTTP/2 requests that are not gRPC calls; undefined if they are refused with 415. */
+  /** Serves HTTP/2 requests that are not gRPC calls; undefined if they are rejected with 415. */
   readonly acceptPlain?: PlainAcceptor;
   /** The largest request message; by default etcd's `max-request-bytes` plus 512 KiB. */
   readonly receiveBytesMax?: number;
@@ -37,8 +37,8 @@ export interface GrpcListenerOptions {
   /** By default connections have no numbers. */
   readonly sources?: ConnectionSources;
   /**
-   * Gets accepted connections first, encrypts them, and passes them on with `attach`. Their clients may ping as often
-   * as they like. In etcd it is the same, because another library serves TLS there.
+   * Receives accepted connections, wraps them in TLS and passes them to `attach`. TLS clients have no ping limit, as in
+   * etcd, where a different library serves TLS.
    */
   readonly encrypt?: ((socket: Socket) => void) | undefined;
 }
@@ -54,9 +54,9 @@ export interface GrpcListener {
    * that of the client's verified certificate.
    */
   attach(socket: Socket, protocol: 'h2' | 'http/1.1' | undefined, commonName: string | undefined): void;
-  /** Sends GOAWAY to all clients. Calls may continue for `graceMs`, then their connections are cut. */
+  /** Sends GOAWAY to all clients. Calls may continue for `graceMs`, then their connections are closed. */
   close(graceMs: number): Promise<void>;
-  /** Stops responding on gRPC connections, pings and new connections included. Plain HTTP connections go on. */
+  /** Stops responding on gRPC connections, pings and new connections included. Plain HTTP connections continue. */
   freeze(): void;
   thaw(): void;
   /** Resolves when everything that the clients have sent so far has been handled. */
@@ -68,16 +68,16 @@ export interface GrpcListener {
 }
 
 /** etcd's default: 1.5 MiB for a request, and 512 KiB for what gRPC adds. */
-const receiveBytesMaxDefault = 1_572_864 + 524_288;
+const RECEIVE_BYTES_MAX_DEFAULT = 1_572_864 + 524_288;
 
-/** The most by which a deadline may fire late. */
-const deadlineTickMs = 10;
+/** Resolution of deadlines: the most by which one may fire late. */
+const DEADLINE_TICK_MS = 10;
 
 /** Creates a server, which does nothing before `listen` or `attach`. */
 export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
   const clock = () => realClock.nowMs();
   const deadlines = new DeadlineTimer(clock);
-  const receiveBytesMax = options.receiveBytesMax ?? receiveBytesMaxDefault;
+  const receiveBytesMax = options.receiveBytesMax ?? RECEIVE_BYTES_MAX_DEFAULT;
   const { acceptPlain } = options;
   const plainPeers = new WeakSet<Peer>();
   const context: ServingContext = {
@@ -96,9 +96,9 @@ export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
   const { sources } = options;
   const commonNames = new WeakMap<Socket, string>();
   const clients = new WeakMap<Socket, Client>();
-  const meet = (socket: Socket): Client => {
+  const registerClient = (socket: Socket): Client => {
     const source = sources?.take();
-    if (source !== undefined) socket.once('close', () => sources?.give(source));
+    if (source !== undefined) socket.once('close', () => sources?.release(source));
     const { remoteAddress: address = '', remotePort: port = 0 } = socket;
     const peer = { address, port, source, commonName: commonNames.get(socket) };
     const client = { peer, buffers: new MessageBuffers(receiveBytesMax) };
@@ -110,13 +110,13 @@ export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
     httpServer: options.httpServer,
     encrypt: options.encrypt,
     accept: (stream, head, socket) => {
-      const receiver = acceptCall(context, stream, head, clients.get(socket) ?? meet(socket));
+      const receiver = acceptCall(context, stream, head, clients.get(socket) ?? registerClient(socket));
       deadlines.run();
       return receiver;
     },
-    onBackpressure: (socket, isCrowded) => {
+    onBackpressure: (socket, isBackpressured) => {
       const source = clients.get(socket)?.peer.source;
-      if (source !== undefined) sources?.crowded(source, isCrowded);
+      if (source !== undefined) sources?.setBackpressure(source, isBackpressured);
     },
   });
   const isPlain = (socket: Socket): boolean => {
@@ -146,12 +146,12 @@ class DeadlineTimer {
 
   constructor(clock: () => number) {
     this.#clock = clock;
-    this.wheel = new Deadlines(deadlineTickMs, clock());
+    this.wheel = new Deadlines(DEADLINE_TICK_MS, clock());
   }
 
   /** To be called after entries may have been added. */
   run(): void {
-    if (this.wheel.size > 0) this.#timer ??= realClock.setInterval(() => this.#advance(), deadlineTickMs).unref();
+    if (this.wheel.size > 0) this.#timer ??= realClock.setInterval(() => this.#advance(), DEADLINE_TICK_MS).unref();
   }
 
   #advance(): void {

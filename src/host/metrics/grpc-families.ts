@@ -6,7 +6,7 @@
  */
 import { GrpcCode } from '../../wire/errors.js';
 import { METHODS, Method, type MethodInfo, MethodKind } from '../../wire/methods.js';
-import { codesCount, fineHandlingSeconds, type GrpcCounts, handlingSeconds } from '../grpc/counts.js';
+import { CODES_COUNT, fineHandlingSeconds, type GrpcCounts, HANDLING_SECONDS } from '../grpc/counts.js';
 import { type Family, histogramFamily, type Labels, scalarFamily } from './text.js';
 
 interface Series {
@@ -71,7 +71,7 @@ export function grpcFamilies(counts: GrpcCounts): Family[] {
         for (const { slot, prepared, byCode } of all) {
           if (!prepared && !isUsed(counts, slot)) continue;
           byCode.forEach((labels, code) => {
-            sink.series(labels, counts.handled[slot * codesCount + code] as number);
+            sink.series(labels, counts.handled[slot * CODES_COUNT + code] as number);
           });
         }
       },
@@ -136,7 +136,7 @@ export function grpcFamilies(counts: GrpcCounts): Family[] {
       'counter',
       'etcd_server_learner_promote_successes',
       'The total number of successful learner promotions requested from this member.',
-      sink => sink.series([], counts.handled[Method.MemberPromote * codesCount] as number),
+      sink => sink.series([], counts.handled[Method.MemberPromote * CODES_COUNT] as number),
     ),
     scalarFamily(
       'counter',
@@ -160,7 +160,7 @@ function durationFamilies({ durations }: GrpcCounts): Family[] {
       sink => {
         for (const { slot, labels } of all) {
           const official = durations.get(slot)?.official;
-          if (official !== undefined) sink.histogram(labels, handlingSeconds, official.counts, official.sum);
+          if (official !== undefined) sink.histogram(labels, HANDLING_SECONDS, official.counts, official.sum);
         }
       },
     ),

@@ -16,28 +16,28 @@ test('every connection has a source that no other has, until there are no more',
   for (let source = table.take(); source !== undefined; source = table.take()) taken.add(source);
   assert.equal(taken.size, SOURCES_MAX - SOURCES_HASHED);
   assert.deepEqual([Math.min(...taken), Math.max(...taken)], [SOURCES_HASHED, SOURCES_MAX - 1]);
-  table.give(500);
-  table.give(300);
+  table.release(500);
+  table.release(300);
   assert.deepEqual([table.take(), table.take(), table.take()], [500, 300, undefined]);
 });
 
 test('a source that was given back is the last one to be taken', () => {
   const { table } = sources();
   const first = table.take() as number;
-  table.give(first);
+  table.release(first);
   assert.notEqual(table.take(), first);
 });
 
 test('a hold is said once, and ends with its connection', () => {
   const { table, said } = sources();
   const [one, other] = [table.take() as number, table.take() as number];
-  table.crowded(one, false);
-  table.crowded(one, true);
-  table.crowded(one, true);
-  table.crowded(other, true);
-  table.crowded(other, false);
-  table.give(other);
-  table.give(one);
+  table.setBackpressure(one, false);
+  table.setBackpressure(one, true);
+  table.setBackpressure(one, true);
+  table.setBackpressure(other, true);
+  table.setBackpressure(other, false);
+  table.release(other);
+  table.release(one);
   assert.deepEqual(said, [`hold ${one}`, `hold ${other}`, `go on ${other}`, `go on ${one}`]);
 });
 

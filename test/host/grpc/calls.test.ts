@@ -1,5 +1,5 @@
 /**
- * Calls frame by frame: what a client gets for each way in which a call can go, and what its service hears.
+ * Frame-level tests of calls: what the client and the service receive for each way a call can end.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
@@ -25,8 +25,8 @@ import {
   windowUpdateFrame,
 } from '../../http2/peer.js';
 
-/** A call and all that its listener heard. */
-class Heard implements CallListener {
+/** Records everything that a call's listener receives. */
+class RecordingListener implements CallListener {
   readonly call: Call;
   readonly messages: number[][] = [];
   halfCloses = 0;
@@ -62,9 +62,9 @@ class Heard implements CallListener {
 
 class Server {
   readonly peer: Peer;
-  readonly calls: Heard[] = [];
+  readonly calls: RecordingListener[] = [];
   readonly deadlines: Deadlines;
-  onCall: ((heard: Heard) => void) | undefined = undefined;
+  onCall: ((listener: RecordingListener) => void) | undefined = undefined;
 
   constructor(limits: Partial<Http2Limits> = {}, settings: [number, number][] = []) {
     this.deadlines = new Deadlines(10, 1_000);
@@ -74,10 +74,10 @@ class Server {
       receiveBytesMax: 1_000,
       counts: new GrpcCounts(),
       service: call => {
-        const heard = new Heard(call);
-        this.calls.push(heard);
-        this.onCall?.(heard);
-        return heard;
+        const listener = new RecordingListener(call);
+        this.calls.push(listener);
+        this.onCall?.(listener);
+        return listener;
       },
     };
     const from = {
@@ -88,8 +88,8 @@ class Server {
     this.peer.handshake(settings);
   }
 
-  /** Opens a call on stream 1 with further fields. */
-  open(fields: Fields = [], endStream = false): Heard {
+  /** Opens a call on stream 1 with additional header fields. */
+  open(fields: Fields = [], endStream = false): RecordingListener {
     this.peer.send(headersFrame(1, endStream, [...POST, ...fields]));
     assert.equal(this.calls.length, 1);
     return this.calls[0]!;
@@ -103,7 +103,7 @@ class Server {
   /** What the client got on stream 1: fields of headers, messages with flags, fields of trailers, RST_STREAM codes. */
   answer(): { headers: string; messages: [number, number[]][]; trailers: string; resets: number[] } {
     const atOnce = this.peer.frames();
-    this.peer.connection.resetEarlyEnded(); // the client had time enough to end its request
+    this.peer.connection.resetEarlyEnded(); // the client has had enough time to end its request
     const frames = [...atOnce, ...this.peer.frames()].filter(({ streamId }) => streamId === 1);
     const heads = frames.filter(({ type }) => type === FrameType.Headers);
     const fields = heads.map(frame => this.peer.fields(frame).map(([name, value]) => `${name}: ${value}`));
@@ -122,7 +122,7 @@ class Server {
     };
   }
 
-  /** Nothing is left: no stream, no handler, no deadline. */
+  /** Asserts that no stream, handler or deadline is left. */
   expectClean(): void {
     assert.equal(this.peer.connection.streams, 0);
     assert.equal(this.peer.connection.handlers, 0);
@@ -144,10 +144,10 @@ function message(bytes: ArrayLike<number>, flag = 0): number[] {
   return [flag, 0, 0, bytes.length >> 8, bytes.length & 255, ...Array.from(bytes)];
 }
 
-const okHeaders = ':status: 200, content-type: application/grpc';
+const OK_HEADERS = ':status: 200, content-type: application/grpc';
 
 describe('a call', () => {
-  it('is a path, metadata, a deadline and a peer', () => {
+  it('exposes its path, metadata, deadline and peer', () => {
     const server = new Server();
     const { call } = server.open([
       ['grpc-timeout', '250m'],
@@ -160,74 +160,75 @@ describe('a call', () => {
     assert.equal(call.unsentBytes, 0);
   });
 
-  it('with one message each way', () => {
+  it('exchanges one message in each direction', () => {
     const server = new Server();
-    const heard = server.open();
+    const listener = server.open();
     server.peer.send(dataFrame(1, true, message([1, 2, 3])));
-    assert.deepEqual([heard.messages, heard.halfCloses], [[[1, 2, 3]], 1]);
-    heard.call.reply(Uint8Array.of(4, 5));
+    assert.deepEqual([listener.messages, listener.halfCloses], [[[1, 2, 3]], 1]);
+    listener.call.reply(Uint8Array.of(4, 5));
     assert.deepEqual(server.answer(), {
-      headers: okHeaders,
+      headers: OK_HEADERS,
       messages: [[0, [4, 5]]],
       trailers: 'grpc-status: 0',
       resets: [],
     });
     server.expectClean();
-    heard.call.reply(Uint8Array.of(6));
-    heard.call.end(13, 'late');
-    assert.equal(heard.call.sendMessage(Uint8Array.of(7)), false);
+    listener.call.reply(Uint8Array.of(6));
+    listener.call.end(13, 'late');
+    assert.equal(listener.call.sendMessage(Uint8Array.of(7)), false);
     assert.deepEqual(server.peer.frames(), []);
-    assert.deepEqual(heard.cancels, []);
+    assert.deepEqual(listener.cancels, []);
   });
 
-  it('with many messages each way, however the frames cut them', () => {
+  it('exchanges many messages regardless of frame boundaries', () => {
     const server = new Server();
-    const heard = server.open();
-    heard.onMessage = () => assert.equal(heard.call.sendMessage(Uint8Array.from(heard.messages.at(-1)!)), true);
+    const listener = server.open();
+    listener.onMessage = () =>
+      assert.equal(listener.call.sendMessage(Uint8Array.from(listener.messages.at(-1)!)), true);
     const bytes = [message([]), message([1]), message([2, 3, 4])].flat();
     for (const octet of bytes) server.peer.send(dataFrame(1, false, [octet]));
     server.peer.send(dataFrame(1, false, bytes), dataFrame(1, true, []));
-    assert.deepEqual(heard.messages, [[], [1], [2, 3, 4], [], [1], [2, 3, 4]]);
-    heard.call.end(0, '');
+    assert.deepEqual(listener.messages, [[], [1], [2, 3, 4], [], [1], [2, 3, 4]]);
+    listener.call.end(0, '');
     const { messages, trailers } = server.answer();
     assert.deepEqual(
       messages.map(([, octets]) => octets),
-      heard.messages,
+      listener.messages,
     );
     assert.equal(trailers, 'grpc-status: 0');
     server.expectClean();
   });
 
-  it('that fails at once is one HEADERS frame', () => {
+  it('sends a single HEADERS frame when it fails immediately', () => {
     const server = new Server();
-    const heard = server.open([], true);
-    heard.call.end(5, 'schlüssel 100%');
+    const listener = server.open([], true);
+    listener.call.end(5, 'schlüssel 100%');
     const { headers, messages, trailers } = server.answer();
-    assert.equal(headers, `${okHeaders}, grpc-status: 5, grpc-message: schl%C3%BCssel 100%25`);
+    assert.equal(headers, `${OK_HEADERS}, grpc-status: 5, grpc-message: schl%C3%BCssel 100%25`);
     assert.deepEqual([messages, trailers], [[], '']);
     server.expectClean();
   });
 
-  it('that fails later says so in its trailers', () => {
+  it('reports a later failure in its trailers', () => {
     const server = new Server();
-    const heard = server.open([], true);
-    heard.call.sendMessage(Uint8Array.of(1));
-    heard.call.end(14, 'etcdserver: no leader');
+    const listener = server.open([], true);
+    listener.call.sendMessage(Uint8Array.of(1));
+    listener.call.end(14, 'etcdserver: no leader');
     assert.equal(server.answer().trailers, 'grpc-status: 14, grpc-message: etcdserver: no leader');
     server.expectClean();
   });
 
-  it('that its service ends before it returns', () => {
+  it('delivers nothing to a service that ends it synchronously', () => {
     const server = new Server();
-    server.onCall = heard => heard.call.end(12, 'unknown service x');
-    const heard = server.open();
+    server.onCall = listener => listener.call.end(12, 'unknown service x');
+    const listener = server.open();
     server.peer.send(dataFrame(1, true, message([1])));
-    assert.deepEqual([heard.messages, heard.halfCloses, heard.cancels], [[], 0, []]);
-    assert.equal(server.answer().headers, `${okHeaders}, grpc-status: 12, grpc-message: unknown service x`);
+    assert.deepEqual([listener.messages, listener.halfCloses, listener.cancels], [[], 0, []]);
+    assert.equal(server.answer().headers, `${OK_HEADERS}, grpc-status: 12, grpc-message: unknown service x`);
     server.expectClean();
   });
 
-  it('that is answered before the client has sent everything ends with RST_STREAM(NO_ERROR)', () => {
+  it('sends RST_STREAM(NO_ERROR) when it responds before the request is complete', () => {
     const server = new Server();
     server.open().call.reply(Uint8Array.of(1));
     assert.deepEqual(server.answer().resets, [0]);
@@ -235,149 +236,149 @@ describe('a call', () => {
   });
 });
 
-describe('a call is cancelled', () => {
-  it('by the client', () => {
+describe('call cancellation', () => {
+  it('a client reset cancels the call', () => {
     const server = new Server();
-    const heard = server.open([['grpc-timeout', '1S']]);
+    const listener = server.open([['grpc-timeout', '1S']]);
     server.peer.send(rstStreamFrame(1, 8));
-    assert.deepEqual(heard.cancels, ['client']);
+    assert.deepEqual(listener.cancels, ['client']);
     server.sleep(2_000);
-    assert.equal(server.peer.connection.handlers, 1, 'its handler still works');
-    heard.call.reply(Uint8Array.of(1));
+    assert.equal(server.peer.connection.handlers, 1, 'the handler is still running');
+    listener.call.reply(Uint8Array.of(1));
     assert.deepEqual(server.peer.frames(), []);
     server.expectClean();
   });
 
-  it('with its connection', () => {
+  it('a closed connection cancels the call', () => {
     const server = new Server();
-    const heard = server.open();
+    const listener = server.open();
     server.peer.connection.abort();
-    assert.deepEqual(heard.cancels, ['connection']);
-    heard.call.end(1, '');
+    assert.deepEqual(listener.cancels, ['connection']);
+    listener.call.end(1, '');
     server.expectClean();
   });
 
-  it('by its deadline, and the client is told', () => {
+  it('an expired deadline cancels the call and sends DeadlineExceeded', () => {
     const server = new Server();
-    const heard = server.open([['grpc-timeout', '100m']]);
+    const listener = server.open([['grpc-timeout', '100m']]);
     server.sleep(99);
-    assert.deepEqual(heard.cancels, []);
+    assert.deepEqual(listener.cancels, []);
     server.sleep(11);
-    assert.deepEqual(heard.cancels, ['deadline']);
-    assert.equal(server.answer().headers, `${okHeaders}, grpc-status: 4, grpc-message: context deadline exceeded`);
+    assert.deepEqual(listener.cancels, ['deadline']);
+    assert.equal(server.answer().headers, `${OK_HEADERS}, grpc-status: 4, grpc-message: context deadline exceeded`);
     server.peer.send(rstStreamFrame(1, 8));
-    heard.call.end(0, '');
+    listener.call.end(0, '');
     server.expectClean();
   });
 
-  it('by its deadline behind messages', () => {
+  it('DeadlineExceeded is sent after queued messages', () => {
     const server = new Server({}, [[Setting.InitialWindowSize, 3]]);
-    const heard = server.open([['grpc-timeout', '100m']]);
-    heard.call.sendMessage(Uint8Array.of(1));
+    const listener = server.open([['grpc-timeout', '100m']]);
+    listener.call.sendMessage(Uint8Array.of(1));
     server.sleep(200);
-    heard.call.end(1, '');
+    listener.call.end(1, '');
     server.peer.send(windowUpdateFrame(1, 10));
     assert.equal(server.answer().trailers, 'grpc-status: 4, grpc-message: context deadline exceeded');
     server.expectClean();
   });
 
-  it('for frames that break the rules', () => {
+  it('an invalid frame cancels the call', () => {
     const server = new Server();
-    const heard = server.open();
+    const listener = server.open();
     server.peer.send(windowUpdateFrame(1, 0));
-    assert.deepEqual(heard.cancels, ['protocol']);
+    assert.deepEqual(listener.cancels, ['protocol']);
     assert.deepEqual(server.answer().resets, [1]);
-    heard.call.end(1, '');
+    listener.call.end(1, '');
     server.expectClean();
   });
 
-  it('when its reader lets too much pile up', () => {
+  it('too much unsent data cancels the call', () => {
     const server = new Server({ streamUnsentBytesMax: 100, streamDrainBytes: 50 }, [[Setting.InitialWindowSize, 0]]);
-    const heard = server.open();
-    assert.equal(heard.call.sendMessage(new Uint8Array(10)), true);
-    assert.equal(heard.call.sendMessage(new Uint8Array(100)), false);
-    assert.equal(heard.call.unsentBytes, 120);
-    assert.equal(heard.call.sendMessage(new Uint8Array(10)), false);
-    assert.deepEqual(heard.cancels, ['slow-reader']);
+    const listener = server.open();
+    assert.equal(listener.call.sendMessage(new Uint8Array(10)), true);
+    assert.equal(listener.call.sendMessage(new Uint8Array(100)), false);
+    assert.equal(listener.call.unsentBytes, 120);
+    assert.equal(listener.call.sendMessage(new Uint8Array(10)), false);
+    assert.deepEqual(listener.cancels, ['slow-reader']);
     assert.deepEqual(server.answer().resets, [11]);
-    heard.call.end(1, '');
+    listener.call.end(1, '');
     server.expectClean();
   });
 
-  it('within its own start, and the listener hears of it all the same', () => {
+  it('the listener is notified of a cancellation during the service callback', () => {
     const server = new Server({ streamUnsentBytesMax: 1 }, [[Setting.InitialWindowSize, 0]]);
-    server.onCall = heard => {
-      heard.call.sendMessage(new Uint8Array(10));
-      heard.call.sendMessage(new Uint8Array(10));
-      assert.deepEqual(heard.cancels, []);
+    server.onCall = listener => {
+      listener.call.sendMessage(new Uint8Array(10));
+      listener.call.sendMessage(new Uint8Array(10));
+      assert.deepEqual(listener.cancels, []);
     };
-    const heard = server.open();
-    assert.deepEqual(heard.cancels, ['slow-reader']);
+    const listener = server.open();
+    assert.deepEqual(listener.cancels, ['slow-reader']);
   });
 });
 
 describe('a message', () => {
-  it('that is too large is refused by its prefix', () => {
+  it('is rejected by its prefix if it is too large', () => {
     const server = new Server();
-    const heard = server.open();
+    const listener = server.open();
     server.peer.send(dataFrame(1, false, [0, 0, 0, 3, 233]));
     const text = 'grpc: received message larger than max (1001 vs. 1000)';
     const { headers, resets } = server.answer();
-    assert.equal(headers, `${okHeaders}, grpc-status: 8, grpc-message: ${text}`);
-    assert.deepEqual([resets, heard.cancels, heard.messages], [[0], ['protocol'], []]);
+    assert.equal(headers, `${OK_HEADERS}, grpc-status: 8, grpc-message: ${text}`);
+    assert.deepEqual([resets, listener.cancels, listener.messages], [[0], ['protocol'], []]);
     server.peer.send(dataFrame(1, true, new Uint8Array(1_001)));
-    heard.call.end(1, '');
+    listener.call.end(1, '');
     server.expectClean();
     assert.equal(server.peer.connection.phase, Phase.Open);
   });
 
-  it('that ends in the middle is an error of the client', () => {
+  it('fails the call if it is truncated', () => {
     const server = new Server();
-    const heard = server.open();
+    const listener = server.open();
     server.peer.send(dataFrame(1, true, [0, 0, 0, 0, 2, 1]));
-    assert.equal(server.answer().headers, `${okHeaders}, grpc-status: 13, grpc-message: unexpected EOF`);
-    assert.deepEqual([heard.cancels, heard.halfCloses], [['protocol'], 0]);
-    heard.call.end(1, '');
+    assert.equal(server.answer().headers, `${OK_HEADERS}, grpc-status: 13, grpc-message: unexpected EOF`);
+    assert.deepEqual([listener.cancels, listener.halfCloses], [['protocol'], 0]);
+    listener.call.end(1, '');
     server.expectClean();
   });
 
-  it('with an unknown flag, or compressed without a word of it', () => {
+  it('is rejected if its flag is unknown or it is compressed without grpc-encoding', () => {
     for (const [flag, text] of [
       [2, 'grpc: received unexpected payload format 2'],
       [1, 'grpc: compressed flag set with identity or empty encoding'],
     ] as const) {
       const server = new Server();
-      const heard = server.open();
+      const listener = server.open();
       server.peer.send(dataFrame(1, true, message([1], flag)));
-      assert.equal(server.answer().headers, `${okHeaders}, grpc-status: 13, grpc-message: ${text}`);
-      assert.deepEqual([heard.cancels, heard.messages], [['protocol'], []]);
+      assert.equal(server.answer().headers, `${OK_HEADERS}, grpc-status: 13, grpc-message: ${text}`);
+      assert.deepEqual([listener.cancels, listener.messages], [['protocol'], []]);
     }
   });
 
-  it('that is compressed is unpacked, and answered in kind', () => {
+  it('is decompressed, and the response compressed, with gzip', () => {
     const server = new Server();
-    const heard = server.open([['grpc-encoding', 'gzip']]);
+    const listener = server.open([['grpc-encoding', 'gzip']]);
     server.peer.send(dataFrame(1, true, [...message(gzipSync(Uint8Array.of(1, 2, 3)), 1), ...message([4])]));
-    assert.deepEqual(heard.messages, [[1, 2, 3], [4]]);
-    heard.call.reply(new Uint8Array(500).fill(7));
+    assert.deepEqual(listener.messages, [[1, 2, 3], [4]]);
+    listener.call.reply(new Uint8Array(500).fill(7));
     const { headers, messages, trailers } = server.answer();
-    assert.equal(headers, `${okHeaders}, grpc-encoding: gzip`);
+    assert.equal(headers, `${OK_HEADERS}, grpc-encoding: gzip`);
     assert.deepEqual([messages.length, messages[0]![0], trailers], [1, 1, 'grpc-status: 0']);
     assert.deepEqual(gunzipSync(Uint8Array.from(messages[0]![1])), Buffer.alloc(500, 7));
     server.expectClean();
   });
 
-  it('that unpacks to more than the limit, or not at all', () => {
+  it('is rejected if it decompresses beyond the limit or is corrupt', () => {
     for (const [packed, code, text] of [
       [gzipSync(new Uint8Array(1_000_000)), 8, 'grpc: received message after decompression larger than max 1000'],
       [Uint8Array.of(1, 2, 3), 13, 'grpc: failed to decompress the received message'],
     ] as const) {
       const server = new Server();
-      const heard = server.open([['grpc-encoding', 'gzip']]);
+      const listener = server.open([['grpc-encoding', 'gzip']]);
       server.peer.send(dataFrame(1, true, message(packed.subarray(0, 999), 1)));
       const { headers } = server.answer();
-      assert.ok(headers.startsWith(`${okHeaders}, grpc-status: ${code}, grpc-message: ${text}`), headers);
-      assert.deepEqual(heard.cancels, ['protocol']);
+      assert.ok(headers.startsWith(`${OK_HEADERS}, grpc-status: ${code}, grpc-message: ${text}`), headers);
+      assert.deepEqual(listener.cancels, ['protocol']);
     }
   });
 });
@@ -385,7 +386,7 @@ describe('a message', () => {
 describe('a large message', () => {
   const narrow = { streamWindowBytes: 100, wideStreamsMax: 1 };
 
-  /** Two calls of a method; the bytes that the first one's windows give to the second when the first has 200 bytes. */
+  /** Opens two calls and completes the first one's 200-byte message. `given` lists streams whose windows grew. */
   function begin(path: string): { server: Server; given: () => number[] } {
     const server = new Server(narrow);
     const fields = POST.map(([name, value]) => [name, name === ':path' ? path : value] as const);
@@ -403,7 +404,7 @@ describe('a large message', () => {
   }
   const begun = message(new Uint8Array(200)).slice(0, 100);
 
-  it('of a unary call lets the next one in when it is answered', () => {
+  it('of a unary call blocks the next one until the response is sent', () => {
     const { server, given } = begin('/etcdserverpb.KV/Put');
     assert.deepEqual(given(), []);
     server.peer.send(dataFrame(1, true, []));
@@ -412,36 +413,36 @@ describe('a large message', () => {
     assert.deepEqual(given(), [3]);
   });
 
-  it('of a stream does so when it is whole', () => {
+  it('of a stream blocks the next one until it is complete', () => {
     const { given } = begin('/etcdserverpb.Watch/Watch');
     assert.deepEqual(given(), [3, 1]);
   });
 });
 
 describe('sending', () => {
-  it('waits for the reader, and says when to go on', () => {
+  it('applies backpressure and signals drain', () => {
     const server = new Server({ streamDrainBytes: 100 }, [[Setting.InitialWindowSize, 0]]);
-    const heard = server.open();
+    const listener = server.open();
     const sent: boolean[] = [];
-    for (let turn = 0; turn < 12; turn += 1) sent.push(heard.call.sendMessage(Uint8Array.of(turn, 0, 0, 0, 0)));
+    for (let turn = 0; turn < 12; turn += 1) sent.push(listener.call.sendMessage(Uint8Array.of(turn, 0, 0, 0, 0)));
     assert.equal(sent.indexOf(false), 10);
     server.peer.send(windowUpdateFrame(1, 60));
-    assert.equal(heard.drains, 0);
+    assert.equal(listener.drains, 0);
     server.peer.send(windowUpdateFrame(1, 10));
-    assert.equal(heard.drains, 1);
-    heard.call.end(0, '');
+    assert.equal(listener.drains, 1);
+    listener.call.end(0, '');
     server.peer.send(windowUpdateFrame(1, 1_000));
     assert.equal(server.answer().messages.length, 12);
-    assert.equal(heard.drains, 1, 'nobody waits any more');
+    assert.equal(listener.drains, 1, 'drain is not called after the end');
     server.expectClean();
   });
 
-  it('takes messages out of shared memory, compressed or not', () => {
+  it('copies messages out of shared memory, with and without compression', () => {
     for (const fields of [[], [['grpc-encoding', 'gzip']]] as Fields[]) {
       const server = new Server({}, [[Setting.InitialWindowSize, 1]]);
-      const heard = server.open(fields, true);
+      const listener = server.open(fields, true);
       const shared = new Uint8Array(new SharedArrayBuffer(64)).fill(5);
-      heard.call.reply(shared.subarray(10, 30));
+      listener.call.reply(shared.subarray(10, 30));
       shared.fill(0);
       server.peer.send(windowUpdateFrame(1, 1_000));
       const [flag, octets] = server.answer().messages[0]!;
@@ -451,11 +452,11 @@ describe('sending', () => {
     }
   });
 
-  it('reads a borrowed message during the call only', () => {
+  it('does not read a borrowed message after returning', () => {
     const server = new Server({}, [[Setting.InitialWindowSize, 7]]);
-    const heard = server.open([], true);
+    const listener = server.open([], true);
     const body = Uint8Array.of(1, 2, 3, 4);
-    heard.call.reply(body);
+    listener.call.reply(body);
     body.fill(9);
     server.peer.send(windowUpdateFrame(1, 100));
     assert.deepEqual(server.answer().messages, [[0, [1, 2, 3, 4]]]);
@@ -463,8 +464,8 @@ describe('sending', () => {
   });
 });
 
-describe('a request that is no call', () => {
-  it('is answered over HTTP and never reaches the service', () => {
+describe('a non-gRPC request', () => {
+  it('gets an HTTP error and never reaches the service', () => {
     const server = new Server();
     server.peer.send(
       headersFrame(

@@ -1,13 +1,12 @@
 /**
- * etcdctl, and with it gRPC's Go client, against the layer alone: a service that knows just enough of etcd to be
- * called.
+ * Tests the gRPC layer with etcdctl (grpc-go) against a minimal stub of etcd's services.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { it, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import { type Call, type CallListener, deafListener } from '../../../src/host/grpc/call.js';
+import { type Call, type CallListener, NOOP_LISTENER } from '../../../src/host/grpc/call.js';
 import { createGrpcListener } from '../../../src/host/grpc/server.js';
 import { unknownMethodText } from '../../../src/wire/methods.js';
 import { controlPatience, patienceMs } from '../../support/patience.js';
@@ -22,7 +21,7 @@ interface Seen {
   readonly apiVersion: string | undefined;
 }
 
-/** Answers Put with an empty response, Watch with events without end, everything else as unknown. */
+/** Serves Put with an empty response and Watch with one event on an open stream. Other methods are unknown. */
 class Stub {
   readonly seen: Seen[] = [];
   readonly cancels: string[] = [];
@@ -40,7 +39,7 @@ class Stub {
     };
     if (call.path === '/etcdserverpb.KV/Put') {
       return {
-        ...deafListener,
+        ...NOOP_LISTENER,
         message: bytes => {
           note(bytes);
           if (bytes.length > 1_000_000) call.end(3, 'etcdserver: request is too large');
@@ -60,7 +59,7 @@ class Stub {
       };
     }
     call.end(12, unknownMethodText(call.path));
-    return deafListener;
+    return NOOP_LISTENER;
   };
 }
 
@@ -76,13 +75,13 @@ async function start(t: TestContext): Promise<{ stub: Stub; endpoint: string } |
   return { stub, endpoint: `--endpoints=127.0.0.1:${port}` };
 }
 
-const environment = { ...process.env, ETCDCTL_API: '3' };
+const ENVIRONMENT = { ...process.env, ETCDCTL_API: '3' };
 
-it('puts', async t => {
+it('etcdctl put reaches the service with its deadline and API version', async t => {
   const started = await start(t);
   if (started === undefined) return;
   const { stub, endpoint } = started;
-  const { stdout } = await run('etcdctl', [endpoint, ...controlPatience, 'put', 'key', 'value'], { env: environment });
+  const { stdout } = await run('etcdctl', [endpoint, ...controlPatience, 'put', 'key', 'value'], { env: ENVIRONMENT });
   assert.equal(stdout, 'OK\n');
   const [put] = stub.seen;
   assert.equal(put!.path, '/etcdserverpb.KV/Put');
@@ -91,33 +90,33 @@ it('puts', async t => {
   assert.match(put!.apiVersion!, /^3\.\d+/);
 });
 
-it('puts a megabyte through many frames, and prints the error it gets', async t => {
+it('etcdctl sends a large put in many frames and prints the error', async t => {
   const started = await start(t);
   if (started === undefined) return;
-  const child = spawn('etcdctl', [started.endpoint, ...controlPatience, 'put', 'key'], { env: environment });
+  const child = spawn('etcdctl', [started.endpoint, ...controlPatience, 'put', 'key'], { env: ENVIRONMENT });
   child.stdin.end('x'.repeat(1_200_000));
   const failed = await outcome(child);
   assert.match(failed, /etcdserver: request is too large/);
   assert.equal(started.stub.seen[0]!.message.length > 1_200_000, true);
 });
 
-it('is told what is not there', async t => {
+it('etcdctl reports an unknown method', async t => {
   const started = await start(t);
   if (started === undefined) return;
   const failed = await outcome(
-    spawn('etcdctl', [started.endpoint, ...controlPatience, 'lease', 'grant', '10'], { env: environment }),
+    spawn('etcdctl', [started.endpoint, ...controlPatience, 'lease', 'grant', '10'], { env: ENVIRONMENT }),
   );
   assert.match(failed, /unknown method LeaseGrant for service etcdserverpb\.Lease/);
 });
 
-it('watches, and its end is noticed', async t => {
+it('etcdctl watch receives events, and its exit cancels the call', async t => {
   const started = await start(t);
   if (started === undefined) return;
   const { stub, endpoint } = started;
   const cancelled = new Promise<void>(resolve => {
     stub.onCancel = resolve;
   });
-  const child = spawn('etcdctl', [endpoint, ...controlPatience, 'watch', 'k'], { env: environment });
+  const child = spawn('etcdctl', [endpoint, ...controlPatience, 'watch', 'k'], { env: ENVIRONMENT });
   t.after(() => child.kill('SIGKILL'));
   let output = '';
   for await (const text of child.stdout.setEncoding('utf8')) {
@@ -130,7 +129,7 @@ it('watches, and its end is noticed', async t => {
   assert.deepEqual(stub.cancels, ['connection']);
 });
 
-/** What a failing run says. */
+/** Returns the stderr of a process that must fail. */
 async function outcome(child: ChildProcess): Promise<string> {
   let text = '';
   child.stderr!.setEncoding('utf8').on('data', part => {

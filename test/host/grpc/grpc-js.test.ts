@@ -1,5 +1,5 @@
 /**
- * @grpc/grpc-js as a client: an implementation of gRPC that is not ours, over real sockets.
+ * Tests the gRPC layer over real sockets with an independent client, @grpc/grpc-js.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -16,11 +16,11 @@ import {
   type StatusObject,
   status,
 } from '@grpc/grpc-js';
-import { type Call, type CallListener, deafListener } from '../../../src/host/grpc/call.js';
+import { type Call, type CallListener, NOOP_LISTENER } from '../../../src/host/grpc/call.js';
 import { createGrpcListener, type GrpcListener, type GrpcListenerOptions } from '../../../src/host/grpc/server.js';
 import { unknownMethodText } from '../../../src/wire/methods.js';
 
-/** One method per way of answering. */
+/** A service with one method for each kind of response. */
 class TestService {
   readonly cancels: string[] = [];
   /** Called when a call that only waits has begun. */
@@ -34,7 +34,7 @@ class TestService {
     };
     switch (method) {
       case 'Echo':
-        return { ...deafListener, message: bytes => call.reply(bytes), cancel: ended };
+        return { ...NOOP_LISTENER, message: bytes => call.reply(bytes), cancel: ended };
       case 'EchoAll':
         return {
           message: bytes => void call.sendMessage(bytes),
@@ -44,19 +44,19 @@ class TestService {
       case 'Count':
         return new Counter(call, ended);
       case 'Fail':
-        return { ...deafListener, message: bytes => call.end(9, Buffer.from(bytes).toString()), cancel: ended };
+        return { ...NOOP_LISTENER, message: bytes => call.end(9, Buffer.from(bytes).toString()), cancel: ended };
       case 'Wait':
         this.waiting();
-        return { ...deafListener, cancel: ended };
+        return { ...NOOP_LISTENER, cancel: ended };
       case 'Metadata':
         return {
-          ...deafListener,
+          ...NOOP_LISTENER,
           message: bytes => call.reply(value(call, Buffer.from(bytes).toString())),
           cancel: ended,
         };
       default:
         call.end(12, unknownMethodText(call.path));
-        return deafListener;
+        return NOOP_LISTENER;
     }
   };
 }
@@ -65,7 +65,7 @@ function value(call: Call, name: string): Uint8Array {
   return call.metadata.getBytes(name) ?? new Uint8Array(0);
 }
 
-/** Sends as many messages of 1,000 bytes as the request says, at the reader's pace. */
+/** Streams the requested number of 1,000-byte messages, respecting backpressure. */
 class Counter implements CallListener {
   readonly #call: Call;
   readonly cancel: (reason: string) => void;
@@ -150,7 +150,7 @@ class Fixture {
     return this.client.makeBidiStreamRequest(path(method), same, same);
   }
 
-  /** A stream whose call has begun and waits for ever. */
+  /** Opens a stream that never gets a response. */
   async waitingStream(): Promise<ClientDuplexStream<Buffer, Buffer>> {
     const waiting = this.waiting();
     const stream = this.bidi('Wait');
@@ -167,7 +167,7 @@ class Fixture {
     });
   }
 
-  /** Waits until no call is left, turning the loop by calls of its own. */
+  /** Waits until no call is left, driving the event loop with Echo calls. */
   async quiet(): Promise<void> {
     do await this.unary('Echo', Buffer.alloc(0));
     while (this.listener.calls() > 0);
@@ -190,7 +190,7 @@ async function collect(stream: AsyncIterable<unknown>): Promise<Buffer[]> {
 }
 
 describe('unary calls', () => {
-  it('of all sizes, many at a time', async t => {
+  it('echo concurrent messages of all sizes', async t => {
     const fixture = await Fixture.start(t);
     const bodies = [0, 1, 100, 16_379, 16_384, 70_000, 1_500_000, 2_097_152].map(size => Buffer.alloc(size, size));
     const replies = await Promise.all(
@@ -203,14 +203,14 @@ describe('unary calls', () => {
     assert.equal(fixture.listener.calls(), 0);
   });
 
-  it('that fail, with texts in any language', async t => {
+  it('preserve non-ASCII error texts', async t => {
     const fixture = await Fixture.start(t);
     for (const text of ['etcdserver: no leader', 'schlüssel fehlt', '鍵がない 100%\n\ttab', ' edges ', '\u{1f5dd}']) {
       await fixture.fails(fixture.unary('Fail', Buffer.from(text)), status.FAILED_PRECONDITION, text);
     }
   });
 
-  it('of unknown methods and services', async t => {
+  it('fail with UNIMPLEMENTED for unknown methods and services', async t => {
     const fixture = await Fixture.start(t);
     const body = Buffer.alloc(1);
     const { UNIMPLEMENTED } = status;
@@ -218,7 +218,7 @@ describe('unary calls', () => {
     await fixture.fails(fixture.unary('/no.Service/No', body), UNIMPLEMENTED, 'unknown service no.Service');
   });
 
-  it('larger than the server takes', async t => {
+  it('fail with RESOURCE_EXHAUSTED above the message size limit', async t => {
     const fixture = await Fixture.start(t);
     await fixture.fails(
       fixture.unary('Echo', Buffer.alloc(2_097_153)),
@@ -228,14 +228,14 @@ describe('unary calls', () => {
     assert.equal((await fixture.unary('Echo', Buffer.alloc(1))).length, 1);
   });
 
-  it('with metadata, text and binary', async t => {
+  it('carry text and binary metadata', async t => {
     const fixture = await Fixture.start(t);
     const sent = { token: 'a.b', 'trace-bin': Buffer.of(0, 255, 128) };
     assert.equal((await fixture.unary('Metadata', Buffer.from('token'), sent)).toString(), 'a.b');
     assert.deepEqual(await fixture.unary('Metadata', Buffer.from('trace-bin'), sent), Buffer.of(0, 255, 128));
   });
 
-  it('compressed with gzip, both ways', async t => {
+  it('support gzip in both directions', async t => {
     const algorithm = { 'grpc.default_compression_algorithm': compressionAlgorithms.gzip };
     const fixture = await Fixture.start(t, {}, algorithm);
     for (const size of [0, 10, 100_000, 2_000_000]) {
@@ -251,16 +251,16 @@ describe('unary calls', () => {
     await unknown.fails(unknown.unary('Echo', Buffer.alloc(10)), status.UNIMPLEMENTED, /grpc-encoding "deflate"/);
   });
 
-  it('that wait past their deadline, on one side or the other', async t => {
+  it('fail with DEADLINE_EXCEEDED after their deadline', async t => {
     const fixture = await Fixture.start(t);
-    await fixture.unary('Echo', Buffer.alloc(1)); // connected: the next call leaves before its time is over
+    await fixture.unary('Echo', Buffer.alloc(1)); // connect first, so that the next call is sent before its deadline
     const late = fixture.unary('Wait', Buffer.alloc(1), {}, { deadline: Date.now() + 500 });
     await fixture.fails(late, status.DEADLINE_EXCEEDED, /eadline/);
     await fixture.quiet();
     assert.match(fixture.service.cancels.join(), /^Wait (deadline|client)$/);
   });
 
-  it('that the client cancels', async t => {
+  it('are canceled on the server when the client cancels', async t => {
     const fixture = await Fixture.start(t);
     const waiting = fixture.waiting();
     const call = fixture.client.makeUnaryRequest(path('Wait'), same, same, Buffer.alloc(1), () => {});
@@ -274,7 +274,7 @@ describe('unary calls', () => {
 });
 
 describe('streams', () => {
-  it('to and fro', async t => {
+  it('echo messages in both directions', async t => {
     const fixture = await Fixture.start(t);
     const stream = fixture.bidi('EchoAll');
     const bodies = Array.from({ length: 200 }, (_, index) => Buffer.alloc(index * 100, index));
@@ -284,7 +284,7 @@ describe('streams', () => {
     assert.deepEqual(Buffer.concat(await echoes), Buffer.concat(bodies));
   });
 
-  it('from the server, at the pace of the reader', async t => {
+  it('deliver all server messages under backpressure', async t => {
     const fixture = await Fixture.start(t);
     const count = 5_000;
     const stream = fixture.client.makeServerStreamRequest(path('Count'), same, same, Buffer.from(String(count)));
@@ -295,7 +295,7 @@ describe('streams', () => {
     assert.equal(((await ended)[0] as StatusObject).code, status.OK);
   });
 
-  it('that the client leaves', async t => {
+  it('are canceled on the server when the client cancels', async t => {
     const fixture = await Fixture.start(t);
     const stream = await fixture.waitingStream();
     stream.cancel();
@@ -303,7 +303,7 @@ describe('streams', () => {
     assert.deepEqual(fixture.service.cancels, ['Wait client']);
   });
 
-  it('whose client goes', async t => {
+  it('are canceled when the client disconnects', async t => {
     const fixture = await Fixture.start(t);
     const other = await Fixture.start(t);
     const stream = await fixture.waitingStream();
@@ -315,8 +315,8 @@ describe('streams', () => {
   });
 });
 
-describe('the server closes', () => {
-  it('and running calls get their answer', async t => {
+describe('closing the server', () => {
+  it('lets in-flight calls finish during the grace period', async t => {
     const fixture = await Fixture.start(t);
     const stream = fixture.bidi('EchoAll');
     stream.write(Buffer.from('before'));
@@ -329,12 +329,12 @@ describe('the server closes', () => {
     await closed;
   });
 
-  it('and calls that do not end are cut, and both sides know', async t => {
+  it('aborts the remaining calls on both sides after the grace period', async t => {
     const fixture = await Fixture.start(t);
     const waiting = fixture.waiting();
     const call = fixture.unary('Wait', Buffer.alloc(1));
     await waiting;
-    // grpc-js says which of the two it notices first: that the connection is gone, or that the call is.
+    // The code depends on whether grpc-js first notices the loss of the connection or of the call.
     const isCut = ({ code }: ServiceError) => code === status.UNAVAILABLE || code === status.INTERNAL;
     await Promise.all([assert.rejects(call, isCut), fixture.listener.close(10)]);
     assert.deepEqual(fixture.service.cancels, ['Wait connection']);

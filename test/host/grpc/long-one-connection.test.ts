@@ -1,6 +1,6 @@
 /**
- * Thousands of calls on one connection of gRPC's C core that wait, pass their deadlines or are cancelled as they begin:
- * nothing else on the connection may suffer, as nothing does at a real etcd.
+ * Thousands of calls on one gRPC C core connection wait, time out or are canceled immediately. As with etcd, other
+ * calls on the connection must be unaffected.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -14,19 +14,19 @@ import { startSubject } from '../../support/subject.js';
 
 const program = join(packageRoot, 'test', 'host', 'grpc', 'python', 'one_connection.py');
 
-test('calls that a C core client gives up leave its connection alone', async t => {
+test('calls abandoned by a C core client do not affect its connection', async t => {
   const python = requirePython(t);
   if (python === undefined || (await requireEtcd(t, '3.4')) === undefined) return;
-  const stories: string[] = [];
+  const outputs: string[] = [];
   for (const family of ['etcd-3.4', 'kvorum'] as const) {
     const subject = await startSubject(family, { members: 1 });
     try {
       const { stdout } = await promisify(execFile)(python, ['-B', program, subject.endpoints[0]!]);
-      stories.push(stdout);
+      outputs.push(stdout);
     } finally {
       await subject.stop();
     }
   }
-  assert.equal(stories[0]!.match(/the watch sees/g)?.length, 3, stories[0]);
-  assert.equal(stories[1], stories[0]);
+  assert.equal(outputs[0]!.match(/the watch sees/g)?.length, 3, outputs[0]);
+  assert.equal(outputs[1], outputs[0]);
 });

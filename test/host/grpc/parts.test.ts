@@ -1,5 +1,5 @@
 /**
- * The small parts of the gRPC layer: timeouts, deadlines, message framing, status texts, request heads.
+ * Unit tests of the gRPC layer: timeouts, deadlines, message framing, status texts and request heads.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
@@ -28,7 +28,7 @@ function head(fields: readonly (readonly [string, string])[], method = 'POST'): 
   };
 }
 
-it('reads grpc-timeout in all its units', () => {
+it('parseTimeout accepts all units and rejects malformed values', () => {
   for (const [value, ms] of [
     ['1H', 3_600_000],
     ['2M', 120_000],
@@ -100,7 +100,7 @@ describe('the deadline wheel', () => {
     }
   });
 
-  it('lets an entry take out or add another while it fires', () => {
+  it('lets a firing entry remove or add another', () => {
     const clock = { nowMs: 0 };
     const wheel = new Deadlines(10, 0);
     const victim = new Entry(clock);
@@ -130,7 +130,7 @@ describe('message framing', () => {
     ...message,
   ];
 
-  it('finds the same messages wherever the bytes are cut', () => {
+  it('yields the same messages for every chunk size', () => {
     const messages = [[], [1], [2, 3], Array.from({ length: 300 }, (_, index) => index & 255), []];
     const bytes = Uint8Array.from(messages.flatMap((message, index) => framed(index & 1, message)));
     for (let size = 1; size <= bytes.length; size += 1) {
@@ -140,7 +140,7 @@ describe('message framing', () => {
         reader.read(bytes, at, Math.min(at + size, bytes.length), {
           onMessage: (flag, source, from, to) => found.push([flag, [...source.subarray(from, to)]]) > 0,
           onTooLarge: () => assert.fail(),
-          onNoRoom: () => assert.fail(),
+          onMemoryLimit: () => assert.fail(),
         });
       }
       assert.deepEqual(
@@ -152,7 +152,7 @@ describe('message framing', () => {
     }
   });
 
-  it('refuses a length above the limit by its prefix alone, cut or not', () => {
+  it('rejects a length above the limit from the prefix, even if it is split', () => {
     for (const size of [1, 5]) {
       const reader = new MessageReader(100, new MessageBuffers(100));
       const bytes = Uint8Array.of(0, 255, 255, 255, 255);
@@ -161,22 +161,22 @@ describe('message framing', () => {
         reader.read(bytes, at, at + size, {
           onMessage: () => assert.fail(),
           onTooLarge: length => lengths.push(length),
-          onNoRoom: () => assert.fail(),
+          onMemoryLimit: () => assert.fail(),
         });
       }
       assert.deepEqual(lengths, [4_294_967_295]);
     }
   });
 
-  it('says what it holds, and what that misses', () => {
+  it('reports buffered and missing bytes', () => {
     const reader = new MessageReader(1_000, new MessageBuffers(1_000));
-    const sink = { onMessage: () => true, onTooLarge: () => assert.fail(), onNoRoom: () => assert.fail() };
+    const sink = { onMessage: () => true, onTooLarge: () => assert.fail(), onMemoryLimit: () => assert.fail() };
     const two = Uint8Array.from([...framed(0, new Array<number>(300).fill(1)), ...framed(0, [2, 3])]);
-    const said = [0, 2, 5, 100, 303, 305, 307, 310, 312].map((to, index, cuts) => {
+    const reported = [0, 2, 5, 100, 303, 305, 307, 310, 312].map((to, index, cuts) => {
       reader.read(two, cuts[index - 1] ?? 0, to, sink);
       return [reader.heldBytes, reader.missingBytes];
     });
-    assert.deepEqual(said, [
+    assert.deepEqual(reported, [
       [0, 0],
       [2, 3],
       [5, 300],
@@ -196,20 +196,20 @@ describe('message framing', () => {
   const nothing = new Uint8Array(0);
   const grown = (account: MessageBuffers, bytes: number): Uint8Array => {
     const buffer = account.grow(nothing, 0, bytes);
-    assert.ok(buffer !== undefined && buffer.length >= bytes, `room for ${bytes} bytes`);
+    assert.ok(buffer !== undefined && buffer.length >= bytes, `a buffer of ${bytes} bytes`);
     return buffer;
   };
 
-  it('holds what the account has room for, and gives the room back', () => {
+  it('buffers up to the connection limit and frees the capacity afterward', () => {
     const account = new MessageBuffers(2 * mib);
     let refused = 0;
-    const sink = { onMessage: () => true, onTooLarge: () => assert.fail(), onNoRoom: () => void refused++ };
+    const sink = { onMessage: () => true, onTooLarge: () => assert.fail(), onMemoryLimit: () => void refused++ };
     const begun = new Uint8Array(2 * mib - 100);
     begun.set([0, 0, 32, 0, 0]); // a message of 2 MiB
     const rest = new Uint8Array(105);
     const readers = Array.from({ length: 200 }, () => new MessageReader(2 * mib, account));
     for (const reader of readers) reader.read(begun, 0, begun.length, sink);
-    assert.equal(refused, 72, 'with their prefixes 128 of them have room');
+    assert.equal(refused, 72, '128 messages fit, including their prefixes');
     readers[0]?.read(rest, 0, rest.length, sink);
     readers[1]?.drop();
     for (const reader of [new MessageReader(2 * mib, account), new MessageReader(2 * mib, account)]) {
@@ -221,7 +221,7 @@ describe('message framing', () => {
     account.release(grown(account, 258 * mib));
   });
 
-  it('leaves every connection a share, whatever the others hold', () => {
+  it('guarantees each connection a minimum share at the process limit', () => {
     const greedy = [new MessageBuffers(mib), new MessageBuffers(mib)].map(account => ({
       account,
       all: grown(account, 256 * mib),
@@ -233,12 +233,12 @@ describe('message framing', () => {
     for (const { account, all } of greedy) account.release(all);
   });
 
-  it('has room for one message of any size', () => {
+  it('always allows one message of the maximum size', () => {
     const account = new MessageBuffers(700 * mib);
     account.release(grown(account, 700 * mib));
   });
 
-  it('uses a buffer again that nobody has seen, and no other', () => {
+  it('pools only buffers that were never passed on', () => {
     const account = new MessageBuffers(2 * mib);
     const first = grown(account, mib);
     account.abandon(first);
@@ -249,23 +249,23 @@ describe('message framing', () => {
     second.fill(7);
     const larger = account.grow(second, 10, 2 * mib);
     assert.deepEqual([...larger!.subarray(0, 10)], new Array<number>(10).fill(7));
-    assert.equal(grown(account, mib), second, 'what grew leaves its buffer behind');
+    assert.equal(grown(account, mib), second, 'an outgrown buffer is pooled');
   });
 
-  it('reads no further when the sink says so', () => {
+  it('stops reading when the sink returns false', () => {
     const reader = new MessageReader(100, new MessageBuffers(100));
     let messages = 0;
     reader.read(Uint8Array.from([...framed(0, [1]), ...framed(0, [2])]), 0, 12, {
       onMessage: () => ++messages === 0,
       onTooLarge: () => assert.fail(),
-      onNoRoom: () => assert.fail(),
+      onMemoryLimit: () => assert.fail(),
     });
     assert.equal(messages, 1);
     assert.equal(reader.midMessage, false);
   });
 });
 
-it('percent-encodes status texts', () => {
+it('percentEncode escapes status texts', () => {
   for (const [text, encoded] of [
     ['etcdserver: key is not provided', 'etcdserver: key is not provided'],
     ['100%', '100%25'],
@@ -282,17 +282,17 @@ it('percent-encodes status texts', () => {
 });
 
 describe('request heads', () => {
-  const refusal = (set: unknown): Record<string, string> => {
+  const errorFields = (set: unknown): Record<string, string> => {
     assert.ok(set instanceof HeaderSet);
     return Object.fromEntries(set.fields.map(({ field }) => [field.name, field.value]));
   };
 
-  it('are asked once and shared', () => {
+  it('are parsed once and cached', () => {
     const shared = head([['content-type', 'application/grpc']]);
     assert.equal(readHead(shared), readHead(shared));
   });
 
-  it('are gRPC by their content type and method', () => {
+  it('must have a gRPC content type and the POST method', () => {
     for (const type of [
       'application/grpc',
       'application/grpc+proto',
@@ -302,17 +302,17 @@ describe('request heads', () => {
       assert.ok(!(readHead(head([['content-type', type]])) instanceof HeaderSet), type);
     }
     for (const type of ['application/grpcx', 'application/json', '']) {
-      const fields = refusal(readHead(head([['content-type', type]])));
+      const fields = errorFields(readHead(head([['content-type', type]])));
       assert.equal(fields[':status'], '415', type);
     }
-    assert.equal(refusal(readHead(head([])))[':status'], '415');
-    const wrong = refusal(readHead(head([['content-type', 'application/grpc']], 'GET')));
+    assert.equal(errorFields(readHead(head([])))[':status'], '415');
+    const wrong = errorFields(readHead(head([['content-type', 'application/grpc']], 'GET')));
     assert.equal(wrong[':status'], '405');
     assert.equal(wrong['grpc-message'], 'Received a HEADERS frame with :method "GET" which should be POST');
   });
 
-  it('may not name an unknown compression or a broken timeout', () => {
-    const encoding = refusal(
+  it('are rejected for an unknown compression or a malformed timeout', () => {
+    const encoding = errorFields(
       readHead(
         head([
           ['content-type', 'application/grpc'],
@@ -323,7 +323,7 @@ describe('request heads', () => {
     assert.equal(encoding['grpc-status'], '12');
     assert.equal(encoding['grpc-message'], 'grpc: Decompressor is not installed for grpc-encoding "snappy"');
     assert.equal(encoding['grpc-accept-encoding'], 'identity,gzip');
-    const timeout = refusal(
+    const timeout = errorFields(
       readHead(
         head([
           ['content-type', 'application/grpc'],
@@ -334,7 +334,7 @@ describe('request heads', () => {
     assert.deepEqual([timeout[':status'], timeout['grpc-status']], ['400', '13']);
   });
 
-  it('give metadata as it is asked for', () => {
+  it('expose text and binary metadata', () => {
     const call = readHead(
       head([
         ['content-type', 'application/grpc'],

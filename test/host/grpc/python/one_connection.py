@@ -1,8 +1,8 @@
-"""A program with thousands of calls on one connection of gRPC's C core: Python, C++, C#, Ruby, PHP.
+"""Runs thousands of calls on one connection of gRPC's C core (used by Python, C++, C#, Ruby and PHP).
 
-    one_connection.py HOST:PORT     prints what became of the calls, and of a watch beside them
+    one_connection.py HOST:PORT     prints the outcomes of the calls and of a concurrent watch
 
-Each call is a watch stream that asks for nothing, so that it waits for as long as the client lets it.
+Each call is a watch stream without a request, so it stays open until the client cancels it.
 """
 import asyncio
 import collections
@@ -15,13 +15,13 @@ DEADLINES = 2_000
 CANCELS = 2_000
 
 
-def fate(code):
+def outcome_of(code):
     """A real etcd has several codes for a watch whose deadline has passed."""
     return 'lost' if code is grpc.StatusCode.UNAVAILABLE else 'given up'
 
 
 async def waits(begin):
-    """All begin at once, and are given up at once."""
+    """Starts all calls at once, then cancels them."""
     calls = [begin() for _ in range(CALLS)]
     await asyncio.gather(*(call.wait_for_connection() for call in calls))
     outcomes = collections.Counter('ended' if call.done() else 'waits' for call in calls)
@@ -31,23 +31,23 @@ async def waits(begin):
 
 
 async def deadlines(begin):
-    """The deadlines of all pass together, again and again."""
+    """Lets many deadlines expire at the same time, twice."""
     outcomes = collections.Counter()
     for _ in range(2):
         calls = [begin(timeout=1) for _ in range(DEADLINES)]
-        outcomes.update([fate(await call.code()) for call in calls])
+        outcomes.update([outcome_of(await call.code()) for call in calls])
     return outcomes
 
 
 async def cancelled(begin):
-    """Each is cancelled as soon as it has begun: some before their headers have left, some behind them."""
+    """Cancels each call immediately: some before their headers are sent, some after."""
     outcomes = collections.Counter()
     for at in range(CANCELS):
         call = begin()
         for _ in range(at % 4):
             await asyncio.sleep(0)
         call.cancel()
-        outcomes.update([fate(await call.code())])
+        outcomes.update([outcome_of(await call.code())])
     return outcomes
 
 
@@ -61,7 +61,7 @@ async def main(target):
             outcomes = await step(begin)
             await channel.unary_unary('/etcdserverpb.KV/Put')(b'\x0a\x01w')
             try:
-                seen = 'sees' if b'w' in await watch.read() else 'is deaf'
+                seen = 'sees' if b'w' in await watch.read() else 'misses the event'
             except grpc.RpcError as error:
                 seen = f'{error.code().name}: {error.details()}'
             print(step.__name__, dict(sorted(outcomes.items())), 'the watch', seen, flush=True)
