@@ -6,7 +6,7 @@
  *   - Lease 0 means a new lease of 60 s that is not kept alive: the key is gone when it expires.
  *   - Every failure has the code Unknown. In etcd, too, errors of the inner calls lose their code.
  *   - If the client cancels or its deadline passes while it waits, no key is left behind.
- *   - Observe sends no faster than the client reads, and ends with the client. If its own calls are refused because the
+ *   - Observe sends no faster than the client reads, and ends with the client. If its own calls are denied because the
  *     client may not read the election's keys, it ends without an error.
  */
 import type { EtcdClient } from '../../client/client.js';
@@ -29,14 +29,14 @@ import { decode, encode, type Message } from '../../wire/schema.js';
 import type { Call, CallListener } from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
 
-const sessionTtlSeconds = 60;
+const SESSION_TTL_SECONDS = 60;
 
 /** Whether a method belongs to one of the two services. */
 export function isConcurrency({ service }: MethodInfo): boolean {
   return service === 'v3lockpb.Lock' || service === 'v3electionpb.Election';
 }
 
-/** Opens a call of one of the two services. `client` uses the member that was called. */
+/** Opens a Lock or Election call. `client` is connected to the member that received it. */
 export function openConcurrency(call: Call, info: MethodInfo, client: EtcdClient): CallListener {
   return new ConcurrencyCall(call, info, client);
 }
@@ -75,7 +75,7 @@ class ConcurrencyCall extends OneRequest {
   async #run(bytes: Uint8Array): Promise<void> {
     const { signal } = this.#cancelled;
     if (this.#info.method === Method.Observe) await this.#observe(bytes, signal);
-    else this.call.reply(await answer(this.#client, this.#info.method, bytes, signal));
+    else this.call.reply(await respond(this.#client, this.#info.method, bytes, signal));
   }
 
   async #observe(bytes: Uint8Array, signal: AbortSignal): Promise<void> {
@@ -106,7 +106,7 @@ class ConcurrencyCall extends OneRequest {
 
 const cancelError = new EtcdError(GrpcCode.Canceled, etcdError(EtcdErrorCode.ContextCanceled).message);
 
-function answer(client: EtcdClient, method: Method, bytes: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+function respond(client: EtcdClient, method: Method, bytes: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
   if (method === Method.Lock) return lock(client, decode('v3lockpb.LockRequest', bytes), signal);
   if (method === Method.Unlock) return unlock(client, decode('v3lockpb.UnlockRequest', bytes), signal);
   if (method === Method.Campaign) return runCampaign(client, decode('v3electionpb.CampaignRequest', bytes), signal);
@@ -120,7 +120,7 @@ async function lock(
   { name, lease }: Message<'v3lockpb.LockRequest'>,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  const { header, key } = await acquire(client, name, await sessionOf(client, lease, signal), signal);
+  const { header, key } = await acquire(client, name, await ensureLease(client, lease, signal), signal);
   return encode('v3lockpb.LockResponse', { header, key });
 }
 
@@ -140,7 +140,7 @@ async function runCampaign(
   { name, lease, value }: Message<'v3electionpb.CampaignRequest'>,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  const session = await sessionOf(client, lease, signal);
+  const session = await ensureLease(client, lease, signal);
   const { header, key, revision } = await campaign(client, name, session, value, signal);
   return encode('v3electionpb.CampaignResponse', { header, leader: { name, key, rev: revision, lease: session } });
 }
@@ -150,9 +150,9 @@ async function runProclaim(
   request: Message<'v3electionpb.ProclaimRequest'>,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  const place = placeOf(request.leader);
-  const lease = await sessionOf(client, place.lease, signal);
-  const header = await proclaim(client.channel, { ...place, lease }, request.value, signal);
+  const entry = toQueueEntry(request.leader);
+  const lease = await ensureLease(client, entry.lease, signal);
+  const header = await proclaim(client.channel, { ...entry, lease }, request.value, signal);
   return encode('v3electionpb.ProclaimResponse', { header });
 }
 
@@ -161,7 +161,7 @@ async function resign(
   request: Message<'v3electionpb.ResignRequest'>,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  const header = await leave(client.channel, placeOf(request.leader), signal);
+  const header = await leave(client.channel, toQueueEntry(request.leader), signal);
   return encode('v3electionpb.ResignResponse', { header });
 }
 
@@ -171,20 +171,20 @@ async function leader(
   signal: AbortSignal,
 ): Promise<Uint8Array> {
   const { header, kv } = await readOwner(client.channel, name, signal);
-  if (kv === undefined) throw refusal(EtcdErrorCode.ElectionNoLeader);
+  if (kv === undefined) throw toEtcdError(EtcdErrorCode.ElectionNoLeader);
   return encodeLeader(header, kv);
 }
 
-/** The given lease, or a new one. */
-async function sessionOf(client: EtcdClient, lease: bigint, signal: AbortSignal): Promise<bigint> {
-  return lease === 0n ? (await client.leaseGrant({ ttlSeconds: sessionTtlSeconds, signal })).id : lease;
+/** Returns `lease`, or grants a new one if it is 0. */
+async function ensureLease(client: EtcdClient, lease: bigint, signal: AbortSignal): Promise<bigint> {
+  return lease === 0n ? (await client.leaseGrant({ ttlSeconds: SESSION_TTL_SECONDS, signal })).id : lease;
 }
 
-/** The leader as Campaign returned it and the client sends it back. */
-function placeOf(
+/** Converts the LeaderKey that Campaign returned to a queue entry. Throws if it is missing. */
+function toQueueEntry(
   leader: Message<'v3electionpb.LeaderKey'> | undefined,
 ): Pick<QueueEntry, 'key' | 'revision' | 'lease'> {
-  if (leader === undefined) throw refusal(EtcdErrorCode.LeaderFieldMissing);
+  if (leader === undefined) throw toEtcdError(EtcdErrorCode.LeaderFieldMissing);
   return { key: leader.key, revision: Number(leader.rev), lease: leader.lease };
 }
 
@@ -211,7 +211,7 @@ function encodeObserved({ header, kv }: ObservedLeader): Uint8Array {
   });
 }
 
-function refusal(code: EtcdErrorCode): EtcdError {
+function toEtcdError(code: EtcdErrorCode): EtcdError {
   const { grpcCode, message } = etcdError(code);
   return new EtcdError(grpcCode, message);
 }

@@ -11,10 +11,10 @@ import { checkResponse, healthStatus, type ServingStatus } from '../member/servi
 
 /** Opens a health call. `info` is one of the three health methods. */
 export function openHealth(call: Call, info: MethodInfo, serving: ServingStatus): CallListener {
-  let answered = false;
-  const answer = (bytes: Uint8Array): void => {
-    if (answered) return;
-    answered = true;
+  let responded = false;
+  const respond = (bytes: Uint8Array): void => {
+    if (responded) return;
+    responded = true;
     if (info.method === Method.HealthList) {
       call.reply(
         encode('grpc.health.v1.HealthListResponse', { statuses: [{ key: '', value: { status: serving.get() } }] }),
@@ -31,11 +31,11 @@ export function openHealth(call: Call, info: MethodInfo, serving: ServingStatus)
     }
   };
   return {
-    message: answer,
+    message: respond,
     halfClose() {},
     cancel() {
       serving.unwatch(call);
-      // The client no longer listens, but this tells the connection that the work for the call has stopped.
+      // The client is gone, but ending the call tells the connection that its work has stopped.
       call.end(GrpcCode.Canceled, '');
     },
   };

@@ -3,9 +3,9 @@
  *
  *     request -> chunk (10 keys, linearizable) -> chunk (serializable, at the same revision) -> ... -> end
  *
- * Each chunk is a separate range for the member, so that other requests have their turn in between. The next one is
- * requested when the client has read the last one. A range thus uses the memory of two chunks, however large it is.
- * Each chunk has twice as many keys as the one before, until it has about half the largest request size.
+ * Each chunk is a separate Range request, so that the member serves other requests in between. The next chunk is
+ * requested when the client has read the previous one, so a range of any size uses the memory of two chunks. The number
+ * of keys doubles with each chunk, until a chunk is about half the maximum request size.
  *
  * Invariant: all chunks are of one state. After a checkpoint was restored, the same revision has other contents, so the
  * stream fails as if that revision were compacted.
@@ -23,11 +23,10 @@ import type { MemberPort, Waiter } from '../member/port.js';
 
 type RangeRequest = Message<'etcdserverpb.RangeRequest'>;
 
-const firstChunkKeys = 10;
+const FIRST_CHUNK_KEYS = 10;
 
 /**
- * Answers a RangeStream call with ranges from the member behind `port`. The member checks the permissions of `context`
- * for each.
+ * Serves a RangeStream call from the member at `port`, which checks the permissions of `context` for each chunk.
  */
 export function openRangeStream(call: StreamResponder, port: MemberPort, context: CallContext): CallListener {
   return new RangeStreamCall(call, port, context);
@@ -57,9 +56,9 @@ class RangeStreamCall implements CallListener, Waiter {
   #request: RangeRequest | undefined;
   /** The id of the current range at the member; -1 if there is none. */
   #requestId = -1;
-  /** How many more keys the client wants at most. */
+  /** Number of keys that remain of the request's limit. */
   #keysLeft = Number.POSITIVE_INFINITY;
-  #chunkKeys = firstChunkKeys;
+  #chunkKeys = FIRST_CHUNK_KEYS;
   /** The encoded ResponseHeader of the first chunk. */
   #header = EMPTY_BYTES;
   /** The port's count of restores at the first chunk. */
@@ -74,7 +73,7 @@ class RangeStreamCall implements CallListener, Waiter {
     this.source = context.source ?? 0;
   }
 
-  // The client's end (CallListener).
+  // Client side (CallListener).
 
   message(bytes: Uint8Array): void {
     if (this.#ended || this.#request !== undefined) return;
@@ -87,7 +86,7 @@ class RangeStreamCall implements CallListener, Waiter {
       this.end(ErrorCode.Undecodable, error.message);
       return;
     }
-    this.#ask(Method.KvRangeStream);
+    this.#requestChunk(Method.KvRangeStream);
   }
 
   halfClose(): void {
@@ -98,15 +97,15 @@ class RangeStreamCall implements CallListener, Waiter {
   cancel(): void {
     this.#ended = true;
     if (this.#requestId !== -1) this.#port.cancel(this.#requestId);
-    // The client no longer listens, but this tells the connection that the work for the call has stopped.
+    // The client is gone, but ending the call tells the connection that its work has stopped.
     this.#call.end(GrpcCode.Canceled, '');
   }
 
   drain(): void {
-    if (!this.#ended && this.#requestId === -1 && this.#request !== undefined) this.#ask(Method.KvRange);
+    if (!this.#ended && this.#requestId === -1 && this.#request !== undefined) this.#requestChunk(Method.KvRange);
   }
 
-  // The member's end (Waiter).
+  // Member side (Waiter).
 
   reply(response: Uint8Array): void {
     this.#requestId = -1;
@@ -121,8 +120,8 @@ class RangeStreamCall implements CallListener, Waiter {
     }
     this.#sentKeys += chunk.keys;
     this.#chunkKeys = nextChunkKeys(chunk.keys, response.length, this.#port.maxRequestBytes);
-    this.#continueBehind(chunk.lastKey);
-    if (this.#call.sendMessage(encodeIntermediate(chunk), true)) this.#ask(Method.KvRange);
+    this.#continueAfter(chunk.lastKey);
+    if (this.#call.sendMessage(encodeIntermediate(chunk), true)) this.#requestChunk(Method.KvRange);
   }
 
   end(code: EtcdErrorCode, detail: string): void {
@@ -144,11 +143,11 @@ class RangeStreamCall implements CallListener, Waiter {
     this.#request = { ...request, serializable: true, revision: request.revision > 0n ? request.revision : revision };
   }
 
-  #continueBehind(lastKey: Uint8Array): void {
+  #continueAfter(lastKey: Uint8Array): void {
     this.#request = { ...(this.#request as RangeRequest), key: successorKey(lastKey) };
   }
 
-  #ask(method: Method): void {
+  #requestChunk(method: Method): void {
     const request = this.#request as RangeRequest;
     const limit = BigInt(Math.min(this.#chunkKeys, this.#keysLeft));
     const { principal, ofServer, requireLeader = false } = this.#context;

@@ -14,14 +14,14 @@ import type { CallContext } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
 import { SnapshotFailure, type Spooled, spoolSnapshot } from '../member/snapshots.js';
 
-const snapshotChunkBytes = 32_768;
-const digestBytes = 32;
-/** The size of a read from the file: a whole number of chunks. */
-const readBytes = 16 * snapshotChunkBytes;
+const SNAPSHOT_CHUNK_BYTES = 32_768;
+const DIGEST_BYTES = 32;
+/** Size of one file read: a multiple of the chunk size. */
+const READ_BYTES = 16 * SNAPSHOT_CHUNK_BYTES;
 
 const readFile = promisify(read);
 
-/** Answers a Snapshot call with a snapshot of the member behind `port`, which checks the permissions of `context`. */
+/** Serves a Snapshot call from the member at `port`, which checks the permissions of `context`. */
 export function openSnapshot(call: StreamResponder, port: MemberPort, context: CallContext): CallListener {
   return new SnapshotCall(call, port, context);
 }
@@ -30,8 +30,8 @@ class SnapshotCall implements CallListener {
   readonly #call: StreamResponder;
   readonly #port: MemberPort;
   readonly #context: CallContext;
-  readonly #gone = new AbortController();
-  #begun = false;
+  readonly #aborter = new AbortController();
+  #started = false;
   #drained: (() => void) | undefined;
 
   constructor(call: StreamResponder, port: MemberPort, context: CallContext) {
@@ -42,29 +42,29 @@ class SnapshotCall implements CallListener {
 
   /** The request has no content. */
   message(): void {
-    if (this.#begun) return;
-    this.#begun = true;
-    void this.#answer();
+    if (this.#started) return;
+    this.#started = true;
+    void this.#respond();
   }
 
   halfClose(): void {
-    if (!this.#begun) this.#call.end(GrpcCode.Internal, 'kvorum: a snapshot call without a request message');
+    if (!this.#started) this.#call.end(GrpcCode.Internal, 'kvorum: a snapshot call without a request message');
   }
 
   cancel(): void {
-    this.#gone.abort(new Error('the client is gone'));
+    this.#aborter.abort(new Error('the client is gone'));
     this.#drained?.();
     // Otherwise the call ends when its work has stopped.
-    if (!this.#begun) this.#call.end(GrpcCode.Canceled, '');
+    if (!this.#started) this.#call.end(GrpcCode.Canceled, '');
   }
 
   drain(): void {
     this.#drained?.();
   }
 
-  async #answer(): Promise<void> {
+  async #respond(): Promise<void> {
     try {
-      const spooled = await spoolSnapshot(this.#port, this.#context, this.#gone.signal);
+      const spooled = await spoolSnapshot(this.#port, this.#context, this.#aborter.signal);
       try {
         await this.#send(spooled);
       } finally {
@@ -72,37 +72,37 @@ class SnapshotCall implements CallListener {
       }
       this.#call.end(GrpcCode.Ok, '');
     } catch (error) {
-      if (this.#gone.signal.aborted) this.#call.end(GrpcCode.Canceled, '');
-      else if (error instanceof SnapshotFailure) this.#refuse(error.code);
+      if (this.#aborter.signal.aborted) this.#call.end(GrpcCode.Canceled, '');
+      else if (error instanceof SnapshotFailure) this.#fail(error.code);
       else this.#call.end(GrpcCode.Unknown, `kvorum: the snapshot failed: ${(error as Error).message}`);
     }
   }
 
-  #refuse(code: EtcdErrorCode): void {
+  #fail(code: EtcdErrorCode): void {
     const { grpcCode, message } = etcdError(code);
     this.#call.end(grpcCode, message);
   }
 
   async #send({ descriptor, bytes, version, whole }: Spooled): Promise<void> {
-    const databaseBytes = bytes - digestBytes;
-    const buffer = new Uint8Array(readBytes);
+    const databaseBytes = bytes - DIGEST_BYTES;
+    const buffer = new Uint8Array(READ_BYTES);
     for (let position = 0; position < databaseBytes; ) {
-      const length = Math.min(readBytes, databaseBytes - position);
+      const length = Math.min(READ_BYTES, databaseBytes - position);
       await readFully(descriptor, buffer, length, position);
-      for (let at = 0; at < length; at += snapshotChunkBytes) {
-        const end = Math.min(at + snapshotChunkBytes, length);
+      for (let at = 0; at < length; at += SNAPSHOT_CHUNK_BYTES) {
+        const end = Math.min(at + SNAPSHOT_CHUNK_BYTES, length);
         await this.#sendBlob(buffer.subarray(at, end), databaseBytes - position - end, version);
       }
       position += length;
     }
     await whole;
-    await readFully(descriptor, buffer, digestBytes, databaseBytes);
-    await this.#sendBlob(buffer.subarray(0, digestBytes), 0, version);
+    await readFully(descriptor, buffer, DIGEST_BYTES, databaseBytes);
+    await this.#sendBlob(buffer.subarray(0, DIGEST_BYTES), 0, version);
   }
 
   async #sendBlob(blob: Uint8Array, remainingBytes: number, version: string): Promise<void> {
     const message = encode('etcdserverpb.SnapshotResponse', { remaining_bytes: BigInt(remainingBytes), blob, version });
-    this.#gone.signal.throwIfAborted();
+    this.#aborter.signal.throwIfAborted();
     if (!this.#call.sendMessage(message, true)) await this.#drain();
   }
 
@@ -112,7 +112,7 @@ class SnapshotCall implements CallListener {
         this.#drained = undefined;
         resolve();
       };
-      if (this.#gone.signal.aborted) this.#drained();
+      if (this.#aborter.signal.aborted) this.#drained();
     });
   }
 }

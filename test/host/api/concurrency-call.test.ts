@@ -8,8 +8,8 @@ import { GrpcCode } from '../../../src/wire/errors.js';
 import { Method, methodByNumber } from '../../../src/wire/methods.js';
 import { decode, encode } from '../../../src/wire/schema.js';
 
-/** The server's end of a call, played: what is sent is kept, the connection is always full. */
-class PlayedCall implements Call {
+/** A fake call that records its messages and always reports backpressure. */
+class FakeCall implements Call {
   readonly path = '';
   readonly metadata = { get: () => undefined, getAll: () => [], getBytes: () => undefined, names: () => [] };
   readonly deadlineMs = undefined;
@@ -56,22 +56,22 @@ before(async () => {
 });
 after(() => cluster.close());
 
-function open(method: Method, call: PlayedCall): CallListener {
+function open(method: Method, call: FakeCall): CallListener {
   return openConcurrency(call, methodByNumber(method)!, cluster.client());
 }
 
-function valuesOf(call: PlayedCall): string[] {
+function valuesOf(call: FakeCall): string[] {
   return call.messages.map(bytes => new TextDecoder().decode(decode('v3electionpb.LeaderResponse', bytes).kv?.value));
 }
 
-test('Observe sends one message, and the next when the connection has room', async () => {
+test('Observe sends the next message only after drain', async () => {
   const client = cluster.client();
   const leadership = await client.election('o').campaign('one');
-  const call = new PlayedCall();
+  const call = new FakeCall();
   const listener = open(Method.Observe, call);
   listener.message(encode('v3electionpb.LeaderRequest', { name: utf8Encode('o') }));
   await call.message(1);
-  // Another observer that sees the new values shows that this one could have.
+  // A second observer proves that the new values were available.
   const other = client.election('o').observe();
   assert.equal((await other.next()).value?.value, 'one');
   for (const value of ['two', 'three']) {
@@ -85,17 +85,17 @@ test('Observe sends one message, and the next when the connection has room', asy
   listener.drain?.();
   await call.message(3);
   assert.deepEqual(valuesOf(call), ['one', 'two', 'three']);
-  // Cancelled while it waits for room: the work stops and says so.
+  // Canceling while it waits for drain stops the work and ends the call.
   listener.cancel('client');
   assert.equal(await call.ended, '1 context canceled');
   await other.return();
   await leadership.resign();
 });
 
-test('a cancelled Lock has ended when its key is gone', async () => {
+test('a canceled Lock ends only after its key is deleted', async () => {
   const client = cluster.client();
   const held = await client.lock('l');
-  const call = new PlayedCall();
+  const call = new FakeCall();
   const listener = open(Method.Lock, call);
   const lease = (await client.leaseGrant({ ttlSeconds: 100 })).id;
   const own = `l/${lease.toString(16)}`;
@@ -109,20 +109,20 @@ test('a cancelled Lock has ended when its key is gone', async () => {
   await held.unlock();
 });
 
-test('no message, two messages, what is no message', async () => {
-  const none = new PlayedCall();
+test('a call fails with no message, two messages, a malformed message or an early cancel', async () => {
+  const none = new FakeCall();
   open(Method.Leader, none).halfClose();
   assert.equal(await none.ended, '13 kvorum: a unary call without a request message');
-  const two = new PlayedCall();
+  const two = new FakeCall();
   const listener = open(Method.Observe, two);
   const request = encode('v3electionpb.LeaderRequest', { name: utf8Encode('nobody') });
   listener.message(request);
   listener.message(request);
   assert.equal(await two.ended, '13 kvorum: more than one request message for a unary call');
-  const bad = new PlayedCall();
+  const bad = new FakeCall();
   open(Method.Campaign, bad).message(Uint8Array.of(0x0a, 0x05));
   assert.equal(await bad.ended, `${GrpcCode.Internal} grpc: error unmarshalling request: unexpected EOF`);
-  const early = new PlayedCall();
+  const early = new FakeCall();
   open(Method.Lock, early).cancel('client');
   assert.equal(await early.ended, '1 context canceled');
 });

@@ -7,7 +7,7 @@ import { Method, methodByNumber } from '../../../src/wire/methods.js';
 import { decode, encode, type Message, type MessageInput, type MessageName } from '../../../src/wire/schema.js';
 import { againstEveryServer } from '../../client/targets.js';
 
-/** One call of a service, in messages. */
+/** Makes a unary call and decodes its response. */
 async function call<Request extends MessageName, Response extends MessageName>(
   client: EtcdClient,
   method: Method,
@@ -19,20 +19,20 @@ async function call<Request extends MessageName, Response extends MessageName>(
   return decode(responseName, await client.channel.unary(method, encode(requestName, request), options));
 }
 
-const lockNames = ['v3lockpb.LockRequest', 'v3lockpb.LockResponse'] as const;
-const unlockNames = ['v3lockpb.UnlockRequest', 'v3lockpb.UnlockResponse'] as const;
-const campaignNames = ['v3electionpb.CampaignRequest', 'v3electionpb.CampaignResponse'] as const;
-const proclaimNames = ['v3electionpb.ProclaimRequest', 'v3electionpb.ProclaimResponse'] as const;
-const leaderNames = ['v3electionpb.LeaderRequest', 'v3electionpb.LeaderResponse'] as const;
-const resignNames = ['v3electionpb.ResignRequest', 'v3electionpb.ResignResponse'] as const;
+const LOCK_NAMES = ['v3lockpb.LockRequest', 'v3lockpb.LockResponse'] as const;
+const UNLOCK_NAMES = ['v3lockpb.UnlockRequest', 'v3lockpb.UnlockResponse'] as const;
+const CAMPAIGN_NAMES = ['v3electionpb.CampaignRequest', 'v3electionpb.CampaignResponse'] as const;
+const PROCLAIM_NAMES = ['v3electionpb.ProclaimRequest', 'v3electionpb.ProclaimResponse'] as const;
+const LEADER_NAMES = ['v3electionpb.LeaderRequest', 'v3electionpb.LeaderResponse'] as const;
+const RESIGN_NAMES = ['v3electionpb.ResignRequest', 'v3electionpb.ResignResponse'] as const;
 
 function lock(client: EtcdClient, name: string, lease: bigint, options?: CallOptions) {
-  return call(client, Method.Lock, lockNames, { name: utf8Encode(name), lease }, options);
+  return call(client, Method.Lock, LOCK_NAMES, { name: utf8Encode(name), lease }, options);
 }
 
 function campaign(client: EtcdClient, name: string, lease: bigint, value: string, options?: CallOptions) {
   const request = { name: utf8Encode(name), lease, value: utf8Encode(value) };
-  return call(client, Method.Campaign, campaignNames, request, options);
+  return call(client, Method.Campaign, CAMPAIGN_NAMES, request, options);
 }
 
 async function grant(client: EtcdClient): Promise<bigint> {
@@ -55,7 +55,7 @@ async function untilKeys(client: EtcdClient, prefix: string, count: number): Pro
 const unknown = (message: string) => ({ code: GrpcCode.Unknown, message });
 
 againstEveryServer({
-  'Lock: one after the other, the key named by the lease, again at once': async target => {
+  'Lock is exclusive, names its key after the lease and is reentrant': async target => {
     const client = target.client();
     const [first, second] = [await grant(client), await grant(client)];
     const { revision } = await client.put('before', '');
@@ -67,17 +67,17 @@ againstEveryServer({
     assert.deepEqual([text(again.key), Number(again.header?.revision)], [text(held.key), revision + 1]);
     const waiting = lock(client, 'l', second);
     await untilKeys(client, 'l/', 2);
-    const unlocked = await call(client, Method.Unlock, unlockNames, { key: held.key });
+    const unlocked = await call(client, Method.Unlock, UNLOCK_NAMES, { key: held.key });
     assert.equal(Number(unlocked.header?.revision), revision + 3);
     const next = await waiting;
     assert.equal(text(next.key), `l/${second.toString(16)}`);
     assert.equal(Number(next.header?.revision), revision + 3);
-    await call(client, Method.Unlock, unlockNames, { key: next.key });
-    await call(client, Method.Unlock, unlockNames, { key: next.key });
+    await call(client, Method.Unlock, UNLOCK_NAMES, { key: next.key });
+    await call(client, Method.Unlock, UNLOCK_NAMES, { key: next.key });
     assert.equal((await client.getAll({ prefix: 'l/' })).count, 0);
   },
 
-  'Lock without a lease: one of 60 s; a negative lease': async target => {
+  'Lock grants a 60 s lease by default and accepts a negative lease ID': async target => {
     const client = target.client();
     const { key } = await lock(client, 'own', 0n);
     const lease = (await client.get(key))!.lease;
@@ -89,22 +89,22 @@ againstEveryServer({
     await client.leaseRevoke(-255n);
   },
 
-  'refusals: always Unknown, with the texts of the inner calls': async target => {
+  'errors have the code Unknown and the text of the inner call': async target => {
     const client = target.client();
     await assert.rejects(lock(client, 'l', 99n), unknown('etcdserver: requested lease not found'));
     await assert.rejects(campaign(client, 'l', 99n, 'v'), unknown('etcdserver: requested lease not found'));
-    await assert.rejects(call(client, Method.Unlock, unlockNames, {}), unknown('etcdserver: key is not provided'));
+    await assert.rejects(call(client, Method.Unlock, UNLOCK_NAMES, {}), unknown('etcdserver: key is not provided'));
     const nobody = { name: utf8Encode('nobody') };
-    await assert.rejects(call(client, Method.Leader, leaderNames, nobody), unknown('election: no leader'));
+    await assert.rejects(call(client, Method.Leader, LEADER_NAMES, nobody), unknown('election: no leader'));
     const missing = unknown('"leader" field must be provided');
-    await assert.rejects(call(client, Method.Proclaim, proclaimNames, {}), missing);
-    await assert.rejects(call(client, Method.Resign, resignNames, {}), missing);
+    await assert.rejects(call(client, Method.Proclaim, PROCLAIM_NAMES, {}), missing);
+    await assert.rejects(call(client, Method.Resign, RESIGN_NAMES, {}), missing);
     const leader = { name: utf8Encode('nobody'), key: utf8Encode('nobody/1'), rev: 5, lease: await grant(client) };
-    await assert.rejects(call(client, Method.Proclaim, proclaimNames, { leader }), unknown('election: not leader'));
-    await call(client, Method.Resign, resignNames, { leader });
+    await assert.rejects(call(client, Method.Proclaim, PROCLAIM_NAMES, { leader }), unknown('election: not leader'));
+    await call(client, Method.Resign, RESIGN_NAMES, { leader });
   },
 
-  'a lease that ends while one waits': async target => {
+  'Lock fails if its lease is revoked while it waits': async target => {
     const client = target.client();
     const [first, second] = [await grant(client), await grant(client)];
     const { key } = await lock(client, 'ended', first);
@@ -113,12 +113,12 @@ againstEveryServer({
     await untilKeys(client, 'ended/', 2);
     await client.leaseRevoke(second);
     await client.delete(key);
-    // Releases before 3.5 did not look: they answer with a lock that is not held.
+    // etcd before 3.5 does not check, and returns a lock that is not held.
     if (target.isKvorum) await assert.rejects(waiting, unknown('mutex: session is expired'));
     else await waiting;
   },
 
-  'who gives up leaves no key: cancel and deadline': async target => {
+  'a canceled or timed-out waiter leaves no key': async target => {
     const client = target.client();
     const { key } = await lock(client, 'quit', await grant(client));
     for (const attempt of [
@@ -133,7 +133,7 @@ againstEveryServer({
       controller.abort(reason);
       await assert.rejects(cancelled, reason);
       await untilKeys(client, 'quit/', 1);
-      // Who notices first, the client or etcd's handler (whose errors are all Unknown), is a matter of chance.
+      // The client and etcd's handler (whose errors are all Unknown) race to notice the deadline.
       await assert.rejects(attempt({ timeoutMs: 150 }), ({ code, message }: EtcdError) => {
         assert.equal(message, 'context deadline exceeded');
         return code === GrpcCode.DeadlineExceeded || (code === GrpcCode.Unknown && !target.isKvorum);
@@ -143,7 +143,7 @@ againstEveryServer({
     assert.notEqual(await client.get(key), undefined);
   },
 
-  'Campaign, Proclaim, Leader, Resign': async target => {
+  'Campaign, Proclaim, Leader and Resign hand over leadership': async target => {
     const client = target.client();
     const [first, second] = [await grant(client), await grant(client)];
     const won = await campaign(client, 'e', first, 'one');
@@ -154,21 +154,21 @@ againstEveryServer({
     const again = await campaign(client, 'e', first, 'one!');
     assert.equal(again.leader?.rev, won.leader?.rev);
     const name = utf8Encode('e');
-    const leader = async () => (await call(client, Method.Leader, leaderNames, { name })).kv;
+    const leader = async () => (await call(client, Method.Leader, LEADER_NAMES, { name })).kv;
     assert.deepEqual([text((await leader())?.value), (await leader())?.create_revision], ['one!', won.leader?.rev]);
     const waiting = campaign(client, 'e', second, 'two');
     await untilKeys(client, 'e/', 2);
-    await call(client, Method.Proclaim, proclaimNames, { leader: won.leader, value: utf8Encode('uno') });
+    await call(client, Method.Proclaim, PROCLAIM_NAMES, { leader: won.leader, value: utf8Encode('uno') });
     assert.equal(text((await leader())?.value), 'uno');
     assert.equal((await leader())?.lease, first);
-    await call(client, Method.Resign, resignNames, { leader: won.leader });
+    await call(client, Method.Resign, RESIGN_NAMES, { leader: won.leader });
     assert.equal(text((await waiting).leader?.key), `e/${second.toString(16)}`);
     assert.equal(text((await leader())?.value), 'two');
-    const late = call(client, Method.Proclaim, proclaimNames, { leader: won.leader, value: utf8Encode('no') });
+    const late = call(client, Method.Proclaim, PROCLAIM_NAMES, { leader: won.leader, value: utf8Encode('no') });
     await assert.rejects(late, unknown('election: not leader'));
   },
 
-  'Observe: the leader, then every value and every leader; ends with the client': async target => {
+  'Observe streams every value and leader until the client cancels': async target => {
     const client = target.client();
     const values: string[] = [];
     let wake = (): void => {};
@@ -183,7 +183,7 @@ againstEveryServer({
       message: (bytes: Uint8Array): void => {
         const { header, kv } = decode('v3electionpb.LeaderResponse', bytes);
         assert.notEqual(header?.member_id, 0n);
-        assert.ok(header!.revision >= kv!.mod_revision, 'a header that is older than what it comes with');
+        assert.ok(header!.revision >= kv!.mod_revision, 'the header is older than its key-value pair');
         values.push(text(kv?.value));
         wake();
       },
@@ -194,23 +194,23 @@ againstEveryServer({
     stream.halfClose();
     const { leader } = await campaign(client, 'o', await grant(client), 'one');
     await until(1);
-    await call(client, Method.Proclaim, proclaimNames, { leader, value: utf8Encode('two') });
+    await call(client, Method.Proclaim, PROCLAIM_NAMES, { leader, value: utf8Encode('two') });
     await until(2);
-    await call(client, Method.Resign, resignNames, { leader });
+    await call(client, Method.Resign, RESIGN_NAMES, { leader });
     const other = await campaign(client, 'o', await grant(client), 'three');
     await until(3);
     assert.deepEqual(values, ['one', 'two', 'three']);
     stream.cancel();
-    await call(client, Method.Resign, resignNames, { leader: other.leader });
+    await call(client, Method.Resign, RESIGN_NAMES, { leader: other.leader });
   },
 
-  'with the library: one queue': async target => {
+  'Lock shares its queue with client.lock()': async target => {
     const client = target.client();
     const lease = await grant(client);
     const { key } = await lock(client, 'shared', lease);
     const waiting = client.lock('shared');
     await untilKeys(client, 'shared/', 2);
-    await call(client, Method.Unlock, unlockNames, { key });
+    await call(client, Method.Unlock, UNLOCK_NAMES, { key });
     const held = await waiting;
     const served = lock(client, 'shared', lease);
     await untilKeys(client, 'shared/', 2);

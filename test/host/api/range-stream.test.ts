@@ -1,5 +1,5 @@
 /**
- * KV.RangeStream as etcd 3.7 answers it: chunks of 10 keys and more, of one revision, refusals in etcd's order.
+ * KV.RangeStream behaves as in etcd 3.7: growing chunks at one revision, and the same order of validation.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -8,17 +8,17 @@ import { nextChunkKeys } from '../../../src/host/api/range-stream.js';
 import { GrpcClient } from '../../support/grpc-client.js';
 import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
 
-const path = '/etcdserverpb.KV/RangeStream';
-const everything = { key: Buffer.from('key/'), range_end: Buffer.from('key0') };
+const PATH = '/etcdserverpb.KV/RangeStream';
+const EVERYTHING = { key: Buffer.from('key/'), range_end: Buffer.from('key0') };
 
-interface Answer {
+interface RangeResult {
   readonly chunks: readonly Message[];
   readonly status: number;
   readonly text: string;
 }
 
-async function ask(client: GrpcClient, request: Message, metadata = {}): Promise<Answer> {
-  const stream = client.stream(path, { metadata });
+async function rangeStream(client: GrpcClient, request: Message, metadata = {}): Promise<RangeResult> {
+  const stream = client.stream(PATH, { metadata });
   stream.send(encodeMessage('RangeRequest', request));
   stream.halfClose();
   const chunks: Message[] = [];
@@ -46,14 +46,14 @@ async function fill(cluster: Cluster, count: number, value = 'v'): Promise<strin
   return keys;
 }
 
-test('a range comes in chunks that grow, with header and count in the last', async context => {
+test('RangeStream sends growing chunks, with the header and count in the last', async context => {
   await using cluster = await startCluster({ members: 1 });
   const client = await GrpcClient.connect(cluster.endpoints[0]!);
   context.after(() => client.close());
   const keys = await fill(cluster, 35);
   const { revision } = await cluster.client().getAll({ prefix: 'key/' });
 
-  const { chunks, status } = await ask(client, everything);
+  const { chunks, status } = await rangeStream(client, EVERYTHING);
   assert.equal(status, 0);
   assert.deepEqual(
     chunks.map(chunk => keysOf(chunk).length),
@@ -66,10 +66,10 @@ test('a range comes in chunks that grow, with header and count in the last', asy
   assert.equal(revisionOf(last), BigInt(revision));
   assert.deepEqual([last?.count, last?.more], [35n, false]);
 
-  const ten = await ask(client, { ...everything, range_end: Buffer.from('key/000010') });
+  const ten = await rangeStream(client, { ...EVERYTHING, range_end: Buffer.from('key/000010') });
   assert.deepEqual([ten.chunks.length, ten.chunks[0]?.count], [1, 10n]);
 
-  const limited = await ask(client, { ...everything, limit: 25n });
+  const limited = await rangeStream(client, { ...EVERYTHING, limit: 25n });
   assert.deepEqual(
     limited.chunks.map(chunk => [keysOf(chunk).length, chunk.more, chunk.count]),
     [
@@ -78,29 +78,29 @@ test('a range comes in chunks that grow, with header and count in the last', asy
     ],
   );
 
-  const counted = await ask(client, { ...everything, count_only: true });
+  const counted = await rangeStream(client, { ...EVERYTHING, count_only: true });
   assert.deepEqual([counted.chunks.length, counted.chunks[0]?.count, keysOf(counted.chunks[0]!)], [1, 35n, []]);
 
-  const none = await ask(client, { key: Buffer.from('nothing') });
+  const none = await rangeStream(client, { key: Buffer.from('nothing') });
   assert.deepEqual([none.chunks.length, none.chunks[0]?.count], [1, 0n]);
 
-  // Without an order the target means nothing; etcd sorts each chunk alone and loses keys.
-  const byValue = await ask(client, { ...everything, sort_target: 4 });
+  // The sort target is ignored without an order. etcd sorts each chunk separately and loses keys.
+  const byValue = await rangeStream(client, { ...EVERYTHING, sort_target: 4 });
   assert.deepEqual(byValue.chunks.flatMap(keysOf), keys);
 });
 
-test('all chunks are of one revision, whatever is written between them', async context => {
+test('RangeStream reads all chunks at one revision despite concurrent writes', async context => {
   await using cluster = await startCluster({ members: 3 });
   const client = await GrpcClient.connect(cluster.endpoints[0]!);
   context.after(() => client.close());
   const keys = await fill(cluster, 3_000, 'x'.repeat(2_000));
   const { revision } = await cluster.client().getAll({ prefix: 'key/' }, { countOnly: true });
 
-  const stream = client.stream(path);
-  stream.send(encodeMessage('RangeRequest', everything));
+  const stream = client.stream(PATH);
+  stream.send(encodeMessage('RangeRequest', EVERYTHING));
   stream.halfClose();
   const first = await stream.next();
-  // The rest is more than what the connection takes unread, so most of it is read behind these writes.
+  // The rest exceeds what the connection buffers, so most of it is read after these writes.
   stream.pause();
   await cluster.client().delete({ prefix: 'key/' });
   await cluster.client().put('key/later', 'new');
@@ -113,12 +113,12 @@ test('all chunks are of one revision, whatever is written between them', async c
   assert.equal(revisionOf(chunks.at(-1)), BigInt(revision));
   assert.equal(chunks.at(-1)?.count, 3_000n);
 
-  const old = await ask(client, { ...everything, revision: BigInt(revision), keys_only: true });
+  const old = await rangeStream(client, { ...EVERYTHING, revision: BigInt(revision), keys_only: true });
   assert.deepEqual(old.chunks.flatMap(keysOf), keys);
   assert.equal(revisionOf(old.chunks.at(-1)), BigInt(revision) + 2n);
 });
 
-test('refusals have the texts and the order of etcd', async context => {
+test("RangeStream rejects invalid requests with etcd's errors, in etcd's order", async context => {
   await using cluster = await startCluster({ members: 1 });
   const client = await GrpcClient.connect(cluster.endpoints[0]!);
   context.after(() => client.close());
@@ -128,28 +128,28 @@ test('refusals have the texts and the order of etcd', async context => {
 
   const refused: readonly (readonly [Message, number, string])[] = [
     [{ sort_order: 2 }, 3, 'etcdserver: key is not provided'],
-    [{ ...everything, sort_order: 7, min_mod_revision: 1n }, 3, 'etcdserver: invalid sort option'],
-    [{ ...everything, sort_order: 2, min_mod_revision: 1n }, 12, 'RangeStream does not support custom sort orders'],
-    [{ ...everything, sort_order: 1, sort_target: 3 }, 12, 'RangeStream does not support custom sort orders'],
-    [{ ...everything, max_create_revision: 1n }, 12, 'RangeStream does not support revision filters'],
-    [{ ...everything, revision: 1n }, 11, 'etcdserver: mvcc: required revision has been compacted'],
-    [{ ...everything, revision: 99n }, 11, 'etcdserver: mvcc: required revision is a future revision'],
+    [{ ...EVERYTHING, sort_order: 7, min_mod_revision: 1n }, 3, 'etcdserver: invalid sort option'],
+    [{ ...EVERYTHING, sort_order: 2, min_mod_revision: 1n }, 12, 'RangeStream does not support custom sort orders'],
+    [{ ...EVERYTHING, sort_order: 1, sort_target: 3 }, 12, 'RangeStream does not support custom sort orders'],
+    [{ ...EVERYTHING, max_create_revision: 1n }, 12, 'RangeStream does not support revision filters'],
+    [{ ...EVERYTHING, revision: 1n }, 11, 'etcdserver: mvcc: required revision has been compacted'],
+    [{ ...EVERYTHING, revision: 99n }, 11, 'etcdserver: mvcc: required revision is a future revision'],
   ];
   for (const [request, status, text] of refused) {
-    const answer = await ask(client, request);
-    assert.deepEqual([answer.chunks.length, answer.status, answer.text], [0, status, text]);
+    const result = await rangeStream(client, request);
+    assert.deepEqual([result.chunks.length, result.status, result.text], [0, status, text]);
   }
-  const sorted = await ask(client, { ...everything, sort_order: 1 });
+  const sorted = await rangeStream(client, { ...EVERYTHING, sort_order: 1 });
   assert.equal(sorted.chunks.flatMap(keysOf).length, 20);
 
   await cluster.client().user.add('root', 'secret');
   await cluster.client().user.grantRole('root', 'root');
   await cluster.client().auth.enable();
-  const stranger = await ask(client, everything);
-  assert.deepEqual([stranger.status, stranger.text], [3, 'etcdserver: user name is empty']);
+  const anonymous = await rangeStream(client, EVERYTHING);
+  assert.deepEqual([anonymous.status, anonymous.text], [3, 'etcdserver: user name is empty']);
 });
 
-test('chunks double until they have about half of the largest request', () => {
+test('nextChunkKeys doubles chunks up to about half the maximum request size', () => {
   assert.equal(nextChunkKeys(10, 1_000, 1_572_864), 20);
   assert.equal(nextChunkKeys(10, 800_000, 1_572_864), 10);
   assert.equal(nextChunkKeys(10, 10_485_760, 1_572_864), 5);
