@@ -1,7 +1,6 @@
 /**
- * The host's part of auth, created once for a cluster: signed tokens and password hashes. The members decide about
- * permissions. The other files here tell them who calls (principals.ts) and keep passwords away from them
- * (password-calls.ts).
+ * The host's part of auth, created once per cluster: signed tokens and password hashing. The members check permissions.
+ * The host identifies the caller (principals.ts) and keeps passwords away from the members (password-calls.ts).
  */
 import type { Logger } from 'pino';
 import { PacedLog } from '../paced-log.js';

@@ -1,10 +1,10 @@
 /**
- * Signed tokens, which the host creates at a login and verifies by itself.
+ * JWTs, which the host signs at login and verifies without a member.
  *
  *     { alg, typ } . { username, revision, exp } . signature        revision: the auth store's at the login
  *
- * Only the configured method is accepted, whatever the token's own header says. For an invalid or expired token the
- * result is undefined, and the member decides about its client.
+ * Only the configured method is accepted, regardless of the token's header. An invalid or expired token yields
+ * undefined, and the member decides whether to reject the call.
  *
  * Only loaded if the cluster uses such tokens.
  */
@@ -13,7 +13,7 @@ import { readFileSync } from 'node:fs';
 import { jwtVerify, SignJWT } from 'jose';
 import { realClock } from '../../runtime/real-clock.js';
 import type { StartError } from '../start-error.js';
-import { type JwtOptions, refusal, type SignMethod, signMethods } from './token-options.js';
+import { invalidTokenOption, type JwtOptions, SIGN_METHODS, type SignMethod } from './token-options.js';
 
 /** The content of a valid token. */
 export interface VerifiedToken {
@@ -24,8 +24,8 @@ export interface VerifiedToken {
   readonly validUntilMs: number;
 }
 
-/** The signing library refuses smaller keys. */
-const rsaBitsMin = 2_048;
+/** The signing library rejects smaller keys. */
+const RSA_BITS_MIN = 2_048;
 
 export class JwtTokens {
   /** How far `cluster.advance()` has moved the clock of the tokens ahead of the wall clock. */
@@ -34,30 +34,30 @@ export class JwtTokens {
   readonly #ttlMs: number;
   /** Undefined if the tokens are issued elsewhere and only verified here. */
   readonly #signingKey: KeyObject | undefined;
-  readonly #readingKey: KeyObject;
+  readonly #verifyingKey: KeyObject;
 
   /** Reads the keys. Throws StartError if they are missing or do not fit the method. */
   constructor({ method, publicKeyPath, privateKeyPath, ttlMs }: JwtOptions) {
     this.#method = method;
     this.#ttlMs = ttlMs;
-    const isSecret = signMethods[method].keyType === 'secret';
-    const given = privateKeyPath === undefined ? undefined : readKey(privateKeyPath);
-    const open = publicKeyPath === undefined || isSecret ? undefined : readKey(publicKeyPath);
-    if (given === undefined && open === undefined) {
-      throw refusal(`missing key data: ${method} needs ${isSecret ? 'priv-key' : 'priv-key or pub-key'}`);
+    const isSecret = SIGN_METHODS[method].keyType === 'secret';
+    const privatePem = privateKeyPath === undefined ? undefined : readKey(privateKeyPath);
+    const publicPem = publicKeyPath === undefined || isSecret ? undefined : readKey(publicKeyPath);
+    if (privatePem === undefined && publicPem === undefined) {
+      throw invalidTokenOption(`missing key data: ${method} needs ${isSecret ? 'priv-key' : 'priv-key or pub-key'}`);
     }
     if (isSecret) {
-      this.#signingKey = createSecretKey(given as Buffer);
-      this.#readingKey = this.#signingKey;
+      this.#signingKey = createSecretKey(privatePem as Buffer);
+      this.#verifyingKey = this.#signingKey;
       return;
     }
-    this.#signingKey = given && parsed(given, privateKeyPath as string, createPrivateKey, method);
+    this.#signingKey = privatePem && parseKey(privatePem, privateKeyPath as string, createPrivateKey, method);
     const derived = this.#signingKey && createPublicKey(this.#signingKey);
-    const published = open && parsed(open, publicKeyPath as string, createPublicKey, method);
+    const published = publicPem && parseKey(publicPem, publicKeyPath as string, createPublicKey, method);
     if (derived !== undefined && published !== undefined && !derived.equals(published)) {
-      throw refusal("public and private keys don't match");
+      throw invalidTokenOption("public and private keys don't match");
     }
-    this.#readingKey = (derived ?? published) as KeyObject;
+    this.#verifyingKey = (derived ?? published) as KeyObject;
   }
 
   /** Whether there is a key to sign with. */
@@ -83,7 +83,7 @@ export class JwtTokens {
   async verify(token: string): Promise<VerifiedToken | undefined> {
     try {
       const options = { algorithms: [this.#method], currentDate: new Date(this.nowMs) };
-      const { payload } = await jwtVerify(token, this.#readingKey, options);
+      const { payload } = await jwtVerify(token, this.#verifyingKey, options);
       const { username, revision, exp } = payload;
       if (typeof username !== 'string' || typeof revision !== 'number') return undefined;
       if (!Number.isSafeInteger(Math.trunc(revision)) || revision < 0) return undefined;
@@ -100,31 +100,32 @@ function readKey(path: string): Buffer {
   try {
     bytes = readFileSync(path);
   } catch (error) {
-    throw refusal(`invalid auth options: cannot read ${path}: ${(error as NodeJS.ErrnoException).code}`);
+    throw invalidTokenOption(`invalid auth options: cannot read ${path}: ${(error as NodeJS.ErrnoException).code}`);
   }
-  if (bytes.length === 0) throw refusal(`missing key data: ${path} is empty`);
+  if (bytes.length === 0) throw invalidTokenOption(`missing key data: ${path} is empty`);
   return bytes;
 }
 
-function parsed(pem: Buffer, path: string, parse: (pem: Buffer) => KeyObject, method: SignMethod): KeyObject {
-  const wanted = signMethods[method];
+function parseKey(pem: Buffer, path: string, parse: (pem: Buffer) => KeyObject, method: SignMethod): KeyObject {
+  const required = SIGN_METHODS[method];
   let key: KeyObject;
   try {
     key = parse(pem);
   } catch {
-    throw notFor(method, path);
+    throw wrongKeyError(method, path);
   }
   const { namedCurve, modulusLength = 0 } = key.asymmetricKeyDetails ?? {};
-  if (key.asymmetricKeyType !== wanted.keyType) throw notFor(method, path);
-  if ('curve' in wanted && namedCurve !== wanted.curve) throw notFor(method, path);
-  if (wanted.keyType === 'rsa' && modulusLength < rsaBitsMin) {
-    throw refusal(`the RSA key in ${path} has ${modulusLength} bits; use one of at least ${rsaBitsMin}`);
+  if (key.asymmetricKeyType !== required.keyType) throw wrongKeyError(method, path);
+  if ('curve' in required && namedCurve !== required.curve) throw wrongKeyError(method, path);
+  if (required.keyType === 'rsa' && modulusLength < RSA_BITS_MIN) {
+    throw invalidTokenOption(`the RSA key in ${path} has ${modulusLength} bits; use one of at least ${RSA_BITS_MIN}`);
   }
   return key;
 }
 
-function notFor(method: SignMethod, path: string): StartError {
-  const wanted = signMethods[method];
-  const kind = 'curve' in wanted ? `${wanted.keyType} key on the curve ${wanted.curve}` : `${wanted.keyType} key`;
-  return refusal(`${path} holds no ${kind} in PEM, which ${method} needs`);
+function wrongKeyError(method: SignMethod, path: string): StartError {
+  const required = SIGN_METHODS[method];
+  const kind =
+    'curve' in required ? `${required.keyType} key on the curve ${required.curve}` : `${required.keyType} key`;
+  return invalidTokenOption(`${path} contains no ${kind} in PEM format, which ${method} requires`);
 }

@@ -1,6 +1,6 @@
 /**
- * The calls with a password. The member knows the users, and task threads hash and compare passwords. Passwords go
- * nowhere else.
+ * Calls that carry a password. The member stores the users, and task threads hash and compare passwords. Passwords are
+ * sent nowhere else.
  *
  *     Authenticate   member: the user's hash -> task: compare -> member: a token, through the log
  *                    If users have changed meanwhile, it starts again.
@@ -20,8 +20,8 @@ import { type AskedPort, askMember, type CallContext, failure, isError, serverCo
 import type { HostAuth } from './host-auth.js';
 import { comparePassword, hashPassword } from './passwords.js';
 
-/** Anyone may try to log in with a name of a megabyte. */
-const loggedNameLengthMax = 256;
+/** Limits log output, because an unauthenticated client can send a 1 MB user name. */
+const LOGGED_NAME_LENGTH_MAX = 256;
 
 type PasswordMethod = typeof Method.Authenticate | typeof Method.UserAdd | typeof Method.UserChangePassword;
 
@@ -29,7 +29,7 @@ export function isPasswordMethod(method: Method): method is PasswordMethod {
   return method === Method.Authenticate || method === Method.UserAdd || method === Method.UserChangePassword;
 }
 
-/** Answers such a call with the encoded response. Rejects with EtcdError or the signal's reason. */
+/** Serves a password call and resolves with the encoded response. Rejects with EtcdError or the signal's reason. */
 export async function passwordCall(
   auth: HostAuth,
   port: AskedPort,
@@ -40,7 +40,7 @@ export async function passwordCall(
 ): Promise<Uint8Array> {
   try {
     if (method === Method.Authenticate) {
-      return await unlessLeaving(port, authenticate(auth, port, request, options, context));
+      return await unlessStopping(port, authenticate(auth, port, request, options, context));
     }
     const hashed = await withHash(auth, method, request, options.signal, context.source);
     return await askMember(port, method, hashed, options, context);
@@ -50,13 +50,12 @@ export async function passwordCall(
 }
 
 /**
- * Returns the answer to a login, unless the member is being stopped. The token would end with the member, and the
- * restarted server would refuse it. The error is one that etcd's client does not know, because it gives up after known
- * ones: so it logs in again.
+ * Returns the response to a login unless the member is stopping, because the restarted member would reject the token.
+ * The error is deliberately unknown to etcd's client, which gives up after known errors but retries this one.
  */
-async function unlessLeaving(port: AskedPort, answer: Promise<Uint8Array>): Promise<Uint8Array> {
+async function unlessStopping(port: AskedPort, pending: Promise<Uint8Array>): Promise<Uint8Array> {
   try {
-    const response = await answer;
+    const response = await pending;
     if (!port.leaving) return response;
   } catch (error) {
     if (!port.leaving && !isError(error, EtcdErrorCode.Stopped)) throw error;
@@ -74,15 +73,15 @@ async function authenticate(
   const { name, password } = decode('etcdserverpb.AuthenticateRequest', request);
   const context: CallContext = { ...serverContext, requireLeader };
   for (;;) {
-    const facts = decodePasswordInfo(await askMember(port, Method.AuthPassword, utf8Encode(name), options, context));
-    if (!facts.enabled) throw errorFromCode(EtcdErrorCode.AuthNotEnabled);
-    if (facts.noPassword) throw refused(log, name, EtcdErrorCode.NoPasswordUser);
-    const isRight = facts.hash !== '' && (await comparePassword(password, facts.hash, options.signal, source));
-    if (!isRight) throw refused(log, name, EtcdErrorCode.AuthFailed);
+    const info = decodePasswordInfo(await askMember(port, Method.AuthPassword, utf8Encode(name), options, context));
+    if (!info.enabled) throw errorFromCode(EtcdErrorCode.AuthNotEnabled);
+    if (info.noPassword) throw logFailedLogin(log, name, EtcdErrorCode.NoPasswordUser);
+    const matches = info.hash !== '' && (await comparePassword(password, info.hash, options.signal, source));
+    if (!matches) throw logFailedLogin(log, name, EtcdErrorCode.AuthFailed);
     if (tokens?.canSign === false) throw errorFromCode(EtcdErrorCode.VerifyOnlyKey);
     const prefix = tokens === undefined ? tokenPrefix() : '';
     try {
-      const login = encodeAuthenticate(facts.revision, name, prefix);
+      const login = encodeAuthenticate(info.revision, name, prefix);
       const reply = await askMember(port, Method.Authenticate, login, options, context);
       const { revision, response } = decodeAuthenticated(reply);
       const token = tokens === undefined ? response.token : await tokens.sign(name, revision);
@@ -94,10 +93,10 @@ async function authenticate(
   }
 }
 
-/** The error for a failed login, which is logged in etcd's words. */
-function refused(log: HostAuth['log'], userName: string, code: EtcdErrorCode): EtcdError {
+/** Logs a failed login with etcd's message and returns its error. */
+function logFailedLogin(log: HostAuth['log'], userName: string, code: EtcdErrorCode): EtcdError {
   const error = errorFromCode(code);
-  const user = userName.slice(0, loggedNameLengthMax);
+  const user = userName.slice(0, LOGGED_NAME_LENGTH_MAX);
   log.warn({ user, error: error.message.replace('etcdserver:', 'auth:') }, 'invalid authentication was requested');
   return error;
 }
@@ -117,15 +116,15 @@ async function withHash(
     return encode('etcdserverpb.AuthUserAddRequest', { name, ...(options && { options }), hashedPassword });
   }
   const { name, password, hashedPassword } = decode('etcdserverpb.AuthUserChangePasswordRequest', request);
-  // As in etcd, a hash from the client is accepted if there is no password. The member refuses an empty one.
+  // As in etcd, a hash from the client is accepted if there is no password. The member rejects an empty one.
   const hash = password === '' ? hashedPassword : await hashPassword(password, bcryptCost, signal, source);
   return encode('etcdserverpb.AuthUserChangePasswordRequest', { name, hashedPassword: hash });
 }
 
-const letters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
-const tokenPrefixLetters = 16;
+const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
+const TOKEN_PREFIX_LETTERS = 16;
 
 /** The random part of a simple token. */
 function tokenPrefix(): string {
-  return Array.from({ length: tokenPrefixLetters }, () => letters[randomInt(letters.length)]).join('');
+  return Array.from({ length: TOKEN_PREFIX_LETTERS }, () => LETTERS[randomInt(LETTERS.length)]).join('');
 }

@@ -1,12 +1,11 @@
 /**
- * Hashes and compares passwords in threads of their own, so that they delay neither the main thread nor the members.
+ * Hashes and compares passwords in dedicated threads, so that bcrypt delays neither the main thread nor the members.
  *
  *     job -> if the same comparison is running: its result
- *         -> otherwise at most one job per thread runs; the others wait, and connections take turns (gate.ts)
+ *         -> otherwise at most one job per thread runs; the others wait, and connections take turns (fair-limiter.ts)
  *
- * These threads differ from those of other tasks: they have a lower priority for good (tasks/passwords.ts), and pause
- * while the other threads are busy. A client that gives up while it waits costs nothing. A job that has started is
- * completed.
+ * Unlike other task threads, these permanently run at a lower priority (tasks/passwords.ts) and pause while other
+ * threads are busy. A job that is canceled while it waits costs nothing. A job that has started runs to completion.
  */
 import { availableParallelism } from 'node:os';
 import { performance } from 'node:perf_hooks';
@@ -15,38 +14,38 @@ import { errorFromCode } from '../../client/errors.js';
 import type { ComparePasswordTask, HashPasswordTask } from '../../transport/tasks.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { taskPool } from '../tasks.js';
-import { Gate } from './gate.js';
+import { FairLimiter } from './fair-limiter.js';
 
-/** One processor is left for the threads that serve. */
+/** Leaves one CPU for the threads that serve requests. */
 const threadsMax = Math.max(1, Math.min(4, availableParallelism() - 1));
 /** How many logins may wait: enough for all clients of a large fleet after a restart. This limits memory, not time. */
-const waitingMax = 10_000;
-const idleMs = 10_000;
+const WAITING_MAX = 10_000;
+const IDLE_MS = 10_000;
 /**
- * If the main thread is busy for more than this share of its time, it serves other clients. Logins alone take 0.01 to
+ * Event loop utilization above which the main thread is considered busy with other clients. Logins alone cause 0.01 to
  * 0.03.
  */
-const servingShare = 0.08;
-/** A shorter measurement says nothing. */
-const lookMsMin = 50;
+const SERVING_SHARE = 0.08;
+/** Minimum sampling period for a meaningful utilization. */
+const SAMPLE_MS_MIN = 50;
 /** bcrypt ignores further bytes. */
-const passwordBytesMax = 72;
+const PASSWORD_BYTES_MAX = 72;
 /** Text of this length always has all of these bytes, even if it is cut within a character. */
-const passwordLengthMax = passwordBytesMax + 1;
+const PASSWORD_LENGTH_MAX = PASSWORD_BYTES_MAX + 1;
 
-let lookedAt = performance.eventLoopUtilization();
+let lastSample = performance.eventLoopUtilization();
 let wasServing = false;
 
 /** Whether this thread is serving other requests than logins, judged by its load since the last job. */
 function isServing(): boolean {
-  const { active, idle, utilization } = performance.eventLoopUtilization(lookedAt);
-  if (active + idle < lookMsMin) return wasServing;
-  lookedAt = performance.eventLoopUtilization();
-  wasServing = utilization > servingShare;
+  const { active, idle, utilization } = performance.eventLoopUtilization(lastSample);
+  if (active + idle < SAMPLE_MS_MIN) return wasServing;
+  lastSample = performance.eventLoopUtilization();
+  wasServing = utilization > SERVING_SHARE;
   return wasServing;
 }
 
-const gate = new Gate(threadsMax, waitingMax);
+const limiter = new FairLimiter(threadsMax, WAITING_MAX);
 let pool: Promise<Piscina> | undefined;
 
 /** The bcrypt hash of a password, in base64 as in etcd's requests. Rejects with EtcdError. */
@@ -56,16 +55,16 @@ export async function hashPassword(
   signal?: AbortSignal,
   source?: number,
 ): Promise<string> {
-  if (Buffer.byteLength(password) > passwordBytesMax) throw errorFromCode(EtcdErrorCode.PasswordTooLong);
+  if (Buffer.byteLength(password) > PASSWORD_BYTES_MAX) throw errorFromCode(EtcdErrorCode.PasswordTooLong);
   const task = (): HashPasswordTask => ({ password, cost, rests: isServing() });
-  const hash = (await gate.run(() => run('hashPassword', task()), signal, source)) as string;
+  const hash = (await limiter.run(() => run('hashPassword', task()), signal, source)) as string;
   return Buffer.from(hash).toString('base64');
 }
 
 /** A comparison, and how many calls wait for it. */
 interface Comparison {
   readonly result: Promise<boolean>;
-  readonly nobodyWaits: AbortController;
+  readonly aborter: AbortController;
   waiting: number;
 }
 
@@ -79,14 +78,14 @@ export async function comparePassword(
   signal?: AbortSignal,
   source?: number,
 ): Promise<boolean> {
-  const compared = password.slice(0, passwordLengthMax);
+  const compared = password.slice(0, PASSWORD_LENGTH_MAX);
   const key = `${hash} ${compared}`;
   let comparison = comparisons.get(key);
   if (comparison === undefined) {
     const task = (): ComparePasswordTask => ({ password: compared, hash, rests: isServing() });
-    const nobodyWaits = new AbortController();
-    const result = gate.run(() => run('comparePassword', task()), nobodyWaits.signal, source) as Promise<boolean>;
-    comparison = { result, nobodyWaits, waiting: 0 };
+    const aborter = new AbortController();
+    const result = limiter.run(() => run('comparePassword', task()), aborter.signal, source) as Promise<boolean>;
+    comparison = { result, aborter, waiting: 0 };
     comparisons.set(key, comparison);
   }
   comparison.waiting += 1;
@@ -96,7 +95,7 @@ export async function comparePassword(
     comparison.waiting -= 1;
     if (comparison.waiting === 0) {
       if (comparisons.get(key) === comparison) comparisons.delete(key);
-      comparison.nobodyWaits.abort(signal?.reason);
+      comparison.aborter.abort(signal?.reason);
     }
   }
 }
@@ -105,14 +104,14 @@ export async function comparePassword(
 function unlessAborted<Value>(result: Promise<Value>, signal: AbortSignal | undefined): Promise<Value> {
   if (signal === undefined) return result;
   return new Promise((resolve, reject) => {
-    const giveUp = (): void => reject(signal.reason as Error);
-    if (signal.aborted) giveUp();
-    signal.addEventListener('abort', giveUp, { once: true });
-    result.then(resolve, reject).finally(() => signal.removeEventListener('abort', giveUp));
+    const onAbort = (): void => reject(signal.reason as Error);
+    if (signal.aborted) onAbort();
+    signal.addEventListener('abort', onAbort, { once: true });
+    result.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
   });
 }
 
 async function run(name: string, task: HashPasswordTask | ComparePasswordTask): Promise<unknown> {
-  pool ??= taskPool(threadsMax, idleMs);
+  pool ??= taskPool(threadsMax, IDLE_MS);
   return await (await pool).run(task, { name });
 }

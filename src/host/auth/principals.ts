@@ -1,12 +1,12 @@
 /**
- * Finds out who makes a call: by a token in its metadata, or else by the client's certificate. transport/principal.ts
+ * Identifies the caller by the token in a call's metadata, or else by the client certificate. transport/principal.ts
  * encodes the result for the member.
  *
  *     call -> metadata.memo            for the same head as before
  *          -> text of the token -> map  for a token that was seen before
  *          -> a signed token             verified once, then remembered until it expires
  *
- * A token that is not a valid signed one is passed to the member, which knows or refuses it. Nothing is decided here.
+ * Any token other than a valid JWT is passed to the member, which accepts or rejects it. No access is decided here.
  */
 
 import { encodeClaimsPrincipal, encodeCommonNamePrincipal, encodeTokenPrincipal } from '../../transport/principal.js';
@@ -17,24 +17,24 @@ import type { JwtTokens } from './jwt.js';
 /** An identity as sent over the ring; undefined if there is none. */
 export type EncodedPrincipal = Uint8Array | undefined;
 
-interface Known {
+interface CachedPrincipal {
   readonly principal: EncodedPrincipal;
-  /** By the clock of the tokens. */
+  /** Expiry, on the clock of `JwtTokens.nowMs`. */
   readonly validUntilMs: number;
 }
 
-const forEver = Number.POSITIVE_INFINITY;
-const nobody: Known = { principal: undefined, validUntilMs: forEver };
-const bearer = 'Bearer ';
+const noExpiry = Number.POSITIVE_INFINITY;
+const ANONYMOUS: CachedPrincipal = { principal: undefined, validUntilMs: noExpiry };
+const BEARER_PREFIX = 'Bearer ';
 
-/** How many tokens and certificates an endpoint remembers. The least recently used one is dropped first. */
-export const principalsMax = 1_024;
+/** Capacity of an endpoint's LRU cache of tokens and certificates. */
+export const PRINCIPALS_MAX = 1_024;
 
 /** The principals of one endpoint. */
 export class Principals {
   readonly #tokens: JwtTokens | undefined;
   readonly #commonNames: boolean;
-  readonly #known = new Map<string, Known>();
+  readonly #cache = new Map<string, CachedPrincipal>();
 
   /**
    * `tokens` verifies signed tokens; undefined if tokens are simple. With `commonNames`, a certificate names its
@@ -47,79 +47,79 @@ export class Principals {
 
   /** The identity of a call. While a signed token is verified it is a promise, which never rejects. */
   of({ metadata, peer }: Call): EncodedPrincipal | Promise<EncodedPrincipal> {
-    const known = metadata.memo as Known | undefined;
-    if (known !== undefined && this.#isValid(known)) return known.principal;
+    const cached = metadata.memo as CachedPrincipal | undefined;
+    if (cached !== undefined && this.#isValid(cached)) return cached.principal;
     const token = tokenOf(metadata);
     if (token !== undefined) return this.#ofToken(token, metadata);
-    const counts = this.#commonNames && metadata.get('grpcgateway-accept') === undefined;
-    const name = counts ? peer.commonName : undefined;
-    const made = name === undefined ? nobody : this.#ofCommonName(name);
-    metadata.memo = made;
-    return made.principal;
+    const usesCertificate = this.#commonNames && metadata.get('grpcgateway-accept') === undefined;
+    const name = usesCertificate ? peer.commonName : undefined;
+    const entry = name === undefined ? ANONYMOUS : this.#ofCommonName(name);
+    metadata.memo = entry;
+    return entry.principal;
   }
 
   #ofToken(token: string, metadata: Metadata): EncodedPrincipal | Promise<EncodedPrincipal> {
     const key = `t${token}`;
-    const known = this.#find(key);
-    if (known !== undefined) {
-      metadata.memo = known;
-      return known.principal;
+    const cached = this.#find(key);
+    if (cached !== undefined) {
+      metadata.memo = cached;
+      return cached.principal;
     }
-    const asItIs: Known = { principal: encodeTokenPrincipal(token), validUntilMs: forEver };
+    const unverified: CachedPrincipal = { principal: encodeTokenPrincipal(token), validUntilMs: noExpiry };
     if (this.#tokens === undefined) {
-      metadata.memo = this.#remember(key, asItIs);
-      return asItIs.principal;
+      metadata.memo = this.#remember(key, unverified);
+      return unverified.principal;
     }
-    return this.#verified(this.#tokens, token, key, metadata, asItIs);
+    return this.#verify(this.#tokens, token, key, metadata, unverified);
   }
 
-  async #verified(
+  async #verify(
     tokens: JwtTokens,
     token: string,
     key: string,
     metadata: Metadata,
-    asItIs: Known,
+    unverified: CachedPrincipal,
   ): Promise<EncodedPrincipal> {
     const verified = await tokens.verify(token);
-    if (verified === undefined) return asItIs.principal;
+    if (verified === undefined) return unverified.principal;
     const { userName, revision, validUntilMs } = verified;
-    const known: Known = { principal: encodeClaimsPrincipal(userName, revision), validUntilMs };
-    metadata.memo = this.#remember(key, known);
-    return known.principal;
+    const cached: CachedPrincipal = { principal: encodeClaimsPrincipal(userName, revision), validUntilMs };
+    metadata.memo = this.#remember(key, cached);
+    return cached.principal;
   }
 
-  #ofCommonName(name: string): Known {
+  #ofCommonName(name: string): CachedPrincipal {
     const key = `n${name}`;
     return (
-      this.#find(key) ?? this.#remember(key, { principal: encodeCommonNamePrincipal(name), validUntilMs: forEver })
+      this.#find(key) ?? this.#remember(key, { principal: encodeCommonNamePrincipal(name), validUntilMs: noExpiry })
     );
   }
 
-  #find(key: string): Known | undefined {
-    const known = this.#known.get(key);
-    if (known === undefined) return undefined;
-    this.#known.delete(key);
-    if (!this.#isValid(known)) return undefined;
-    this.#known.set(key, known);
-    return known;
+  #find(key: string): CachedPrincipal | undefined {
+    const cached = this.#cache.get(key);
+    if (cached === undefined) return undefined;
+    this.#cache.delete(key);
+    if (!this.#isValid(cached)) return undefined;
+    this.#cache.set(key, cached);
+    return cached;
   }
 
   /** The clock is only read for tokens that expire. */
-  #isValid({ validUntilMs }: Known): boolean {
-    return validUntilMs === forEver || (this.#tokens !== undefined && this.#tokens.nowMs < validUntilMs);
+  #isValid({ validUntilMs }: CachedPrincipal): boolean {
+    return validUntilMs === noExpiry || (this.#tokens !== undefined && this.#tokens.nowMs < validUntilMs);
   }
 
-  #remember(key: string, known: Known): Known {
-    this.#known.set(key, known);
-    if (this.#known.size > principalsMax) this.#known.delete(this.#known.keys().next().value as string);
-    return known;
+  #remember(key: string, cached: CachedPrincipal): CachedPrincipal {
+    this.#cache.set(key, cached);
+    if (this.#cache.size > PRINCIPALS_MAX) this.#cache.delete(this.#cache.keys().next().value as string);
+    return cached;
   }
 }
 
-/** The token of a call. An empty one counts. */
+/** Returns the token of a call. An empty string counts as a token. */
 function tokenOf(metadata: Metadata): string | undefined {
   const token = metadata.get('token') ?? metadata.get('authorization');
-  return token?.startsWith(bearer) ? token.slice(bearer.length) : token;
+  return token?.startsWith(BEARER_PREFIX) ? token.slice(BEARER_PREFIX.length) : token;
 }
 
 /** The identity for a token from a login; undefined without a token. */

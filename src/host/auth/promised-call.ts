@@ -7,25 +7,25 @@ import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import type { Call } from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
 
-/** Answers a unary call with the result of `answer`, which rejects with EtcdError. */
+/** Serves a unary call with the result of `handler`, which rejects with EtcdError. */
 export class PromisedCall extends OneRequest {
-  readonly #answer: (request: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>;
-  readonly #gone = new AbortController();
+  readonly #handler: (request: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>;
+  readonly #aborter = new AbortController();
 
-  constructor(call: Call, answer: (request: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>) {
+  constructor(call: Call, handler: (request: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>) {
     super(call);
-    this.#answer = answer;
+    this.#handler = handler;
   }
 
   protected override request(bytes: Uint8Array): void {
-    this.#answer(bytes.slice(), this.#gone.signal).then(
+    this.#handler(bytes.slice(), this.#aborter.signal).then(
       response => this.call.reply(response),
       (error: unknown) => this.#fail(error),
     );
   }
 
   protected override abandon(): void {
-    this.#gone.abort(canceled);
+    this.#aborter.abort(canceled);
   }
 
   override cancel(): void {

@@ -4,7 +4,7 @@
  *     simple                                                              random letters that only the members know
  *     jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m            signed; the public key is enough to verify them
  *
- * The errors contain etcd's words: `invalid auth options`, `invalid auth signature method`.
+ * The errors contain etcd's texts: `invalid auth options`, `invalid auth signature method`.
  */
 
 import { parseDurationMs } from '../config/duration.js';
@@ -12,7 +12,7 @@ import { nameOf } from '../config/option-names.js';
 import { invalidOption, type StartError } from '../start-error.js';
 
 /** The signature methods for JWTs, by their names in RFC 7518, with the kind of key for each. */
-export const signMethods = {
+export const SIGN_METHODS = {
   RS256: { keyType: 'rsa' },
   RS384: { keyType: 'rsa' },
   RS512: { keyType: 'rsa' },
@@ -27,7 +27,7 @@ export const signMethods = {
   HS384: { keyType: 'secret' },
   HS512: { keyType: 'secret' },
 } as const;
-export type SignMethod = keyof typeof signMethods;
+export type SignMethod = keyof typeof SIGN_METHODS;
 
 export interface JwtOptions {
   readonly method: SignMethod;
@@ -41,8 +41,8 @@ export interface JwtOptions {
 export type TokenOptions = JwtOptions | undefined;
 
 /** etcd's default. */
-const ttlDefaultMs = 5 * 60 * 1000;
-const known: ReadonlySet<string> = new Set(['sign-method', 'pub-key', 'priv-key', 'ttl']);
+const TTL_DEFAULT_MS = 5 * 60 * 1000;
+const JWT_OPTION_NAMES: ReadonlySet<string> = new Set(['sign-method', 'pub-key', 'priv-key', 'ttl']);
 
 /** Parses `simple` or `jwt,name=value,…` without reading the files. Throws StartError. */
 export function parseTokenOptions(text: string): TokenOptions {
@@ -50,41 +50,44 @@ export function parseTokenOptions(text: string): TokenOptions {
   const options = new Map<string, string>();
   for (const pair of pairs) {
     const [name = '', value, more] = pair.split('=');
-    if (value === undefined || more !== undefined) throw refusal(`invalid auth options: ${pair} is not name=value`);
-    if (options.has(name)) throw refusal(`invalid auth options: ${name} is given twice`);
+    if (value === undefined || more !== undefined)
+      throw invalidTokenOption(`invalid auth options: ${pair} is not name=value`);
+    if (options.has(name)) throw invalidTokenOption(`invalid auth options: duplicate option ${name}`);
     options.set(name, value);
   }
   if (kind === 'simple') return undefined;
-  if (kind !== 'jwt') throw refusal(`invalid auth options: ${kind} is neither simple nor jwt`);
-  const unknown = [...options.keys()].find(name => !known.has(name));
+  if (kind !== 'jwt') throw invalidTokenOption(`invalid auth options: token type must be simple or jwt, got "${kind}"`);
+  const unknown = [...options.keys()].find(name => !JWT_OPTION_NAMES.has(name));
   if (unknown !== undefined) {
-    throw refusal(`invalid auth options: unknown JWT option ${unknown}; there are ${[...known].join(', ')}`);
+    throw invalidTokenOption(
+      `invalid auth options: unknown JWT option ${unknown}; valid options are ${[...JWT_OPTION_NAMES].join(', ')}`,
+    );
   }
   return {
-    method: methodOf(options.get('sign-method')),
+    method: parseSignMethod(options.get('sign-method')),
     publicKeyPath: options.get('pub-key') || undefined,
     privateKeyPath: options.get('priv-key') || undefined,
-    ttlMs: ttlOf(options.get('ttl')),
+    ttlMs: parseTtl(options.get('ttl')),
   };
 }
 
 /** A StartError about --auth-token. */
-export function refusal(text: string): StartError {
+export function invalidTokenOption(text: string): StartError {
   return invalidOption(`${nameOf('authToken')}: ${text}`);
 }
 
-function methodOf(name: string | undefined): SignMethod {
-  if (name !== undefined && Object.hasOwn(signMethods, name)) return name as SignMethod;
-  const methods = Object.keys(signMethods).join(', ');
-  const wrong = name === undefined ? 'sign-method is missing' : `sign-method ${name} is none`;
-  throw refusal(`invalid auth signature method: ${wrong}; use one of ${methods}`);
+function parseSignMethod(name: string | undefined): SignMethod {
+  if (name !== undefined && Object.hasOwn(SIGN_METHODS, name)) return name as SignMethod;
+  const methods = Object.keys(SIGN_METHODS).join(', ');
+  const wrong = name === undefined ? 'sign-method is missing' : `unknown sign-method ${name}`;
+  throw invalidTokenOption(`invalid auth signature method: ${wrong}; use one of ${methods}`);
 }
 
-function ttlOf(text: string | undefined): number {
-  if (text === undefined || text === '') return ttlDefaultMs;
+function parseTtl(text: string | undefined): number {
+  if (text === undefined || text === '') return TTL_DEFAULT_MS;
   const ttlMs = parseDurationMs(text);
   if (ttlMs === undefined || ttlMs < 1_000) {
-    throw refusal(`invalid auth options: ttl is a duration of at least 1s, like 10m, not ${text}`);
+    throw invalidTokenOption(`invalid auth options: ttl must be a duration of at least 1s, such as 10m, got ${text}`);
   }
   return ttlMs;
 }

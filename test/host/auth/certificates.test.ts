@@ -1,5 +1,5 @@
 /**
- * Client certificates as users: with --client-cert-auth, never through the gateway, and a token counts before them.
+ * Client certificates identify users with --client-cert-auth, except through the gateway. A token takes precedence.
  */
 import assert from 'node:assert/strict';
 import { request } from 'node:https';
@@ -10,7 +10,7 @@ import { encode } from '../../../src/wire/schema.js';
 import { type CertificateName, certificates } from '../../support/certificates.js';
 
 const { ca, of } = await certificates();
-const denied = { code: 7, message: 'etcdserver: permission denied' };
+const DENIED = { code: 7, message: 'etcdserver: permission denied' };
 
 async function start(clientCertAuth: boolean): Promise<Cluster> {
   const { certFile, keyFile } = of.server;
@@ -31,7 +31,7 @@ function clientOf(cluster: Cluster, name: CertificateName, credentials = {}) {
   return connect({ endpoints: cluster.endpoints, tls: { ca: ca.cert, cert, key }, ...credentials });
 }
 
-/** A request of alice's to the gateway. */
+/** Sends a gateway request with alice's certificate. */
 function gateway(cluster: Cluster): Promise<{ status: number | undefined; body: string }> {
   const { cert, key } = of.client;
   const url = `${cluster.endpoints[0]}/v3/kv/range`;
@@ -48,7 +48,7 @@ function gateway(cluster: Cluster): Promise<{ status: number | undefined; body: 
   });
 }
 
-test('the certificate’s name is the user', async () => {
+test('the common name of a client certificate identifies the user', async () => {
   const cluster = await start(true);
   using alice = clientOf(cluster, 'client');
   using bob = clientOf(cluster, 'other');
@@ -57,12 +57,12 @@ test('the certificate’s name is the user', async () => {
     assert.equal((await gateway(cluster)).status, 200, 'auth is off');
     await root.auth.enable();
     await alice.put('a/b', '1');
-    await assert.rejects(alice.get('b'), denied);
-    await assert.rejects(bob.get('a/b'), denied, 'nobody has made bob a user');
+    await assert.rejects(alice.get('b'), DENIED);
+    await assert.rejects(bob.get('a/b'), DENIED, 'bob is not a user');
     await root.put('b', '2');
     const lock = encode('v3lockpb.LockRequest', { name: Buffer.from('a/lock') });
     await alice.channel.unary(Method.Lock, lock);
-    await assert.rejects(bob.channel.unary(Method.Lock, lock), { code: 2, message: denied.message });
+    await assert.rejects(bob.channel.unary(Method.Lock, lock), { code: 2, message: DENIED.message });
     assert.deepEqual(await gateway(cluster), {
       status: 400,
       body: 'CommonName of client sending a request against gateway will be ignored and not used as expected\n',
@@ -74,7 +74,7 @@ test('the certificate’s name is the user', async () => {
   }
 });
 
-test('a certificate that is merely required lets the client in but names no user', async () => {
+test('without clientCertAuth a certificate allows connecting but identifies no user', async () => {
   const cluster = await start(false);
   using alice = clientOf(cluster, 'client');
   using root = clientOf(cluster, 'client', { username: 'root', password: 'secret' });

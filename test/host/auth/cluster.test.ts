@@ -1,5 +1,5 @@
 /**
- * Auth from outside, on three members: etcdctl, the gateway, locks, npm's etcd3, the command, and tokens of both kinds.
+ * End-to-end auth on three members with both token types: etcdctl, the gateway, locks, npm's etcd3 and the CLI.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -26,26 +26,26 @@ const privatePath = join(directory, 'private.pem');
 const publicPath = join(directory, 'public.pem');
 writeFileSync(privatePath, privateKey.export({ type: 'pkcs8', format: 'pem' }));
 writeFileSync(publicPath, publicKey.export({ type: 'spki', format: 'pem' }));
-const signed = `jwt,sign-method=ES256,pub-key=${publicPath},priv-key=${privatePath},ttl=10m`;
+const SIGNED = `jwt,sign-method=ES256,pub-key=${publicPath},priv-key=${privatePath},ttl=10m`;
 
-const denied = 'etcdserver: permission denied';
-const nobody = 'etcdserver: user name is empty';
+const DENIED = 'etcdserver: permission denied';
+const NO_USER = 'etcdserver: user name is empty';
 
-for (const authToken of ['simple', signed]) {
+for (const authToken of ['simple', SIGNED]) {
   const isSigned = authToken !== 'simple';
   test(isSigned ? 'signed tokens' : 'simple tokens', async t => {
     const cluster = await start({ members: 3, authToken });
     try {
       await prepare(cluster);
-      // To the two programs a token is a text.
-      if (!isSigned) await t.test('etcdctl', one => etcdctl(one, cluster));
-      await t.test('the gateway', () => gateway(cluster));
-      await t.test('locks, elections and streams have the rights of their caller', () => streams(cluster));
-      await t.test('npm etcd3', () => npmClient(cluster, isSigned));
-      if (!isSigned) await t.test('the command', () => command(cluster));
-      if (isSigned) await t.test('a token of an old revision', () => oldRevision(cluster));
-      else await t.test('a member that was restarted knows no tokens', () => restart(cluster));
-      await t.test('whoever runs the cluster has every right', async () => {
+      // The token type makes no difference to etcdctl and the CLI.
+      if (!isSigned) await t.test('etcdctl authenticates and manages users', one => etcdctl(one, cluster));
+      await t.test('the gateway accepts tokens in headers', () => gateway(cluster));
+      await t.test("locks, elections and streams use the caller's permissions", () => streams(cluster));
+      await t.test('npm etcd3 authenticates', () => npmClient(cluster, isSigned));
+      if (!isSigned) await t.test('the CLI accepts --user and --password', () => command(cluster));
+      if (isSigned) await t.test('a token with an old auth revision is rejected', () => oldRevision(cluster));
+      else await t.test('a client logs in again after its member restarts', () => restart(cluster));
+      await t.test('the in-process client has root permissions', async () => {
         await cluster.client().put('other', 'x');
         const { records } = await cluster.snapshot(join(directory, `own-${isSigned}.db`));
         assert.ok(records > 0);
@@ -60,7 +60,7 @@ function start(options: ClusterOptions): Promise<Cluster> {
   return startCluster({ logLevel: 'silent', bcryptCost: 4, ...options });
 }
 
-/** root, and ann, who may do everything below a/. */
+/** Creates root and ann, who may read and write a/, and enables auth. */
 async function prepare(cluster: Cluster): Promise<void> {
   const { user, role, auth } = cluster.client();
   await user.add('root', 'secret');
@@ -88,8 +88,8 @@ async function etcdctl(t: TestContext, cluster: Cluster): Promise<void> {
   assert.equal(await run(...root, 'put', 'b', '1'), 'OK\n');
   assert.equal(await run(...ann, 'put', 'a/b', '2'), 'OK\n');
   assert.equal(await run(...ann, 'get', 'a/', '--prefix', '--print-value-only'), '2\n');
-  assert.equal(await run(...ann, 'get', 'b'), `Error: ${denied}`);
-  assert.equal(await run('get', 'b'), `Error: ${nobody}`);
+  assert.equal(await run(...ann, 'get', 'b'), `Error: ${DENIED}`);
+  assert.equal(await run('get', 'b'), `Error: ${NO_USER}`);
   const failed = 'Error: etcdserver: authentication failed, invalid user ID or password';
   assert.equal(await run('--user', 'ann:nothing', 'get', 'a/b'), failed);
   assert.equal(await run(...root, 'user', 'add', 'bo:pass'), 'User bo created\n');
@@ -98,12 +98,12 @@ async function etcdctl(t: TestContext, cluster: Cluster): Promise<void> {
   assert.equal(await run('--user', 'bo:pass', 'get', 'a/b', '--print-value-only'), '2\n');
   assert.equal(await run(...root, 'user', 'delete', 'bo'), 'User bo deleted\n');
   assert.equal(await run('--user', 'bo:pass', 'get', 'a/b'), failed);
-  assert.equal(await run(...ann, 'role', 'list'), `Error: ${denied}`);
+  assert.equal(await run(...ann, 'role', 'list'), `Error: ${DENIED}`);
   assert.match(await run(...root, 'role', 'get', 'a'), /KV Read:\n\t\[a\/, a0\) \(prefix a\/\)/);
 }
 
 async function gateway(cluster: Cluster): Promise<void> {
-  const ask = async (path: string, body: object, headers: Record<string, string> = {}) => {
+  const query = async (path: string, body: object, headers: Record<string, string> = {}) => {
     const response = await fetch(`${cluster.endpoints[1]}${path}`, {
       method: 'POST',
       body: JSON.stringify(body),
@@ -112,23 +112,23 @@ async function gateway(cluster: Cluster): Promise<void> {
     return { status: response.status, body: (await response.json()) as Record<string, unknown> };
   };
   const key = Buffer.from('a/gateway').toString('base64');
-  const login = await ask('/v3/auth/authenticate', { name: 'ann', password: 'wonder' });
+  const login = await query('/v3/auth/authenticate', { name: 'ann', password: 'wonder' });
   const token = login.body.token as string;
   for (const authorization of [token, `Bearer ${token}`]) {
-    assert.equal((await ask('/v3/kv/put', { key, value: key }, { authorization })).status, 200);
+    assert.equal((await query('/v3/kv/put', { key, value: key }, { authorization })).status, 200);
   }
-  assert.equal((await ask('/v3/kv/put', { key, value: key }, { 'grpc-metadata-token': token })).status, 200);
-  const range = await ask('/v3/kv/range', { key }, { authorization: token });
+  assert.equal((await query('/v3/kv/put', { key, value: key }, { 'grpc-metadata-token': token })).status, 200);
+  const range = await query('/v3/kv/range', { key }, { authorization: token });
   assert.equal(range.body.count, '1');
-  const without = await ask('/v3/kv/range', { key });
-  assert.deepEqual([without.status, without.body.message], [400, nobody]);
-  const wrong = await ask('/v3/kv/range', { key }, { authorization: 'nonsense' });
+  const without = await query('/v3/kv/range', { key });
+  assert.deepEqual([without.status, without.body.message], [400, NO_USER]);
+  const wrong = await query('/v3/kv/range', { key }, { authorization: 'nonsense' });
   assert.deepEqual([wrong.status, wrong.body.message], [401, 'etcdserver: invalid auth token']);
-  const other = await ask('/v3/kv/range', { key: 'YWE=' }, { authorization: token });
-  assert.deepEqual([other.status, other.body.message], [403, denied]);
-  const refused = await ask('/v3/auth/authenticate', { name: 'ann', password: 'x' });
+  const other = await query('/v3/kv/range', { key: 'YWE=' }, { authorization: token });
+  assert.deepEqual([other.status, other.body.message], [403, DENIED]);
+  const refused = await query('/v3/auth/authenticate', { name: 'ann', password: 'x' });
   assert.equal(refused.status, 400);
-  const locked = await ask('/v3/lock/lock', { name: key }, { authorization: token });
+  const locked = await query('/v3/lock/lock', { name: key }, { authorization: token });
   assert.equal(locked.status, 200);
 }
 
@@ -143,14 +143,14 @@ async function streams(cluster: Cluster): Promise<void> {
       return [grpcStatus, grpcMessage];
     };
     assert.deepEqual(await lock('a/lock', ann), [0, '']);
-    assert.deepEqual(await lock('lock', ann), [2, denied]);
-    assert.deepEqual(await lock('a/other', {}), [2, nobody]);
+    assert.deepEqual(await lock('lock', ann), [2, DENIED]);
+    assert.deepEqual(await lock('a/other', {}), [2, NO_USER]);
     const leader = encode('v3electionpb.LeaderRequest', { name: Buffer.from('jobs') });
     const { grpcMessage } = await client.unary('/v3electionpb.Election/Leader', leader, ann);
-    assert.equal(grpcMessage, denied);
+    assert.equal(grpcMessage, DENIED);
     for (const [options, text] of [
-      [ann, denied],
-      [{}, nobody],
+      [ann, DENIED],
+      [{}, NO_USER],
     ] as const) {
       const snapshot = await client.unary('/etcdserverpb.Maintenance/Snapshot', new Uint8Array(0), options);
       assert.equal(snapshot.grpcMessage, text);
@@ -171,7 +171,7 @@ async function streams(cluster: Cluster): Promise<void> {
 }
 
 async function npmClient(cluster: Cluster, isSigned: boolean): Promise<void> {
-  // One member: another may not have applied yet what this one answered, and calls the token old then, as etcd does.
+  // Use one member: as in etcd, another may not have applied the latest change yet and would reject the token as old.
   const hosts = cluster.endpoints.slice(0, 1);
   const ann = new Etcd3({ hosts, auth: { username: 'ann', password: 'wonder' } });
   const root = new Etcd3({ hosts, auth: { username: 'root', password: 'secret' } });
@@ -179,13 +179,13 @@ async function npmClient(cluster: Cluster, isSigned: boolean): Promise<void> {
     await ann.put('a/npm').value('1');
     assert.equal(await ann.get('a/npm').string(), '1');
     await assert.rejects(ann.get('npm').string(), /permission denied/);
-    // It does not log in again when its token is of an old revision, not with etcd either.
+    // etcd3 does not log in again when its token has an old revision, with etcd either.
     if (isSigned) return;
     await root.role('npm').create();
     await root.role('npm').grant({ permission: 'Read', range: root.range('npm') });
     await root.user('ann').addRole('npm');
     await root.put('npm').value('2');
-    assert.equal(await ann.get('npm').string(), '2', 'a right that was given after the login');
+    assert.equal(await ann.get('npm').string(), '2', 'a permission granted after the login applies');
     assert.deepEqual(
       (await root.user('ann').roles()).map(({ name }) => name),
       ['a', 'npm'],
@@ -208,7 +208,7 @@ async function command(cluster: Cluster): Promise<void> {
   assert.ok(statSync(file).size > 10_000);
   const refused = join(directory, 'refused.db');
   const save = snapshotCommand(['save', refused, '--endpoints', host, '--user', 'ann:wonder'], print);
-  await assert.rejects(save, { name: 'StartError', message: new RegExp(denied) });
+  await assert.rejects(save, { name: 'StartError', message: new RegExp(DENIED) });
   assert.equal(existsSync(refused), false);
   await assert.rejects(memberCommand(['list', '--endpoints', host], print), /user name is empty/);
 }
@@ -223,7 +223,7 @@ async function oldRevision(cluster: Cluster): Promise<void> {
   await own.role.grantPermission('a', 'more', 'read');
   const client = await GrpcClient.connect(new URL(cluster.endpoints[0] as string).host);
   const put = encode('etcdserverpb.PutRequest', { key: Buffer.from('a/b'), value: Buffer.from('x') });
-  // A transaction without operations needs no right, and is refused all the same.
+  // An empty transaction needs no permission but is still rejected.
   for (const [method, request] of [
     ['Put', put],
     ['Txn', new Uint8Array(0)],
@@ -247,7 +247,7 @@ async function restart(cluster: Cluster): Promise<void> {
   await ann.put('a/restart', '2');
 }
 
-test('tokens signed elsewhere: a cluster with the public key reads them, and gives none itself', async () => {
+test('a cluster with only the public key verifies tokens but issues none', async () => {
   const cluster = await start({ members: 1, authToken: `jwt,sign-method=ES256,pub-key=${publicPath}` });
   try {
     await prepare(cluster);
@@ -257,12 +257,12 @@ test('tokens signed elsewhere: a cluster with the public key reads them, and giv
     const { revision } = await cluster.client().auth.status();
     const client = await GrpcClient.connect(new URL(cluster.endpoints[0] as string).host);
     const range = encode('etcdserverpb.RangeRequest', { key: Buffer.from('a/b') });
-    const ask = async (token: string) => {
+    const query = async (token: string) => {
       const { grpcStatus, grpcMessage } = await client.unary('/etcdserverpb.KV/Range', range, { metadata: { token } });
       return [grpcStatus, grpcMessage];
     };
-    assert.deepEqual(await ask(await elsewhere.sign('ann', revision)), [0, '']);
-    assert.deepEqual(await ask(`${await elsewhere.sign('ann', revision)}x`), [16, 'etcdserver: invalid auth token']);
+    assert.deepEqual(await query(await elsewhere.sign('ann', revision)), [0, '']);
+    assert.deepEqual(await query(`${await elsewhere.sign('ann', revision)}x`), [16, 'etcdserver: invalid auth token']);
     client.close();
     await assert.rejects(cluster.client().auth.authenticate('ann', 'wonder'), {
       code: 2,
@@ -273,14 +273,14 @@ test('tokens signed elsewhere: a cluster with the public key reads them, and giv
   }
 });
 
-test('a key that does not fit ends the start before anything is written', async () => {
+test('a key of the wrong type fails the start before anything is written', async () => {
   const dataDir = join(directory, 'never');
   const options = { dataDir, authToken: `jwt,sign-method=RS256,priv-key=${privatePath}` };
   await assert.rejects(start(options), { name: 'StartError', message: /no rsa key/ });
   assert.equal(existsSync(dataDir), false);
 });
 
-test('a plain start loads nothing of this', async () => {
+test('a default start loads no JWT or bcrypt modules', async () => {
   const coverage = join(directory, 'coverage');
   const index = new URL('../../../src/index.js', import.meta.url).href;
   const script = join(directory, 'start.mjs');
@@ -297,7 +297,7 @@ test('a plain start loads nothing of this', async () => {
   });
   assert.ok(
     loaded.some(url => url.endsWith('/host/endpoint/router.js')),
-    'what is loaded is known',
+    'coverage lists the loaded modules',
   );
   const heavy = /node_modules\/(jose|bcryptjs|piscina)\/|host\/auth\/jwt\.js|tasks\/passwords\.js/;
   assert.deepEqual(

@@ -1,6 +1,6 @@
 /**
- * Auth on three real members, asked through their ports with callers: every member decides alike, whatever it has been
- * through. Who hashes passwords and reads metadata is not here: the host's half has tests of its own.
+ * Auth on three real members, called through their ports: every member decides the same way, also after restarts and
+ * snapshots. Password hashing and metadata belong to the host and are tested separately.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -25,7 +25,7 @@ import { startTestCluster } from '../../support/cluster.js';
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 const HASH_TEXT = '$2a$04$not.a.hash.that.anybody.compares';
 const hashedPassword = Buffer.from(HASH_TEXT).toString('base64');
-const nobody: CallContext = {};
+const anonymous: CallContext = {};
 const named = (name: string): CallContext => ({ principal: encodeCommonNamePrincipal(name) });
 const withToken = (token: string): CallContext => ({ principal: encodeTokenPrincipal(token) });
 const DENIED = 'etcdserver: permission denied';
@@ -38,24 +38,24 @@ function folder(t: TestContext): string {
   return path;
 }
 
-class Stage {
+class Fixture {
   readonly cluster: Cluster;
 
   constructor(cluster: Cluster) {
     this.cluster = cluster;
   }
 
-  static async start(t: TestContext, options: ClusterOptions = {}): Promise<Stage> {
+  static async start(t: TestContext, options: ClusterOptions = {}): Promise<Fixture> {
     const cluster = await startTestCluster(t, { keepProcessAlive: true, ...options });
-    return new Stage(cluster);
+    return new Fixture(cluster);
   }
 
   get ports(): MemberPort[] {
     return this.cluster.members.map(member => (member as Supervised).handle.port);
   }
 
-  /** What member `at` answers: the message, or the error's text. */
-  async ask(at: number, context: CallContext, method: Method, request: Uint8Array): Promise<Uint8Array | string> {
+  /** Calls member `at` and returns the response or the error text. */
+  async call(at: number, context: CallContext, method: Method, request: Uint8Array): Promise<Uint8Array | string> {
     try {
       return await askMember(this.ports[at] as MemberPort, method, request, { timeoutMs: 10_000 }, context);
     } catch (error) {
@@ -65,24 +65,24 @@ class Stage {
   }
 
   /** `ok`, or the error's text. */
-  async tell<Name extends MessageName>(
+  async outcome<Name extends MessageName>(
     context: CallContext,
     method: Method,
     message: Name,
     request: MessageInput<Name> = {} as MessageInput<Name>,
     at = 0,
   ): Promise<string> {
-    const answer = await this.ask(at, context, method, encode(message, request));
-    return typeof answer === 'string' ? answer : 'ok';
+    const reply = await this.call(at, context, method, encode(message, request));
+    return typeof reply === 'string' ? reply : 'ok';
   }
 
   get(context: CallContext, key: string, at = 0, serializable = false): Promise<string> {
-    return this.tell(context, Method.KvRange, 'etcdserverpb.RangeRequest', { key: bytes(key), serializable }, at);
+    return this.outcome(context, Method.KvRange, 'etcdserverpb.RangeRequest', { key: bytes(key), serializable }, at);
   }
 
   put(context: CallContext, key: string, at = 0, lease = 0n): Promise<string> {
     const request = { key: bytes(key), value: bytes('v'), lease };
-    return this.tell(context, Method.KvPut, 'etcdserverpb.PutRequest', request, at);
+    return this.outcome(context, Method.KvPut, 'etcdserverpb.PutRequest', request, at);
   }
 
   /** Users root, alice (READWRITE a..b) and bob (READ a..b), and auth on. */
@@ -91,7 +91,7 @@ class Stage {
       method: Method,
       message: Name,
       request: MessageInput<Name>,
-    ): Promise<void> => assert.equal(await this.tell(nobody, method, message, request), 'ok', message);
+    ): Promise<void> => assert.equal(await this.outcome(anonymous, method, message, request), 'ok', message);
     for (const name of ['root', 'alice', 'bob']) {
       await admin(Method.UserAdd, 'etcdserverpb.AuthUserAddRequest', { name, hashedPassword });
     }
@@ -104,48 +104,48 @@ class Stage {
       await admin(Method.UserGrantRole, 'etcdserverpb.AuthUserGrantRoleRequest', { user, role });
     }
     await admin(Method.AuthEnable, 'etcdserverpb.AuthEnableRequest', {});
-    // A confirmed read: from then on every member knows, also what it answers by itself.
+    // A linearizable read makes every member catch up, so that its local checks are current too.
     for (const at of this.ports.keys()) assert.equal(await this.get(serverContext, 'a', at), 'ok');
   }
 
-  async facts(at: number, name: string) {
-    const answer = await this.ask(at, serverContext, Method.AuthPassword, bytes(name));
-    assert.ok(typeof answer !== 'string', String(answer));
-    return decodePasswordInfo(answer);
+  async passwordInfo(at: number, name: string) {
+    const reply = await this.call(at, serverContext, Method.AuthPassword, bytes(name));
+    assert.ok(typeof reply !== 'string', String(reply));
+    return decodePasswordInfo(reply);
   }
 
   async login(at: number, name: string): Promise<string> {
-    const { revision } = await this.facts(at, name);
-    const answer = await this.ask(
+    const { revision } = await this.passwordInfo(at, name);
+    const reply = await this.call(
       at,
       serverContext,
       Method.Authenticate,
       encodeAuthenticate(revision, name, 'sixteenlettersss'),
     );
-    assert.ok(typeof answer !== 'string', String(answer));
-    return decodeAuthenticated(answer).response.token;
+    assert.ok(typeof reply !== 'string', String(reply));
+    return decodeAuthenticated(reply).response.token;
   }
 
-  /** The hash over everything of every running member, read after all have applied what was acknowledged. */
+  /** Returns each running member's hash of the whole store, after it has applied all acknowledged writes. */
   async hashes(): Promise<number[]> {
     const hashes: number[] = [];
     for (const [at, { running }] of this.cluster.members.entries()) {
       if (!running) continue;
       assert.equal(await this.get(serverContext, 'a', at), 'ok');
-      const answer = await this.ask(at, serverContext, Method.Hash, new Uint8Array(0));
-      assert.ok(typeof answer !== 'string', String(answer));
-      hashes.push(decode('etcdserverpb.HashResponse', answer).hash);
+      const reply = await this.call(at, serverContext, Method.Hash, new Uint8Array(0));
+      assert.ok(typeof reply !== 'string', String(reply));
+      hashes.push(decode('etcdserverpb.HashResponse', reply).hash);
     }
     return hashes;
   }
 
-  stream<Name extends MessageName>(context: CallContext, method: Method, response: Name, at = 0): Heard<Name> {
-    return new Heard(this.ports[at] as MemberPort, context, method, response);
+  stream<Name extends MessageName>(context: CallContext, method: Method, response: Name, at = 0): StreamReader<Name> {
+    return new StreamReader(this.ports[at] as MemberPort, context, method, response);
   }
 }
 
-/** A stream of a member, message by message. */
-class Heard<Name extends MessageName> implements StreamWaiter {
+/** Reads a member's stream one message at a time. */
+class StreamReader<Name extends MessageName> implements StreamWaiter {
   readonly #port: MemberPort;
   readonly #id: number;
   readonly #response: Name;
@@ -180,13 +180,23 @@ class Heard<Name extends MessageName> implements StreamWaiter {
 }
 
 test('every member identifies clients by tokens, certificates and claims, or as anonymous', async t => {
-  const stage = await Stage.start(t);
-  assert.deepEqual(await stage.facts(0, 'alice'), { enabled: false, hash: '', noPassword: false, revision: 1 });
-  assert.equal(await stage.get(withToken('any.1'), 'a1'), 'ok', 'with auth off nobody is looked at');
-  await stage.prepare();
-  const { revision } = await stage.facts(1, 'alice');
-  assert.deepEqual(await stage.facts(2, 'alice'), { enabled: true, hash: HASH_TEXT, noPassword: false, revision });
-  const stale = await stage.ask(
+  const fixture = await Fixture.start(t);
+  assert.deepEqual(await fixture.passwordInfo(0, 'alice'), {
+    enabled: false,
+    hash: '',
+    noPassword: false,
+    revision: 1,
+  });
+  assert.equal(await fixture.get(withToken('any.1'), 'a1'), 'ok', 'tokens are ignored while auth is disabled');
+  await fixture.prepare();
+  const { revision } = await fixture.passwordInfo(1, 'alice');
+  assert.deepEqual(await fixture.passwordInfo(2, 'alice'), {
+    enabled: true,
+    hash: HASH_TEXT,
+    noPassword: false,
+    revision,
+  });
+  const stale = await fixture.call(
     0,
     serverContext,
     Method.Authenticate,
@@ -194,40 +204,42 @@ test('every member identifies clients by tokens, certificates and claims, or as 
   );
   assert.equal(stale, 'etcdserver: revision of auth store is old');
   for (const method of [Method.AuthPassword, Method.Authenticate]) {
-    assert.equal(await stage.ask(0, named('root'), method, bytes('alice')), 'etcdserver: unknown method');
+    assert.equal(await fixture.call(0, named('root'), method, bytes('alice')), 'etcdserver: unknown method');
   }
 
-  // A token of one member counts at once at every other: who has not applied the login waits for it.
+  // A token is valid on every member immediately: a member that has not applied the login waits for it.
   for (let round = 0; round < 20; round += 1) {
-    const token = await stage.login(round % 3, 'alice');
-    const answers = await Promise.all([0, 1, 2].map(at => stage.get(withToken(token), 'a1', at, true)));
+    const token = await fixture.login(round % 3, 'alice');
+    const answers = await Promise.all([0, 1, 2].map(at => fixture.get(withToken(token), 'a1', at, true)));
     assert.deepEqual(answers, ['ok', 'ok', 'ok']);
   }
-  const alice = withToken(await stage.login(0, 'alice'));
+  const alice = withToken(await fixture.login(0, 'alice'));
   for (let at = 0; at < 3; at += 1) {
-    assert.equal(await stage.put(alice, 'a1', at), 'ok');
-    assert.equal(await stage.put(alice, 'b1', at), DENIED);
-    assert.equal(await stage.get(alice, 'b1', at), DENIED);
-    assert.equal(await stage.get(withToken('sixteenlettersss.3'), 'a1', at), UNKNOWN_TOKEN);
-    assert.equal(await stage.put(withToken('no-token'), 'a1', at), UNKNOWN_TOKEN);
-    assert.equal(await stage.get(named('bob'), 'a1', at, true), 'ok');
-    assert.equal(await stage.get(named('eve'), 'a1', at), DENIED);
-    assert.equal(await stage.get(nobody, 'a1', at), EMPTY);
-    assert.equal(await stage.put(nobody, 'a1', at), EMPTY);
-    assert.equal(await stage.put({ principal: encodeClaimsPrincipal('alice', revision) }, 'a1', at), 'ok');
+    assert.equal(await fixture.put(alice, 'a1', at), 'ok');
+    assert.equal(await fixture.put(alice, 'b1', at), DENIED);
+    assert.equal(await fixture.get(alice, 'b1', at), DENIED);
+    assert.equal(await fixture.get(withToken('sixteenlettersss.3'), 'a1', at), UNKNOWN_TOKEN);
+    assert.equal(await fixture.put(withToken('no-token'), 'a1', at), UNKNOWN_TOKEN);
+    assert.equal(await fixture.get(named('bob'), 'a1', at, true), 'ok');
+    assert.equal(await fixture.get(named('eve'), 'a1', at), DENIED);
+    assert.equal(await fixture.get(anonymous, 'a1', at), EMPTY);
+    assert.equal(await fixture.put(anonymous, 'a1', at), EMPTY);
+    assert.equal(await fixture.put({ principal: encodeClaimsPrincipal('alice', revision) }, 'a1', at), 'ok');
     const old = { principal: encodeClaimsPrincipal('alice', revision - 1) };
-    assert.equal(await stage.put(old, 'a1', at), 'etcdserver: revision of auth store is old');
-    assert.equal(await stage.put(serverContext, 'b1', at), 'ok', 'the embedding program is the administrator');
+    assert.equal(await fixture.put(old, 'a1', at), 'etcdserver: revision of auth store is old');
+    assert.equal(await fixture.put(serverContext, 'b1', at), 'ok', 'the embedding program is the administrator');
   }
-  assert.equal(new Set(await stage.hashes()).size, 1);
+  assert.equal(new Set(await fixture.hashes()).size, 1);
 });
 
-test('what is not about keys wants some user, or root, or the right to the keys behind it', async t => {
-  const stage = await Stage.start(t);
-  await stage.prepare();
+test('non-KV calls require a user, root, or permission for the keys involved', async t => {
+  const fixture = await Fixture.start(t);
+  await fixture.prepare();
   const need = async (method: Method, message: MessageName, request: object = {}): Promise<string[]> =>
     Promise.all(
-      [nobody, withToken('x'), named('bob')].map(who => stage.tell(who, method, message, request as never, 1)),
+      [anonymous, withToken('x'), named('bob')].map(caller =>
+        fixture.outcome(caller, method, message, request as never, 1),
+      ),
     );
   const forUsers = [EMPTY, UNKNOWN_TOKEN, 'ok'];
   const forRoot = [EMPTY, UNKNOWN_TOKEN, DENIED];
@@ -245,52 +257,58 @@ test('what is not about keys wants some user, or root, or the right to the keys 
   assert.deepEqual(await need(Method.Downgrade, 'etcdserverpb.DowngradeRequest'), forRoot);
   assert.deepEqual(await need(Method.MemberRemove, 'etcdserverpb.MemberRemoveRequest', { ID: 1n }), forRoot);
   assert.deepEqual(await need(Method.UserList, 'etcdserverpb.AuthUserListRequest'), forRoot);
-  assert.equal(await stage.tell(named('root'), Method.UserList, 'etcdserverpb.AuthUserListRequest'), 'ok');
-  assert.equal(await stage.stream(named('bob'), Method.Snapshot, 'etcdserverpb.SnapshotResponse').next(), 'ended 37 ');
+  assert.equal(await fixture.outcome(named('root'), Method.UserList, 'etcdserverpb.AuthUserListRequest'), 'ok');
+  assert.equal(
+    await fixture.stream(named('bob'), Method.Snapshot, 'etcdserverpb.SnapshotResponse').next(),
+    'ended 37 ',
+  );
 
   const [alice, bob] = [named('alice'), named('bob')];
   const ID = 77n;
-  assert.equal(await stage.tell(alice, Method.LeaseGrant, 'etcdserverpb.LeaseGrantRequest', { ID, TTL: 60n }), 'ok');
+  assert.equal(
+    await fixture.outcome(alice, Method.LeaseGrant, 'etcdserverpb.LeaseGrantRequest', { ID, TTL: 60n }),
+    'ok',
+  );
   for (let at = 0; at < 3; at += 1) {
-    assert.equal(await stage.put(alice, `a${at}`, at, ID), 'ok');
-    const ask = (who: CallContext, keys: boolean): Promise<string> =>
-      stage.tell(who, Method.LeaseTimeToLive, 'etcdserverpb.LeaseTimeToLiveRequest', { ID, keys }, at);
-    assert.deepEqual(await Promise.all([ask(bob, true), ask(named('eve'), false), ask(nobody, false)]), [
+    assert.equal(await fixture.put(alice, `a${at}`, at, ID), 'ok');
+    const call = (caller: CallContext, keys: boolean): Promise<string> =>
+      fixture.outcome(caller, Method.LeaseTimeToLive, 'etcdserverpb.LeaseTimeToLiveRequest', { ID, keys }, at);
+    assert.deepEqual(await Promise.all([call(bob, true), call(named('eve'), false), call(anonymous, false)]), [
       'ok',
       'ok',
       EMPTY,
     ]);
-    assert.equal(await ask(named('eve'), true), DENIED);
-    const list = (who: CallContext): Promise<string> =>
-      stage.tell(who, Method.LeaseLeases, 'etcdserverpb.LeaseLeasesRequest', {}, at);
-    assert.deepEqual(await Promise.all([list(bob), list(named('eve')), list(nobody)]), ['ok', DENIED, EMPTY]);
-    for (const [who, expected] of [
+    assert.equal(await call(named('eve'), true), DENIED);
+    const list = (caller: CallContext): Promise<string> =>
+      fixture.outcome(caller, Method.LeaseLeases, 'etcdserverpb.LeaseLeasesRequest', {}, at);
+    assert.deepEqual(await Promise.all([list(bob), list(named('eve')), list(anonymous)]), ['ok', DENIED, EMPTY]);
+    for (const [caller, expected] of [
       [bob, 'ended 37 '],
-      [nobody, 'ended 30 '],
+      [anonymous, 'ended 30 '],
       [withToken('x'), 'ended 41 '],
     ] as const) {
-      const stream = stage.stream(who, Method.LeaseKeepAlive, 'etcdserverpb.LeaseKeepAliveResponse', at);
+      const stream = fixture.stream(caller, Method.LeaseKeepAlive, 'etcdserverpb.LeaseKeepAliveResponse', at);
       stream.send('etcdserverpb.LeaseKeepAliveRequest', { ID });
       assert.equal(await stream.next(), expected);
     }
-    const stream = stage.stream(alice, Method.LeaseKeepAlive, 'etcdserverpb.LeaseKeepAliveResponse', at);
+    const stream = fixture.stream(alice, Method.LeaseKeepAlive, 'etcdserverpb.LeaseKeepAliveResponse', at);
     stream.send('etcdserverpb.LeaseKeepAliveRequest', { ID });
     const renewed = await stream.next();
     assert.ok(typeof renewed !== 'string' && renewed.TTL === 60n);
   }
-  const revoke = (who: CallContext): Promise<string> =>
-    stage.tell(who, Method.LeaseRevoke, 'etcdserverpb.LeaseRevokeRequest', { ID }, 2);
-  assert.deepEqual([await revoke(bob), await revoke(nobody), await revoke(alice)], [DENIED, EMPTY, 'ok']);
+  const revoke = (caller: CallContext): Promise<string> =>
+    fixture.outcome(caller, Method.LeaseRevoke, 'etcdserverpb.LeaseRevokeRequest', { ID }, 2);
+  assert.deepEqual([await revoke(bob), await revoke(anonymous), await revoke(alice)], [DENIED, EMPTY, 'ok']);
 });
 
-test('watches: refused with etcd’s reason, and cut when the right goes', async t => {
-  const stage = await Stage.start(t);
-  const early = stage.stream(nobody, Method.Watch, 'etcdserverpb.WatchResponse', 2);
+test("watches are denied with etcd's reason and canceled when the permission is revoked", async t => {
+  const fixture = await Fixture.start(t);
+  const early = fixture.stream(anonymous, Method.Watch, 'etcdserverpb.WatchResponse', 2);
   early.send('etcdserverpb.WatchRequest', { create_request: { key: bytes('a') } });
   await early.next();
-  await stage.prepare();
+  await fixture.prepare();
   const reason = (text: string): object => ({ created: true, canceled: true, watch_id: -1n, cancel_reason: text });
-  const seen = async (stream: Heard<'etcdserverpb.WatchResponse'>): Promise<object> => {
+  const seen = async (stream: StreamReader<'etcdserverpb.WatchResponse'>): Promise<object> => {
     const message = await stream.next();
     assert.ok(typeof message !== 'string', String(message));
     const { created, canceled, watch_id, cancel_reason, events } = message;
@@ -310,14 +328,14 @@ test('watches: refused with etcd’s reason, and cut when the right goes', async
     watch_id: id,
     cancel_reason: text,
   });
-  assert.deepEqual(await seen(early), cut(0n, userEmpty), 'who came while auth was off');
+  assert.deepEqual(await seen(early), cut(0n, userEmpty), 'a watch created while auth was disabled');
 
-  const watch = (who: CallContext, key: string, end = ''): Heard<'etcdserverpb.WatchResponse'> => {
-    const stream = stage.stream(who, Method.Watch, 'etcdserverpb.WatchResponse', 2);
+  const watch = (caller: CallContext, key: string, end = ''): StreamReader<'etcdserverpb.WatchResponse'> => {
+    const stream = fixture.stream(caller, Method.Watch, 'etcdserverpb.WatchResponse', 2);
     stream.send('etcdserverpb.WatchRequest', { create_request: { key: bytes(key), range_end: bytes(end) } });
     return stream;
   };
-  assert.deepEqual(await seen(watch(nobody, 'a')), reason(userEmpty));
+  assert.deepEqual(await seen(watch(anonymous, 'a')), reason(userEmpty));
   const invalid = 'rpc error: code = Unauthenticated desc = etcdserver: invalid auth token';
   assert.deepEqual(await seen(watch(withToken('x'), 'a')), reason(invalid));
   assert.deepEqual(await seen(watch(named('bob'), 'b')), reason(denied));
@@ -333,20 +351,20 @@ test('watches: refused with etcd’s reason, and cut when the right goes', async
     cancel_reason: '',
     keys: [key],
   });
-  assert.equal(await stage.put(named('alice'), 'a1'), 'ok');
+  assert.equal(await fixture.put(named('alice'), 'a1'), 'ok');
   const revoked = { role: 'bobs', key: bytes('a'), range_end: bytes('b') };
-  const forbid = stage.tell(
+  const forbid = fixture.outcome(
     named('root'),
     Method.RoleRevokePermission,
     'etcdserverpb.AuthRoleRevokePermissionRequest',
     revoked,
   );
   assert.equal(await forbid, 'ok');
-  assert.equal(await stage.put(named('alice'), 'a2'), 'ok');
+  assert.equal(await fixture.put(named('alice'), 'a2'), 'ok');
   assert.deepEqual([await seen(bob), await seen(bob)], [event('a1'), cut(0n, denied)]);
   assert.deepEqual([await seen(alice), await seen(alice)], [event('a1'), event('a2')]);
   assert.equal(
-    await stage.tell(named('root'), Method.UserDelete, 'etcdserverpb.AuthUserDeleteRequest', { name: 'alice' }),
+    await fixture.outcome(named('root'), Method.UserDelete, 'etcdserverpb.AuthUserDeleteRequest', { name: 'alice' }),
     'ok',
   );
   assert.deepEqual(await seen(alice), cut(0n, denied));
@@ -355,18 +373,18 @@ test('watches: refused with etcd’s reason, and cut when the right goes', async
 test('auth survives restarts, a snapshot between members and a snapshot file', async t => {
   const dataDir = join(folder(t), 'data');
   const options = { snapshotCount: 40, snapshotCatchUpEntries: 5 };
-  const stage = await Stage.start(t, { dataDir, ...options });
-  await stage.prepare();
-  const token = await stage.login(1, 'alice');
-  const [follower] = stage.cluster.members.flatMap((member, at) => (member === stage.cluster.leader() ? [] : [at]));
-  const away = stage.cluster.members[follower as number];
+  const fixture = await Fixture.start(t, { dataDir, ...options });
+  await fixture.prepare();
+  const token = await fixture.login(1, 'alice');
+  const [follower] = fixture.cluster.members.flatMap((member, at) => (member === fixture.cluster.leader() ? [] : [at]));
+  const stopped = fixture.cluster.members[follower as number];
   const at = (follower as number) === 0 ? 1 : 0;
-  assert.ok(away !== undefined);
+  assert.ok(stopped !== undefined);
 
-  // While it is away users change, and so much is written that it can only be sent the whole state.
-  await away.stop();
+  // While the follower is down, change users and write enough that it needs a snapshot.
+  await stopped.stop();
   for (const [user, role] of [['bob', 'alices']] as const) {
-    const grant = stage.tell(
+    const grant = fixture.outcome(
       named('root'),
       Method.UserGrantRole,
       'etcdserverpb.AuthUserGrantRoleRequest',
@@ -375,30 +393,35 @@ test('auth survives restarts, a snapshot between members and a snapshot file', a
     );
     assert.equal(await grant, 'ok');
   }
-  for (let count = 0; count < 150; count += 1) assert.equal(await stage.put(named('bob'), `a${count}`, at), 'ok');
-  await away.start();
-  assert.equal(await stage.put(named('bob'), 'a1', follower), 'ok');
-  assert.equal(await stage.put(named('bob'), 'b1', follower), DENIED);
-  assert.equal(await stage.get(nobody, 'a1', follower), EMPTY);
-  assert.equal(await stage.get(withToken(token), 'a1', follower, true), UNKNOWN_TOKEN, 'tokens are in memory only');
-  assert.equal(new Set(await stage.hashes()).size, 1);
+  for (let count = 0; count < 150; count += 1) assert.equal(await fixture.put(named('bob'), `a${count}`, at), 'ok');
+  await stopped.start();
+  assert.equal(await fixture.put(named('bob'), 'a1', follower), 'ok');
+  assert.equal(await fixture.put(named('bob'), 'b1', follower), DENIED);
+  assert.equal(await fixture.get(anonymous, 'a1', follower), EMPTY);
+  assert.equal(await fixture.get(withToken(token), 'a1', follower, true), UNKNOWN_TOKEN, 'tokens are in memory only');
+  assert.equal(new Set(await fixture.hashes()).size, 1);
 
-  for (const member of stage.cluster.members) {
+  for (const member of fixture.cluster.members) {
     await member.kill();
     await member.start();
   }
-  assert.equal(await stage.get(nobody, 'a1', 1), EMPTY);
-  assert.equal(await stage.put(named('bob'), 'a1', 2), 'ok');
-  const hashes = await stage.hashes();
+  assert.equal(await fixture.get(anonymous, 'a1', 1), EMPTY);
+  assert.equal(await fixture.put(named('bob'), 'a1', 2), 'ok');
+  const hashes = await fixture.hashes();
   assert.deepEqual([hashes.length, new Set(hashes).size], [3, 1]);
 
   const file = join(folder(t), 'snapshot.db');
-  await stage.cluster.snapshot(file);
-  const { revision } = await stage.facts(0, 'bob');
-  await stage.cluster.close();
-  const restored = await Stage.start(t, { fromSnapshot: file });
-  assert.deepEqual(await restored.facts(2, 'bob'), { enabled: true, hash: HASH_TEXT, noPassword: false, revision });
-  assert.equal(await restored.get(nobody, 'a1', 1), EMPTY);
+  await fixture.cluster.snapshot(file);
+  const { revision } = await fixture.passwordInfo(0, 'bob');
+  await fixture.cluster.close();
+  const restored = await Fixture.start(t, { fromSnapshot: file });
+  assert.deepEqual(await restored.passwordInfo(2, 'bob'), {
+    enabled: true,
+    hash: HASH_TEXT,
+    noPassword: false,
+    revision,
+  });
+  assert.equal(await restored.get(anonymous, 'a1', 1), EMPTY);
   assert.equal(await restored.put(named('bob'), 'a1', 2), 'ok');
   assert.equal(await restored.put(named('bob'), 'b1', 2), DENIED);
   assert.equal(new Set(await restored.hashes()).size, 1);

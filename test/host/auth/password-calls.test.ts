@@ -1,11 +1,11 @@
 /**
- * The host's part of logins and of new passwords, before a member that answers by script.
+ * The host's handling of logins and password changes, against a scripted member.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compareSync, hashSync } from 'bcryptjs';
 import { Piscina } from 'piscina';
-import { Gate } from '../../../src/host/auth/gate.js';
+import { FairLimiter } from '../../../src/host/auth/fair-limiter.js';
 import type { HostAuth } from '../../../src/host/auth/host-auth.js';
 import { isPasswordMethod, passwordCall } from '../../../src/host/auth/password-calls.js';
 import { comparePassword } from '../../../src/host/auth/passwords.js';
@@ -25,21 +25,21 @@ import { decode, encode } from '../../../src/wire/schema.js';
 /** What was logged: fields and message. */
 const logged: unknown[][] = [];
 const log = { warn: (...record: unknown[]) => void logged.push(record) };
-const simple: HostAuth = { tokens: undefined, bcryptCost: 4, commonNames: false, log };
+const SIMPLE: HostAuth = { tokens: undefined, bcryptCost: 4, commonNames: false, log };
 const hash = hashSync('secret', 4);
 const client = new Uint8Array([3, 0, 1, 65, 66]);
 
-interface Asked {
+interface RecordedRequest {
   readonly method: Method;
   readonly request: Uint8Array;
   readonly principal: Uint8Array | undefined;
   readonly ofServer: boolean;
 }
 
-/** A member that gives one answer after the other and remembers what it was asked. */
+/** A fake member that returns scripted responses and records its requests. */
 class ScriptedPort implements AskedPort {
   readonly clock = realClock;
-  readonly asked: Asked[] = [];
+  readonly asked: RecordedRequest[] = [];
   leaving = false;
   readonly #answers: (Uint8Array | EtcdErrorCode)[];
 
@@ -57,7 +57,7 @@ class ScriptedPort implements AskedPort {
   ): number {
     this.asked.push({ method, request: request.slice(), principal, ofServer });
     const answer = this.#answers.shift();
-    assert.ok(answer !== undefined, `nothing was to be asked any more, not method ${method}`);
+    assert.ok(answer !== undefined, `unexpected request for method ${method}`);
     queueMicrotask(() => (typeof answer === 'number' ? waiter.end(answer, '') : waiter.reply(answer)));
     return 0;
   }
@@ -65,36 +65,36 @@ class ScriptedPort implements AskedPort {
   cancel(): void {}
 }
 
-function facts(change: Partial<PasswordInfo> = {}): Uint8Array {
+function passwordInfo(change: Partial<PasswordInfo> = {}): Uint8Array {
   return encodePasswordInfo({ enabled: true, hash, noPassword: false, revision: 5, ...change });
 }
 
-function login(port: AskedPort, password: string, auth = simple, name = 'ann'): Promise<Uint8Array> {
+function login(port: AskedPort, password: string, auth = SIMPLE, name = 'ann'): Promise<Uint8Array> {
   const request = encode('etcdserverpb.AuthenticateRequest', { name, password });
   return passwordCall(auth, port, Method.Authenticate, request, {}, { principal: client });
 }
 
-test('a login: the password is compared here, the member hears only that it was right', async () => {
+test('a login compares the password on the host and does not send it to the member', async () => {
   const response = encode('etcdserverpb.AuthenticateResponse', { header: { revision: 9n }, token: 'given.17' });
-  const port = new ScriptedPort(facts(), withRevision(5, response));
+  const port = new ScriptedPort(passwordInfo(), withRevision(5, response));
   const answer = decode('etcdserverpb.AuthenticateResponse', await login(port, 'secret'));
   assert.deepEqual([answer.token, answer.header?.revision], ['given.17', 9n]);
-  const [asked, told] = port.asked as [Asked, Asked];
+  const [asked, second] = port.asked as [RecordedRequest, RecordedRequest];
   assert.deepEqual([asked.method, Buffer.from(asked.request).toString()], [Method.AuthPassword, 'ann']);
-  assert.equal(told.method, Method.Authenticate);
-  const { revision, message } = splitRevision(told.request);
+  assert.equal(second.method, Method.Authenticate);
+  const { revision, message } = splitRevision(second.request);
   const entry = decode('etcdserverpb.InternalAuthenticateRequest', message);
   assert.deepEqual([revision, entry.name, entry.password], [5, 'ann', '']);
   assert.match(entry.simple_token, /^[a-zA-Z]{16}$/);
   for (const { principal, ofServer } of port.asked) assert.deepEqual([principal, ofServer], [undefined, true]);
 });
 
-test('users that change meanwhile: the password is compared again, with what it is now', async () => {
+test('a login compares the password again if the auth revision changed', async () => {
   const response = encode('etcdserverpb.AuthenticateResponse', { token: 'given.18' });
   const port = new ScriptedPort(
-    facts({ revision: 5 }),
+    passwordInfo({ revision: 5 }),
     EtcdErrorCode.AuthOldRevision,
-    facts({ revision: 6 }),
+    passwordInfo({ revision: 6 }),
     withRevision(6, response),
   );
   assert.equal(decode('etcdserverpb.AuthenticateResponse', await login(port, 'secret')).token, 'given.18');
@@ -107,7 +107,11 @@ test('users that change meanwhile: the password is compared again, with what it 
     ({ request }) => decode('etcdserverpb.InternalAuthenticateRequest', splitRevision(request).message).simple_token,
   );
   assert.notEqual(prefixes[0], prefixes[1]);
-  const changed = new ScriptedPort(facts(), EtcdErrorCode.AuthOldRevision, facts({ hash: hashSync('other', 4) }));
+  const changed = new ScriptedPort(
+    passwordInfo(),
+    EtcdErrorCode.AuthOldRevision,
+    passwordInfo({ hash: hashSync('other', 4) }),
+  );
   await assert.rejects(login(changed, 'secret'), /authentication failed, invalid user ID or password/);
 });
 
@@ -121,25 +125,25 @@ test('a signed token carries the revision that the login was applied at', async 
     },
   } as unknown as HostAuth['tokens'];
   const response = encode('etcdserverpb.AuthenticateResponse', { token: '' });
-  const port = new ScriptedPort(facts(), withRevision(6, response));
-  const answer = await login(port, 'secret', { ...simple, tokens });
+  const port = new ScriptedPort(passwordInfo(), withRevision(6, response));
+  const answer = await login(port, 'secret', { ...SIMPLE, tokens });
   assert.equal(decode('etcdserverpb.AuthenticateResponse', answer).token, 'a.b.c');
   assert.deepEqual(signed, [['ann', 6]]);
-  const { message } = splitRevision((port.asked[1] as Asked).request);
+  const { message } = splitRevision((port.asked[1] as RecordedRequest).request);
   assert.equal(decode('etcdserverpb.InternalAuthenticateRequest', message).simple_token, '');
   const reader = { canSign: false } as unknown as HostAuth['tokens'];
-  const refused = login(new ScriptedPort(facts()), 'secret', { ...simple, tokens: reader });
+  const refused = login(new ScriptedPort(passwordInfo()), 'secret', { ...SIMPLE, tokens: reader });
   await assert.rejects(refused, { code: 2, message: 'auth: token signing attempted with verify-only key' });
 });
 
-test('logins that fail are in the log as in etcd’s, without the password; others are not', async () => {
+test("only failed logins are logged, with etcd's message and without the password", async () => {
   logged.length = 0;
-  await assert.rejects(login(new ScriptedPort(facts()), 'Hidden'));
-  await assert.rejects(login(new ScriptedPort(facts({ hash: '' })), 'Hidden', simple, 'nobody'.repeat(1_000)));
-  await assert.rejects(login(new ScriptedPort(facts({ hash: '', noPassword: true })), 'Hidden'));
-  await assert.rejects(login(new ScriptedPort(facts({ enabled: false })), 'Hidden'));
+  await assert.rejects(login(new ScriptedPort(passwordInfo()), 'Hidden'));
+  await assert.rejects(login(new ScriptedPort(passwordInfo({ hash: '' })), 'Hidden', SIMPLE, 'nobody'.repeat(1_000)));
+  await assert.rejects(login(new ScriptedPort(passwordInfo({ hash: '', noPassword: true })), 'Hidden'));
+  await assert.rejects(login(new ScriptedPort(passwordInfo({ enabled: false })), 'Hidden'));
   const response = encode('etcdserverpb.AuthenticateResponse', { token: 'given.17' });
-  await login(new ScriptedPort(facts(), withRevision(5, response)), 'secret');
+  await login(new ScriptedPort(passwordInfo(), withRevision(5, response)), 'secret');
   const message = 'invalid authentication was requested';
   const failed = 'auth: authentication failed, invalid user ID or password';
   assert.deepEqual(logged, [
@@ -149,17 +153,17 @@ test('logins that fail are in the log as in etcd’s, without the password; othe
   ]);
 });
 
-test('logins that fail have etcd’s codes and texts', async () => {
+test("failed logins return etcd's codes and texts", async () => {
   const wrong = { code: 3, message: 'etcdserver: authentication failed, invalid user ID or password' };
-  await assert.rejects(login(new ScriptedPort(facts()), 'Secret'), wrong);
-  await assert.rejects(login(new ScriptedPort(facts()), ''), wrong);
-  await assert.rejects(login(new ScriptedPort(facts({ hash: '' })), 'secret'), wrong, 'no such user');
-  await assert.rejects(login(new ScriptedPort(facts({ hash: 'no bcrypt text' })), 'secret'), wrong);
-  await assert.rejects(login(new ScriptedPort(facts({ enabled: false })), 'secret'), {
+  await assert.rejects(login(new ScriptedPort(passwordInfo()), 'Secret'), wrong);
+  await assert.rejects(login(new ScriptedPort(passwordInfo()), ''), wrong);
+  await assert.rejects(login(new ScriptedPort(passwordInfo({ hash: '' })), 'secret'), wrong, 'no such user');
+  await assert.rejects(login(new ScriptedPort(passwordInfo({ hash: 'no bcrypt text' })), 'secret'), wrong);
+  await assert.rejects(login(new ScriptedPort(passwordInfo({ enabled: false })), 'secret'), {
     code: 9,
     message: 'etcdserver: authentication is not enabled',
   });
-  await assert.rejects(login(new ScriptedPort(facts({ hash: '', noPassword: true })), 'secret'), {
+  await assert.rejects(login(new ScriptedPort(passwordInfo({ hash: '', noPassword: true })), 'secret'), {
     code: 2,
     message: 'auth: authentication failed, password was given for no password user',
   });
@@ -167,13 +171,13 @@ test('logins that fail have etcd’s codes and texts', async () => {
     code: 14,
     message: 'etcdserver: request timed out',
   });
-  const undecodable = passwordCall(simple, new ScriptedPort(), Method.Authenticate, new Uint8Array([0x0a, 9]), {}, {});
+  const undecodable = passwordCall(SIMPLE, new ScriptedPort(), Method.Authenticate, new Uint8Array([0x0a, 9]), {}, {});
   await assert.rejects(undecodable, /^EtcdError: grpc: error unmarshalling request: /);
 });
 
-test('a member that is taken down gives no token away, and no error that etcd’s client takes for final', async () => {
+test('a stopping member returns a retryable error instead of a token', async () => {
   const response = encode('etcdserverpb.AuthenticateResponse', { token: 'given.17' });
-  const leaving = new ScriptedPort(facts(), withRevision(5, response));
+  const leaving = new ScriptedPort(passwordInfo(), withRevision(5, response));
   const answer = login(leaving, 'secret');
   leaving.leaving = true;
   const again = { code: 14, message: 'kvorum: the server is stopping' };
@@ -181,15 +185,15 @@ test('a member that is taken down gives no token away, and no error that etcd’
   await assert.rejects(login(new ScriptedPort(EtcdErrorCode.Stopped), 'secret'), again);
 });
 
-test('a new user’s password leaves as its hash, in etcd’s form; a hash the client made is overwritten', async () => {
+test("UserAdd sends a bcrypt hash in etcd's format and overwrites the client's hash", async () => {
   assert.ok(isPasswordMethod(Method.UserAdd) && isPasswordMethod(Method.UserChangePassword));
   assert.ok(!isPasswordMethod(Method.UserGet));
   const port = new ScriptedPort(new Uint8Array([7]));
   const given = { name: 'ann', password: 'secret', hashedPassword: 'x', options: { no_password: false } };
   const request = encode('etcdserverpb.AuthUserAddRequest', given);
-  const answer = await passwordCall(simple, port, Method.UserAdd, request, {}, { principal: client });
+  const answer = await passwordCall(SIMPLE, port, Method.UserAdd, request, {}, { principal: client });
   assert.deepEqual([...answer], [7]);
-  const [asked] = port.asked as [Asked];
+  const [asked] = port.asked as [RecordedRequest];
   assert.deepEqual([asked.method, asked.principal, asked.ofServer], [Method.UserAdd, client, false]);
   const sent = decode('etcdserverpb.AuthUserAddRequest', asked.request);
   assert.deepEqual([sent.name, sent.password, sent.options?.no_password], ['ann', '', false]);
@@ -198,11 +202,11 @@ test('a new user’s password leaves as its hash, in etcd’s form; a hash the c
   assert.ok(compareSync('secret', text) && !compareSync('Secret', text));
 });
 
-test('users without a password, changed passwords, and passwords that are too long', async () => {
+test('password calls handle no_password users, password changes and overlong passwords', async () => {
   const bare = new ScriptedPort(new Uint8Array(0));
   const add = { name: 'bo', password: 'ignored', hashedPassword: 'x', options: { no_password: true } };
-  await passwordCall(simple, bare, Method.UserAdd, encode('etcdserverpb.AuthUserAddRequest', add), {}, {});
-  const sent = decode('etcdserverpb.AuthUserAddRequest', (bare.asked[0] as Asked).request);
+  await passwordCall(SIMPLE, bare, Method.UserAdd, encode('etcdserverpb.AuthUserAddRequest', add), {}, {});
+  const sent = decode('etcdserverpb.AuthUserAddRequest', (bare.asked[0] as RecordedRequest).request);
   assert.deepEqual([sent.password, sent.hashedPassword, sent.options?.no_password], ['', '', true]);
 
   const port = new ScriptedPort(new Uint8Array(0), new Uint8Array(0));
@@ -211,39 +215,39 @@ test('users without a password, changed passwords, and passwords that are too lo
     { name: 'bo', hashedPassword: 'own' },
   ]) {
     const request = encode('etcdserverpb.AuthUserChangePasswordRequest', change);
-    await passwordCall(simple, port, Method.UserChangePassword, request, {}, { principal: client });
+    await passwordCall(SIMPLE, port, Method.UserChangePassword, request, {}, { principal: client });
   }
   const [changed, own] = port.asked.map(({ request }) => decode('etcdserverpb.AuthUserChangePasswordRequest', request));
   assert.equal(changed?.password, '');
   assert.ok(compareSync('ß'.repeat(36), Buffer.from(changed?.hashedPassword ?? '', 'base64').toString()));
-  assert.deepEqual([own?.password, own?.hashedPassword], ['', 'own'], 'as etcd lets it pass');
+  assert.deepEqual([own?.password, own?.hashedPassword], ['', 'own'], 'passed through, as in etcd');
 
   const long = encode('etcdserverpb.AuthUserAddRequest', { name: 'bo', password: 'ß'.repeat(37) });
-  await assert.rejects(passwordCall(simple, new ScriptedPort(), Method.UserAdd, long, {}, {}), {
+  await assert.rejects(passwordCall(SIMPLE, new ScriptedPort(), Method.UserAdd, long, {}, {}), {
     code: 2,
     message: 'bcrypt: password length exceeds 72 bytes',
   });
 });
 
-test('the gate limits running and waiting jobs and refuses the others; a cancelled job makes room', async () => {
-  const gate = new Gate(2, 2);
+test('FairLimiter limits running and waiting jobs, and a canceled job frees its queue slot', async () => {
+  const limiter = new FairLimiter(2, 2);
   const ends: (() => void)[] = [];
   const begun: number[] = [];
   const job = (number: number, signal?: AbortSignal): Promise<number> =>
-    gate.run(() => {
+    limiter.run(() => {
       begun.push(number);
       return new Promise(resolve => ends.push(() => resolve(number)));
     }, signal);
   const round = (): Promise<void> => new Promise(resolve => setImmediate(resolve));
-  const giveUp = new AbortController();
+  const aborter = new AbortController();
   const first = job(1);
   const second = job(2);
-  const third = job(3, giveUp.signal);
+  const third = job(3, aborter.signal);
   const fourth = job(4);
   await assert.rejects(job(5), { code: 2, message: 'etcdserver: too many requests' });
   await round();
   assert.deepEqual(begun, [1, 2]);
-  giveUp.abort(new Error('gone'));
+  aborter.abort(new Error('gone'));
   await assert.rejects(third, /gone/);
   const sixth = job(6);
   await assert.rejects(job(7, AbortSignal.abort(new Error('gone before'))), /gone before/);
@@ -257,22 +261,22 @@ test('the gate limits running and waiting jobs and refuses the others; a cancell
   }
   for (const end of ends) end();
   assert.deepEqual(await Promise.all([first, second, fourth, sixth]), [1, 2, 4, 6]);
-  const failing = gate.run(() => Promise.reject(new Error('no')), undefined);
+  const failing = limiter.run(() => Promise.reject(new Error('no')), undefined);
   await assert.rejects(failing, /no/);
-  assert.equal(await gate.run(() => Promise.resolve(8), undefined), 8, 'a failure leaves its place');
+  assert.equal(await limiter.run(() => Promise.resolve(8), undefined), 8, 'a failed job frees its slot');
 });
 
-test('the gate: connections take turns, however many wait on one of them', async () => {
-  const gate = new Gate(1, 100);
+test('FairLimiter serves sources round-robin regardless of queue length', async () => {
+  const limiter = new FairLimiter(1, 100);
   const passed: string[] = [];
   const job = (name: string, source: number): Promise<unknown> =>
-    gate.run(async () => passed.push(name), undefined, source);
+    limiter.run(async () => passed.push(name), undefined, source);
   const crowd = Array.from({ length: 5 }, (_, at) => job(`a${at}`, 1));
   await Promise.all([...crowd, job('b0', 2), job('c0', 3), job('b1', 2)]);
   assert.deepEqual(passed, ['a0', 'a1', 'b0', 'c0', 'a2', 'b1', 'a3', 'a4']);
 });
 
-test('a fleet logs in at once: no login is refused, and equal passwords are compared once', async t => {
+test('concurrent logins are not rejected, and equal passwords are compared once', async t => {
   const tasks = t.mock.method(Piscina.prototype, 'run').mock;
   const hashes = Array.from({ length: 10 }, (_, at) => hashSync(`secret-${at}`, 4));
   const right = await Promise.all(
@@ -283,10 +287,10 @@ test('a fleet logs in at once: no login is refused, and equal passwords are comp
     right.map(() => true),
   );
   assert.equal(tasks.callCount(), 40);
-  // Who gives up leaves the others what they wait for.
-  const giveUp = new AbortController();
-  const both = [comparePassword('secret-0', hashes[0]!, giveUp.signal), comparePassword('secret-0', hashes[0]!)];
-  giveUp.abort(new Error('gone'));
+  // Canceling one caller does not affect others that share the comparison.
+  const aborter = new AbortController();
+  const both = [comparePassword('secret-0', hashes[0]!, aborter.signal), comparePassword('secret-0', hashes[0]!)];
+  aborter.abort(new Error('gone'));
   const outcomes = await Promise.allSettled(both);
   assert.deepEqual([outcomes[0]?.status, outcomes[1]], ['rejected', { status: 'fulfilled', value: true }]);
 });

@@ -1,5 +1,5 @@
 /**
- * Whose call it is: which of the things that say so counts, and that it is worked out once.
+ * Caller identification: the precedence of credentials, and caching.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { JwtTokens } from '../../../src/host/auth/jwt.js';
-import { Principals, principalsMax } from '../../../src/host/auth/principals.js';
+import { PRINCIPALS_MAX, Principals } from '../../../src/host/auth/principals.js';
 import type { Call } from '../../../src/host/grpc/call.js';
 import { decodePrincipal, type Principal } from '../../../src/transport/principal.js';
 import { followGlobalTimers } from '../../support/mock-clock.js';
@@ -18,7 +18,7 @@ const secret = join(directory, 'secret');
 writeFileSync(secret, 'secret');
 const tokens = new JwtTokens({ method: 'HS256', publicKeyPath: undefined, privateKeyPath: secret, ttlMs: 60_000 });
 
-/** A call with these fields in its head; counts how often it is looked at. */
+/** Creates a call with these header fields and counts its metadata lookups. */
 function callOf(fields: readonly (readonly [string, string])[], commonName?: string) {
   const looks = { count: 0 };
   const metadata: Call['metadata'] = {
@@ -40,7 +40,7 @@ async function principalOf(principals: Principals, ...args: Parameters<typeof ca
   return encoded === undefined ? undefined : decodePrincipal(encoded);
 }
 
-test('the first of: token, authorization, the certificate; Bearer is no part of a token', async () => {
+test('token takes precedence over authorization and the certificate, and Bearer is stripped', async () => {
   const principals = new Principals({ tokens: undefined, commonNames: true });
   const token = (text: string): Principal => ({ kind: 'token', text, revision: 0 });
   const name = (text: string): Principal => ({ kind: 'commonName', text, revision: 0 });
@@ -55,7 +55,11 @@ test('the first of: token, authorization, the certificate; Bearer is no part of 
     ['token', 'a.1'],
   ];
   assert.deepEqual(await principalOf(principals, both, 'cn'), token('a.1'));
-  assert.deepEqual(await principalOf(principals, [['token', '']], 'cn'), token(''), 'an empty token is a wrong one');
+  assert.deepEqual(
+    await principalOf(principals, [['token', '']], 'cn'),
+    token(''),
+    'an empty token is an invalid token',
+  );
   assert.deepEqual(await principalOf(principals, [], 'cn'), name('cn'));
   assert.deepEqual(await principalOf(principals, [['grpcgateway-accept', '*/*']], 'cn'), undefined);
   const asksOnly = new Principals({ tokens: undefined, commonNames: false });
@@ -67,34 +71,34 @@ test('the first of: token, authorization, the certificate; Bearer is no part of 
   );
 });
 
-test('a head is read once, a token is encoded once', () => {
+test('principals are cached by request head and by token', () => {
   const principals = new Principals({ tokens: undefined, commonNames: true });
   const { call, looks } = callOf([['token', 'a.1']]);
   const first = principals.of(call);
   const once = looks.count;
   assert.equal(principals.of(call), first);
   assert.equal(principals.of(call), first);
-  assert.equal(looks.count, once, 'nothing is looked for in a head that was seen');
+  assert.equal(looks.count, once, 'a cached head needs no lookup');
   assert.equal(principals.of(callOf([['authorization', 'a.1']]).call), first, 'the same token in another head');
-  const nobody = callOf([]);
-  assert.equal(principals.of(nobody.call), undefined);
-  const looked = nobody.looks.count;
-  principals.of(nobody.call);
-  assert.equal(nobody.looks.count, looked);
+  const anonymous = callOf([]);
+  assert.equal(principals.of(anonymous.call), undefined);
+  const looked = anonymous.looks.count;
+  principals.of(anonymous.call);
+  assert.equal(anonymous.looks.count, looked);
 });
 
-test('what is remembered is bounded; the oldest goes first, what is used stays', () => {
+test('the principal cache evicts the least recently used entry', () => {
   const principals = new Principals({ tokens: undefined, commonNames: true });
   const kept = principals.of(callOf([['token', 'kept']]).call);
   const first = principals.of(callOf([['token', 'first']]).call);
-  for (let i = 0; i < principalsMax - 1; i++) {
+  for (let i = 0; i < PRINCIPALS_MAX - 1; i++) {
     principals.of(callOf([['token', `t${i}`]]).call);
     assert.equal(principals.of(callOf([['token', 'kept']]).call), kept);
   }
   assert.notEqual(principals.of(callOf([['token', 'first']]).call), first);
 });
 
-test('a signed token is verified once and counts as its claims until its time is over', async t => {
+test('a JWT is verified once and cached until it expires', async t => {
   followGlobalTimers(t);
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
   const verify = t.mock.method(tokens, 'verify');
@@ -104,7 +108,7 @@ test('a signed token is verified once and counts as its claims until its time is
   const { call } = callOf([['token', token]]);
   const encoded = await principals.of(call);
   assert.deepEqual(decodePrincipal(encoded as Uint8Array), claims);
-  assert.equal(principals.of(call), encoded, 'at once, from now on');
+  assert.equal(principals.of(call), encoded, 'cached, so returned synchronously');
   assert.equal(principals.of(callOf([['authorization', `Bearer ${token}`]]).call), encoded);
   assert.equal(verify.mock.callCount(), 1);
   t.mock.timers.tick(61_000);

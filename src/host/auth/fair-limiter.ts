@@ -1,5 +1,5 @@
 /**
- * Limits how many jobs run at a time; the others wait.
+ * A concurrency limiter with one queue per source.
  *
  *     source 1   ●●●●●●●●     The sources take turns, each with its oldest job. A client that sends a thousand jobs thus
  *     source 2   ●            only delays its own.
@@ -8,20 +8,20 @@
 import { errorFromCode } from '../../client/errors.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 
-export class Gate {
-  /** By source, in the order of their turns. */
-  readonly #lines = new Map<number, Set<() => void>>();
+export class FairLimiter {
+  /** Waiting jobs by source, in round-robin order. */
+  readonly #queues = new Map<number, Set<() => void>>();
   readonly #waitingMax: number;
   #waiting = 0;
   #free: number;
 
-  /** At most `atOnce` jobs run and `waiting` wait. More are refused. */
-  constructor(atOnce: number, waiting: number) {
-    this.#free = atOnce;
+  /** At most `concurrency` jobs run and `waiting` jobs wait. Additional jobs are rejected. */
+  constructor(concurrency: number, waiting: number) {
+    this.#free = concurrency;
     this.#waitingMax = waiting;
   }
 
-  /** Runs a job when there is room. While it waits it can reject with `too many requests` or the signal's reason. */
+  /** Runs `job` once a slot is free. Rejects with `too many requests`, or with the signal's reason while it waits. */
   async run<Value>(job: () => Promise<Value>, signal: AbortSignal | undefined, source = 0): Promise<Value> {
     await this.#enter(signal, source);
     try {
@@ -39,41 +39,41 @@ export class Gate {
         return resolve();
       }
       if (this.#waiting >= this.#waitingMax) return reject(errorFromCode(EtcdErrorCode.RequestTooManyRequests));
-      const pass = (): void => {
-        this.#remove(source, pass);
-        signal?.removeEventListener('abort', giveUp);
+      const start = (): void => {
+        this.#remove(source, start);
+        signal?.removeEventListener('abort', onAbort);
         resolve();
       };
-      const giveUp = (): void => {
-        this.#remove(source, pass);
+      const onAbort = (): void => {
+        this.#remove(source, start);
         reject(signal?.reason as Error);
       };
-      const line = this.#lines.get(source) ?? new Set();
-      this.#lines.set(source, line.add(pass));
+      const queue = this.#queues.get(source) ?? new Set();
+      this.#queues.set(source, queue.add(start));
       this.#waiting += 1;
-      signal?.addEventListener('abort', giveUp, { once: true });
+      signal?.addEventListener('abort', onAbort, { once: true });
     });
   }
 
-  /** A job has ended, and the next one may start. */
+  /** Passes a finished job's slot to the next waiting job. */
   #leave(): void {
-    const [turn] = this.#lines;
-    if (turn === undefined) {
+    const [next] = this.#queues;
+    if (next === undefined) {
       this.#free += 1;
       return;
     }
-    const [source, line] = turn;
+    const [source, queue] = next;
     // If the source has more jobs, it moves to the end of the order.
-    this.#lines.delete(source);
-    this.#lines.set(source, line);
-    const [pass] = line;
-    pass?.();
+    this.#queues.delete(source);
+    this.#queues.set(source, queue);
+    const [start] = queue;
+    start?.();
   }
 
-  #remove(source: number, pass: () => void): void {
-    const line = this.#lines.get(source);
-    if (line?.delete(pass) !== true) return;
+  #remove(source: number, start: () => void): void {
+    const queue = this.#queues.get(source);
+    if (queue?.delete(start) !== true) return;
     this.#waiting -= 1;
-    if (line.size === 0) this.#lines.delete(source);
+    if (queue.size === 0) this.#queues.delete(source);
   }
 }
