@@ -1,20 +1,20 @@
 /**
- * The page for a person who opens a client URL in a browser: what the server is, and where to find things. Programs do
- * not ask for HTML and get a 404, as from etcd.
+ * The page shown when a client URL is opened in a browser: what the server is, with links. Clients that do not accept
+ * HTML get a 404, as from etcd.
  */
 import { ETCD_VERSION, KVORUM_VERSION } from '../../base/version.js';
 import { type Exchange, headerOf } from '../gateway/exchange.js';
 
-const places = [
+const LINKED_PATHS = [
   ['/metrics', 'metrics for Prometheus'],
-  ['/health', 'whether the member serves'],
-  ['/readyz?verbose', 'the same, check by check'],
-  ['/version', 'the release of etcd that this behaves as'],
-  ['/debug/vars', 'what the member says of itself'],
+  ['/health', 'health check'],
+  ['/readyz?verbose', 'readiness checks, in detail'],
+  ['/version', 'the etcd version that this server is compatible with'],
+  ['/debug/vars', 'Raft status and memory statistics'],
 ] as const;
 
 /** The escapes that Go writes for special characters in HTML. */
-const references: Readonly<Record<string, string>> = {
+const HTML_ESCAPES: Readonly<Record<string, string>> = {
   '&': '&amp;',
   '<': '&lt;',
   '>': '&gt;',
@@ -23,15 +23,15 @@ const references: Readonly<Record<string, string>> = {
 };
 
 /** Escapes text for HTML, including attributes. */
-export function htmlText(text: string): string {
-  return text.replace(/[&<>'"]/g, character => references[character] as string);
+export function escapeHtml(text: string): string {
+  return text.replace(/[&<>'"]/g, character => HTML_ESCAPES[character] as string);
 }
 
-/** Answers a browser that asks for the root. Returns false for any other request. */
-export function answerBrowser(exchange: Exchange): boolean {
+/** Serves the page to a browser. Returns false for any other request. */
+export function serveBrowserPage(exchange: Exchange): boolean {
   if (exchange.method !== 'GET' || !/\btext\/html\b/.test(headerOf(exchange, 'accept') ?? '')) return false;
-  const endpoint = htmlText(`${exchange.secure ? 'https://' : ''}${exchange.host}`);
-  const links = places.map(([path, what]) => `<li><a href="${path}">${path}</a> ${what}`);
+  const endpoint = escapeHtml(`${exchange.secure ? 'https://' : ''}${exchange.host}`);
+  const links = LINKED_PATHS.map(([path, what]) => `<li><a href="${path}">${path}</a> ${what}`);
   const page = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -40,7 +40,7 @@ export function answerBrowser(exchange: Exchange): boolean {
 <style>body { font: 16px/1.5 system-ui, sans-serif; max-width: 40em; margin: 3em auto; padding: 0 1em }</style>
 <h1>kvorum</h1>
 <p>This is a member of a kvorum ${KVORUM_VERSION} cluster.
-It speaks the API of etcd ${ETCD_VERSION}, for etcdctl and client libraries:
+It implements the etcd ${ETCD_VERSION} API for etcdctl and client libraries:
 <pre>etcdctl --endpoints=${endpoint} put greeting hello</pre>
 <ul>
 ${links.join('\n')}

@@ -1,22 +1,22 @@
 /**
  * etcd's /debug/vars: the state of a member as JSON, for debugging.
  *
- * Of the command line only the program is shown, because the rest may belong to a program that embeds the cluster, and
- * contain secrets. The memory is that of the process, under the names that Go uses.
+ * Only the program is shown of the command line, because the arguments may belong to an embedding program and contain
+ * secrets. Memory statistics are those of the process, under Go's names.
  */
 import { Cell, Role } from '../../transport/control.js';
 import { Scalar } from '../../transport/metric-cells.js';
 import type { MetricMember } from '../metrics/source.js';
 
 /** Go's names of the roles, by number. */
-const stateNames: Readonly<Record<number, string>> = {
+const STATE_NAMES: Readonly<Record<number, string>> = {
   [Role.follower]: 'StateFollower',
   [Role.preCandidate]: 'StatePreCandidate',
   [Role.candidate]: 'StateCandidate',
   [Role.leader]: 'StateLeader',
 };
 
-/** The whole text. Without a member it only describes the process. */
+/** Returns the response body. Without a member it describes only the process. */
 export function debugVars(member: MetricMember | undefined): string {
   const { rss, heapTotal, heapUsed } = process.memoryUsage();
   return JSON.stringify({
@@ -33,7 +33,7 @@ function raftStatus(member: MetricMember): object {
     term: cells.get(Cell.term),
     commit: metrics.get(Scalar.proposalsCommitted),
     lead: member.leaderId().toString(16),
-    raftState: stateNames[cells.get(Cell.role)],
+    raftState: STATE_NAMES[cells.get(Cell.role)],
     applied: metrics.get(Scalar.proposalsApplied),
   };
 }

@@ -1,6 +1,6 @@
 /**
  * One member's client endpoint: a listener on a fixed address, TCP or a unix socket, for gRPC, plain HTTP and JSON,
- * with TLS if its URL says https. It may have further addresses.
+ * with TLS if its URL says https. It may have extra addresses.
  *
  * The cluster opens an endpoint for each member. router.ts passes gRPC calls to the member, plain-http.ts answers other
  * HTTP requests.
@@ -26,8 +26,8 @@ import { MemberView } from '../metrics/member-view.js';
 import type { HttpSettings } from '../resolve-options.js';
 import type { TlsFront } from '../tls/front.js';
 import type { OpenTls } from '../tls/open.js';
-import { FurtherAddress } from './further-address.js';
-import { openLater } from './late-call.js';
+import { openDeferred } from './deferred-call.js';
+import { ExtraAddress } from './extra-address.js';
 import { listenAt } from './listening.js';
 import { MetricsListener } from './metrics-listener.js';
 import { PlainHttp } from './plain-http.js';
@@ -36,11 +36,11 @@ import { memberService } from './router.js';
 import { Sources } from './sources.js';
 
 export class Endpoint {
-  /** Answers etcd's JSON API for this member. */
+  /** Serves etcd's JSON API for this member. */
   readonly gateway: GatewayContext;
   readonly #auth: HostAuth;
   readonly #tls: OpenTls | undefined;
-  readonly #further: readonly FurtherAddress[];
+  readonly #extra: readonly ExtraAddress[];
   readonly #plainHttp: PlainHttp;
   readonly #receiveBytesMax: number;
   readonly #counts: GrpcCounts;
@@ -55,7 +55,7 @@ export class Endpoint {
     this.#begin = resolve;
   });
   /** Until the member exists, calls wait, as connections to an etcd that is starting do. */
-  #service: Service = call => openLater(call, this.#begun, service => service(call));
+  #service: Service = call => openDeferred(call, this.#begun, service => service(call));
   #handle: MemberHandle | undefined;
   #view: MemberView | undefined;
   #listener: GrpcListener | undefined;
@@ -70,14 +70,14 @@ export class Endpoint {
     auth: HostAuth,
     tls: OpenTls | undefined,
     metricsAddresses: readonly ListenAddress[],
-    further: readonly ListenAddress[],
+    extra: readonly ListenAddress[],
   ) {
-    const isSecure = [address, ...further].some(({ secure }) => secure);
+    const isSecure = [address, ...extra].some(({ secure }) => secure);
     assert(!isSecure || tls !== undefined, 'an https endpoint without certificates');
     this.#auth = auth;
     this.#address = address;
     this.#tls = isSecure ? tls : undefined;
-    this.#further = further.map(each => new FurtherAddress(each));
+    this.#extra = extra.map(each => new ExtraAddress(each));
     this.#receiveBytesMax = settings.maxRequestBytes + grpcOverheadBytes;
     this.#counts = new GrpcCounts(http.metrics === 'extensive');
     this.gateway = {
@@ -99,7 +99,7 @@ export class Endpoint {
   }
 
   /**
-   * Binds `address` and `further`; port 0 means a free one. Throws StartError if an address is in use or not allowed.
+   * Binds `address` and `extra`; port 0 means a free one. Throws StartError if an address is in use or not allowed.
    */
   static async bind(
     address: ListenAddress,
@@ -108,9 +108,9 @@ export class Endpoint {
     auth: HostAuth,
     tls: OpenTls | undefined,
     metricsAddresses: readonly ListenAddress[] = [],
-    further: readonly ListenAddress[] = [],
+    extra: readonly ListenAddress[] = [],
   ): Promise<Endpoint> {
-    const endpoint = new Endpoint(address, settings, http, auth, tls, metricsAddresses, further);
+    const endpoint = new Endpoint(address, settings, http, auth, tls, metricsAddresses, extra);
     try {
       for (const listener of endpoint.#metricsListeners) await listener.open();
       await endpoint.#listen();
@@ -125,10 +125,10 @@ export class Endpoint {
     return urlOf(this.#address);
   }
 
-  /** The URLs that clients are told. "Every interface" is replaced, because it would lead clients to themselves. */
+  /** The URLs to advertise. A wildcard address is replaced, because clients would connect to their own machine. */
   get advertisedUrls(): string[] {
     const first = urlOf({ ...this.#address, host: reachableHost(this.#address.host) });
-    return [first, ...this.#further.map(({ advertisedUrl }) => advertisedUrl)];
+    return [first, ...this.#extra.map(({ advertisedUrl }) => advertisedUrl)];
   }
 
   /** The URL of the additional listener for metrics; undefined if there is none. */
@@ -139,10 +139,10 @@ export class Endpoint {
   /** Whether other machines can reach the endpoint without TLS. */
   get isExposed(): boolean {
     const isFirst = !this.#address.secure && this.#boundTo !== '' && !isLoopback(this.#boundTo);
-    return isFirst || this.#further.some(({ isExposed }) => isExposed);
+    return isFirst || this.#extra.some(({ isExposed }) => isExposed);
   }
 
-  /** From now on calls go to this member. */
+  /** Routes calls to this member from now on. */
   serve(handle: MemberHandle, replaceMember: ReplaceMember): void {
     this.#handle = handle;
     this.#view = new MemberView(handle);
@@ -171,13 +171,13 @@ export class Endpoint {
 
   /** Like `close`, but the ports are reserved for `reopen`. */
   async suspend(graceMs: number): Promise<void> {
-    const others = [...this.#further, ...this.#metricsListeners].map(({ address }) => address);
+    const others = [...this.#extra, ...this.#metricsListeners].map(({ address }) => address);
     const onPorts = [this.#address, ...others].filter(({ path }) => path === undefined);
     this.#reservations ??= onPorts.map(({ port }) => reservePort(port));
     await this.#stopListening(graceMs);
   }
 
-  /** Stops listening for good. Open calls may continue for `graceMs`, then their connections are cut. */
+  /** Stops listening permanently. Open calls may continue for `graceMs`, then their connections are closed. */
   async close(graceMs: number): Promise<void> {
     const reservations = this.#reservations ?? [];
     this.#reservations = [];
@@ -189,7 +189,7 @@ export class Endpoint {
     const listener = this.#listener;
     this.#listener = undefined;
     this.#front?.close();
-    for (const further of this.#further) further.close();
+    for (const extra of this.#extra) extra.close();
     await Promise.all([...this.#metricsListeners.map(each => each.close()), listener?.close(graceMs)]);
   }
 
@@ -214,9 +214,9 @@ export class Endpoint {
     this.#listener = listener;
     this.#front = front;
     try {
-      for (const further of this.#further) {
-        await further.open(this.#limits.connectionsMax, socket =>
-          further.isSecure ? front?.accept(socket) : listener.attach(socket, undefined, undefined),
+      for (const extra of this.#extra) {
+        await extra.open(this.#limits.connectionsMax, socket =>
+          extra.isSecure ? front?.accept(socket) : listener.attach(socket, undefined, undefined),
         );
       }
     } catch (error) {

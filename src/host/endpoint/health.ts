@@ -6,8 +6,8 @@
  *     /readyz            data_corruption, serializable_read, linearizable_read, non_learner
  *     /livez/<check>     one of them
  *
- * Checks with a read ask the member and wait for it as long as etcd does; after that, it counts as unhealthy. Alarms
- * and the leader are known to the host and cost the member nothing.
+ * Checks with a read wait for the member as long as etcd does, and fail after that. The host already knows the alarms
+ * and the leader, so those checks cost the member nothing.
  */
 
 import { realClock } from '../../runtime/real-clock.js';
@@ -20,13 +20,13 @@ import { type Exchange, type HeaderPair, respondText } from '../gateway/exchange
 import type { MemberPort } from '../member/port.js';
 import type { CheckType, HealthCounts } from '../metrics/health-counts.js';
 
-const alarms = [
+const ALARMS = [
   { type: 1, name: 'NOSPACE' },
   { type: 2, name: 'CORRUPT' },
 ] as const;
-const corrupt = alarms[1];
+const corrupt = ALARMS[1];
 
-/** The member behind an endpoint, as far as health checks need it. */
+/** The parts of a member that health checks use. */
 export interface HealthMember {
   readonly port: Pick<MemberPort, 'open' | 'cancel'>;
   readonly cells: StatusCells;
@@ -37,7 +37,7 @@ export interface HealthMember {
 /** Resolves with the reason if the check fails. */
 type Check = (member: HealthMember) => Promise<string | undefined>;
 
-const checks: Readonly<Record<CheckType, Readonly<Record<string, Check>>>> = {
+const CHECKS: Readonly<Record<CheckType, Readonly<Record<string, Check>>>> = {
   livez: { serializable_read: member => read(member, true) },
   readyz: {
     data_corruption: async ({ cells }) =>
@@ -48,8 +48,8 @@ const checks: Readonly<Record<CheckType, Readonly<Record<string, Check>>>> = {
   },
 };
 
-/** Answers the path of a health check. Returns false for any other path. */
-export function answerHealth(
+/** Serves a health check. Returns false if `path` is not one. */
+export function serveHealth(
   exchange: Exchange,
   path: string,
   member: HealthMember | undefined,
@@ -57,30 +57,30 @@ export function answerHealth(
 ): boolean {
   const [, type = '', name, more] = path.split('/');
   if (more !== undefined || (type !== 'health' && type !== 'livez' && type !== 'readyz')) return false;
-  if (name !== undefined && (type === 'health' || !Object.hasOwn(checks[type], name))) return false;
+  if (name !== undefined && (type === 'health' || !Object.hasOwn(CHECKS[type], name))) return false;
   if (exchange.method !== 'GET') respondText(exchange, 405, 'Method Not Allowed', [['Allow', 'GET']]);
-  else if (type === 'health') void answerOverall(exchange, member, counts);
-  else void answerChecks(exchange, type, name, member, counts);
+  else if (type === 'health') void serveOverall(exchange, member, counts);
+  else void serveChecks(exchange, type, name, member, counts);
   return true;
 }
 
-const plainText: HeaderPair = ['Content-Type', 'text/plain; charset=utf-8'];
+const PLAIN_TEXT: HeaderPair = ['Content-Type', 'text/plain; charset=utf-8'];
 
-async function answerOverall(exchange: Exchange, member: HealthMember | undefined, counts: HealthCounts) {
-  const reason = await whatIsWrong(queryOf(exchange.target), member);
+async function serveOverall(exchange: Exchange, member: HealthMember | undefined, counts: HealthCounts) {
+  const reason = await findFailure(queryOf(exchange.target), member);
   if (reason === undefined) {
     counts.successes += 1;
-    exchange.respond(200, [plainText], '{"health":"true","reason":""}');
+    exchange.respond(200, [PLAIN_TEXT], '{"health":"true","reason":""}');
     return;
   }
   counts.failures += 1;
-  exchange.respond(503, [plainText], `${JSON.stringify({ health: 'false', reason })}\n`);
+  exchange.respond(503, [PLAIN_TEXT], `${JSON.stringify({ health: 'false', reason })}\n`);
 }
 
-async function whatIsWrong(query: URLSearchParams, member: HealthMember | undefined): Promise<string | undefined> {
+async function findFailure(query: URLSearchParams, member: HealthMember | undefined): Promise<string | undefined> {
   if (member === undefined) return 'RAFT NO LEADER';
   const excluded = query.getAll('exclude');
-  for (const { type, name } of alarms) {
+  for (const { type, name } of ALARMS) {
     if (hasAlarm(member.cells, type) && !excluded.includes(name)) return `ALARM ${name}`;
   }
   const serializable = query.get('serializable') === 'true';
@@ -89,7 +89,7 @@ async function whatIsWrong(query: URLSearchParams, member: HealthMember | undefi
   return failure === undefined ? undefined : `RANGE ERROR:${failure}`;
 }
 
-async function answerChecks(
+async function serveChecks(
   exchange: Exchange,
   type: CheckType,
   only: string | undefined,
@@ -99,8 +99,8 @@ async function answerChecks(
   const query = queryOf(exchange.target);
   // A path that names one check always runs that check.
   const excluded = only === undefined ? query.getAll('exclude') : [];
-  const wanted = Object.keys(checks[type]).filter(name => (only ?? name) === name && !excluded.includes(name));
-  const failures = await Promise.all(wanted.map(name => run(checks[type][name] as Check, member)));
+  const wanted = Object.keys(CHECKS[type]).filter(name => (only ?? name) === name && !excluded.includes(name));
+  const failures = await Promise.all(wanted.map(name => run(CHECKS[type][name] as Check, member)));
   const lines = wanted.map((name, at) => {
     const failure = failures[at];
     counts.checked(type, name, failure === undefined);
@@ -117,7 +117,7 @@ async function run(check: Check, member: HealthMember | undefined): Promise<stri
   return member === undefined ? 'etcdserver: server stopped' : await check(member);
 }
 
-/** Reads one key or none. Resolves with etcd's error text if the answer does not arrive in time. */
+/** Reads one key or none. Resolves with etcd's error text if the response does not arrive in time. */
 function read({ port, recipe }: HealthMember, serializable: boolean): Promise<string | undefined> {
   return new Promise(resolve => {
     const range = encode('etcdserverpb.RangeRequest', { key: new Uint8Array(1), limit: 1n, serializable });

@@ -28,7 +28,7 @@ import { awaited } from '../process.js';
 
 /** The settings of an in-process client. */
 export interface InProcessSettings {
-  /** On whose behalf the client calls. */
+  /** The identity on whose behalf the client calls. */
   readonly context: CallContext;
   readonly auth: HostAuth;
   /** Whether the cluster is closed. By default it never is. */
@@ -39,8 +39,8 @@ export interface InProcessSettings {
   readonly clock?: Clock;
 }
 
-/** Streams that the host answers, not the member. */
-const answeredByHost = new Map<Method, typeof openRangeStream>([
+/** Streams that the host serves instead of the member. */
+const HOST_STREAMS = new Map<Method, typeof openRangeStream>([
   [Method.KvRangeStream, openRangeStream],
   [Method.Snapshot, openSnapshot],
 ]);
@@ -58,7 +58,7 @@ export function inProcessClient(port: () => MemberPort, settings: InProcessSetti
     clock,
     stream: (method, listener, { requireLeader = false } = {}) => {
       if (closed || isClosed()) return closedStream(listener);
-      const open = answeredByHost.get(method);
+      const open = HOST_STREAMS.get(method);
       if (open !== undefined)
         return new HostStream(call => open(call, port(), { ...context, requireLeader }), listener, streams);
       return new InProcessStream(port(), method, { ...context, requireLeader, failsOver }, listener, streams, isClosed);
@@ -76,7 +76,7 @@ export function inProcessClient(port: () => MemberPort, settings: InProcessSetti
     },
   };
   if (settings.isClosed === undefined) return createClient(channel);
-  return createClient(untilClosed(readingAgain(channel, clock), isClosed, rejectClosed));
+  return createClient(untilClosed(withReadRetries(channel, clock), isClosed, rejectClosed));
 }
 
 /** After this many calls, a closed client rejects in a later round of the event loop. */
@@ -115,11 +115,11 @@ function openWhile(port: MemberPort, isOpen: () => boolean): AskedPort {
   };
 }
 
-/** How often a read is tried. Each election can make one attempt fail. */
-const readAttemptsMax = 5;
+/** Maximum number of attempts for a read. Each election can fail one attempt. */
+const READ_ATTEMPTS_MAX = 5;
 
-/** Repeats reads that fail because their member stops or the leader changes, as a remote client does. */
-function readingAgain(channel: Channel, clock: Clock): Channel {
+/** Retries reads that fail because their member stops or the leader changes, as a remote client does. */
+function withReadRetries(channel: Channel, clock: Clock): Channel {
   const unary = async (method: Method, request: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> => {
     const beganMs = clock.nowMs();
     for (let attempt = 1; ; attempt++) {
@@ -128,7 +128,7 @@ function readingAgain(channel: Channel, clock: Clock): Channel {
       try {
         return await channel.unary(method, request, leftMs === undefined ? options : { ...options, timeoutMs: leftMs });
       } catch (error) {
-        if (attempt === readAttemptsMax || !isOfMember(error)) throw error;
+        if (attempt === READ_ATTEMPTS_MAX || !isRetryable(error)) throw error;
       }
     }
   };
@@ -141,21 +141,21 @@ function readingAgain(channel: Channel, clock: Clock): Channel {
   };
 }
 
-/** Whether the error is about the member that was asked, so that another one may answer. */
-function isOfMember(error: unknown): boolean {
+/** Returns whether the error is specific to one member, so that a retry on another may succeed. */
+function isRetryable(error: unknown): boolean {
   return isError(error, EtcdErrorCode.LeaderChanged) || isError(error, EtcdErrorCode.Stopped);
 }
 
 /** Ends calls with ClosedError once the cluster is closed, whatever their own error is. */
 function untilClosed(channel: Channel, isClosed: () => boolean, rejectClosed: () => Promise<never>): Channel {
-  const cutOff = (error: unknown): never => {
+  const mapClosed = (error: unknown): never => {
     const isOurs = error instanceof EtcdError && error.code === GrpcCode.Unavailable && isClosed();
     throw isOurs ? new ClosedError() : error;
   };
   return {
     ...channel,
     unary: (method, request, options) =>
-      isClosed() ? rejectClosed() : channel.unary(method, request, options).catch(cutOff),
+      isClosed() ? rejectClosed() : channel.unary(method, request, options).catch(mapClosed),
   };
 }
 
@@ -165,7 +165,7 @@ function closedStream(listener: StreamListener): ClientStream {
   return { send() {}, halfClose() {}, cancel() {}, pause() {}, resume() {} };
 }
 
-/** A stream that the client's close ends. */
+/** A stream that must end when its client is closed. */
 interface OpenStream {
   close(): void;
 }
@@ -200,7 +200,7 @@ class InProcessStream implements ClientStream, StreamWaiter {
     this.#streamId = port.openStream(method, requireLeader, this, principal, ofServer);
   }
 
-  // The caller's end (ClientStream).
+  // Caller side (ClientStream).
 
   send(request: Uint8Array): void {
     this.#port.send(this.#streamId, request);
@@ -222,17 +222,17 @@ class InProcessStream implements ClientStream, StreamWaiter {
 
   resume(): void {
     this.#paused = false;
-    this.#giveBack(this.#credit.drained());
+    this.#returnCredit(this.#credit.drained());
   }
 
-  // The member's end (StreamWaiter).
+  // Member side (StreamWaiter).
 
   received(message: Uint8Array, given: boolean, head: Uint8Array | undefined): void {
     if (this.#cancelled) return;
     // The body of a fan-out is shared with other streams, so it must not be changed.
     const whole =
       head !== undefined && head.length > 0 ? concatBytes(head, message) : given ? message : message.slice();
-    this.#giveBack(this.#credit.sent(whole.length, !this.#paused));
+    this.#returnCredit(this.#credit.sent(whole.length, !this.#paused));
     this.#listener.message(whole);
   }
 
@@ -259,18 +259,18 @@ class InProcessStream implements ClientStream, StreamWaiter {
     });
   }
 
-  #giveBack(bytes: number): void {
+  #returnCredit(bytes: number): void {
     if (bytes > 0) this.#port.credit(this.#streamId, bytes);
   }
 }
 
-/** A stream that the host answers, as it does for remote clients. */
+/** A stream that the host serves, as it does for remote clients. */
 class HostStream implements ClientStream, StreamResponder {
   readonly #listener: StreamListener;
   readonly #siblings: Set<OpenStream>;
   readonly #call: CallListener;
   #paused = false;
-  #over = false;
+  #finished = false;
 
   constructor(open: (call: StreamResponder) => CallListener, listener: StreamListener, siblings: Set<OpenStream>) {
     this.#listener = listener;
@@ -279,7 +279,7 @@ class HostStream implements ClientStream, StreamResponder {
     siblings.add(this);
   }
 
-  // The caller's end (ClientStream).
+  // Caller side (ClientStream).
 
   send(request: Uint8Array): void {
     this.#call.message(request);
@@ -290,8 +290,8 @@ class HostStream implements ClientStream, StreamResponder {
   }
 
   cancel(): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#finished) return;
+    this.#finished = true;
     this.#siblings.delete(this);
     this.#call.cancel('client');
   }
@@ -305,10 +305,10 @@ class HostStream implements ClientStream, StreamResponder {
     this.#call.drain?.();
   }
 
-  // The host's end (StreamAnswer).
+  // Host side (StreamResponder).
 
   sendMessage(message: Uint8Array): boolean {
-    if (!this.#over) this.#listener.message(message);
+    if (!this.#finished) this.#listener.message(message);
     return !this.#paused;
   }
 
@@ -319,14 +319,14 @@ class HostStream implements ClientStream, StreamResponder {
 
   /** The client was closed. */
   close(): void {
-    if (this.#over) return;
+    if (this.#finished) return;
     this.cancel();
     this.#listener.end(new ClosedError());
   }
 
   #end(error: EtcdError | undefined): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#finished) return;
+    this.#finished = true;
     this.#siblings.delete(this);
     this.#listener.end(error);
   }

@@ -12,9 +12,9 @@ import { nameOf } from '../config/option-names.js';
 import { StartError } from '../start-error.js';
 import { tryRandomPort } from './ports.js';
 
-const freePortAttempts = 20;
+const FREE_PORT_ATTEMPTS = 20;
 /** How many ports above one in use are tried. */
-const nextPortsMax = 100;
+const NEXT_PORTS_MAX = 100;
 
 /** Listens on an IP address and port, or without a port on the unix socket `host`. Rejects with the system's error. */
 type Listen = (host: string, port?: number) => Promise<void>;
@@ -30,17 +30,17 @@ export async function listenAt(address: ListenAddress, option: UrlOption, listen
   } catch (error) {
     const cause = error as NodeJS.ErrnoException;
     const code = cause.code === 'EADDRINUSE' ? 'KVORUM_ADDRESS_IN_USE' : 'KVORUM_LISTEN_FAILED';
-    throw new StartError(code, refusalOf(address, option, cause), { cause });
+    throw new StartError(code, describeListenError(address, option, cause), { cause });
   }
 }
 
 async function listenOnPort(host: string, { port, orNextFree }: ListenAddress, listen: Listen): Promise<void> {
-  for (let attempt = 0; port === 0 && attempt < freePortAttempts; attempt += 1) {
+  for (let attempt = 0; port === 0 && attempt < FREE_PORT_ATTEMPTS; attempt += 1) {
     const reservation = await tryRandomPort(candidate => listen(host, candidate));
     // From here on the listener holds the port.
     if (reservation !== undefined) return reservation.release();
   }
-  const last = orNextFree === true && port !== 0 ? Math.min(port + nextPortsMax, 65_535) : port;
+  const last = orNextFree === true && port !== 0 ? Math.min(port + NEXT_PORTS_MAX, 65_535) : port;
   for (let next = port; ; next += 1) {
     try {
       return await listen(host, next);
@@ -60,7 +60,7 @@ async function ipAddressOf(host: string): Promise<string> {
 }
 
 async function listenOnSocket(path: string, listen: Listen): Promise<void> {
-  if (isSocket(path) && (await isAbandoned(path))) unlinkSync(path);
+  if (isSocket(path) && (await isStale(path))) unlinkSync(path);
   await listen(path);
 }
 
@@ -69,7 +69,7 @@ function isSocket(path: string): boolean {
 }
 
 /** Whether no process listens on a unix socket. The file stays when its process is killed. */
-function isAbandoned(path: string): Promise<boolean> {
+function isStale(path: string): Promise<boolean> {
   return new Promise(resolve => {
     const probe = connect(path, () => {
       probe.destroy();
@@ -79,7 +79,7 @@ function isAbandoned(path: string): Promise<boolean> {
   });
 }
 
-function refusalOf(address: ListenAddress, option: UrlOption, error: NodeJS.ErrnoException): string {
+function describeListenError(address: ListenAddress, option: UrlOption, error: NodeJS.ErrnoException): string {
   const { path } = address;
   const place = placeOf(address);
   if (error.code === 'EADDRINUSE' && path !== undefined && !isSocket(path)) {
@@ -90,7 +90,7 @@ function refusalOf(address: ListenAddress, option: UrlOption, error: NodeJS.Errn
     const hint = path === undefined ? ' (port 0 picks a free one)' : '';
     return `${place} is in use; stop what listens there or choose ${other} with ${nameOf(option)}${hint}`;
   }
-  const isNowhere = path !== undefined && !existsSync(dirname(path));
-  const reason = isNowhere ? `there is no directory ${dirname(path)}` : (error.code ?? error.message);
+  const isDirectoryMissing = path !== undefined && !existsSync(dirname(path));
+  const reason = isDirectoryMissing ? `there is no directory ${dirname(path)}` : (error.code ?? error.message);
   return `cannot listen on ${place}: ${reason}; choose other addresses with ${nameOf(option)}`;
 }

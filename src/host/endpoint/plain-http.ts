@@ -24,11 +24,11 @@ import { Http2Exchange } from '../gateway/http2.js';
 import type { Peer } from '../grpc/call.js';
 import type { EndpointRegistry, Scrape } from '../metrics/registry.js';
 import type { MetricsSource } from '../metrics/source.js';
-import { answerBrowser, htmlText } from './browser-page.js';
+import { escapeHtml, serveBrowserPage } from './browser-page.js';
 import { debugVars } from './debug-vars.js';
-import { answerHealth, type HealthMember } from './health.js';
+import { type HealthMember, serveHealth } from './health.js';
 
-/** The member behind an endpoint, as far as plain HTTP needs it. */
+/** The parts of a member that plain HTTP uses. */
 export type HttpMember = HealthMember;
 
 export interface PlainHttpOptions {
@@ -47,7 +47,8 @@ export interface PlainHttpOptions {
 }
 
 /** etcd's text. */
-const mistakenText = 'CommonName of client sending a request against gateway will be ignored and not used as expected';
+const COMMON_NAME_IGNORED_TEXT =
+  'CommonName of client sending a request against gateway will be ignored and not used as expected';
 
 type ServeGateway = typeof import('../gateway/gateway.js').serveGateway;
 
@@ -82,28 +83,28 @@ export class PlainHttp {
   accept(exchange: Exchange): void {
     const path = pathOf(exchange.target);
     const { access, gateway, member, metrics, monitoringOnly = false } = this.#options;
-    if (gateway !== undefined && path.startsWith('/v3/') && this.#isMistaken(exchange)) {
-      respondText(exchange, 400, mistakenText);
+    if (gateway !== undefined && path.startsWith('/v3/') && this.#hasIgnoredCommonName(exchange)) {
+      respondText(exchange, 400, COMMON_NAME_IGNORED_TEXT);
       return discardBody(exchange);
     }
     if (!admit(access, exchange)) return discardBody(exchange);
-    const straight = posix.normalize(path);
-    if (straight !== path) {
-      redirect(exchange, straight);
+    const normalized = posix.normalize(path);
+    if (normalized !== path) {
+      redirect(exchange, normalized);
       return discardBody(exchange);
     }
     if (gateway !== undefined && path.startsWith('/v3/')) return this.#gateway(gateway, exchange, path);
-    if (path === '/version' && !monitoringOnly) answerVersion(exchange, member());
-    else if (path === '/debug/vars' && !monitoringOnly) this.#answerDebugVars(exchange);
-    else if (path === '/metrics') this.#answerMetrics(exchange);
-    else if (!answerHealth(exchange, path, member(), metrics.health) && !this.#answerRoot(exchange, path)) {
+    if (path === '/version' && !monitoringOnly) serveVersion(exchange, member());
+    else if (path === '/debug/vars' && !monitoringOnly) this.#serveDebugVars(exchange);
+    else if (path === '/metrics') this.#serveMetrics(exchange);
+    else if (!serveHealth(exchange, path, member(), metrics.health) && !this.#serveRoot(exchange, path)) {
       respondText(exchange, 404, '404 page not found');
     }
     discardBody(exchange);
   }
 
   /** Whether the client has a certificate that names a user over gRPC but not through the gateway. */
-  #isMistaken({ peer }: Exchange): boolean {
+  #hasIgnoredCommonName({ peer }: Exchange): boolean {
     const { commonNames, member } = this.#options;
     return commonNames && peer.commonName !== undefined && member()?.cells.get(Cell.authEnabled) === 1;
   }
@@ -116,18 +117,18 @@ export class PlainHttp {
     });
   }
 
-  #answerRoot(exchange: Exchange, path: string): boolean {
-    return path === '/' && this.#options.monitoringOnly !== true && answerBrowser(exchange);
+  #serveRoot(exchange: Exchange, path: string): boolean {
+    return path === '/' && this.#options.monitoringOnly !== true && serveBrowserPage(exchange);
   }
 
-  #answerDebugVars(exchange: Exchange): void {
-    if (exchange.method !== 'GET') return refuseMethod(exchange);
+  #serveDebugVars(exchange: Exchange): void {
+    if (exchange.method !== 'GET') return rejectMethod(exchange);
     const text = debugVars(this.#options.metrics.member());
     exchange.respond(200, [['Content-Type', 'application/json; charset=utf-8']], text);
   }
 
-  /** Answers every method, as etcd does, because some monitors use HEAD. */
-  #answerMetrics(exchange: Exchange): void {
+  /** Accepts every method, as etcd does, because some monitors use HEAD. */
+  #serveMetrics(exchange: Exchange): void {
     this.#scrape().then(
       ({ contentType, text }) => exchange.respond(200, [['Content-Type', contentType]], text),
       (error: unknown) => respondText(exchange, 500, `kvorum: ${String(error)}`),
@@ -180,15 +181,15 @@ function redirect(exchange: Exchange, path: string): void {
   const location: HeaderPair = ['Location', `${escaped}${/\?[^#]*/.exec(exchange.target)?.[0] ?? ''}`];
   if (exchange.method !== 'GET' && exchange.method !== 'HEAD') return exchange.respond(301, [location], '');
   const type: HeaderPair = ['Content-Type', 'text/html; charset=utf-8'];
-  exchange.respond(301, [type, location], `<a href="${htmlText(location[1])}">Moved Permanently</a>.\n\n`);
+  exchange.respond(301, [type, location], `<a href="${escapeHtml(location[1])}">Moved Permanently</a>.\n\n`);
 }
 
-function refuseMethod(exchange: Exchange): void {
+function rejectMethod(exchange: Exchange): void {
   respondText(exchange, 405, 'Method Not Allowed', [['Allow', 'GET']]);
 }
 
-function answerVersion(exchange: Exchange, member: HttpMember | undefined): void {
-  if (exchange.method !== 'GET') return refuseMethod(exchange);
+function serveVersion(exchange: Exchange, member: HttpMember | undefined): void {
+  if (exchange.method !== 'GET') return rejectMethod(exchange);
   const decided = member !== undefined && member.cells.get(Cell.publishedAttributes) > 0;
   const number = member?.cells.get(Cell.clusterVersion) ?? 0;
   const version = number === 0 ? CLUSTER_VERSION : `${Math.floor(number / 1000)}.${number % 1000}.0`;

@@ -2,7 +2,7 @@
  * Chooses free ports, so that a server that is down for a while finds its port free when it returns.
  *
  * Two things could take the port meanwhile. Outgoing connections cannot, because ports are chosen below their range.
- * Other clusters, such as those of parallel tests, pass over ports that are reserved. A reservation is a UDP socket of
+ * Other clusters, such as those of parallel tests, skip ports that are reserved. A reservation is a UDP socket of
  * 127.0.0.1 with the same number: every process sees it, it ends with its process, and TCP clients are still refused.
  */
 import { randomInt } from 'node:crypto';
@@ -10,7 +10,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 
-const chosenPorts = { from: 10_240, to: 32_768 } as const;
+const CHOSEN_PORTS = { from: 10_240, to: 32_768 } as const;
 
 /** Does not keep the process alive. */
 export interface PortReservation {
@@ -38,7 +38,7 @@ export function reservePort(port: number): Promise<PortReservation | undefined> 
  * reserved already or `listen` rejected.
  */
 export async function tryRandomPort(listen: (port: number) => Promise<void>): Promise<PortReservation | undefined> {
-  const reservation = await reservePort(randomInt(chosenPorts.from, chosenPorts.to));
+  const reservation = await reservePort(randomInt(CHOSEN_PORTS.from, CHOSEN_PORTS.to));
   if (reservation === undefined) return undefined;
   try {
     await listen(reservation.port);

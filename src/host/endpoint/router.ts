@@ -1,9 +1,8 @@
 /**
- * Connects gRPC calls with the member's ring. Each endpoint has one router; the member whose endpoint was called
- * answers.
+ * Routes gRPC calls to the member's ring. Each endpoint has one router, and its own member responds.
  *
  * The bytes of a request go to the member unchanged, with the client's identity; the main thread does not decode them.
- * The host itself answers health checks, which are about the server and not the store; locks and elections, which use
+ * The host itself serves health checks, which are about the server and not the store; locks and elections, which use
  * the member's own calls; snapshots, which a task thread encodes; and calls with a password, which another thread
  * hashes or compares.
  */
@@ -30,8 +29,8 @@ import { type Call, type CallListener, NOOP_LISTENER, type Peer, type Service } 
 import { OneRequest } from '../grpc/one-request.js';
 import type { MemberHandle } from '../member/handle.js';
 import type { MemberPort, Waiter } from '../member/port.js';
+import { openDeferred } from './deferred-call.js';
 import { inProcessClient } from './in-process.js';
-import { openLater } from './late-call.js';
 import { StreamCall } from './stream-call.js';
 
 /** What the endpoint needs of its member. */
@@ -42,18 +41,18 @@ export function memberService({ port, serving, door }: ServedMember, auth: HostA
   const principals = new Principals(auth);
   return call => {
     const info = methodByPath(call.path);
-    if (info === undefined) return refuse(call, GrpcCode.Unimplemented, unknownMethodText(call.path));
+    if (info === undefined) return rejectCall(call, GrpcCode.Unimplemented, unknownMethodText(call.path));
     if (info.service === 'grpc.health.v1.Health') return openHealth(call, info, serving);
     if (hasInvalidClientVersion(call)) {
       const { grpcCode, message } = etcdError(EtcdErrorCode.InvalidClientApiVersion);
-      return refuse(call, grpcCode, message);
+      return rejectCall(call, grpcCode, message);
     }
     const principal = principals.of(call);
     const { opened } = door;
     if (opened === undefined && !(principal instanceof Promise))
       return open(call, info, port, auth, principal, replace);
     const known = Promise.all([principal, opened]).then(([identity]) => identity);
-    return openLater(call, known, identity => open(call, info, port, auth, identity, replace));
+    return openDeferred(call, known, identity => open(call, info, port, auth, identity, replace));
   };
 }
 
@@ -86,7 +85,7 @@ function open(
   return new PromisedCall(call, (request, signal) => passwordCall(auth, port, method, request, { signal }, context));
 }
 
-/** A unary call: listens to the client and waits for the member's answer. */
+/** A unary call that waits for the member's response. */
 class UnaryCall extends OneRequest implements Waiter {
   readonly #method: Method;
   readonly #port: MemberPort;
@@ -116,7 +115,7 @@ class UnaryCall extends OneRequest implements Waiter {
 
   override cancel(): void {
     this.abandon();
-    // The client no longer listens, but this tells the connection that the work for the call has stopped.
+    // The client is gone, but ending the call tells the connection that its work has stopped.
     this.call.end(GrpcCode.Canceled, '');
   }
 
@@ -142,17 +141,17 @@ function requiresLeader(call: Call): boolean {
   return call.metadata.get('hasleader') === 'true';
 }
 
-/** For a connection without a source of its own, a hash of the client's port. */
+/** Returns the connection's source number, or a hash of the client's port if it has none. */
 function sourceOf({ source, port }: Peer): number {
   return source ?? (port >> 1) % SOURCES_HASHED;
 }
 
-function refuse(call: Call, code: GrpcCode, text: string): CallListener {
+function rejectCall(call: Call, code: GrpcCode, text: string): CallListener {
   call.end(code, text);
   return NOOP_LISTENER;
 }
 
-/** etcd 3.6 refuses a `client-api-version` that is not UTF-8. Header values arrive as latin1. */
+/** etcd 3.6 rejects a `client-api-version` that is not UTF-8. Header values arrive as latin1. */
 function hasInvalidClientVersion(call: Call): boolean {
   const version = call.metadata.get('client-api-version');
   if (version === undefined || isAscii(version)) return false;

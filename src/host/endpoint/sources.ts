@@ -4,8 +4,8 @@
  *     connection opens ──> take ──> its reads carry the number ──> connection closes ──> release
  *     the client stops reading ──> pause(source, true) ──> it reads again or disconnects ──> pause(source, false)
  *
- * If no number is free, connections share hashes. These are never paused, because other connections would be paused,
- * too. HTTP/2's other limits apply to them. HTTP/1 and websockets have limits of their own.
+ * If no number is free, connections share hashed numbers. Those are never paused, because that would pause other
+ * connections too; HTTP/2's other limits still apply. HTTP/1 and websockets have separate limits.
  *
  * Invariants: no two open connections have the same number, except for hashes. A free number is not paused.
  */

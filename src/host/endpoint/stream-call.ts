@@ -1,5 +1,5 @@
 /**
- * A streaming call: listens to the client and to the member's stream.
+ * A streaming call that relays messages between the client and the member's stream.
  *
  *     client --message*--> member          member --message*--> client
  *                                          credit <-- what the client's connection has taken
@@ -27,7 +27,7 @@ export class StreamCall implements CallListener, StreamWaiter {
     return this.#call.peer;
   }
 
-  // The client's end (CallListener).
+  // Client side (CallListener).
 
   message(message: Uint8Array): void {
     this.#port.send(this.#streamId, message);
@@ -40,20 +40,20 @@ export class StreamCall implements CallListener, StreamWaiter {
   cancel(): void {
     this.#ended = true;
     this.#port.cancel(this.#streamId);
-    // The client no longer listens, but this tells the connection that the work for the call has stopped.
+    // The client is gone, but ending the call tells the connection that its work has stopped.
     this.#call.end(GrpcCode.Canceled, '');
   }
 
   drain(): void {
-    this.#giveBack(this.#credit.drained());
+    this.#returnCredit(this.#credit.drained());
   }
 
-  // The member's end (StreamWaiter).
+  // Member side (StreamWaiter).
 
   received(message: Uint8Array, given: boolean, head: Uint8Array | undefined): void {
     if (this.#ended) return;
     const taken = this.#call.sendMessage(message, given, head);
-    this.#giveBack(this.#credit.sent(message.length + (head?.length ?? 0), taken));
+    this.#returnCredit(this.#credit.sent(message.length + (head?.length ?? 0), taken));
   }
 
   ended(code: EtcdErrorCode | 0, detail: string): void {
@@ -67,7 +67,7 @@ export class StreamCall implements CallListener, StreamWaiter {
     this.#call.end(grpcCode, message);
   }
 
-  #giveBack(bytes: number): void {
+  #returnCredit(bytes: number): void {
     if (bytes > 0) this.#port.credit(this.#streamId, bytes);
   }
 }

@@ -5,7 +5,7 @@
 import { connect, type Socket } from 'node:net';
 import { type ListenAddress, parseClientUrl, parseMetricsUrl } from '../config/listen-address.js';
 import { DataDirectory } from '../data/directory.js';
-import { FurtherAddress } from '../endpoint/further-address.js';
+import { ExtraAddress } from '../endpoint/extra-address.js';
 import type { MemberRecord } from '../logger.js';
 import { StartError } from '../start-error.js';
 import { Channel, type FromHost, type Join, type Sockets, type Started, type ToHost } from './channel.js';
@@ -45,7 +45,7 @@ export class MemberProcess {
   /** The client addresses. */
   readonly urls: string[] = [];
   readonly #directory: DataDirectory;
-  readonly #addresses: FurtherAddress[] = [];
+  readonly #addresses: ExtraAddress[] = [];
   #channel: Channel<FromHost, ToHost> | undefined;
   #isStopping = false;
 
@@ -91,8 +91,8 @@ export class MemberProcess {
     }
   }
 
-  async #listen(address: ListenAddress, kind: keyof Sockets): Promise<FurtherAddress> {
-    const own = new FurtherAddress(address);
+  async #listen(address: ListenAddress, kind: keyof Sockets): Promise<ExtraAddress> {
+    const own = new ExtraAddress(address);
     await own.open(undefined, socket => this.#passOn(socket, kind).catch(() => socket.destroy()));
     this.#addresses.push(own);
     return own;

@@ -1,5 +1,5 @@
 /**
- * One client asks for many large values at once: nobody else waits for all of them.
+ * A client that requests many large values at once does not make other clients wait for all of them.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -7,11 +7,11 @@ import { startCluster } from 'kvorum';
 import { GrpcClient } from '../../support/grpc-client.js';
 import { encodeMessage } from '../../support/messages.js';
 
-const mib = 1024 * 1024;
-const asks = 200;
+const MIB = 1024 * 1024;
+const READ_COUNT = 200;
 
 for (const serializable of [false, true]) {
-  test(`a small ${serializable ? 'serializable' : 'linearizable'} read and a put overtake them`, async () => {
+  test(`a small ${serializable ? 'serializable' : 'linearizable'} read and a put overtake queued large reads`, async () => {
     const cluster = await startCluster({ members: 1, logLevel: 'silent' });
     const endpoint = cluster.endpoints[0] as string;
     const [greedy, polite] = [await GrpcClient.connect(endpoint), await GrpcClient.connect(endpoint)];
@@ -20,12 +20,12 @@ for (const serializable of [false, true]) {
     const range = (key: string) => encodeMessage('RangeRequest', { key: Buffer.from(key), serializable });
     const put = (key: string, value: Uint8Array) => encodeMessage('PutRequest', { key: Buffer.from(key), value });
     try {
-      await call(greedy, 'Put', put('large', Buffer.alloc(mib)));
+      await call(greedy, 'Put', put('large', Buffer.alloc(MIB)));
       await call(polite, 'Put', put('small', Buffer.from('v')));
       let answered = 0;
-      const large = Array.from({ length: asks }, async () => {
+      const large = Array.from({ length: READ_COUNT }, async () => {
         const { messages } = await call(greedy, 'Range', range('large'));
-        assert.ok((messages[0]?.length ?? 0) > mib);
+        assert.ok((messages[0]?.length ?? 0) > MIB);
         answered += 1;
       });
       await Promise.race(large);
@@ -37,7 +37,7 @@ for (const serializable of [false, true]) {
         results.map(({ grpcStatus }) => grpcStatus),
         [0, 0],
       );
-      assert.ok(answered < asks / 2, `${answered} of ${asks} large ones came first`);
+      assert.ok(answered < READ_COUNT / 2, `${answered} of ${READ_COUNT} large ones came first`);
       await Promise.all(large);
     } finally {
       greedy.close();

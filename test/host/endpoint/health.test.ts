@@ -1,10 +1,10 @@
 /**
- * Health checks in each state of a member: the whole answers, as etcd 3.6 words them. The member is a stand-in that
- * answers reads, refuses them, or never says anything.
+ * Exact health check responses in each member state, as in etcd 3.6. The member is a fake that serves reads, rejects
+ * them or never responds.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { answerHealth, type HealthMember } from '../../../src/host/endpoint/health.js';
+import { type HealthMember, serveHealth } from '../../../src/host/endpoint/health.js';
 import type { Exchange } from '../../../src/host/gateway/exchange.js';
 import type { Waiter } from '../../../src/host/member/port.js';
 import { HealthCounts } from '../../../src/host/metrics/health-counts.js';
@@ -16,10 +16,10 @@ import { followGlobalTimers } from '../../support/mock-clock.js';
 
 type Reads = 'served' | 'refused' | 'never';
 
-/** Reads may take 7 s then. */
+/** Gives a request timeout of 7 s. */
 const settings = { electionTimeoutMs: 1_000 };
 
-class Stand {
+class Fixture {
   readonly cells = new StatusCells();
   readonly metrics = new MetricCells();
   readonly counts = new HealthCounts();
@@ -48,8 +48,8 @@ class Stand {
     },
   };
 
-  /** Asks; resolves with the answer, `status body`. */
-  ask(target: string, method = 'GET'): Promise<string> {
+  /** Sends a request and resolves with `status body`. */
+  probe(target: string, method = 'GET'): Promise<string> {
     return new Promise(resolve => {
       const exchange = {
         method,
@@ -57,23 +57,23 @@ class Stand {
         respond: (status: number, _headers: unknown, body: string) => resolve(`${status} ${body}`),
       } as unknown as Exchange;
       const path = target.split('?')[0] as string;
-      if (!answerHealth(exchange, path, this.exists ? this.member : undefined, this.counts)) resolve('none');
+      if (!serveHealth(exchange, path, this.exists ? this.member : undefined, this.counts)) resolve('none');
     });
   }
 }
 
-const wellVerbose = '[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\n';
+const HEALTHY_VERBOSE = '[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\n';
 
-test('a member that is well', async () => {
-  const stand = new Stand();
-  assert.equal(await stand.ask('/health'), '200 {"health":"true","reason":""}');
-  assert.equal(await stand.ask('/livez'), '200 ok\n');
-  assert.equal(await stand.ask('/livez?verbose'), '200 [+]serializable_read ok\nok\n');
-  assert.equal(await stand.ask('/readyz'), '200 ok\n');
-  assert.equal(await stand.ask('/readyz?verbose'), `200 ${wellVerbose}ok\n`);
-  assert.equal(await stand.ask('/readyz/linearizable_read?verbose'), '200 [+]linearizable_read ok\nok\n');
-  assert.equal(stand.counts.successes, 1);
-  const asked = stand.counts.checks().map(({ type, name, successes }) => `${type} ${name} ${successes}`);
+test('a healthy member passes all checks', async () => {
+  const fixture = new Fixture();
+  assert.equal(await fixture.probe('/health'), '200 {"health":"true","reason":""}');
+  assert.equal(await fixture.probe('/livez'), '200 ok\n');
+  assert.equal(await fixture.probe('/livez?verbose'), '200 [+]serializable_read ok\nok\n');
+  assert.equal(await fixture.probe('/readyz'), '200 ok\n');
+  assert.equal(await fixture.probe('/readyz?verbose'), `200 ${HEALTHY_VERBOSE}ok\n`);
+  assert.equal(await fixture.probe('/readyz/linearizable_read?verbose'), '200 [+]linearizable_read ok\nok\n');
+  assert.equal(fixture.counts.successes, 1);
+  const asked = fixture.counts.checks().map(({ type, name, successes }) => `${type} ${name} ${successes}`);
   assert.deepEqual(asked, [
     'livez serializable_read 2',
     'readyz data_corruption 2',
@@ -83,73 +83,73 @@ test('a member that is well', async () => {
   ]);
 });
 
-test('what is no check is not found, and only GET is served', async () => {
-  const stand = new Stand();
+test('unknown check paths are not handled, and only GET is allowed', async () => {
+  const fixture = new Fixture();
   for (const path of ['/livez/linearizable_read', '/livez/', '/readyz/constructor', '/health/x', '/readyz/a/b', '/']) {
-    assert.equal(await stand.ask(path), 'none', path);
+    assert.equal(await fixture.probe(path), 'none', path);
   }
-  assert.equal(await stand.ask('/readyz', 'POST'), '405 Method Not Allowed\n');
+  assert.equal(await fixture.probe('/readyz', 'POST'), '405 Method Not Allowed\n');
 });
 
-test('a member without a leader answers from its own state only', async () => {
-  const stand = new Stand();
-  stand.cells.set(Cell.leaderPosition, -1);
-  stand.linearizable = 'refused';
-  assert.equal(await stand.ask('/health'), '503 {"health":"false","reason":"RAFT NO LEADER"}\n');
-  assert.equal(await stand.ask('/health?serializable=true'), '200 {"health":"true","reason":""}');
-  assert.equal(await stand.ask('/livez'), '200 ok\n');
+test('a member without a leader passes only local checks', async () => {
+  const fixture = new Fixture();
+  fixture.cells.set(Cell.leaderPosition, -1);
+  fixture.linearizable = 'refused';
+  assert.equal(await fixture.probe('/health'), '503 {"health":"false","reason":"RAFT NO LEADER"}\n');
+  assert.equal(await fixture.probe('/health?serializable=true'), '200 {"health":"true","reason":""}');
+  assert.equal(await fixture.probe('/livez'), '200 ok\n');
   const failed = '[-]linearizable_read failed: etcdserver: request timed out\n';
-  const lines = wellVerbose.replace('[+]linearizable_read ok\n', failed);
-  assert.equal(await stand.ask('/readyz'), `503 ${lines}\n`);
-  assert.equal(await stand.ask('/readyz/linearizable_read'), `503 ${failed}\n`);
-  assert.equal(await stand.ask('/readyz?exclude=linearizable_read&exclude=what'), '200 ok\n');
-  assert.equal(stand.counts.failures, 1);
-  assert.equal(stand.counts.checks().find(({ name }) => name === 'linearizable_read')?.errors, 2);
+  const lines = HEALTHY_VERBOSE.replace('[+]linearizable_read ok\n', failed);
+  assert.equal(await fixture.probe('/readyz'), `503 ${lines}\n`);
+  assert.equal(await fixture.probe('/readyz/linearizable_read'), `503 ${failed}\n`);
+  assert.equal(await fixture.probe('/readyz?exclude=linearizable_read&exclude=what'), '200 ok\n');
+  assert.equal(fixture.counts.failures, 1);
+  assert.equal(fixture.counts.checks().find(({ name }) => name === 'linearizable_read')?.errors, 2);
 });
 
-test('out of space: unwell unless that is left out, but ready', async () => {
-  const stand = new Stand();
-  stand.cells.set(Cell.alarms, alarmBit(1));
-  assert.equal(await stand.ask('/health'), '503 {"health":"false","reason":"ALARM NOSPACE"}\n');
-  assert.equal(await stand.ask('/health?exclude=NOSPACE'), '200 {"health":"true","reason":""}');
-  assert.equal(await stand.ask('/readyz'), '200 ok\n');
+test('a NOSPACE alarm fails /health unless excluded, but not /readyz', async () => {
+  const fixture = new Fixture();
+  fixture.cells.set(Cell.alarms, alarmBit(1));
+  assert.equal(await fixture.probe('/health'), '503 {"health":"false","reason":"ALARM NOSPACE"}\n');
+  assert.equal(await fixture.probe('/health?exclude=NOSPACE'), '200 {"health":"true","reason":""}');
+  assert.equal(await fixture.probe('/readyz'), '200 ok\n');
 });
 
-test('corrupt: neither well nor ready, but alive', async () => {
-  const stand = new Stand();
-  stand.cells.set(Cell.alarms, alarmBit(2));
-  assert.equal(await stand.ask('/health'), '503 {"health":"false","reason":"ALARM CORRUPT"}\n');
+test('a CORRUPT alarm fails /health and /readyz, but not /livez', async () => {
+  const fixture = new Fixture();
+  fixture.cells.set(Cell.alarms, alarmBit(2));
+  assert.equal(await fixture.probe('/health'), '503 {"health":"false","reason":"ALARM CORRUPT"}\n');
   assert.equal(
-    await stand.ask('/readyz'),
-    `503 ${wellVerbose.replace('data_corruption ok', 'data_corruption failed: alarm activated: CORRUPT').replace('+', '-')}\n`,
+    await fixture.probe('/readyz'),
+    `503 ${HEALTHY_VERBOSE.replace('data_corruption ok', 'data_corruption failed: alarm activated: CORRUPT').replace('+', '-')}\n`,
   );
-  assert.equal(await stand.ask('/livez'), '200 ok\n');
+  assert.equal(await fixture.probe('/livez'), '200 ok\n');
 });
 
-test('a learner is alive but not ready', async () => {
-  const stand = new Stand();
-  stand.metrics.set(Scalar.isLearner, 1);
-  assert.equal(await stand.ask('/readyz/non_learner'), '503 [-]non_learner failed: not supported for learner\n\n');
+test('a learner fails the non_learner check', async () => {
+  const fixture = new Fixture();
+  fixture.metrics.set(Scalar.isLearner, 1);
+  assert.equal(await fixture.probe('/readyz/non_learner'), '503 [-]non_learner failed: not supported for learner\n\n');
 });
 
-test('a member whose thread stands still is unwell when the time is up, and its reads are withdrawn', async t => {
+test('checks of a blocked member time out and cancel their reads', async t => {
   followGlobalTimers(t);
   t.mock.timers.enable({ apis: ['setTimeout'] });
-  const stand = new Stand();
-  stand.local = 'never';
-  stand.linearizable = 'never';
-  const answers = Promise.all([stand.ask('/health'), stand.ask('/livez')]);
+  const fixture = new Fixture();
+  fixture.local = 'never';
+  fixture.linearizable = 'never';
+  const answers = Promise.all([fixture.probe('/health'), fixture.probe('/livez')]);
   t.mock.timers.tick(requestTimeoutMs(settings));
   assert.deepEqual(await answers, [
     '503 {"health":"false","reason":"RANGE ERROR:etcdserver: request timed out"}\n',
     '503 [-]serializable_read failed: etcdserver: request timed out\n\n',
   ]);
-  assert.equal(stand.cancelled, 2);
+  assert.equal(fixture.cancelled, 2);
 });
 
-test('an endpoint whose member does not exist yet', async () => {
-  const stand = new Stand();
-  stand.exists = false;
-  assert.equal(await stand.ask('/health'), '503 {"health":"false","reason":"RAFT NO LEADER"}\n');
-  assert.equal(await stand.ask('/livez'), '503 [-]serializable_read failed: etcdserver: server stopped\n\n');
+test('checks fail before the member exists', async () => {
+  const fixture = new Fixture();
+  fixture.exists = false;
+  assert.equal(await fixture.probe('/health'), '503 {"health":"false","reason":"RAFT NO LEADER"}\n');
+  assert.equal(await fixture.probe('/livez'), '503 [-]serializable_read failed: etcdserver: server stopped\n\n');
 });

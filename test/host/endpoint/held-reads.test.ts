@@ -1,5 +1,5 @@
 /**
- * A client that takes no answers: its reads wait in the member, nobody else's do, and it gets all of them in the end.
+ * When a client stops reading responses, the member pauses only that client's reads, and serves them later.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -9,14 +9,14 @@ import { startCluster } from 'kvorum';
 import { frameMessage, GrpcClient } from '../../support/grpc-client.js';
 import { encodeMessage } from '../../support/messages.js';
 
-const mib = 1024 * 1024;
-const asks = 120;
-/** 1 MiB unsent, and what was on its way when that was noticed: half as much in the ring, and what came on top of it. */
-const madeMax = 8;
+const MIB = 1024 * 1024;
+const READ_COUNT = 120;
+/** Responses that may be produced: 1 MiB unsent, half as much in the ring, and those in flight at the pause. */
+const MADE_MAX = 8;
 
 const put = (key: string, value: Uint8Array) => encodeMessage('PutRequest', { key: Buffer.from(key), value });
 
-/** Resolves when the endpoint's metrics say that between so many and so many reads are held. */
+/** Resolves when kvorum_held_reads is between `min` and `max`. */
 async function heldReads(endpoint: string, min: number, max: number): Promise<void> {
   for (let held = Number.NaN; !(held >= min && held <= max); ) {
     const exposition = await (await fetch(`${endpoint}/metrics`)).text();
@@ -24,9 +24,9 @@ async function heldReads(endpoint: string, min: number, max: number): Promise<vo
   }
 }
 
-/** A client without windows: it hears heads and statuses, and no message before it opens them. */
-class DeafClient {
-  /** Calls whose head has come: their answers were made. */
+/** A client with zero flow-control windows: it receives headers and statuses, but no messages until it opens them. */
+class StalledClient {
+  /** Number of calls whose response headers have arrived. */
   made = 0;
   readonly #session: ClientHttp2Session;
   #onHead: () => void = () => undefined;
@@ -35,14 +35,14 @@ class DeafClient {
     this.#session = session;
   }
 
-  static async connect(endpoint: string): Promise<DeafClient> {
+  static async connect(endpoint: string): Promise<StalledClient> {
     const session = connect(endpoint, { settings: { initialWindowSize: 0 }, maxSessionMemory: 1_024 });
     await once(session, 'connect');
     session.setLocalWindowSize(2 ** 30);
-    return new DeafClient(session);
+    return new StalledClient(session);
   }
 
-  /** Resolves with the status of the call, `cancelled`, or what else became of it, and the bytes of its answer. */
+  /** Resolves with the call's status (or `cancelled`, or an error text) and the size of its response. */
   call(method: string, message: Uint8Array, fields = {}, signal?: AbortSignal): Promise<readonly [string, number]> {
     const head = { ':method': 'POST', ':path': `/etcdserverpb.KV/${method}`, 'content-type': 'application/grpc' };
     const stream = this.#session.request({ ...head, te: 'trailers', ...fields }, signal && { signal });
@@ -68,7 +68,7 @@ class DeafClient {
     });
   }
 
-  /** Resolves when so many answers have begun. */
+  /** Resolves when `count` responses have started. */
   async heads(count: number): Promise<void> {
     while (this.made < count) {
       await new Promise<void>(resolve => {
@@ -88,27 +88,27 @@ class DeafClient {
 
 for (const serializable of [false, true]) {
   const kind = serializable ? 'serializable' : 'linearizable';
-  test(`${kind} reads of a client that takes no answers wait until it does`, async () => {
+  test(`${kind} reads are paused while their client reads no responses`, async () => {
     const cluster = await startCluster({ members: 1, logLevel: 'silent' });
     const endpoint = cluster.endpoints[0] as string;
-    const [deaf, polite] = [await DeafClient.connect(endpoint), await GrpcClient.connect(endpoint)];
+    const [stalled, polite] = [await StalledClient.connect(endpoint), await GrpcClient.connect(endpoint)];
     const range = (key: string) => encodeMessage('RangeRequest', { key: Buffer.from(key), serializable });
     const politeStatus = async (method: string, message: Uint8Array): Promise<number> =>
       (await polite.unary(`/etcdserverpb.KV/${method}`, message)).grpcStatus;
     try {
-      assert.equal(await politeStatus('Put', put('large', Buffer.alloc(mib))), 0);
+      assert.equal(await politeStatus('Put', put('large', Buffer.alloc(MIB))), 0);
       const aborter = new AbortController();
-      const large = Array.from({ length: asks }, () => deaf.call('Range', range('large')));
-      await deaf.heads(1);
-      // Each of these is a turn of the member, and would leave room for at least one of the large ones.
-      for (let turn = 0; turn < 2 * asks; turn += 1) assert.equal(await politeStatus('Range', range('small')), 0);
-      const made = deaf.made;
-      assert.ok(made < madeMax, `${made} of ${asks} were made`);
-      await heldReads(endpoint, asks - madeMax, asks);
-      const late = deaf.call('Range', range('large'), { 'grpc-timeout': '50m' });
-      const givenUp = deaf.call('Range', range('large'), {}, aborter.signal);
-      const written = deaf.call('Put', put('other', Buffer.of()));
-      await deaf.heads(made + 2); // the one that was too late, and the write: it does not wait
+      const large = Array.from({ length: READ_COUNT }, () => stalled.call('Range', range('large')));
+      await stalled.heads(1);
+      // Each of these takes a turn of the member, in which it could serve at least one large read.
+      for (let turn = 0; turn < 2 * READ_COUNT; turn += 1) assert.equal(await politeStatus('Range', range('small')), 0);
+      const made = stalled.made;
+      assert.ok(made < MADE_MAX, `${made} of ${READ_COUNT} were made`);
+      await heldReads(endpoint, READ_COUNT - MADE_MAX, READ_COUNT);
+      const late = stalled.call('Range', range('large'), { 'grpc-timeout': '50m' });
+      const givenUp = stalled.call('Range', range('large'), {}, aborter.signal);
+      const written = stalled.call('Put', put('other', Buffer.of()));
+      await stalled.heads(made + 2); // the timed-out read, and the write, which is not paused
       aborter.abort();
       assert.deepEqual(
         [await late, await givenUp],
@@ -117,18 +117,18 @@ for (const serializable of [false, true]) {
           ['cancelled', 0],
         ],
       );
-      assert.equal(deaf.made, made + 2);
-      deaf.openWindows();
+      assert.equal(stalled.made, made + 2);
+      stalled.openWindows();
       assert.deepEqual((await written)[0], '0');
       for (const answer of large) {
         const [status, bytes] = await answer;
         assert.equal(status, '0');
-        assert.ok(bytes > mib);
+        assert.ok(bytes > MIB);
       }
-      assert.deepEqual((await deaf.call('Range', range('large')))[0], '0');
+      assert.deepEqual((await stalled.call('Range', range('large')))[0], '0');
       await heldReads(endpoint, 0, 0);
     } finally {
-      deaf.close();
+      stalled.close();
       polite.close();
       await cluster.close();
     }

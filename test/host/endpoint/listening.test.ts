@@ -1,6 +1,5 @@
 /**
- * Where endpoints listen: names with several addresses, unix sockets that are left, in use, or none, and what clients are
- * told.
+ * Listen addresses: names with several IP addresses, stale and busy unix sockets, and advertised URLs.
  */
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
@@ -18,15 +17,15 @@ import { listenAt } from '../../../src/host/endpoint/listening.js';
 import { certificates } from '../../support/certificates.js';
 import { ownDirectory } from '../../support/server-process.js';
 
-/** A process that listens on a unix socket and is killed there. */
+/** In the child process: listen on a unix socket until killed. */
 if (process.argv[2] === 'listen') {
   createServer().listen(process.argv[3], () => process.send?.('listening'));
 } else {
-  test('localhost is 127.0.0.1 where it is ::1 as well, as in Go', localhost);
-  test('a socket that a killed process has left is replaced; one in use and other files stay', sockets);
-  test('a cluster on unix sockets, with and without TLS', onSockets);
-  test('URLs say where', urls);
-  test('who listens on every interface tells clients an address of this machine', everyInterface);
+  test('localhost resolves to 127.0.0.1 when it is also ::1, as in Go', localhost);
+  test('a stale unix socket is replaced, but a socket in use and other files are not', sockets);
+  test('a cluster serves on unix sockets, with and without TLS', onSockets);
+  test('parseClientUrl round-trips valid URLs and rejects invalid ones', urls);
+  test('a wildcard listener advertises an address of this machine', everyInterface);
 }
 
 async function localhost(t: TestContext): Promise<void> {
@@ -45,14 +44,14 @@ async function localhost(t: TestContext): Promise<void> {
   assert.deepEqual(hosts, ['127.0.0.1', '::1']);
 }
 
-async function place(t: TestContext): Promise<string> {
+async function tempDirectory(t: TestContext): Promise<string> {
   const directory = await ownDirectory('kvorum-sockets-');
   t.after(() => directory.remove());
   return directory.path;
 }
 
 async function sockets(t: TestContext): Promise<void> {
-  const directory = await place(t);
+  const directory = await tempDirectory(t);
   const [left, file] = [join(directory, 'left'), join(directory, 'file')];
   const child = fork(import.meta.filename, ['listen', left]);
   await once(child, 'message');
@@ -70,7 +69,7 @@ async function sockets(t: TestContext): Promise<void> {
 }
 
 async function onSockets(t: TestContext): Promise<void> {
-  const directory = await place(t);
+  const directory = await tempDirectory(t);
   const { ca, of } = await certificates();
   const listenClientUrls = [`unix://${directory}/plain`, `unixs://${directory}/secure`];
   const listenMetricsUrls = [`unix://${directory}/metrics`, 'http://127.0.0.1:0'];
@@ -113,7 +112,10 @@ async function everyInterface(): Promise<void> {
   const others = own.filter(({ family, internal }) => family === 'IPv4' && !internal).map(({ address }) => address);
   const reachable = others[0] ?? '127.0.0.1';
   assert.deepEqual(['0.0.0.0', '::', '127.0.0.2', 'a.example'].map(reachableHost), [
-    ...[reachable, reachable, '127.0.0.2', 'a.example'],
+    reachable,
+    reachable,
+    '127.0.0.2',
+    'a.example',
   ]);
   await using cluster = await startCluster({ listenClientUrls: ['http://0.0.0.0:0'], logLevel: 'silent' });
   const [member] = await cluster.client().memberList();

@@ -1,7 +1,7 @@
 /**
- * Large puts side by side on one connection: they wait for windows, and for one another, instead of being refused.
+ * Concurrent large puts on one connection wait for flow-control windows instead of being rejected.
  *
- * They go to a follower: what it forwards waits for room in the leader's ring.
+ * They go to a follower, whose forwarded proposals wait for space in the leader's ring.
  */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
@@ -9,13 +9,13 @@ import { startTestCluster } from '../../support/cluster.js';
 import { frameMessage, GrpcClient } from '../../support/grpc-client.js';
 import { encodeMessage } from '../../support/messages.js';
 
-const mib = 1024 * 1024;
-const puts = 200;
-/** Less than they are together; what the client holds, which is in this process too, included. */
-const grownBytesMax = 150 * mib;
-const sampleMs = 10;
+const MIB = 1024 * 1024;
+const PUTS = 200;
+/** Less than the total size of the puts. It includes the client's buffers, which are in this process too. */
+const GROWN_BYTES_MAX = 150 * MIB;
+const SAMPLE_MS = 10;
 
-it('hundreds of puts of a megabyte on one connection succeed, and the process holds few of them at a time', async t => {
+it('hundreds of 1 MB puts on one connection succeed with bounded memory', async t => {
   const cluster = await startTestCluster(t, {
     listenClientUrls: ['http://127.0.0.1:0', 'http://127.0.0.1:0', 'http://127.0.0.1:0'],
     ephemeral: true,
@@ -31,13 +31,13 @@ it('hundreds of puts of a megabyte on one connection succeed, and the process ho
   let peakBytes = 0;
   const sampling = setInterval(() => {
     peakBytes = Math.max(peakBytes, heldBytes());
-  }, sampleMs);
-  const results = await Promise.all(Array.from({ length: puts }, () => client.raw('/etcdserverpb.KV/Put', body)));
+  }, SAMPLE_MS);
+  const results = await Promise.all(Array.from({ length: PUTS }, () => client.raw('/etcdserverpb.KV/Put', body)));
   clearInterval(sampling);
   const refusals = results.filter(({ grpcStatus }) => grpcStatus !== 0).map(({ grpcMessage }) => grpcMessage);
   assert.deepEqual(refusals, []);
-  const grown = Math.round((peakBytes - beforeBytes) / mib);
-  assert.ok(grown <= grownBytesMax / mib, `it grew by ${grown} MiB`);
+  const grown = Math.round((peakBytes - beforeBytes) / MIB);
+  assert.ok(grown <= GROWN_BYTES_MAX / MIB, `it grew by ${grown} MiB`);
 });
 
 /** Heap and buffers of this thread. */

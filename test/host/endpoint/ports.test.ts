@@ -1,4 +1,4 @@
-/** A server that is down keeps its port from clusters that look for a free one. */
+/** The ports of a stopped member are reserved against clusters that look for free ones. */
 import assert from 'node:assert/strict';
 import crypto from 'node:crypto';
 import { once } from 'node:events';
@@ -30,7 +30,7 @@ for (const end of ['kill', 'stop'] as const) {
   });
 }
 
-test('a reserved port is passed over when chance picks it', async t => {
+test('port selection skips a reserved port', async t => {
   const [reserved = 0] = await freePorts(1);
   const { mock } = t.mock.method(crypto, 'randomInt');
   syncBuiltinESMExports();

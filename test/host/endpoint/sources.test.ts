@@ -1,16 +1,16 @@
-/** Numbers of connections: each its own while there are any, none of them held when it is given back. */
+/** Source numbers are unique while any are free, and a released number is not paused. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Sources } from '../../../src/host/endpoint/sources.js';
 import { methodOf, openAux, SOURCES_HASHED, SOURCES_MAX, sourceOf } from '../../../src/transport/envelope.js';
 import { Method } from '../../../src/wire/methods.js';
 
-function sources(): { table: Sources; said: string[] } {
-  const said: string[] = [];
-  return { said, table: new Sources((source, isHeld) => said.push(`${isHeld ? 'hold' : 'go on'} ${source}`)) };
+function sources(): { table: Sources; events: string[] } {
+  const events: string[] = [];
+  return { events, table: new Sources((source, isHeld) => events.push(`${isHeld ? 'hold' : 'go on'} ${source}`)) };
 }
 
-test('every connection has a source that no other has, until there are no more', () => {
+test('Sources hands out unique numbers until none is left', () => {
   const { table } = sources();
   const taken = new Set<number>();
   for (let source = table.take(); source !== undefined; source = table.take()) taken.add(source);
@@ -21,15 +21,15 @@ test('every connection has a source that no other has, until there are no more',
   assert.deepEqual([table.take(), table.take(), table.take()], [500, 300, undefined]);
 });
 
-test('a source that was given back is the last one to be taken', () => {
+test('Sources reuses a released number last', () => {
   const { table } = sources();
   const first = table.take() as number;
   table.release(first);
   assert.notEqual(table.take(), first);
 });
 
-test('a hold is said once, and ends with its connection', () => {
-  const { table, said } = sources();
+test('Sources reports a pause once and resumes on release', () => {
+  const { table, events } = sources();
   const [one, other] = [table.take() as number, table.take() as number];
   table.setBackpressure(one, false);
   table.setBackpressure(one, true);
@@ -38,10 +38,10 @@ test('a hold is said once, and ends with its connection', () => {
   table.setBackpressure(other, false);
   table.release(other);
   table.release(one);
-  assert.deepEqual(said, [`hold ${one}`, `hold ${other}`, `go on ${other}`, `go on ${one}`]);
+  assert.deepEqual(events, [`hold ${one}`, `hold ${other}`, `go on ${other}`, `go on ${one}`]);
 });
 
-test('an Open tells every method from every source', () => {
+test('openAux round-trips every method and source', () => {
   for (const method of Object.values(Method)) {
     for (const source of [0, 1, SOURCES_HASHED, SOURCES_MAX - 1]) {
       const aux = openAux(method, source);

@@ -1,5 +1,5 @@
 /**
- * Streams from a socket to a member and back: what ends them, what slows them down, what they survive.
+ * Streams between a socket and a member: termination, backpressure and failover.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -12,8 +12,8 @@ import { followersOf, leaderOf, startTestCluster, until } from '../../support/cl
 import { GrpcClient, type GrpcStream } from '../../support/grpc-client.js';
 import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
 
-const watchPath = '/etcdserverpb.Watch/Watch';
-const keepAlivePath = '/etcdserverpb.Lease/LeaseKeepAlive';
+const WATCH_PATH = '/etcdserverpb.Watch/Watch';
+const KEEP_ALIVE_PATH = '/etcdserverpb.Lease/LeaseKeepAlive';
 
 const open: { close(): unknown }[] = [];
 afterEach(async () => {
@@ -27,7 +27,7 @@ async function connectTo(member: ClusterMember): Promise<GrpcClient> {
 }
 
 async function watch(client: GrpcClient, request: Message, metadata: Record<string, string> = {}): Promise<GrpcStream> {
-  const stream = client.stream(watchPath, { metadata });
+  const stream = client.stream(WATCH_PATH, { metadata });
   stream.send(encodeMessage('WatchRequest', { create_request: request }));
   assert.equal((await nextResponse(stream)).created, true);
   return stream;
@@ -59,7 +59,7 @@ async function nextEvents(stream: GrpcStream, count: number): Promise<string[]> 
 async function heldOutsideHeap(): Promise<number> {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
-  // Buffers are given back behind the collection that found them unused.
+  // Buffers are freed only after the garbage collection that found them unused.
   for (let round = 0; round < 3; round += 1) {
     collect();
     await new Promise(resolve => setImmediate(resolve));
@@ -67,12 +67,12 @@ async function heldOutsideHeap(): Promise<number> {
   return process.memoryUsage().arrayBuffers;
 }
 
-const prefix = { key: Buffer.from('k'), range_end: Buffer.from('l') };
+const PREFIX = { key: Buffer.from('k'), range_end: Buffer.from('l') };
 
-test('a watch on every member sees every write, through the death of the leader', async t => {
+test('watches on followers see every write across a leader kill', async t => {
   const cluster = await startTestCluster(t);
   const [a, b] = followersOf(cluster);
-  const streams = [await watch(await connectTo(a), prefix), await watch(await connectTo(b), prefix)];
+  const streams = [await watch(await connectTo(a), PREFIX), await watch(await connectTo(b), PREFIX)];
   const client = cluster.client();
   await client.put('k1', 'one');
   await leaderOf(cluster).kill();
@@ -81,23 +81,23 @@ test('a watch on every member sees every write, through the death of the leader'
   for (const stream of streams) assert.deepEqual(await nextEvents(stream, 2), ['k1=one@2', 'k2=two@3']);
 });
 
-test('a stream on a member that is taken down ends as a stopped server ends it', async t => {
+test('a stream fails when its member is killed', async t => {
   const cluster = await startTestCluster(t);
   const member = followersOf(cluster)[0] as ClusterMember;
-  const stream = await watch(await connectTo(member), prefix);
+  const stream = await watch(await connectTo(member), PREFIX);
   await member.kill();
   const { grpcStatus } = await stream.status;
   assert.ok(grpcStatus === 14 || grpcStatus === -1, `Unavailable, or the connection is gone: ${grpcStatus}`);
 });
 
-test('a member that is stopped in order ends its streams at once, with their status', async t => {
+test('a graceful stop ends streams immediately with Unavailable', async t => {
   const cluster = await startTestCluster(t);
   const member = followersOf(cluster)[0] as ClusterMember;
   const connection = await connectTo(member);
-  const keepAlive = connection.stream(keepAlivePath);
+  const keepAlive = connection.stream(KEEP_ALIVE_PATH);
   keepAlive.send(encodeMessage('LeaseKeepAliveRequest', { ID: 1n }));
   await keepAlive.next();
-  const streams = [await watch(connection, prefix), keepAlive];
+  const streams = [await watch(connection, PREFIX), keepAlive];
   const stopped = member.stop();
   for (const stream of streams) {
     assert.deepEqual(await stream.status, { grpcStatus: 14, grpcMessage: 'etcdserver: server stopped' });
@@ -105,36 +105,36 @@ test('a member that is stopped in order ends its streams at once, with their sta
   await stopped;
 });
 
-test('who lost the leader’s connection opens a watch elsewhere at once, and asks for a leader', async t => {
+test('a watch with hasleader opens on a follower right after the leader is killed', async t => {
   const cluster = await startTestCluster(t);
   const connections = await Promise.all(followersOf(cluster).map(connectTo));
   await leaderOf(cluster).kill();
-  const streams = await Promise.all(connections.map(connection => watch(connection, prefix, { hasleader: 'true' })));
+  const streams = await Promise.all(connections.map(connection => watch(connection, PREFIX, { hasleader: 'true' })));
   await cluster.client().put('k1', 'one');
   for (const stream of streams) assert.deepEqual(await nextEvents(stream, 1), ['k1=one@2']);
 });
 
-test('without a leader a stream that asked for one ends, and one that did not goes on', async t => {
+test('losing the leader ends only streams with hasleader', async t => {
   const cluster = await startTestCluster(t, { electionTimeoutMs: 250, heartbeatIntervalMs: 50 });
   const [survivor, second] = followersOf(cluster);
   const connection = await connectTo(survivor);
-  const cautious = await watch(connection, prefix, { hasleader: 'true' });
-  const patient = await watch(connection, prefix);
+  const cautious = await watch(connection, PREFIX, { hasleader: 'true' });
+  const patient = await watch(connection, PREFIX);
   const leader = leaderOf(cluster);
   await Promise.all([leader.kill(), second.kill()]);
   assert.deepEqual(await cautious.status, { grpcStatus: 14, grpcMessage: 'etcdserver: no leader' });
-  const refused = connection.stream(watchPath, { metadata: { hasleader: 'true' } });
+  const refused = connection.stream(WATCH_PATH, { metadata: { hasleader: 'true' } });
   assert.deepEqual(await refused.status, { grpcStatus: 14, grpcMessage: 'etcdserver: no leader' });
   await Promise.all([leader.start(), second.start()]);
   await cluster.client().put('k', 'again');
   assert.deepEqual(await nextEvents(patient, 1), ['k=again@2']);
 });
 
-test('a reader that stops reading holds little memory, delays nobody, and misses nothing', async t => {
+test('a stalled watcher uses little memory, delays no other client and misses no events', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   const member = cluster.members[0] as ClusterMember;
-  const slow = await watch(await connectTo(member), prefix);
-  const quick = await watch(await connectTo(member), prefix);
+  const slow = await watch(await connectTo(member), PREFIX);
+  const quick = await watch(await connectTo(member), PREFIX);
   slow.pause();
   const client = cluster.client();
   const value = 'x'.repeat(64 * 1024);
@@ -152,7 +152,7 @@ test('a reader that stops reading holds little memory, delays nobody, and misses
   assert.deepEqual(await nextEvents(slow, 400), wanted);
 });
 
-test('a watch outlives the snapshot that replaces its member’s state', async t => {
+test('a watch sees all events on a member that catches up by snapshot', async t => {
   const cluster = await startTestCluster(t, { snapshotCount: 20, snapshotCatchUpEntries: 5 });
   const member = followersOf(cluster)[0] as ClusterMember;
   const client = cluster.client();
@@ -160,7 +160,7 @@ test('a watch outlives the snapshot that replaces its member’s state', async t
   await member.kill();
   for (let at = 0; at < 200; at += 1) await client.put('k', String(at));
   await member.start();
-  const stream = await watch(await connectTo(member), { ...prefix, start_revision: 2n });
+  const stream = await watch(await connectTo(member), { ...PREFIX, start_revision: 2n });
   await client.put('k', 'after');
   const events = await nextEvents(stream, 202);
   const values = ['before', ...Array.from({ length: 200 }, (_, at) => String(at)), 'after'];
@@ -170,7 +170,7 @@ test('a watch outlives the snapshot that replaces its member’s state', async t
   );
 });
 
-test('keep-alives through any member renew, in order, and through a change of leaders', async t => {
+test('keep-alives through a follower renew in order, across a leader change', async t => {
   const cluster = await startTestCluster(t);
   const [follower] = followersOf(cluster);
   const connection = await connectTo(follower);
@@ -181,21 +181,21 @@ test('keep-alives through any member renew, in order, and through a change of le
     );
     assert.equal(granted.grpcStatus, 0);
   }
-  const stream = connection.stream(keepAlivePath);
+  const stream = connection.stream(KEEP_ALIVE_PATH);
   const answers = async (ids: readonly bigint[]): Promise<string[]> => {
     for (const ID of ids) stream.send(encodeMessage('LeaseKeepAliveRequest', { ID }));
-    const heard: string[] = [];
-    while (heard.length < ids.length) {
+    const received: string[] = [];
+    while (received.length < ids.length) {
       const { value } = await stream.next();
       const { ID, TTL } = decodeMessage('LeaseKeepAliveResponse', value as Buffer);
-      heard.push(`${ID}: ${TTL}`);
+      received.push(`${ID}: ${TTL}`);
     }
-    return heard;
+    return received;
   };
   assert.deepEqual(await answers([101n, 7n, 102n, 101n]), ['101: 30', '7: 0', '102: 30', '101: 30']);
-  const former = leaderOf(cluster);
-  await former.kill();
-  assert.deepEqual(await answers([102n, 7n]), ['102: 30', '7: 0'], 'the question waits for the next leader');
+  const previous = leaderOf(cluster);
+  await previous.kill();
+  assert.deepEqual(await answers([102n, 7n]), ['102: 30', '7: 0'], 'the request waits for the next leader');
   stream.halfClose();
   assert.deepEqual(await stream.status, { grpcStatus: 0, grpcMessage: '' });
 });
@@ -203,8 +203,8 @@ test('keep-alives through any member renew, in order, and through a change of le
 test('a request that cannot be decoded ends its stream only', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   const connection = await connectTo(cluster.members[0] as ClusterMember);
-  const good = await watch(connection, prefix);
-  const bad = connection.stream(watchPath);
+  const good = await watch(connection, PREFIX);
+  const bad = connection.stream(WATCH_PATH);
   bad.send(Buffer.from([0x0a, 0x05, 0x01]));
   const { grpcStatus, grpcMessage } = await bad.status;
   assert.equal(grpcStatus, 13);
@@ -213,14 +213,14 @@ test('a request that cannot be decoded ends its stream only', async t => {
   assert.deepEqual(await nextEvents(good, 1), ['k=v@2']);
 });
 
-test('to its clients a killed member is a broken connection, not a goodbye', async t => {
+test('clients of a killed member get UNAVAILABLE', async t => {
   const cluster = await startTestCluster(t);
   const member = followersOf(cluster)[0] as ClusterMember;
   const client = new Client(new URL(member.endpoint).host, credentials.createInsecure());
   open.push(client);
   const same = (bytes: Buffer): Buffer => bytes;
-  const stream = client.makeBidiStreamRequest(watchPath, same, same);
-  stream.write(encodeMessage('WatchRequest', { create_request: prefix }));
+  const stream = client.makeBidiStreamRequest(WATCH_PATH, same, same);
+  stream.write(encodeMessage('WatchRequest', { create_request: PREFIX }));
   await once(stream, 'data');
   const broken = once(stream, 'error');
   await member.kill();

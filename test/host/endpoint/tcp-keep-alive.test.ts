@@ -1,6 +1,6 @@
 /**
- * Whether TCP asks silent clients if they are still there, and how soon: at a real etcd and at every port of kvorum. Linux
- * tells which timer runs on each end of a connection.
+ * Compares the TCP keepalive delay of every kvorum port with etcd's. Linux reports which timer runs on each end of a
+ * connection.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -15,21 +15,21 @@ import { requireEtcd } from '../../support/etcd.js';
 import { requireFile } from '../../support/peers.js';
 import { startSubject } from '../../support/subject.js';
 
-const table = '/proc/net/tcp';
-/** What Linux calls the timers of a connection, and the ticks that it counts them in. */
-const timers = { none: '00', keepAlive: '02' } as const;
-const ticksPerSecond = 100;
+const TABLE = '/proc/net/tcp';
+/** Linux's codes for a connection's timers, and their unit. */
+const TIMERS = { none: '00', keepAlive: '02' } as const;
+const TICKS_PER_SECOND = 100;
 
-/** Seconds until the server's end of a connection asks; undefined: it never does. */
+/** Returns the seconds until the server sends a keepalive probe, or undefined if keepalive is off. */
 async function secondsToKeepAlive(serverPort: number, clientPort: number): Promise<number | undefined> {
   const [local, remote] = [serverPort, clientPort].map(port => `:${port.toString(16).toUpperCase().padStart(4, '0')}`);
   for (;;) {
-    for (const line of readFileSync(table, 'latin1').split('\n')) {
+    for (const line of readFileSync(TABLE, 'latin1').split('\n')) {
       const [, from = '', to = '', , , timer = ''] = line.trim().split(/\s+/);
       if (!from.endsWith(local as string) || !to.endsWith(remote as string)) continue;
       const [kind, ticks = ''] = timer.split(':');
-      if (kind === timers.none) return undefined;
-      if (kind === timers.keepAlive) return Number.parseInt(ticks, 16) / ticksPerSecond;
+      if (kind === TIMERS.none) return undefined;
+      if (kind === TIMERS.keepAlive) return Number.parseInt(ticks, 16) / TICKS_PER_SECOND;
     }
     await nextRound(); // what was sent last is not acknowledged yet
   }
@@ -45,9 +45,9 @@ async function keepAliveOf(t: TestContext, url: string): Promise<number | undefi
   return secondsToKeepAlive(Number(new URL(url).port), socket.localPort as number);
 }
 
-test('silent clients are asked by TCP as soon as by etcd, at every port', async t => {
+test('every port uses the same TCP keepalive delay as etcd', async t => {
   if ((await requireEtcd(t, '3.4')) === undefined) return;
-  if (!requireFile(t, table)) return;
+  if (!requireFile(t, TABLE)) return;
   const etcd = await startSubject('etcd-3.4', { members: 1 });
   t.after(() => etcd.stop());
   const expected = await keepAliveOf(t, `http://${etcd.endpoints[0]}`);

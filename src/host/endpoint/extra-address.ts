@@ -9,7 +9,7 @@ import { isLoopback, reachableHost } from '../config/connection-limits.js';
 import { type ListenAddress, urlOf } from '../config/listen-address.js';
 import { listenAt } from './listening.js';
 
-export class FurtherAddress {
+export class ExtraAddress {
   /** Includes the actual port. */
   #address: ListenAddress;
   /** The IP address; empty for a unix socket. */
@@ -28,7 +28,7 @@ export class FurtherAddress {
     return this.#address.secure;
   }
 
-  /** The URL that clients are told. */
+  /** The URL to advertise to clients. */
   get advertisedUrl(): string {
     return urlOf({ ...this.#address, host: reachableHost(this.#address.host) });
   }
@@ -55,7 +55,7 @@ export class FurtherAddress {
     this.#server = server;
   }
 
-  /** Stops accepting. Connections that exist are closed by whoever serves them. */
+  /** Stops accepting. Existing connections are closed by the gRPC listener that serves them. */
   close(): void {
     this.#server?.close();
     this.#server = undefined;

@@ -1,47 +1,47 @@
 /**
- * A call that cannot be opened yet, because its token is still being checked or the member's door is closed
- * (member/door.ts). It keeps the client's messages until then.
+ * A call that cannot be opened yet, because its token is being verified or the member is not ready. The client's
+ * messages are buffered until then.
  */
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import type { Call, CallListener, CancelReason } from '../grpc/call.js';
 
 /**
- * The memory that all these calls may use: as much as may wait for a member. A call that would exceed it is refused.
+ * Limit on the buffered bytes of all deferred calls, equal to a member's backlog limit. Calls beyond it are rejected.
  */
-const waitingBytesMax = 64 * 1024 * 1024;
+const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 let waitingBytes = 0;
 
 /**
  * Opens a call when its principal is known. `principal` must not reject. A call that is cancelled before is never
  * opened.
  */
-export function openLater<Principal>(
+export function openDeferred<Principal>(
   call: Call,
   principal: Promise<Principal>,
   open: (principal: Principal) => CallListener,
 ): CallListener {
-  return new LateCall(call, principal, open);
+  return new DeferredCall(call, principal, open);
 }
 
-class LateCall<Principal> implements CallListener {
+class DeferredCall<Principal> implements CallListener {
   readonly #call: Call;
   #listener: CallListener | undefined;
   #messages: Uint8Array[] = [];
   #bytes = 0;
   #halfClosed = false;
-  #over = false;
+  #finished = false;
 
   constructor(call: Call, principal: Promise<Principal>, open: (principal: Principal) => CallListener) {
     this.#call = call;
     void principal.then(known => {
-      if (!this.#over) this.#begin(open(known));
+      if (!this.#finished) this.#begin(open(known));
     });
   }
 
   message(bytes: Uint8Array): void {
     if (this.#listener !== undefined) return this.#listener.message(bytes);
-    if (this.#over) return;
-    if (waitingBytes + bytes.length > waitingBytesMax) return this.#end(EtcdErrorCode.RequestTooManyRequests);
+    if (this.#finished) return;
+    if (waitingBytes + bytes.length > WAITING_BYTES_MAX) return this.#end(EtcdErrorCode.RequestTooManyRequests);
     this.#messages.push(bytes.slice());
     this.#bytes += bytes.length;
     waitingBytes += bytes.length;
@@ -54,7 +54,7 @@ class LateCall<Principal> implements CallListener {
 
   cancel(reason: CancelReason): void {
     if (this.#listener !== undefined) return this.#listener.cancel(reason);
-    // The client no longer listens, but this tells the connection that the work for the call has stopped.
+    // The client is gone, but ending the call tells the connection that its work has stopped.
     this.#end(EtcdErrorCode.ContextCanceled);
   }
 
@@ -64,19 +64,19 @@ class LateCall<Principal> implements CallListener {
 
   #begin(listener: CallListener): void {
     this.#listener = listener;
-    for (const message of this.#taken()) listener.message(message);
+    for (const message of this.#takeMessages()) listener.message(message);
     if (this.#halfClosed) listener.halfClose();
   }
 
   #end(error: EtcdErrorCode): void {
-    this.#over = true;
-    this.#taken();
+    this.#finished = true;
+    this.#takeMessages();
     const { grpcCode, message } = etcdError(error);
     this.#call.end(grpcCode, message);
   }
 
   /** Removes and returns the messages that have waited. */
-  #taken(): Uint8Array[] {
+  #takeMessages(): Uint8Array[] {
     const messages = this.#messages;
     this.#messages = [];
     waitingBytes -= this.#bytes;
