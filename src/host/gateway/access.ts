@@ -1,9 +1,9 @@
 /**
  * Which clients may use plain HTTP: etcd's checks of the Host header, and its CORS headers.
  *
- * `--cors` names the web origins whose scripts may send requests and read the answers. By default there are none,
- * unlike in etcd. `--host-whitelist` names the hosts for which a request without TLS may be. A page that binds its own
- * name to our address (DNS rebinding) is thus refused. `*` in a list means any, and so does an empty list of hosts.
+ * `--cors` lists the web origins whose scripts may send requests and read the responses. Unlike in etcd, there are none
+ * by default. `--host-whitelist` lists the Host values allowed without TLS, which blocks DNS rebinding. `*` in a list
+ * means any, and so does an empty list of hosts.
  */
 import { isIP } from 'node:net';
 import { isLoopback } from '../config/connection-limits.js';
@@ -19,7 +19,7 @@ export interface AccessRules {
   readonly ownHosts: readonly string[];
 }
 
-/** Checks a request and answers it if it needs no handler. Returns false if the request has been answered. */
+/** Applies the access rules and serves preflight requests. Returns false if it has sent a response. */
 export function admit(rules: AccessRules, exchange: Exchange): boolean {
   if (!exchange.secure && !isHostAllowed(rules, exchange.host)) {
     const text =
@@ -35,7 +35,7 @@ export function admit(rules: AccessRules, exchange: Exchange): boolean {
     return false;
   }
   if (isOriginAllowed(rules, origin, exchange.host)) return true;
-  respondText(exchange, 403, `Web pages of ${origin} may not use this server, unless ${nameOf('cors')} names them.`);
+  respondText(exchange, 403, `Origin ${origin} is not allowed; add it to ${nameOf('cors')}.`);
   return false;
 }
 
@@ -44,12 +44,12 @@ export function isHostAllowed({ hostWhitelist }: AccessRules, host: string): boo
 }
 
 /**
- * Whether a page with this origin may send requests. Programs other than browsers send no origin. Browsers let any page
- * open a websocket or post text, and CORS only hides the answer. Without this check, any page could write to the
- * cluster of a person who looks at it.
+ * Returns whether a page with this origin may send requests. Clients other than browsers send no origin. Browsers let
+ * any page open a websocket or post text, and CORS only hides the response. Without this check, any page could write to
+ * its visitor's local cluster.
  *
  * A page on a loopback address comes from a program on that machine, which could also connect without a browser. An
- * origin equal to the request's host is only ours if nobody else can bind that name to our address.
+ * origin equal to the request's host is trusted only if a third party cannot point that name at our address.
  */
 export function isOriginAllowed(rules: AccessRules, origin: string | undefined, host: string): boolean {
   if (origin === undefined || rules.cors.includes('*') || rules.cors.includes(origin)) return true;

@@ -6,13 +6,13 @@
  *     FE FF 00 7B …        UTF-16, high byte first; without the mark 00 7B …
  *     FF FE 7B 22 …        the same after `curl -d @file`, which drops the zeros: plain ASCII again
  *
- * JSON starts with ASCII characters, so the first bytes tell the encoding.
+ * JSON starts with ASCII characters, so the first bytes identify the encoding.
  */
 import { TextDecoder } from 'node:util';
 import { concatBytes, EMPTY_BYTES } from '../../base/bytes.js';
 
-/** The longest beginning that does not tell the encoding. No JSON object is as short. */
-const headBytesMax = 4;
+/** Maximum number of bytes needed to detect the encoding. A UTF-16 byte-order mark needs that many. */
+const HEAD_BYTES_MAX = 4;
 
 export class BodyText {
   #head = EMPTY_BYTES;
@@ -54,8 +54,8 @@ export class BodyText {
   }
 }
 
-/** The number of bytes that are needed to tell the encoding. */
+/** Returns the number of bytes needed to detect the encoding. */
 function neededBytes([first]: Uint8Array): number {
-  if (first === 0xff || first === 0xfe) return headBytesMax;
+  if (first === 0xff || first === 0xfe) return HEAD_BYTES_MAX;
   return first === 0xef ? 3 : 2;
 }

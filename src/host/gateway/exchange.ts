@@ -1,17 +1,17 @@
 /**
- * An HTTP request with its answer, independent of what carries it: HTTP/1 (http1.ts), a stream of HTTP/2 (http2.ts) or
- * a websocket (websocket.ts).
+ * An HTTP request and its response, independent of the transport: HTTP/1 (http1.ts), an HTTP/2 stream (http2.ts) or a
+ * websocket (websocket.ts).
  *
- *     read(listener):  onData* onEnd?  |  onGone     gone: nothing more is heard, and nothing can be sent
- *     respond          |  begin write* end           the answer, at most one
+ *     read(listener):  onData* onEnd?  |  onGone     gone: nothing more can be received or sent
+ *     respond          |  begin write* end           the response, at most one
  *
- * The body is kept until `read`. `release` tells that the work for the request has stopped.
+ * The body is buffered until `read`. `release` signals that the work for the request has stopped.
  */
 
 import { realClock } from '../../runtime/real-clock.js';
 import type { CancelReason, Peer } from '../grpc/call.js';
 
-/** A header of an answer, spelled as in HTTP/1. The names of request headers are lower-case. */
+/** A header, spelled as in HTTP/1 for responses. Request header names are lower-case. */
 export type HeaderPair = readonly [name: string, value: string];
 
 /** Receives a request's body and its end. */
@@ -24,7 +24,7 @@ export interface BodyListener {
   onGone(reason: CancelReason): void;
   /** Called after a `write` that returned false, when most of the queued data has been sent. */
   onDrain(): void;
-  /** The bytes that the listener keeps until something is complete. */
+  /** Bytes that the listener has buffered of an incomplete object. */
   readonly heldBytes: number;
 }
 
@@ -41,46 +41,50 @@ export interface Exchange {
   readonly secure: boolean;
   /** Whether the body has arrived completely, or there is none. */
   readonly bodyComplete: boolean;
-  /** The bytes of the answer that still wait for the client's connection. */
+  /** Response bytes that are queued for the client's connection. */
   readonly unsentBytes: number;
 
   read(listener: BodyListener): void;
-  /** Headers to add to the answer, whatever it will be. */
+  /** Adds headers to whichever response is sent. */
   addHeaders(headers: readonly HeaderPair[]): void;
-  /** Whether one answer may be made of several writes. */
-  readonly takesPieces: boolean;
-  /** The whole answer. */
+  /** Whether one response may consist of several writes. */
+  readonly supportsChunks: boolean;
+  /** Sends a complete response. */
   respond(status: number, headers: readonly HeaderPair[], body: string): void;
-  /** The head of an answer that comes in pieces. */
+  /** Sends the head of a streamed response. */
   begin(status: number, headers: readonly HeaderPair[]): void;
-  /** One piece; it travels as a chunk of its own where chunks exist. False: enough is queued, wait for the drain. */
+  /** Sends `text`, as a separate chunk where the transport has chunks. If it returns false, wait for `onDrain`. */
   write(text: string): boolean;
   end(): void;
-  /** Cuts the request off; nothing more is heard of it. */
+  /** Aborts the request. The listener receives no more events. */
   abort(): void;
   release(): void;
 }
 
-/** The first value of a request's field; undefined: not sent. */
+/** Returns the first value of a request header, or undefined if it was not sent. */
 export function headerOf(exchange: Exchange, name: string): string | undefined {
   return exchange.headers.find(([field]) => field === name)?.[1];
 }
 
-/** A short answer for people, worded and labelled as etcd's HTTP server does it. */
-export function respondText(exchange: Exchange, status: number, text: string, further: readonly HeaderPair[] = []) {
+/** Sends a short plain-text response with the headers that etcd's HTTP server uses. */
+export function respondText(
+  exchange: Exchange,
+  status: number,
+  text: string,
+  extraHeaders: readonly HeaderPair[] = [],
+) {
   const type: HeaderPair = ['Content-Type', 'text/plain; charset=utf-8'];
-  exchange.respond(status, [...further, type, ['X-Content-Type-Options', 'nosniff']], `${text}\n`);
+  exchange.respond(status, [...extraHeaders, type, ['X-Content-Type-Options', 'nosniff']], `${text}\n`);
 }
 
 /** How long to wait for a body: for all of it, or for the next complete object once it has begun. */
-export const bodyTimeoutMs = 30_000;
+export const BODY_TIMEOUT_MS = 30_000;
 
 /**
- * With this many unsent bytes the sender of an answer is told to wait. Beyond `unsentBytesMax` the client is
- * disconnected.
+ * High-water mark for unsent response bytes. Beyond `UNSENT_BYTES_MAX` the client is disconnected.
  */
-export const drainBytes = 64 * 1024;
-export const unsentBytesMax = 16 * 1024 * 1024;
+export const DRAIN_BYTES = 64 * 1024;
+export const UNSENT_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Reads and drops a body, if it arrives in time. The connection can then carry the next request. */
 export function discardBody(exchange: Exchange): void {
@@ -91,10 +95,10 @@ export function discardBody(exchange: Exchange): void {
   const timer = realClock.setTimeout(() => {
     exchange.abort();
     exchange.release();
-  }, bodyTimeoutMs);
-  const over = (): void => {
+  }, BODY_TIMEOUT_MS);
+  const finish = (): void => {
     timer.close();
     exchange.release();
   };
-  exchange.read({ onData() {}, onEnd: over, onGone: over, onDrain() {}, heldBytes: 0 });
+  exchange.read({ onData() {}, onEnd: finish, onGone: finish, onDrain() {}, heldBytes: 0 });
 }

@@ -1,7 +1,7 @@
 /**
  * One RPC on one HTTP exchange: JSON objects become messages for the service, and its messages become JSON.
  *
- *     unary           first object -> message, half-close                reply -> the whole answer
+ *     unary           first object -> message, half-close                reply -> the whole response
  *     server stream   first object -> message, half-close                each message -> {"result":…}\n
  *     bidirectional   each object -> message; body's end -> half-close   each message -> {"result":…}\n
  *
@@ -11,11 +11,11 @@
  *        `-- disconnect, deadline, bad body --> Cancelled
  *
  * Invariants: the listener gets `cancel` at most once, and nothing after it or after the end of the call. The client
- * gets one answer or is disconnected. No timer outlives the exchange. As in etcd, what follows the object of a unary
+ * gets one response or is disconnected. No timer outlives the exchange. As in etcd, what follows the object of a unary
  * call is ignored.
  *
  * A body must arrive in time: that of a unary call completely, that of a stream up to the end of its first object and
- * of every object that has begun. Between two objects a stream may be silent forever.
+ * of every object that has begun. Between two objects a stream may be idle indefinitely.
  */
 import { concatBytes, EMPTY_BYTES } from '../../base/bytes.js';
 import { TIMER_MS_MAX, type Timer } from '../../runtime/clock.js';
@@ -24,9 +24,9 @@ import { GrpcCode } from '../../wire/errors.js';
 import { type MethodInfo, MethodKind } from '../../wire/methods.js';
 import type { Call, CallListener, CancelReason, Metadata, Peer, Service } from '../grpc/call.js';
 import { BodyText } from './body-text.js';
-import { type BodyListener, bodyTimeoutMs, type Exchange, type HeaderPair, unsentBytesMax } from './exchange.js';
+import { BODY_TIMEOUT_MS, type BodyListener, type Exchange, type HeaderPair, UNSENT_BYTES_MAX } from './exchange.js';
 import { httpStatusOf } from './http-status.js';
-import { messageFromJson, messageToJson, messageToJsonPieces } from './json.js';
+import { messageFromJson, messageToJson, messageToJsonChunks } from './json.js';
 import { JsonError } from './json-reader.js';
 import { JsonSplitter, type ObjectSink } from './json-splitter.js';
 
@@ -37,28 +37,33 @@ export interface GatewayContext {
   readonly receiveBytesMax: number;
 }
 
-const jsonType: HeaderPair = ['Content-Type', 'application/json'];
-/** Tells the client that the answer comes from a gRPC call. */
-const forwardedType: HeaderPair = ['Grpc-Metadata-Content-Type', 'application/grpc'];
+const JSON_TYPE: HeaderPair = ['Content-Type', 'application/json'];
+/** Tells the client that the response comes from a gRPC call. */
+const FORWARDED_TYPE: HeaderPair = ['Grpc-Metadata-Content-Type', 'application/grpc'];
 
 /**
  * How much longer than its protobuf encoding the JSON of a message may be, due to base64, field names and white space.
  */
-export const jsonExpansionMax = 2;
+export const JSON_EXPANSION_MAX = 2;
 
-/** Larger messages are answered in pieces. */
-const largeBytes = 256 * 1024;
+/** Larger messages are encoded and sent in chunks. */
+const LARGE_BYTES = 256 * 1024;
 
 const CallState = { Running: 0, Cancelled: 1, Ended: 2 } as const;
 type CallState = (typeof CallState)[keyof typeof CallState];
 
-/** Refuses a request before its call has a message. */
-export function refuse(exchange: Exchange, code: number, text: string, further: readonly HeaderPair[] = []): void {
+/** Sends a gRPC error as the complete JSON response. */
+export function respondError(
+  exchange: Exchange,
+  code: number,
+  text: string,
+  extraHeaders: readonly HeaderPair[] = [],
+): void {
   const challenge: HeaderPair[] =
     code === GrpcCode.Unauthenticated && isFieldValue(text) ? [['WWW-Authenticate', text]] : [];
   // Clients of etcd 3.6 read `code` and `message`. Those for 3.4 and 3.5 also read `error`.
   const body = JSON.stringify({ error: text, message: text, code });
-  exchange.respond(httpStatusOf(code), [jsonType, ...further, ...challenge], body);
+  exchange.respond(httpStatusOf(code), [JSON_TYPE, ...extraHeaders, ...challenge], body);
 }
 
 function isFieldValue(text: string): boolean {
@@ -82,13 +87,13 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
   #bodyEnded = false;
   /** The call takes one message and has received it. */
   #received = false;
-  /** The head of a streamed answer has been sent. */
+  /** The head of a streamed response has been sent. */
   #begun = false;
   #onlyMessage: Uint8Array | undefined = undefined;
-  /** The rest of a large answer; undefined if there is none or the client has disconnected. */
-  #pieces: Generator<string> | undefined = undefined;
+  /** The rest of a large response; undefined if there is none or the client has disconnected. */
+  #chunks: Generator<string> | undefined = undefined;
   #deadline: Timer | undefined = undefined;
-  #patience: Timer | undefined = undefined;
+  #bodyTimer: Timer | undefined = undefined;
 
   constructor(
     context: GatewayContext,
@@ -105,7 +110,7 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
     this.deadlineMs = deadlineMs;
     // Over the gateway, a client's certificate does not name its user.
     this.peer = { ...exchange.peer, commonName: undefined };
-    this.#splitter = new JsonSplitter(context.receiveBytesMax * jsonExpansionMax);
+    this.#splitter = new JsonSplitter(context.receiveBytesMax * JSON_EXPANSION_MAX);
   }
 
   /** Starts reading the request. */
@@ -139,7 +144,7 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
       this.#onlyMessage = whole.slice();
       return true;
     }
-    if (this.#exchange.unsentBytes > unsentBytesMax) {
+    if (this.#exchange.unsentBytes > UNSENT_BYTES_MAX) {
       this.#exchange.abort();
       this.#cancel('slow-reader');
       return false;
@@ -152,9 +157,9 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
     if (this.#state === CallState.Cancelled) this.#exchange.release();
     if (this.#state !== CallState.Running) return;
     this.#state = CallState.Ended;
-    this.#answer(code, text);
+    this.#respond(code, text);
     this.#settle();
-    if (this.#pieces === undefined) this.#exchange.release();
+    if (this.#chunks === undefined) this.#exchange.release();
   }
 
   // The exchange's side (BodyListener). -------------------------------------------------------------------------------
@@ -179,8 +184,8 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
     this.#bodyEnded = true;
     this.#stopWaiting();
     this.#cancel(reason);
-    if (this.#pieces === undefined) return;
-    this.#pieces = undefined;
+    if (this.#chunks === undefined) return;
+    this.#chunks = undefined;
     this.#exchange.release();
   }
 
@@ -248,50 +253,52 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
   }
 
   #beginStream(): void {
-    if (!this.#begun) this.#exchange.begin(200, [jsonType, forwardedType]);
+    if (!this.#begun) this.#exchange.begin(200, [JSON_TYPE, FORWARDED_TYPE]);
     this.#begun = true;
   }
 
-  /** Sends the end of the answer. */
-  #answer(code: number, text: string): void {
-    const further = this.#opened ? [forwardedType] : [];
+  /** Sends the response, or the end of a streamed one. */
+  #respond(code: number, text: string): void {
+    const extraHeaders = this.#opened ? [FORWARDED_TYPE] : [];
     const isUnary = this.#info.kind === MethodKind.Unary;
     if (code === GrpcCode.Ok && isUnary) {
-      if (this.#onlyMessage === undefined) return refuse(this.#exchange, GrpcCode.Internal, 'no response message');
-      if (this.#onlyMessage.length >= largeBytes && this.#exchange.takesPieces) return this.#answerInPieces(further);
+      if (this.#onlyMessage === undefined)
+        return respondError(this.#exchange, GrpcCode.Internal, 'no response message');
+      if (this.#onlyMessage.length >= LARGE_BYTES && this.#exchange.supportsChunks)
+        return this.#respondInChunks(extraHeaders);
       const json = messageToJson(this.#info.response, this.#onlyMessage);
-      this.#exchange.respond(200, [jsonType, ...further], json);
+      this.#exchange.respond(200, [JSON_TYPE, ...extraHeaders], json);
     } else if (code === GrpcCode.Ok) {
       this.#beginStream();
       this.#exchange.end();
     } else if (isUnary || !this.#opened) {
-      refuse(this.#exchange, code, text, further);
+      respondError(this.#exchange, code, text, extraHeaders);
     } else {
       const line = `${JSON.stringify({ error: { code, message: text } })}\n`;
-      if (!this.#begun) return this.#exchange.respond(httpStatusOf(code), [jsonType, ...further], line);
+      if (!this.#begun) return this.#exchange.respond(httpStatusOf(code), [JSON_TYPE, ...extraHeaders], line);
       this.#exchange.write(line);
       this.#exchange.end();
     }
   }
 
-  /** Writes a large answer a piece at a time, so that other clients' calls have their turn in between. */
-  #answerInPieces(further: readonly HeaderPair[]): void {
+  /** Writes a large response one chunk per event loop iteration, so that other calls are served in between. */
+  #respondInChunks(extraHeaders: readonly HeaderPair[]): void {
     // Copied, because a message in the ring is only valid during the call.
-    this.#pieces = messageToJsonPieces(this.#info.response, (this.#onlyMessage ?? EMPTY_BYTES).slice());
+    this.#chunks = messageToJsonChunks(this.#info.response, (this.#onlyMessage ?? EMPTY_BYTES).slice());
     this.#onlyMessage = undefined;
-    this.#exchange.begin(200, [jsonType, ...further]);
-    this.#writePiece();
+    this.#exchange.begin(200, [JSON_TYPE, ...extraHeaders]);
+    this.#writeChunk();
   }
 
-  #writePiece(): void {
-    if (this.#pieces === undefined) return;
-    const { value, done } = this.#pieces.next();
+  #writeChunk(): void {
+    if (this.#chunks === undefined) return;
+    const { value, done } = this.#chunks.next();
     if (done !== true) {
       this.#exchange.write(value);
-      realClock.setImmediate(() => this.#writePiece());
+      realClock.setImmediate(() => this.#writeChunk());
       return;
     }
-    this.#pieces = undefined;
+    this.#chunks = undefined;
     this.#exchange.end();
     this.#exchange.release();
   }
@@ -304,17 +311,17 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
   #fail(code: number, text: string, reason: CancelReason): void {
     if (this.#state !== CallState.Running) return;
     this.#state = CallState.Cancelled; // first, because sending may end the exchange and call back here
-    this.#answer(code, text);
-    this.#tellCancelled(reason);
+    this.#respond(code, text);
+    this.#notifyCanceled(reason);
   }
 
   #cancel(reason: CancelReason): void {
     if (this.#state !== CallState.Running) return;
     this.#state = CallState.Cancelled;
-    this.#tellCancelled(reason);
+    this.#notifyCanceled(reason);
   }
 
-  #tellCancelled(reason: CancelReason): void {
+  #notifyCanceled(reason: CancelReason): void {
     this.#settle();
     if (this.#opened) this.#listener?.cancel(reason);
     else this.#exchange.release();
@@ -328,16 +335,16 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
   }
 
   #awaitBody(): void {
-    this.#patience ??= realClock.setTimeout(() => this.#outOfPatience(), bodyTimeoutMs);
+    this.#bodyTimer ??= realClock.setTimeout(() => this.#bodyTimedOut(), BODY_TIMEOUT_MS);
   }
 
   #stopWaiting(): void {
-    this.#patience?.close();
-    this.#patience = undefined;
+    this.#bodyTimer?.close();
+    this.#bodyTimer = undefined;
   }
 
-  #outOfPatience(): void {
-    this.#patience = undefined;
+  #bodyTimedOut(): void {
+    this.#bodyTimer = undefined;
     this.#bodyEnded = true;
     const text = 'request body took too long';
     if (this.#state === CallState.Running) this.#fail(GrpcCode.DeadlineExceeded, text, 'protocol');

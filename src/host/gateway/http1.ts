@@ -1,10 +1,10 @@
 /**
  * HTTP/1: turns the requests of node:http into exchanges.
  *
- * This server never listens; it gets its connections from the endpoint. While a client does not read its answer, no
- * more of its body is read. Bodies have no time limit here, because a stream's may last forever; their readers set one
- * (exchange.ts). If an answer is complete long before the body, the connection is closed instead of reading the rest.
- * Between two requests a connection may stay open forever (resting-connections.ts).
+ * This server never listens; it gets its connections from the endpoint. While a client does not read its response, no
+ * more of its body is read. Bodies have no timeout here, because a stream's body is unbounded; their readers set one
+ * (exchange.ts). If the response is complete long before the body, the connection is closed instead of reading the
+ * rest. Between requests a connection may stay open indefinitely (idle-connections.ts).
  *
  * An Upgrade that is not supported here (h2c, or a websocket on another path) is ignored and its request served
  * normally, as RFC 9110 §7.8 says. node:http has detached the connection by then, so the connection starts again with
@@ -18,9 +18,9 @@ import { ThrottledSocket } from '../../http2/throttled-socket.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { Peer } from '../grpc/call.js';
 import { peerCommonName } from '../tls/peer-certificate.js';
-import { BodyGate } from './body-gate.js';
-import { type BodyListener, drainBytes, type Exchange, type HeaderPair } from './exchange.js';
-import { RestingConnections } from './resting-connections.js';
+import { BodyBuffer } from './body-buffer.js';
+import { type BodyListener, DRAIN_BYTES, type Exchange, type HeaderPair } from './exchange.js';
+import { IdleConnections } from './idle-connections.js';
 
 /** Handles the requests of a server. */
 export interface Http1Handler {
@@ -29,40 +29,40 @@ export interface Http1Handler {
   upgrade(request: IncomingMessage, socket: Socket, head: Buffer): boolean;
 }
 
-/** How long the head of a request may take. */
-const headersTimeoutMs = 10_000;
-/** How often that is checked. */
-const headersCheckMs = 1_000;
+/** Timeout for receiving a request head. */
+const HEADERS_TIMEOUT_MS = 10_000;
+/** Interval at which the head timeout is checked. */
+const HEADERS_CHECK_MS = 1_000;
 
-/** How long a client has to read why its head was refused. */
-const lingerTimeoutMs = 1_000;
+/** Time that a client gets to read an error response before its connection is destroyed. */
+const LINGER_TIMEOUT_MS = 1_000;
 
-const lastHeader: HeaderPair = ['Connection', 'close'];
+const CLOSE_HEADER: HeaderPair = ['Connection', 'close'];
 
 /** The status for each error that node:http finds in a head. */
-const refusals: ReadonlyMap<string, string> = new Map([
+const STATUS_BY_ERROR_CODE: ReadonlyMap<string, string> = new Map([
   ['HPE_HEADER_OVERFLOW', '431 Request Header Fields Too Large'],
   ['HPE_CHUNK_EXTENSIONS_OVERFLOW', '413 Payload Too Large'],
   ['ERR_HTTP_REQUEST_TIMEOUT', '408 Request Timeout'],
 ]);
 
-const serverOptions = {
+const SERVER_OPTIONS = {
   requestTimeout: 0,
-  headersTimeout: headersTimeoutMs,
-  connectionsCheckingInterval: headersCheckMs,
+  headersTimeout: HEADERS_TIMEOUT_MS,
+  connectionsCheckingInterval: HEADERS_CHECK_MS,
   keepAliveTimeout: 0,
   maxHeaderSize: REQUEST_HEAD_BYTES_MAX,
 } as const;
 
 /**
- * Creates the server. Emitting 'connection' on it passes it a socket. At most `restingMax` of its connections may be
+ * Creates the server. Emitting 'connection' on it passes it a socket. At most `idleMax` of its connections may be
  * open without a request.
  */
-export function createHttp1(handler: Http1Handler, restingMax: number): Server {
-  const resting = new RestingConnections(restingMax);
-  const server = createServer(serverOptions, (request, response) => {
+export function createHttp1(handler: Http1Handler, idleMax: number): Server {
+  const idle = new IdleConnections(idleMax);
+  const server = createServer(SERVER_OPTIONS, (request, response) => {
     const { socket } = request as { socket: Duplex };
-    resting.begun(socket, response);
+    idle.markActive(socket, response);
     if (socket instanceof ThrottledSocket) {
       socket.requestStarted(request, announcedBytes(request));
       response.once('close', () => socket.responseFinished());
@@ -70,27 +70,27 @@ export function createHttp1(handler: Http1Handler, restingMax: number): Server {
     handler.accept(new Http1Exchange(request, response));
   });
   server.on('connection', (duplex: Duplex) => {
-    duplex.once('close', () => resting.over(duplex));
+    duplex.once('close', () => idle.remove(duplex));
   });
   server.on('upgrade', (request: IncomingMessage, duplex: Duplex, head: Buffer) => {
-    resting.over(duplex);
+    idle.remove(duplex);
     const socket = socketOf(duplex);
     if (duplex instanceof ThrottledSocket) head = Buffer.concat([head, duplex.release()]);
-    if (!handler.upgrade(request, socket, head)) beginAnew(server, request, socket, head);
+    if (!handler.upgrade(request, socket, head)) retryWithoutUpgrade(server, request, socket, head);
   });
-  server.on('clientError', (error: NodeJS.ErrnoException, socket) => refuse(error.code ?? '', socket as Socket));
+  server.on('clientError', (error: NodeJS.ErrnoException, socket) => rejectHead(error.code ?? '', socket as Socket));
   return server;
 }
 
-/** Tells a client what is wrong with its head, if it still reads, and closes the connection. */
-function refuse(code: string, socket: Socket): void {
+/** Responds to a malformed head, if the socket is still writable, and closes the connection. */
+function rejectHead(code: string, socket: Socket): void {
   if (socket.destroyed || !socket.writable || socket.bytesWritten > 0) {
-    socket.destroy(); // An answer may have begun, and a second head would be taken for a part of it.
+    socket.destroy(); // A response may have started, and a second head would be read as part of it.
     return;
   }
-  const status = refusals.get(code) ?? '400 Bad Request';
+  const status = STATUS_BY_ERROR_CODE.get(code) ?? '400 Bad Request';
   socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`);
-  const timeout = realClock.setTimeout(() => socket.destroy(), lingerTimeoutMs);
+  const timeout = realClock.setTimeout(() => socket.destroy(), LINGER_TIMEOUT_MS);
   socket.once('close', () => timeout.close());
 }
 
@@ -114,7 +114,7 @@ export function peerOf(socket: Socket): Peer {
   return { address: socket.remoteAddress ?? '', port: socket.remotePort ?? 0, commonName };
 }
 
-function beginAnew(server: Server, request: IncomingMessage, socket: Socket, head: Buffer): void {
+function retryWithoutUpgrade(server: Server, request: IncomingMessage, socket: Socket, head: Buffer): void {
   const lines = [`${request.method} ${request.url} HTTP/${request.httpVersion}`];
   for (const [name, value] of headersOf(request)) {
     if (name !== 'upgrade' && name !== 'connection' && name !== 'http2-settings') lines.push(`${name}: ${value}`);
@@ -124,12 +124,12 @@ function beginAnew(server: Server, request: IncomingMessage, socket: Socket, hea
   server.emit('connection', new ThrottledSocket(socket));
 }
 
-/** A request of node:http. `headers` replaces its headers, if they are to look different. */
+/** An exchange over node:http. `headers` overrides the request's headers. */
 export class Http1Exchange implements Exchange {
-  readonly takesPieces = true;
+  readonly supportsChunks = true;
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
-  readonly #gate = new BodyGate();
+  readonly #body = new BodyBuffer();
   #added: readonly HeaderPair[] = [];
   #headers: readonly HeaderPair[] | undefined;
   #waiting = false;
@@ -145,7 +145,7 @@ export class Http1Exchange implements Exchange {
     response.on('drain', () => this.#drained());
     request.on('error', ignore); // 'close' follows
     response.on('error', ignore);
-    if (!hasBody(request)) this.#gate.end();
+    if (!hasBody(request)) this.#body.end();
   }
 
   get method(): string {
@@ -174,7 +174,7 @@ export class Http1Exchange implements Exchange {
   }
 
   get bodyComplete(): boolean {
-    return this.#gate.complete;
+    return this.#body.complete;
   }
 
   get unsentBytes(): number {
@@ -182,13 +182,13 @@ export class Http1Exchange implements Exchange {
   }
 
   read(listener: BodyListener): void {
-    this.#gate.read(listener);
-    if (this.#gate.complete) return;
+    this.#body.read(listener);
+    if (this.#body.complete) return;
     this.#request.on('data', (chunk: Buffer) => {
       this.#readBytes += chunk.length;
-      this.#gate.data(chunk);
+      this.#body.data(chunk);
     });
-    this.#request.on('end', () => this.#gate.end());
+    this.#request.on('end', () => this.#body.end());
   }
 
   addHeaders(headers: readonly HeaderPair[]): void {
@@ -197,11 +197,11 @@ export class Http1Exchange implements Exchange {
 
   respond(status: number, headers: readonly HeaderPair[], body: string): void {
     const length: HeaderPair = ['Content-Length', String(Buffer.byteLength(body))];
-    const isLast = !this.#gate.complete && announcedBytes(this.#request) - this.#readBytes > DISCARD_BYTES_MAX;
-    if (isLast) this.#deafen();
-    this.begin(status, [...headers, length, ...(isLast ? [lastHeader] : [])]);
+    const isLast = !this.#body.complete && announcedBytes(this.#request) - this.#readBytes > DISCARD_BYTES_MAX;
+    if (isLast) this.#stopReading();
+    this.begin(status, [...headers, length, ...(isLast ? [CLOSE_HEADER] : [])]);
     this.#response.end(body);
-    if (!isLast) this.#boundRest();
+    if (!isLast) this.#limitDiscard();
   }
 
   begin(status: number, headers: readonly HeaderPair[]): void {
@@ -211,7 +211,7 @@ export class Http1Exchange implements Exchange {
 
   write(text: string): boolean {
     this.#response.write(text);
-    this.#waiting = this.#response.writableLength > drainBytes;
+    this.#waiting = this.#response.writableLength > DRAIN_BYTES;
     if (this.#waiting) this.#request.pause();
     return !this.#waiting;
   }
@@ -220,11 +220,11 @@ export class Http1Exchange implements Exchange {
     this.#response.end();
     if (this.#waiting) this.#request.resume(); // the sender will not be told to drain any more
     this.#waiting = false;
-    this.#boundRest();
+    this.#limitDiscard();
   }
 
   abort(): void {
-    this.#gate.close();
+    this.#body.close();
     if (this.#response.writableEnded) this.#request.socket.destroySoon();
     else this.#request.socket.destroy();
   }
@@ -235,30 +235,30 @@ export class Http1Exchange implements Exchange {
     if (!this.#waiting) return;
     this.#waiting = false;
     this.#request.resume();
-    this.#gate.drain();
+    this.#body.drain();
   }
 
-  /** The answer is complete. Of the rest of the body at most `DISCARD_BYTES_MAX` is read. */
-  #boundRest(): void {
-    if (this.#gate.complete) return;
+  /** Limits how much of the body is read after the response is complete, to `DISCARD_BYTES_MAX`. */
+  #limitDiscard(): void {
+    if (this.#body.complete) return;
     let leftBytes = DISCARD_BYTES_MAX;
     this.#request.on('data', (chunk: Buffer) => {
       leftBytes -= chunk.length;
       if (leftBytes >= 0) return;
-      this.#deafen();
+      this.#stopReading();
       this.#request.socket.destroySoon();
     });
   }
 
-  #deafen(): void {
+  #stopReading(): void {
     const { socket } = this.#request as { socket: Duplex };
-    if (socket instanceof ThrottledSocket) socket.stopReading(lingerTimeoutMs);
+    if (socket instanceof ThrottledSocket) socket.stopReading(LINGER_TIMEOUT_MS);
   }
 
   /** One direction has closed. If the other has not, the connection is broken. */
   #closed(): void {
     if (!this.#request.complete || (this.#response.closed && !this.#response.writableFinished)) {
-      this.#gate.gone('client');
+      this.#body.gone('client');
     }
   }
 }

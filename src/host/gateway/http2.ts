@@ -7,22 +7,22 @@ import { HeaderSet } from '../../http2/hpack/encoder.js';
 import type { RequestHead } from '../../http2/request-head.js';
 import type { ResetCause, Stream, StreamReceiver } from '../../http2/stream.js';
 import type { Peer } from '../grpc/call.js';
-import { BodyGate } from './body-gate.js';
+import { BodyBuffer } from './body-buffer.js';
 import type { BodyListener, Exchange, HeaderPair } from './exchange.js';
 
 /** The assumed rest of a body of unknown length while an object in it is incomplete: half a stream's window. */
-const pieceBytes = 32 * 1024;
+const ASSUMED_REST_BYTES = 32 * 1024;
 
-/** Ends an answer after its last byte. */
-const noTrailers = new HeaderSet([], [], true);
+/** Ends a response after its last byte. */
+const NO_TRAILERS = new HeaderSet([], [], true);
 
 export class Http2Exchange implements Exchange, StreamReceiver {
-  readonly takesPieces = true;
+  readonly supportsChunks = true;
   readonly headers: readonly HeaderPair[];
   readonly peer: Peer;
   readonly #stream: Stream;
   readonly #head: RequestHead;
-  readonly #gate = new BodyGate();
+  readonly #body = new BodyBuffer();
   #added: readonly HeaderPair[] = [];
   #receivedBytes = 0;
 
@@ -31,7 +31,7 @@ export class Http2Exchange implements Exchange, StreamReceiver {
     this.#head = head;
     this.peer = peer;
     this.headers = head.fields.map(({ name, value }) => [name, value]);
-    if (stream.remoteEnded) this.#gate.end();
+    if (stream.remoteEnded) this.#body.end();
   }
 
   // The exchange's side (Exchange). -----------------------------------------------------------------------------------
@@ -53,7 +53,7 @@ export class Http2Exchange implements Exchange, StreamReceiver {
   }
 
   get bodyComplete(): boolean {
-    return this.#gate.complete;
+    return this.#body.complete;
   }
 
   get unsentBytes(): number {
@@ -61,7 +61,7 @@ export class Http2Exchange implements Exchange, StreamReceiver {
   }
 
   read(listener: BodyListener): void {
-    this.#gate.read(listener);
+    this.#body.read(listener);
   }
 
   addHeaders(headers: readonly HeaderPair[]): void {
@@ -73,7 +73,7 @@ export class Http2Exchange implements Exchange, StreamReceiver {
     const length: HeaderPair = ['content-length', String(bytes.length)];
     const set = this.#headerSet(status, [...headers, length]);
     if (bytes.length === 0 || this.method === 'HEAD') this.#stream.sendHeaders(set, true);
-    else this.#stream.respond(set, EMPTY_BYTES, bytes, noTrailers, true);
+    else this.#stream.respond(set, EMPTY_BYTES, bytes, NO_TRAILERS, true);
     this.#ended();
   }
 
@@ -86,12 +86,12 @@ export class Http2Exchange implements Exchange, StreamReceiver {
   }
 
   end(): void {
-    this.#stream.end(noTrailers);
+    this.#stream.end(NO_TRAILERS);
     this.#ended();
   }
 
   abort(): void {
-    this.#gate.close();
+    this.#body.close();
     this.#stream.reset(ErrorCode.Cancel);
   }
 
@@ -103,37 +103,37 @@ export class Http2Exchange implements Exchange, StreamReceiver {
 
   onData(bytes: Uint8Array, from: number, to: number): void {
     this.#receivedBytes += to - from;
-    this.#gate.data(bytes.subarray(from, to));
+    this.#body.data(bytes.subarray(from, to));
   }
 
   onEnd(): void {
-    this.#gate.end();
+    this.#body.end();
   }
 
   onReset(cause: ResetCause): void {
-    this.#gate.gone(cause === 'peer' ? 'client' : cause);
+    this.#body.gone(cause === 'peer' ? 'client' : cause);
   }
 
   onWritable(): void {
-    this.#gate.drain();
+    this.#body.drain();
   }
 
   /** A body of known length counts as a whole, otherwise each object does. */
   get heldBytes(): number {
-    if (this.#stream.contentLeft < 0) return this.#gate.heldBytes;
-    return this.#gate.complete ? 0 : this.#receivedBytes;
+    if (this.#stream.contentLeft < 0) return this.#body.heldBytes;
+    return this.#body.complete ? 0 : this.#receivedBytes;
   }
 
   get missingBytes(): number {
     if (this.heldBytes === 0) return 0;
-    return this.#stream.contentLeft < 0 ? pieceBytes : this.#stream.contentLeft;
+    return this.#stream.contentLeft < 0 ? ASSUMED_REST_BYTES : this.#stream.contentLeft;
   }
 
   // -------------------------------------------------------------------------------------------------------------------
 
-  /** After our end no more of the request is read. The connection resets the stream. */
+  /** After the response ends, no more of the request is read. The connection resets the stream. */
   #ended(): void {
-    this.#gate.end();
+    this.#body.end();
   }
 
   #headerSet(status: number, headers: readonly HeaderPair[]): HeaderSet {

@@ -4,30 +4,30 @@
  */
 
 /** No 64-bit integer needs more characters. Longer numbers are rejected at once. */
-const lengthMax = 100;
+const LENGTH_MAX = 100;
 /** The decimal digits of the largest unsigned 64-bit integer. */
-const digitsMax = 20;
+const DIGITS_MAX = 20;
 
-const numberPattern = /^(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
+const NUMBER_PATTERN = /^(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
 
-const ranges = {
+const RANGES = {
   int64: [-(2n ** 63n), 2n ** 63n - 1n],
   uint64: [0n, 2n ** 64n - 1n],
   int32: [-(2n ** 31n), 2n ** 31n - 1n],
   uint32: [0n, 2n ** 32n - 1n],
 } as const;
-export type IntegerKind = keyof typeof ranges;
+export type IntegerKind = keyof typeof RANGES;
 
 /** The integer value of a JSON number; undefined if it is not an integer of this kind. */
 export function readInteger(text: string, kind: IntegerKind): bigint | undefined {
-  if (text.length > lengthMax) return undefined;
-  const match = numberPattern.exec(text);
+  if (text.length > LENGTH_MAX) return undefined;
+  const match = NUMBER_PATTERN.exec(text);
   if (match === null) return undefined;
   const [, sign, whole = '', fraction = '', exponent = '0'] = match;
   const magnitude = shifted(whole, fraction, Number(exponent));
   if (magnitude === undefined) return undefined;
   const value = sign === '-' ? -magnitude : magnitude;
-  const [low, high] = ranges[kind];
+  const [low, high] = RANGES[kind];
   return value >= low && value <= high ? value : undefined;
 }
 
@@ -37,6 +37,6 @@ function shifted(whole: string, fraction: string, exponent: number): bigint | un
   if (digits === '') return 0n;
   const significant = digits.replace(/0+$/, '');
   const power = exponent - fraction.length + (digits.length - significant.length);
-  if (power < 0 || significant.length + power > digitsMax) return undefined;
+  if (power < 0 || significant.length + power > DIGITS_MAX) return undefined;
   return BigInt(significant + '0'.repeat(power));
 }

@@ -1,5 +1,5 @@
 /**
- * A strict reader for one JSON text (RFC 8259). The caller knows what should come next and asks for it.
+ * A strict pull parser for one JSON text (RFC 8259). The caller requests the token that it expects next.
  *
  *     object: open('{'), then per member key() ... until it returns undefined
  *     array:  open('['), then per element element() ... until it returns false
@@ -14,13 +14,13 @@ export class JsonError extends Error {
 /** The kind of the next value: its first character, '0' for any number, '' at the end of the text. */
 export type JsonKind = '{' | '[' | '"' | '0' | 't' | 'f' | 'n' | '';
 
-/** As in the protobuf reader, deeper nesting is refused. */
-const nestingMax = 1_000;
+/** As in the protobuf reader, deeper nesting is rejected. */
+const NESTING_MAX = 1_000;
 
-const numberPattern = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
-const wordPattern = /[^\s,:{}[\]"]+/y;
-const loneSurrogate = /\p{Surrogate}/u;
-const words = { t: 'true', f: 'false', n: 'null' } as const;
+const NUMBER_PATTERN = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
+const WORD_PATTERN = /[^\s,:{}[\]"]+/y;
+const LONE_SURROGATE = /\p{Surrogate}/u;
+const WORDS = { t: 'true', f: 'false', n: 'null' } as const;
 
 export class JsonReader {
   readonly #text: string;
@@ -37,11 +37,11 @@ export class JsonReader {
 
   /** The kind of the next value. Throws if it is not a valid one. */
   peek(): JsonKind {
-    this.#skipBlanks();
+    this.#skipWhitespace();
     const first = this.#text.charAt(this.#at);
     if (first === '{' || first === '[' || first === '"' || first === '') return first;
     if (first === '-' || (first >= '0' && first <= '9')) return '0';
-    if ((first === 't' || first === 'f' || first === 'n') && this.#text.startsWith(words[first], this.#at))
+    if ((first === 't' || first === 'f' || first === 'n') && this.#text.startsWith(WORDS[first], this.#at))
       return first;
     throw this.#unexpected();
   }
@@ -50,7 +50,7 @@ export class JsonReader {
   open(bracket: '{' | '['): void {
     if (this.peek() !== bracket) throw this.#unexpected();
     this.#depth += 1;
-    if (this.#depth > nestingMax) throw this.#syntax('exceeded maximum recursion depth');
+    if (this.#depth > NESTING_MAX) throw this.#syntax('exceeded maximum recursion depth');
     this.#valueAt = this.#at;
     this.#at += 1;
     this.#fresh = true;
@@ -61,7 +61,7 @@ export class JsonReader {
     if (!this.#more('}')) return undefined;
     if (this.peek() !== '"') throw this.#unexpected();
     const name = this.string();
-    this.#skipBlanks();
+    this.#skipWhitespace();
     if (this.#text.charAt(this.#at) !== ':') throw this.#unexpected();
     this.#at += 1;
     return name;
@@ -89,14 +89,14 @@ export class JsonReader {
     this.#at = at + 1;
     if (isPlain) return text.slice(start + 1, at);
     const value = parseString(text.slice(start, at + 1));
-    if (value === undefined || loneSurrogate.test(value)) throw this.#syntax('invalid character or escape in string');
+    if (value === undefined || LONE_SURROGATE.test(value)) throw this.#syntax('invalid character or escape in string');
     return value;
   }
 
   /** Reads the next value, which must be a number, as text. */
   number(): string {
-    numberPattern.lastIndex = this.#at;
-    const match = numberPattern.exec(this.#text);
+    NUMBER_PATTERN.lastIndex = this.#at;
+    const match = NUMBER_PATTERN.exec(this.#text);
     if (match === null) throw this.#unexpected();
     this.#valueAt = this.#at;
     this.#at += match[0].length;
@@ -108,7 +108,7 @@ export class JsonReader {
     const kind = this.peek();
     if (kind !== 't' && kind !== 'f' && kind !== 'n') throw this.#unexpected();
     this.#valueAt = this.#at;
-    this.#at += words[kind].length;
+    this.#at += WORDS[kind].length;
     return kind === 'n' ? null : kind === 't';
   }
 
@@ -132,9 +132,9 @@ export class JsonReader {
     if (this.peek() !== '') throw this.#unexpected();
   }
 
-  /** An error about the value or key that was read last. */
-  flaw(text: string): JsonError {
-    return new JsonError(`proto: (line ${this.#place(this.#valueAt)}): ${text}`);
+  /** Returns an error that points to the last value or key. */
+  valueError(text: string): JsonError {
+    return new JsonError(`proto: (line ${this.#position(this.#valueAt)}): ${text}`);
   }
 
   /** The text of the value that was read last or comes next, for error messages. */
@@ -143,7 +143,7 @@ export class JsonReader {
   }
 
   #more(end: '}' | ']'): boolean {
-    this.#skipBlanks();
+    this.#skipWhitespace();
     const next = this.#text.charAt(this.#at);
     if (next === end) {
       this.#at += 1;
@@ -159,7 +159,7 @@ export class JsonReader {
     return true;
   }
 
-  #skipBlanks(): void {
+  #skipWhitespace(): void {
     for (;;) {
       const code = this.#text.charCodeAt(this.#at);
       if (code !== 0x20 && code !== 0x0a && code !== 0x0d && code !== 0x09) return;
@@ -168,16 +168,16 @@ export class JsonReader {
   }
 
   #unexpected(): JsonError {
-    wordPattern.lastIndex = this.#at;
-    const word = wordPattern.exec(this.#text)?.[0] ?? this.#text.charAt(this.#at);
+    WORD_PATTERN.lastIndex = this.#at;
+    const word = WORD_PATTERN.exec(this.#text)?.[0] ?? this.#text.charAt(this.#at);
     return this.#syntax(word === '' ? 'unexpected EOF' : `unexpected token ${shortened(word)}`);
   }
 
   #syntax(text: string): JsonError {
-    return new JsonError(`proto: syntax error (line ${this.#place(this.#at)}): ${text}`);
+    return new JsonError(`proto: syntax error (line ${this.#position(this.#at)}): ${text}`);
   }
 
-  #place(at: number): string {
+  #position(at: number): string {
     let line = 1;
     let lineStart = 0;
     for (let end = this.#text.indexOf('\n'); end !== -1 && end < at; end = this.#text.indexOf('\n', lineStart)) {
@@ -197,8 +197,8 @@ function parseString(source: string): string | undefined {
 }
 
 /** Error messages repeat at most this much of the client's text. */
-const sourceLengthMax = 64;
+const SOURCE_LENGTH_MAX = 64;
 
 function shortened(text: string): string {
-  return text.length <= sourceLengthMax ? text : `${text.slice(0, sourceLengthMax)}…`;
+  return text.length <= SOURCE_LENGTH_MAX ? text : `${text.slice(0, SOURCE_LENGTH_MAX)}…`;
 }

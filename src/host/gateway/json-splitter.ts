@@ -6,9 +6,9 @@
  *
  * An object that never becomes complete uses little more memory than its bytes.
  *
- * The splitter also limits what reading an object may cost, because all other clients wait for that: its length, and
- * its number of brackets, colons and commas outside of strings. 32768 of these are four thousand puts in a transaction,
- * or some milliseconds of the main thread.
+ * The splitter also limits the cost of parsing an object, which blocks all other clients: its length, and its number of
+ * brackets, colons and commas outside of strings. 32768 of these are 4,000 puts in a transaction, or a few milliseconds
+ * of the main thread.
  *
  * The splitter only finds the end of each object, by counting brackets outside of strings. The reader checks the JSON.
  * These characters are ASCII, so UTF-8 need not be decoded.
@@ -27,12 +27,12 @@ export interface ObjectSink {
 }
 
 /** Small parts share a block of up to this size. */
-const blockBytesMax = 16 * 1024;
-const quote = 0x22;
-const backslash = 0x5c;
-const comma = 0x2c;
-const colon = 0x3a;
-const marksMax = 32_768;
+const BLOCK_BYTES_MAX = 16 * 1024;
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+const COMMA = 0x2c;
+const COLON = 0x3a;
+const MARKS_MAX = 32_768;
 
 export class JsonSplitter {
   readonly #bytesMax: number;
@@ -64,20 +64,20 @@ export class JsonSplitter {
     return this.#heldLength;
   }
 
-  /** Reads `bytes[from, to)`. */
+  /** Reads the next chunk of the body. */
   read(bytes: Uint8Array, sink: ObjectSink): void {
     let start = 0;
     let at = 0;
     while (at < bytes.length) {
       if (this.#depth === 0) {
-        start = skipBlanks(bytes, at);
+        start = skipWhitespace(bytes, at);
         if (start === bytes.length) return;
         if (bytes[start] !== 0x7b) return sink.onOther(String.fromCharCode(bytes[start]!));
         at = start;
         this.#marks = 0;
       }
       at = this.#scan(bytes, at);
-      if (this.#marks > marksMax) return sink.onTooMany(marksMax);
+      if (this.#marks > MARKS_MAX) return sink.onTooMany(MARKS_MAX);
       const length = this.#heldLength + at - start;
       if (length > this.#bytesMax) return sink.onTooLarge(length);
       if (this.#depth > 0) return this.#hold(bytes.subarray(start, at));
@@ -86,7 +86,7 @@ export class JsonSplitter {
     }
   }
 
-  /** Goes on to behind the object's last byte, or to the end of what is there. */
+  /** Returns the position after the object's last byte, or the end of the chunk. */
   #scan(bytes: Uint8Array, from: number): number {
     let at = from;
     while (at < bytes.length) {
@@ -95,8 +95,8 @@ export class JsonSplitter {
         continue;
       }
       const byte = bytes[at++];
-      if (byte === quote) this.#inString = true;
-      else if (byte === comma || byte === colon) this.#marks += 1;
+      if (byte === QUOTE) this.#inString = true;
+      else if (byte === COMMA || byte === COLON) this.#marks += 1;
       else if (byte === 0x7b || byte === 0x5b) {
         this.#depth += 1;
         this.#marks += 1;
@@ -108,7 +108,7 @@ export class JsonSplitter {
     return at;
   }
 
-  /** Goes on to behind the string's last quote. */
+  /** Returns the position after the string's closing quote, or the end of the chunk. */
   #skipString(bytes: Uint8Array, from: number): number {
     let at = from;
     if (this.#escaped) at += 1;
@@ -116,11 +116,11 @@ export class JsonSplitter {
     // Within a string only quotes and backslashes matter, so the search is fast.
     while (at < bytes.length) {
       const byte = bytes[at++];
-      if (byte === quote) {
+      if (byte === QUOTE) {
         this.#inString = false;
         return at;
       }
-      if (byte !== backslash) continue;
+      if (byte !== BACKSLASH) continue;
       this.#escaped = at === bytes.length;
       at += 1;
     }
@@ -147,14 +147,14 @@ export class JsonSplitter {
     if (fitting.length === part.length) return;
     const rest = part.subarray(fitting.length);
     this.#held.push(this.#last);
-    this.#last = new Uint8Array(Math.max(rest.length, Math.min(this.#heldLength, blockBytesMax)));
+    this.#last = new Uint8Array(Math.max(rest.length, Math.min(this.#heldLength, BLOCK_BYTES_MAX)));
     this.#last.set(rest);
     this.#lastLength = rest.length;
     this.#heldLength += rest.length;
   }
 }
 
-function skipBlanks(bytes: Uint8Array, from: number): number {
+function skipWhitespace(bytes: Uint8Array, from: number): number {
   let at = from;
   while (at < bytes.length && (bytes[at] === 0x20 || (bytes[at]! >= 0x09 && bytes[at]! <= 0x0d))) at++;
   return at;

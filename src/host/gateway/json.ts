@@ -33,11 +33,10 @@ export function messageToJson(name: string, bytes: Uint8Array): string {
 }
 
 /**
- * Returns the same text in pieces of about `pieceChars`, each created when it is requested, because a list of a million
- * keys takes seconds. Only a list of messages at the top level is split (a range's keys). `bytes` must not change
- * meanwhile.
+ * Lazily yields the text of `messageToJson` in chunks of about `CHUNK_CHARS`, because encoding a million keys takes
+ * seconds. Only a top-level list of messages is split (a range's keys). `bytes` must not change meanwhile.
  */
-export function* messageToJsonPieces(name: string, bytes: Uint8Array): Generator<string> {
+export function* messageToJsonChunks(name: string, bytes: Uint8Array): Generator<string> {
   const table = messageTable(name);
   const list = listIn(table, bytes);
   if (list === undefined) {
@@ -48,21 +47,21 @@ export function* messageToJsonPieces(name: string, bytes: Uint8Array): Generator
   const rest = decode(name as MessageName, concatBytes(bytes.subarray(0, start), bytes.subarray(end))) as Fields;
   const before = membersText({ fields: table.fields.filter(({ number }) => number < field.number) }, rest);
   const after = membersText({ fields: table.fields.filter(({ number }) => number > field.number) }, rest);
-  let piece = `{${before}${before === '' ? '' : ','}"${field.name}":[`;
+  let chunk = `{${before}${before === '' ? '' : ','}"${field.name}":[`;
   const reader = new ProtoReader(bytes, start, end);
   for (let first = true; reader.more(); first = false) {
     reader.tag();
     const element = decode(field.typeName as MessageName, reader.bytes()) as Fields;
-    piece += `${first ? '' : ','}${objectText(messageTable(field.typeName), element)}`;
-    if (piece.length < pieceChars) continue;
-    yield piece;
-    piece = '';
+    chunk += `${first ? '' : ','}${objectText(messageTable(field.typeName), element)}`;
+    if (chunk.length < CHUNK_CHARS) continue;
+    yield chunk;
+    chunk = '';
   }
-  yield `${piece}]${after === '' ? '' : ','}${after}}`;
+  yield `${chunk}]${after === '' ? '' : ','}${after}}`;
 }
 
-/** How much is created at once, in a few milliseconds at most. */
-const pieceChars = 64 * 1024;
+/** Chunk size, which takes at most a few milliseconds to encode. */
+const CHUNK_CHARS = 64 * 1024;
 
 /** The position of the message's list of messages, if it has one without gaps. */
 function listIn(table: MessageTable, bytes: Uint8Array) {
@@ -137,7 +136,7 @@ function readObject(reader: JsonReader, table: MessageTable): Fields {
       reader.skip();
       continue;
     }
-    if (seen?.includes(field)) throw reader.flaw(`duplicate field ${JSON.stringify(key)}`);
+    if (seen?.includes(field)) throw reader.valueError(`duplicate field ${JSON.stringify(key)}`);
     seen ??= [];
     if (reader.peek() === 'n') {
       seen.push(field);
@@ -145,7 +144,9 @@ function readObject(reader: JsonReader, table: MessageTable): Fields {
       continue;
     }
     if (field.oneof !== '' && table.fields.some(other => other.oneof === field.oneof && other.name in fields)) {
-      throw reader.flaw(`error parsing ${JSON.stringify(key)}, oneof ${table.name}.${field.oneof} is already set`);
+      throw reader.valueError(
+        `error parsing ${JSON.stringify(key)}, oneof ${table.name}.${field.oneof} is already set`,
+      );
     }
     seen.push(field);
     const value = isList(field) ? readList(reader, field) : readValue(reader, field);
@@ -199,24 +200,24 @@ function integer(reader: JsonReader, field: FieldTable, kind: IntegerKind, text:
 }
 
 function invalid(reader: JsonReader, field: FieldTable): JsonError {
-  return reader.flaw(`invalid value for ${field.kind} field ${field.name}: ${reader.source()}`);
+  return reader.valueError(`invalid value for ${field.kind} field ${field.name}: ${reader.source()}`);
 }
 
-const standard = 1;
-const url = 2;
-const lineBreak = 4;
+const STANDARD_ALPHABET = 1;
+const URL_ALPHABET = 2;
+const LINE_BREAK = 4;
 /** For each ASCII character, the alphabets of base64 that have it; 0 if none has. */
 const base64Classes = new Uint8Array(128);
 for (const letter of 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789') {
-  base64Classes[letter.charCodeAt(0)] = standard | url;
+  base64Classes[letter.charCodeAt(0)] = STANDARD_ALPHABET | URL_ALPHABET;
 }
-for (const letter of '+/') base64Classes[letter.charCodeAt(0)] = standard;
-for (const letter of '-_') base64Classes[letter.charCodeAt(0)] = url;
-for (const letter of '\r\n') base64Classes[letter.charCodeAt(0)] = lineBreak;
+for (const letter of '+/') base64Classes[letter.charCodeAt(0)] = STANDARD_ALPHABET;
+for (const letter of '-_') base64Classes[letter.charCodeAt(0)] = URL_ALPHABET;
+for (const letter of '\r\n') base64Classes[letter.charCodeAt(0)] = LINE_BREAK;
 
 /** Decodes base64 like Go's decoders: line breaks anywhere, complete or no padding, either alphabet but not both. */
 function readBase64(text: string): Uint8Array | undefined {
-  let alphabets = standard | url;
+  let alphabets = STANDARD_ALPHABET | URL_ALPHABET;
   let digits = 0;
   let padding = 0;
   for (let at = 0; at < text.length; at++) {
@@ -226,7 +227,7 @@ function readBase64(text: string): Uint8Array | undefined {
       continue;
     }
     const classes = code < 128 ? (base64Classes[code] as number) : 0;
-    if (classes === lineBreak) continue;
+    if (classes === LINE_BREAK) continue;
     alphabets &= classes;
     if (alphabets === 0 || padding > 0) return undefined;
     digits += 1;

@@ -9,14 +9,34 @@
 import type { Metadata } from '../grpc/call.js';
 import type { HeaderPair } from './exchange.js';
 
-const metadataPrefix = 'grpc-metadata-';
+const METADATA_PREFIX = 'grpc-metadata-';
 
 /** The general HTTP headers that the gateway forwards with a prefix. */
-const general: ReadonlySet<string> = new Set([
-  ...['accept', 'accept-charset', 'accept-language', 'accept-ranges', 'authorization', 'cache-control'],
-  ...['content-type', 'cookie', 'date', 'expect', 'from', 'host', 'if-match', 'if-modified-since', 'if-none-match'],
-  ...['if-schedule-tag-match', 'if-unmodified-since', 'max-forwards', 'origin', 'pragma', 'referer', 'user-agent'],
-  ...['via', 'warning'],
+const GENERAL_HEADERS: ReadonlySet<string> = new Set([
+  'accept',
+  'accept-charset',
+  'accept-language',
+  'accept-ranges',
+  'authorization',
+  'cache-control',
+  'content-type',
+  'cookie',
+  'date',
+  'expect',
+  'from',
+  'host',
+  'if-match',
+  'if-modified-since',
+  'if-none-match',
+  'if-schedule-tag-match',
+  'if-unmodified-since',
+  'max-forwards',
+  'origin',
+  'pragma',
+  'referer',
+  'user-agent',
+  'via',
+  'warning',
 ]);
 
 export class GatewayMetadata implements Metadata {
@@ -50,9 +70,9 @@ export class GatewayMetadata implements Metadata {
 /** The metadata keys for a header. */
 function forwarded(name: string): string[] {
   if (name === 'authorization') return [name, `grpcgateway-${name}`];
-  if (general.has(name)) return [`grpcgateway-${name}`];
-  if (!name.startsWith(metadataPrefix)) return [];
-  const key = name.slice(metadataPrefix.length);
+  if (GENERAL_HEADERS.has(name)) return [`grpcgateway-${name}`];
+  if (!name.startsWith(METADATA_PREFIX)) return [];
+  const key = name.slice(METADATA_PREFIX.length);
   // gRPC reserves some names for itself.
   return /^[0-9a-z_.-]+$/.test(key) && !key.startsWith('grpc-') ? [key] : [];
 }

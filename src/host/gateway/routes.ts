@@ -4,7 +4,7 @@
 import { Method, type MethodInfo, methodByNumber } from '../../wire/methods.js';
 
 /** Paths below `/v3/`. Some for leases exist twice, for older clients. */
-const paths: readonly (readonly [path: string, method: Method])[] = [
+const PATHS: readonly (readonly [path: string, method: Method])[] = [
   ['kv/range', Method.KvRange],
   ['kv/put', Method.KvPut],
   ['kv/deleterange', Method.KvDeleteRange],
@@ -58,9 +58,9 @@ const paths: readonly (readonly [path: string, method: Method])[] = [
   ['election/resign', Method.Resign],
 ];
 
-const routes = new Map(paths.map(([path, method]) => [`/v3/${path}`, methodByNumber(method)!]));
+const ROUTES = new Map(PATHS.map(([path, method]) => [`/v3/${path}`, methodByNumber(method)!]));
 
 /** The RPC of a path such as `/v3/kv/range`; undefined if there is none. */
 export function routeOf(path: string): MethodInfo | undefined {
-  return routes.get(path);
+  return ROUTES.get(path);
 }

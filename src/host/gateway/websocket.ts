@@ -1,6 +1,6 @@
 /**
  * Websockets: turns a connection below /v3/ into an exchange. Each frame of the client is a part of the request's body,
- * and each line of the answer is a frame. The call counts as a POST. The socket closes after the answer.
+ * and each line of the response is a frame. The call counts as a POST. The socket closes after the response.
  *
  * Browsers cannot set headers for websockets. The token may therefore follow `Bearer` in the list of subprotocols.
  */
@@ -8,17 +8,17 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { type WebSocket, WebSocketServer } from 'ws';
 import type { Peer } from '../grpc/call.js';
-import { BodyGate } from './body-gate.js';
-import { type BodyListener, drainBytes, type Exchange, type HeaderPair } from './exchange.js';
-import { jsonExpansionMax } from './gateway-call.js';
+import { BodyBuffer } from './body-buffer.js';
+import { type BodyListener, DRAIN_BYTES, type Exchange, type HeaderPair } from './exchange.js';
+import { JSON_EXPANSION_MAX } from './gateway-call.js';
 import { headersOf, peerOf, socketOf } from './http1.js';
 
-/** A client that pings without reading the answers is disconnected beyond this number. */
+/** A client that pings without reading is disconnected when more pongs than this are queued. */
 const maxPendingAutoPongs = 8;
 
 const servers = new Map<number, WebSocketServer>();
 
-/** Accepts the websocket and passes on the exchange. An invalid handshake is answered with 400. */
+/** Accepts the websocket and passes on the exchange. An invalid handshake gets status 400. */
 export function acceptWebsocket(
   request: IncomingMessage,
   socket: Socket,
@@ -26,7 +26,7 @@ export function acceptWebsocket(
   receiveBytesMax: number,
   accept: (exchange: Exchange) => void,
 ): void {
-  const maxPayload = receiveBytesMax * jsonExpansionMax;
+  const maxPayload = receiveBytesMax * JSON_EXPANSION_MAX;
   let server = servers.get(maxPayload);
   if (server === undefined) {
     const options = {
@@ -49,14 +49,14 @@ class WebsocketExchange implements Exchange {
   readonly method = 'POST';
   readonly target: string;
   readonly host: string;
-  /** Each write is a message of its own. */
-  readonly takesPieces = false;
+  /** Each write is a separate message. */
+  readonly supportsChunks = false;
   readonly headers: readonly HeaderPair[];
   readonly peer: Peer;
   readonly secure: boolean;
   readonly #connection: WebSocket;
   readonly #socket: Socket;
-  readonly #gate = new BodyGate();
+  readonly #body = new BodyBuffer();
   #waiting = false;
 
   constructor(connection: WebSocket, request: IncomingMessage, peer: Peer) {
@@ -67,13 +67,13 @@ class WebsocketExchange implements Exchange {
     this.headers = [...tokenOf(request), ...headersOf(request)];
     this.peer = peer;
     this.secure = 'encrypted' in this.#socket;
-    connection.on('message', data => this.#gate.data(data as Buffer));
-    connection.on('close', () => this.#gate.gone('client'));
+    connection.on('message', data => this.#body.data(data as Buffer));
+    connection.on('close', () => this.#body.gone('client'));
     connection.on('error', ignore); // 'close' follows
   }
 
   get bodyComplete(): boolean {
-    return this.#gate.complete;
+    return this.#body.complete;
   }
 
   get unsentBytes(): number {
@@ -81,7 +81,7 @@ class WebsocketExchange implements Exchange {
   }
 
   read(listener: BodyListener): void {
-    this.#gate.read(listener);
+    this.#body.read(listener);
   }
 
   addHeaders(): void {}
@@ -94,33 +94,33 @@ class WebsocketExchange implements Exchange {
   begin(): void {}
 
   write(text: string): boolean {
-    // If the kernel refuses a write, nothing is queued, and the socket is only destroyed a tick later. A sender that
+    // If the kernel rejects a write, nothing is queued, and the socket is only destroyed a tick later. A sender that
     // looks at the queue would continue until the heap is full. 'close' follows.
     if (!this.#socket.writable) return false;
     this.#connection.send(text.trimEnd(), () => this.#sent());
-    this.#waiting ||= this.#connection.bufferedAmount > drainBytes;
+    this.#waiting ||= this.#connection.bufferedAmount > DRAIN_BYTES;
     if (this.#waiting) this.#connection.pause();
     return !this.#waiting;
   }
 
   end(): void {
-    this.#gate.end();
+    this.#body.end();
     if (this.#connection.isPaused) this.#connection.resume();
     this.#connection.close(1_000);
   }
 
   abort(): void {
-    this.#gate.close();
+    this.#body.close();
     this.#connection.terminate();
   }
 
   release(): void {}
 
   #sent(): void {
-    if (!this.#waiting || !this.#socket.writable || this.#connection.bufferedAmount > drainBytes / 2) return;
+    if (!this.#waiting || !this.#socket.writable || this.#connection.bufferedAmount > DRAIN_BYTES / 2) return;
     this.#waiting = false;
     this.#connection.resume();
-    this.#gate.drain();
+    this.#body.drain();
   }
 }
 

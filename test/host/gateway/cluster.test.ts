@@ -1,12 +1,12 @@
 /**
- * The gateway of a whole cluster beside that of a real etcd 3.4: the same requests, the answers compared. Of successes
- * the body, less ids, terms and sizes; of errors code and message (gateway v1 and v2 differ in the rest).
+ * Sends the same requests to the gateways of kvorum and etcd 3.4. Successes are compared by body, without IDs, terms
+ * and sizes. Errors are compared by code and message, because gateway v1 and v2 differ in the rest.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { requireEtcd } from '../../support/etcd.js';
 import { type Subject, startSubject } from '../../support/subject.js';
-import { base64 } from './stage.js';
+import { base64 } from './fixture.js';
 
 type Json = Record<string, unknown>;
 
@@ -24,13 +24,13 @@ function url(subject: Subject, path: string): string {
   return `http://${subject.endpoints[0]}${path}`;
 }
 
-async function ask(subject: Subject, path: string, body: unknown): Promise<{ status: number; body: Json }> {
+async function send(subject: Subject, path: string, body: unknown): Promise<{ status: number; body: Json }> {
   const text = typeof body === 'string' ? body : JSON.stringify(body);
   const response = await fetch(url(subject, path), { method: 'POST', body: text });
   return { status: response.status, body: (await response.json()) as Json };
 }
 
-/** The first `count` lines of a streamed answer; then the client goes. */
+/** Reads the first `count` lines of a streamed response, then disconnects. */
 async function lines(subject: Subject, path: string, body: string, count: number): Promise<Json[]> {
   const abort = new AbortController();
   const response = await fetch(url(subject, path), { method: 'POST', body, signal: abort.signal });
@@ -46,28 +46,43 @@ async function lines(subject: Subject, path: string, body: string, count: number
     .map(line => JSON.parse(line) as Json);
 }
 
-const volatile: ReadonlySet<string> = new Set([
-  ...['cluster_id', 'member_id', 'raft_term', 'memberID', 'leader', 'raftIndex', 'raftTerm', 'raftAppliedIndex'],
-  ...['dbSize', 'dbSizeInUse', 'dbSizeQuota', 'version', 'storageVersion', 'downgradeInfo', 'hash'],
-  ...['peerURLs', 'clientURLs', 'name'],
+const VOLATILE: ReadonlySet<string> = new Set([
+  'cluster_id',
+  'member_id',
+  'raft_term',
+  'memberID',
+  'leader',
+  'raftIndex',
+  'raftTerm',
+  'raftAppliedIndex',
+  'dbSize',
+  'dbSizeInUse',
+  'dbSizeQuota',
+  'version',
+  'storageVersion',
+  'downgradeInfo',
+  'hash',
+  'peerURLs',
+  'clientURLs',
+  'name',
 ]);
 
-/** What both should agree on. A key-value pair's version counts; a server's does not. */
+/** Strips the fields that may differ. A key-value pair's version is kept; a server's is not. */
 function comparable(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(comparable);
   if (typeof value !== 'object' || value === null) return value;
   const isPair = 'create_revision' in value;
-  const kept = Object.entries(value).filter(([name]) => (isPair && name === 'version') || !volatile.has(name));
+  const kept = Object.entries(value).filter(([name]) => (isPair && name === 'version') || !VOLATILE.has(name));
   return Object.fromEntries(kept.map(([name, inner]) => [name, comparable(inner)]));
 }
 
 const key = (text: string) => base64(text);
 const put = (name: string, value: string, more: Json = {}) =>
   ['/v3/kv/put', { key: key(name), value: key(value), ...more }] as const;
-const compare = { key: key('a'), result: 'EQUAL', target: 'VERSION' };
+const COMPARE = { key: key('a'), result: 'EQUAL', target: 'VERSION' };
 
-/** In this order, on fresh stores. */
-const program: readonly (readonly [path: string, body: unknown])[] = [
+/** Requests to run in order against empty stores. */
+const PROGRAM: readonly (readonly [path: string, body: unknown])[] = [
   put('a', '1'),
   put('a', '<&>', { prev_kv: true }),
   put('b', '\u0000\u00ff'),
@@ -81,7 +96,7 @@ const program: readonly (readonly [path: string, body: unknown])[] = [
   [
     '/v3/kv/txn',
     {
-      compare: [{ ...compare, version: '2' }],
+      compare: [{ ...COMPARE, version: '2' }],
       success: [{ request_put: { key: key('c'), value: key('3') } }, { requestRange: { key: key('b') } }],
       failure: [{ request_delete_range: { key: key('a') } }],
     },
@@ -89,7 +104,7 @@ const program: readonly (readonly [path: string, body: unknown])[] = [
   [
     '/v3/kv/txn',
     {
-      compare: [{ ...compare, result: 'GREATER', target: 'MOD', mod_revision: 99 }],
+      compare: [{ ...COMPARE, result: 'GREATER', target: 'MOD', mod_revision: 99 }],
       failure: [
         { request_delete_range: { key: key('a'), range_end: key('b'), prev_kv: true } },
         { request_txn: { success: [{ request_put: { key: key('d') } }] } },
@@ -117,13 +132,13 @@ const program: readonly (readonly [path: string, body: unknown])[] = [
   ['/v3/lease/timetolive', { ID: 77 }],
 ];
 
-describe('a cluster’s gateway', () => {
-  it('answers as a real etcd’s does', async test => {
+describe('the gateway of a cluster', () => {
+  it('responds like etcd 3.4', async test => {
     if ((await requireEtcd(test, '3.4')) === undefined) return;
     peer = await startSubject('etcd-3.4', { members: 1 });
-    for (const [path, request] of program) {
-      const ours = await ask(own, path, request);
-      const theirs = await ask(peer, path, request);
+    for (const [path, request] of PROGRAM) {
+      const ours = await send(own, path, request);
+      const theirs = await send(peer, path, request);
       const step = `${path} ${JSON.stringify(request)}`;
       assert.equal(ours.status === 200, theirs.status === 200, `${step}: ${JSON.stringify([ours, theirs])}`);
       if (ours.status === 200) {
@@ -131,7 +146,7 @@ describe('a cluster’s gateway', () => {
       } else {
         const shape = ({ error, code, message }: Json) => ({ error, code, message });
         assert.deepEqual(ours.body, shape(theirs.body), step);
-        // Gateway v1 had statuses of its own for these two.
+        // Gateway v1 used different HTTP statuses for these two.
         if (![412, 408].includes(theirs.status)) assert.equal(ours.status, theirs.status, step);
       }
     }
@@ -140,22 +155,22 @@ describe('a cluster’s gateway', () => {
     assert.deepEqual(ours.map(comparable), theirs.map(comparable));
   });
 
-  it('counts hashes, alarms and members', async () => {
-    const hash = await ask(own, '/v3/maintenance/hashkv', {});
+  it('serves HashKV, Alarm and MemberList', async () => {
+    const hash = await send(own, '/v3/maintenance/hashkv', {});
     assert.equal(hash.status, 200);
     assert.equal(typeof hash.body.hash, 'number');
-    assert.deepEqual(Object.keys((await ask(own, '/v3/maintenance/alarm', { action: 'GET' })).body), ['header']);
-    const raised = await ask(own, '/v3/maintenance/alarm', { action: 'ACTIVATE', alarm: 'NOSPACE', memberID: '5' });
+    assert.deepEqual(Object.keys((await send(own, '/v3/maintenance/alarm', { action: 'GET' })).body), ['header']);
+    const raised = await send(own, '/v3/maintenance/alarm', { action: 'ACTIVATE', alarm: 'NOSPACE', memberID: '5' });
     assert.deepEqual(raised.body.alarms, [{ memberID: '5', alarm: 'NOSPACE' }]);
     const health = await fetch(url(own, '/health'));
     assert.deepEqual([health.status, await health.text()], [503, '{"health":"false","reason":"ALARM NOSPACE"}\n']);
-    await ask(own, '/v3/maintenance/alarm', { action: 'DEACTIVATE', alarm: 'NOSPACE', memberID: '5' });
+    await send(own, '/v3/maintenance/alarm', { action: 'DEACTIVATE', alarm: 'NOSPACE', memberID: '5' });
     assert.equal((await fetch(url(own, '/health'))).status, 200);
-    const { members } = (await ask(own, '/v3/cluster/member/list', {})).body as { members: Json[] };
+    const { members } = (await send(own, '/v3/cluster/member/list', {})).body as { members: Json[] };
     assert.ok(members.some(({ name }) => name === 'm1'));
   });
 
-  it('watches, cancels and asks for progress on one request stream', async () => {
+  it('creates a watch, requests progress and cancels on one request stream', async () => {
     const requests = [
       `{"create_request":{"key":"${key('w')}","watch_id":"9"}}`,
       '{"progress_request":{}}',
@@ -169,14 +184,14 @@ describe('a cluster’s gateway', () => {
     assert.deepEqual([cancelled?.result.canceled, cancelled?.result.watch_id], [true, '9']);
   });
 
-  it('streams events as they happen, for as long as the client stays', async () => {
+  it('streams events until the client disconnects', async () => {
     const events = lines(own, '/v3/watch', `{"create_request":{"key":"${key('live')}"}}`, 4);
-    // Whether the watch is there already does not matter: without a start revision the first events may be missed.
+    // The first events may be missed if the watch does not exist yet, which does not matter here.
     const writing = new AbortController();
     const write = async (): Promise<void> => {
       for (let at = 0; !writing.signal.aborted; at++) {
-        if (at % 2 === 0) await ask(own, ...put('live', String(at)));
-        else await ask(own, '/v3/kv/deleterange', { key: key('live') });
+        if (at % 2 === 0) await send(own, ...put('live', String(at)));
+        else await send(own, '/v3/kv/deleterange', { key: key('live') });
       }
     };
     const written = write();
@@ -192,7 +207,7 @@ describe('a cluster’s gateway', () => {
   });
 
   it('keeps leases alive', async () => {
-    await ask(own, '/v3/lease/grant', { ID: 5, TTL: 60 });
+    await send(own, '/v3/lease/grant', { ID: 5, TTL: 60 });
     const [alive] = (await lines(own, '/v3/lease/keepalive', '{"ID":5}', 1)) as { result: Json }[];
     assert.deepEqual([alive?.result.ID, alive?.result.TTL], ['5', '60']);
     const [gone] = (await lines(own, '/v3/lease/keepalive', '{"ID":6}', 1)) as { result: Json }[];

@@ -1,5 +1,5 @@
-/** A made-up exchange: writes down what it is told to do. */
-import { BodyGate } from '../../../src/host/gateway/body-gate.js';
+/** A fake exchange that records the calls made to it. */
+import { BodyBuffer } from '../../../src/host/gateway/body-buffer.js';
 import type { BodyListener, Exchange } from '../../../src/host/gateway/exchange.js';
 
 export class FakeExchange implements Exchange {
@@ -9,39 +9,39 @@ export class FakeExchange implements Exchange {
   readonly headers = [];
   readonly peer = { address: '', port: 0, commonName: undefined };
   readonly secure = false;
-  readonly takesPieces = true;
-  readonly gate = new BodyGate();
-  readonly did: string[] = [];
+  readonly supportsChunks = true;
+  readonly body = new BodyBuffer();
+  readonly actions: string[] = [];
   unsentBytes = 0;
 
   get bodyComplete(): boolean {
-    return this.gate.complete;
+    return this.body.complete;
   }
   read(listener: BodyListener): void {
-    this.gate.read(listener);
+    this.body.read(listener);
   }
   addHeaders(): void {}
   respond(status: number): void {
-    this.did.push(`respond ${status}`);
+    this.actions.push(`respond ${status}`);
   }
   begin(status: number): void {
-    this.did.push(`begin ${status}`);
+    this.actions.push(`begin ${status}`);
   }
   write(text: string): boolean {
-    this.did.push(text.trimEnd());
+    this.actions.push(text.trimEnd());
     return true;
   }
   end(): void {
-    this.did.push('end');
+    this.actions.push('end');
   }
   abort(): void {
-    this.did.push('abort');
-    this.gate.close();
+    this.actions.push('abort');
+    this.body.close();
   }
   release(): void {
-    this.did.push('release');
+    this.actions.push('release');
   }
   send(text: string): void {
-    this.gate.data(Buffer.from(text));
+    this.body.data(Buffer.from(text));
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The gateway over real sockets, HTTP/1 and HTTP/2, in front of a made-up service: what every kind of call gets, and
- * what its service hears of the client.
+ * The gateway over real HTTP/1 and HTTP/2 sockets with a fake service: what the client and the service receive for each
+ * kind of call.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -8,29 +8,29 @@ import { Agent, type ClientRequest, type IncomingMessage, type RequestOptions, r
 import { connect as connectHttp2 } from 'node:http2';
 import { connect, type Socket } from 'node:net';
 import { afterEach, describe, it } from 'node:test';
-import { base64, blobBytes, Stage, type StageOptions } from './stage.js';
+import { BLOB_BYTES, base64, type FixtureOptions, GatewayFixture } from './fixture.js';
 
-interface Answer {
+interface HttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, unknown>>;
   readonly body: string;
 }
 
-let stage: Stage;
-afterEach(() => stage.close());
+let fixture: GatewayFixture;
+afterEach(() => fixture.close());
 
-async function begin(options: StageOptions = {}): Promise<void> {
-  stage = await Stage.start(options);
+async function begin(options: FixtureOptions = {}): Promise<void> {
+  fixture = await GatewayFixture.start(options);
 }
 
 /** Opens a request without ending its body. */
 function open(path: string, options: RequestOptions = {}): ClientRequest {
-  const made = request(`${stage.origin}${path}`, { method: 'POST', agent: false, ...options });
+  const made = request(`${fixture.origin}${path}`, { method: 'POST', agent: false, ...options });
   made.on('error', () => {}); // tests that cut connections see it as 'close'
   return made;
 }
 
-async function answerOf(made: ClientRequest): Promise<Answer> {
+async function responseOf(made: ClientRequest): Promise<HttpResponse> {
   const [response] = (await once(made, 'response')) as [IncomingMessage];
   return { status: response.statusCode as number, headers: response.headers, body: await whole(response) };
 }
@@ -42,20 +42,20 @@ async function whole(readable: AsyncIterable<unknown>): Promise<string> {
 }
 
 /** A whole request over HTTP/1. */
-function post(path: string, body: string | Uint8Array = '', options: RequestOptions = {}): Promise<Answer> {
+function post(path: string, body: string | Uint8Array = '', options: RequestOptions = {}): Promise<HttpResponse> {
   const made = open(path, options);
-  const answer = answerOf(made);
+  const reply = responseOf(made);
   made.end(body);
-  return answer;
+  return reply;
 }
 
-/** The same over HTTP/2, with prior knowledge. */
+/** Sends a complete request over HTTP/2 with prior knowledge. */
 async function post2(
   path: string,
   body: string | Uint8Array = '',
   fields: Record<string, string> = {},
-): Promise<Answer> {
-  const session = connectHttp2(stage.origin);
+): Promise<HttpResponse> {
+  const session = connectHttp2(fixture.origin);
   try {
     const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/json', ...fields });
     if (!stream.writableEnded) stream.end(body);
@@ -66,14 +66,14 @@ async function post2(
   }
 }
 
-const rims = [
+const TRANSPORTS = [
   { name: 'HTTP/1', send: post },
   { name: 'HTTP/2', send: (path: string, body?: string | Uint8Array) => post2(path, body) },
 ] as const;
 
-for (const { name, send } of rims) {
+for (const { name, send } of TRANSPORTS) {
   describe(`unary calls over ${name}`, () => {
-    it('answer with the message and its headers', async () => {
+    it('return the message and its headers', async () => {
       await begin();
       const { status, headers, body } = await send('/v3/kv/put', '{"key":"Zm9v","value":"YmFy"}');
       assert.equal(status, 200);
@@ -82,18 +82,18 @@ for (const { name, send } of rims) {
       assert.equal(headers['grpc-metadata-content-type'], 'application/grpc');
       assert.equal(headers['content-length'], String(body.length));
       assert.equal(headers['access-control-allow-origin'], undefined, 'no CORS unless asked for');
-      assert.deepEqual(stage.heard, ['open', 'message', 'half-close'].slice(0, stage.heard.length));
-      assert.equal(stage.running, 0);
+      assert.deepEqual(fixture.events, ['open', 'message', 'half-close'].slice(0, fixture.events.length));
+      assert.equal(fixture.running, 0);
     });
 
-    it('take an empty body as the empty message, and ignore what follows the first object', async () => {
+    it('treat an empty body as the empty message and ignore data after the first object', async () => {
       await begin();
       assert.equal((await send('/v3/kv/put')).body, '{"header":{}}');
       assert.equal((await send('/v3/kv/put', ' \n ')).body, '{"header":{}}');
       assert.equal((await send('/v3/kv/put', '{"value":"YQ=="} garbage {')).body, '{"header":{"revision":"1"}}');
     });
 
-    it('turn every gRPC code into its HTTP status, in a shape that readers of every release understand', async () => {
+    it('map every gRPC code to its HTTP status, in a body that clients of every release can read', async () => {
       await begin();
       const statuses = [499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];
       for (const [at, expected] of statuses.entries()) {
@@ -108,7 +108,7 @@ for (const { name, send } of rims) {
       assert.equal(headers['www-authenticate'], 'no token');
     });
 
-    it('refuse bad JSON, other methods and paths that nobody has', async () => {
+    it('reject invalid JSON and unknown paths', async () => {
       await begin();
       const bad = await send('/v3/kv/put', '{"key":1}');
       assert.equal(bad.status, 400);
@@ -123,7 +123,7 @@ for (const { name, send } of rims) {
       assert.equal((await send('/v3alpha/kv/put', '{}')).body, '404 page not found\n');
       assert.equal((await send('/v3beta/kv/put', '{}')).status, 200);
       assert.equal((await send('/', '{}')).status, 404);
-      assert.deepEqual(stage.heard.filter(what => what === 'open').length, 1);
+      assert.deepEqual(fixture.events.filter(what => what === 'open').length, 1);
     });
 
     it('read UTF-16 and byte-order marks, which PowerShell and editors write', async () => {
@@ -131,7 +131,7 @@ for (const { name, send } of rims) {
       const json = '{"value":"YWJj"}';
       const utf16 = Buffer.from(`\ufeff${json}`, 'utf16le');
       const bodies = {
-        'UTF-8 behind a mark': Buffer.from(`\ufeff${json}`),
+        'UTF-8 with a byte-order mark': Buffer.from(`\ufeff${json}`),
         'UTF-16': utf16,
         'UTF-16, high byte first': Buffer.from(utf16).swap16(),
         'UTF-16 without a mark': utf16.subarray(2),
@@ -144,7 +144,7 @@ for (const { name, send } of rims) {
       assert.match((JSON.parse(body) as { message: string }).message, /^proto: syntax error/);
     });
 
-    it('bound a message as gRPC does, however it is written', async () => {
+    it("enforce gRPC's message size limit regardless of the JSON formatting", async () => {
       await begin({ receiveBytesMax: 1_000 });
       const value = (bytes: number) => base64('x'.repeat(bytes));
       assert.equal((await send('/v3/kv/put', `{"value":"${value(990)}"}`)).status, 200);
@@ -157,7 +157,7 @@ for (const { name, send } of rims) {
       assert.match(blanks.body, /received message larger than max/s);
     });
 
-    it('answer streams line by line, however large the lines', async () => {
+    it('stream large messages line by line', async () => {
       await begin();
       const { status, headers, body } = await send('/v3/maintenance/snapshot', '{}');
       assert.equal(status, 200);
@@ -166,13 +166,13 @@ for (const { name, send } of rims) {
       assert.equal(lines.pop(), '');
       const versions = lines.map(line => {
         const { result } = JSON.parse(line) as { result: { version: string; blob: string } };
-        assert.equal(Buffer.from(result.blob, 'base64').length, blobBytes);
+        assert.equal(Buffer.from(result.blob, 'base64').length, BLOB_BYTES);
         return result.version;
       });
       assert.deepEqual(versions, ['1', '2', '3']);
     });
 
-    it('end a stream that fails with its error: as HTTP status before the first message, as a line after it', async () => {
+    it('report a stream error as an HTTP status before the first message, and as a line after it', async () => {
       await begin();
       const watch = (key: string) => `{"create_request":{"key":"${base64(key)}"}}`;
       const early = await send('/v3/watch', watch('refuse'));
@@ -184,13 +184,13 @@ for (const { name, send } of rims) {
       const bad = await send('/v3/lease/keepalive', '{"ID":5} {"ID":x}');
       assert.equal(bad.status, 200);
       assert.match(bad.body, /^{"result":{"ID":"5","TTL":"7"}}\n{"error":{"code":3,"message":"proto: [^\n]*}\n$/);
-      await stage.hears('cancel protocol');
+      await fixture.waitFor('cancel protocol');
     });
   });
 }
 
-describe('the gateway’s calls', () => {
-  it('carry metadata as etcd’s gateway does', async () => {
+describe('gateway calls', () => {
+  it("forward headers as metadata like etcd's gateway", async () => {
     await begin();
     const headers = {
       Authorization: 'Bearer token',
@@ -202,7 +202,7 @@ describe('the gateway’s calls', () => {
       'Grpc-Timeout': '5S',
     };
     await post('/v3/kv/put', '{}', { headers });
-    const { metadata, deadlineMs, peer, path } = stage.lastCall;
+    const { metadata, deadlineMs, peer, path } = fixture.lastCall;
     assert.equal(path, '/etcdserverpb.KV/Put');
     assert.equal(deadlineMs, 5_000);
     assert.equal(peer.address, '127.0.0.1');
@@ -217,38 +217,38 @@ describe('the gateway’s calls', () => {
     }
   });
 
-  it('end at their deadline', async () => {
+  it('fail at their deadline', async () => {
     await begin();
     const never = `{"key":"${base64('never')}"}`;
     const { status, body } = await post('/v3/kv/range', never, { headers: { 'Grpc-Timeout': '30m' } });
     assert.deepEqual([status, JSON.parse(body).message], [504, 'context deadline exceeded']);
-    await stage.hears('cancel deadline');
+    await fixture.waitFor('cancel deadline');
     const bad = await post('/v3/kv/range', never, { headers: { 'Grpc-Timeout': 'soon' } });
     assert.deepEqual([bad.status, JSON.parse(bad.body).message], [400, 'invalid grpc-timeout: soon']);
-    assert.equal(stage.calls.length, 1);
+    assert.equal(fixture.calls.length, 1);
   });
 
-  it('are cancelled when their client goes', async () => {
+  it('are canceled when the client disconnects', async () => {
     await begin();
     const waiting = open('/v3/kv/range');
     waiting.end(`{"key":"${base64('never')}"}`);
-    await stage.hears('message');
+    await fixture.waitFor('message');
     waiting.destroy();
-    await stage.hears('cancel client');
+    await fixture.waitFor('cancel client');
 
-    const session = connectHttp2(stage.origin);
+    const session = connectHttp2(fixture.origin);
     const stream = session.request({ ':method': 'POST', ':path': '/v3/watch' });
     stream.on('error', () => {});
     stream.write('{"create_request":{}}');
     await once(stream, 'data');
-    stage.heard.length = 0;
+    fixture.events.length = 0;
     stream.close(8);
-    await stage.hears('cancel client');
-    assert.equal(stage.running, 0);
+    await fixture.waitFor('cancel client');
+    assert.equal(fixture.running, 0);
     session.close();
   });
 
-  it('answer while the request still comes', async () => {
+  it('respond while the request is still streaming', async () => {
     await begin();
     const made = open('/v3/lease/keepalive');
     made.write('{"ID":');
@@ -261,10 +261,10 @@ describe('the gateway’s calls', () => {
     assert.equal(await next(), '{"result":{"ID":"2","TTL":"7"}}\n');
     made.end();
     assert.equal((await chunks.next()).done, true);
-    assert.deepEqual(stage.heard, ['open', 'message', 'message', 'half-close']);
+    assert.deepEqual(fixture.events, ['open', 'message', 'message', 'half-close']);
   });
 
-  it('send one chunk for one message: clients take chunks for lines', async () => {
+  it('send one HTTP chunk per message, because clients treat chunks as lines', async () => {
     await begin();
     const socket = await openSocket();
     socket.write('POST /v3/lease/keepalive HTTP/1.1\r\nHost: x\r\nContent-Length: 24\r\n\r\n{"ID":1}{"ID":2}{"ID":3}');
@@ -274,40 +274,40 @@ describe('the gateway’s calls', () => {
     assert.equal(raw.slice(raw.indexOf('\r\n\r\n') + 4), `${lines.join('')}0\r\n\r\n`);
   });
 
-  it('send no more than a slow reader takes', async () => {
+  it('apply backpressure for a slow reader', async () => {
     await begin();
     const made = open('/v3/watch');
     made.end(`{"create_request":{"key":"${base64('flood')}"}}`);
     const [response] = (await once(made, 'response')) as [IncomingMessage];
     // Nothing is read: the sockets' buffers fill, then the service is told to wait.
-    await settled(() => stage.floodMessages);
-    const before = stage.floodMessages;
+    await settled(() => fixture.floodMessages);
+    const before = fixture.floodMessages;
     assert.ok(before < 1_000, `${before} messages`);
-    assert.ok(stage.lastCall.unsentBytes > 0);
+    assert.ok(fixture.lastCall.unsentBytes > 0);
     let readBytes = 0;
     for await (const chunk of response) {
       readBytes += (chunk as Buffer).length;
       if (readBytes > 20_000_000) break;
     }
-    assert.ok(stage.floodMessages > before);
-    assert.ok(stage.heard.includes('drain'));
-    await stage.hears('cancel client');
+    assert.ok(fixture.floodMessages > before);
+    assert.ok(fixture.events.includes('drain'));
+    await fixture.waitFor('cancel client');
   });
 
-  it('end a flood whose reader breaks off', async () => {
+  it('stop streaming when the reader resets the connection', async () => {
     await begin();
     const made = open('/v3/watch');
     made.write('{"create_request":{}}');
     await once(made, 'response');
     (made.socket as Socket).resetAndDestroy();
-    // The server's side does not know yet: the kernel refuses what is written.
-    assert.ok(stage.floodNow() < 100);
-    await stage.hears('cancel client');
+    // The server has not seen the reset yet, but its writes fail.
+    assert.ok(fixture.floodNow() < 100);
+    await fixture.waitFor('cancel client');
   });
 
-  /** Two connections over HTTP/1 that have been served once; what is written to both now reaches the server together. */
+  /** Opens two HTTP/1 connections and serves one request on each, so that later writes arrive together. */
   async function twoConnections(): Promise<[Socket, Socket]> {
-    const { port } = new URL(stage.origin);
+    const { port } = new URL(fixture.origin);
     const sockets: [Socket, Socket] = [connect(Number(port), '127.0.0.1'), connect(Number(port), '127.0.0.1')];
     for (const socket of sockets) {
       socket.write(putOf('first'));
@@ -321,19 +321,19 @@ describe('the gateway’s calls', () => {
     return `POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
   }
 
-  it('let others be read between the chunks of a long one', async () => {
+  it('serve other connections between the chunks of a large request', async () => {
     await begin();
     const [greedy, polite] = await twoConnections();
     greedy.write(putOf('x'.repeat(100_000)));
     polite.write(putOf('y'));
     await Promise.all([once(greedy, 'data'), once(polite, 'data')]);
-    const ports = stage.calls.map(({ peer }) => peer.port);
+    const ports = fixture.calls.map(({ peer }) => peer.port);
     assert.deepEqual(ports.slice(2), [polite.localPort, greedy.localPort]);
     greedy.destroy();
     polite.destroy();
   });
 
-  it('let others be read between requests that come all at once', async () => {
+  it('serve other connections between pipelined requests', async () => {
     await begin();
     const [greedy, polite] = await twoConnections();
     const requests = 600;
@@ -341,33 +341,33 @@ describe('the gateway’s calls', () => {
     polite.write(putOf('y'));
     greedy.resume();
     await once(polite, 'data');
-    while (stage.calls.length < requests + 3) await stage.hearsNext();
-    const ports = stage.calls.slice(2).map(({ peer }) => peer.port);
+    while (fixture.calls.length < requests + 3) await fixture.waitForNext();
+    const ports = fixture.calls.slice(2).map(({ peer }) => peer.port);
     const before = ports.indexOf(polite.localPort as number);
     assert.ok(before >= 0 && before < requests / 2, `${before} of the other's came first`);
     greedy.destroy();
     polite.destroy();
   });
 
-  it('find the mark of a body that comes byte by byte', async () => {
+  it('detect the byte-order mark of a body that arrives byte by byte', async () => {
     await begin();
     const made = open('/v3/lease/keepalive', { headers: { 'Transfer-Encoding': 'chunked' } });
-    const answer = answerOf(made);
+    const reply = responseOf(made);
     for (const byte of Buffer.from('\ufeff{"ID":"ä1"}{"ID":2}', 'utf16le')) {
       await new Promise(resolve => made.write(Buffer.of(byte), resolve));
     }
     made.end();
-    assert.equal((await answer).status, 400);
+    assert.equal((await reply).status, 400);
     const good = open('/v3/lease/keepalive', { headers: { 'Transfer-Encoding': 'chunked' } });
-    const answers = answerOf(good);
+    const replies = responseOf(good);
     for (const byte of Buffer.from('\ufeff{"ID":1}{"ID":2}', 'utf16le')) {
       await new Promise(resolve => good.write(Buffer.of(byte), resolve));
     }
     good.end();
-    assert.equal((await answers).body, '{"result":{"ID":"1","TTL":"7"}}\n{"result":{"ID":"2","TTL":"7"}}\n');
+    assert.equal((await replies).body, '{"result":{"ID":"1","TTL":"7"}}\n{"result":{"ID":"2","TTL":"7"}}\n');
   });
 
-  it('are served one at a time on a connection, as Go’s server does it', async () => {
+  it("are served one at a time per connection, as by Go's server", async () => {
     await begin();
     const [hasty, polite] = await twoConnections();
     const never = JSON.stringify({ key: base64('never') });
@@ -377,13 +377,13 @@ describe('the gateway’s calls', () => {
       polite.write(putOf('y'));
       await once(polite, 'data');
     }
-    assert.equal(stage.calls.filter(({ peer }) => peer.port === hasty.localPort).length, 2); // one of `twoConnections`
+    assert.equal(fixture.calls.filter(({ peer }) => peer.port === hasty.localPort).length, 2); // one of `twoConnections`
     hasty.destroy();
     polite.destroy();
-    await stage.hears('cancel client');
+    await fixture.waitFor('cancel client');
   });
 
-  it('leave the connection fit for the next request', async () => {
+  it('leave the connection reusable after errors', async () => {
     await begin({ receiveBytesMax: 1_000 });
     const agent = new Agent({ keepAlive: true, maxSockets: 1 });
     for (const [path, body, expected] of [
@@ -397,15 +397,15 @@ describe('the gateway’s calls', () => {
       const { status } = await post(path, body, { agent });
       assert.equal(status, expected, path);
     }
-    const ports = new Set(stage.calls.map(call => call.peer.port));
+    const ports = new Set(fixture.calls.map(call => call.peer.port));
     assert.equal(ports.size, 1);
     agent.destroy();
   });
 
-  it('let a connection rest for ever, and only so many at a time', async () => {
+  it('keep idle connections open, up to a limit', async () => {
     await begin({ connectionsMax: 4 });
     const agent = new Agent({ keepAlive: true });
-    // With a timeout node:http tells the client of it.
+    // node:http would announce a timeout in this header.
     assert.equal((await post('/v3/kv/put', '{}', { agent })).headers['keep-alive'], undefined);
     agent.destroy();
     const [first, second] = await twoConnections();
@@ -421,7 +421,7 @@ describe('the gateway’s calls', () => {
     }
   });
 
-  it('end the connection at once when a body is said to be long that nobody wants', async () => {
+  it('close the connection immediately if an unread body has a large Content-Length', async () => {
     await begin({ receiveBytesMax: 1_000 });
     const [client] = await twoConnections();
     let text = '';
@@ -434,7 +434,7 @@ describe('the gateway’s calls', () => {
     client.destroy();
   });
 
-  it('end the connection when the rest of a body that nobody wants is long', async () => {
+  it('close the connection if the unread rest of a chunked body is large', async () => {
     await begin({ receiveBytesMax: 1_000 });
     const [client] = await twoConnections();
     const body = `{"value":"${'a'.repeat(50_000_000)}"}`;
@@ -451,7 +451,7 @@ describe('the gateway’s calls', () => {
   });
 });
 
-describe('the rest of plain HTTP', () => {
+describe('plain HTTP', () => {
   it('serves /version and /health over both protocols', async () => {
     await begin();
     const expected = '{"etcdserver":"3.7.1","etcdcluster":"not_decided","storage":"unknown"}';
@@ -464,7 +464,7 @@ describe('the rest of plain HTTP', () => {
     assert.deepEqual([head.status, head.body], [405, '']);
   });
 
-  it('serves a request that asks for an upgrade nobody offers, body and all', async () => {
+  it('ignores an unsupported Upgrade and serves the request with its body', async () => {
     await begin();
     const upgrade = 'Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABkAAQAAP__\r\n';
     const socket = await openSocket();
@@ -477,7 +477,7 @@ describe('the rest of plain HTTP', () => {
     socket.destroy();
   });
 
-  it('adds CORS headers for whom --cors names', async () => {
+  it('adds CORS headers for the origins in --cors', async () => {
     const asked = async (origin: string | undefined) => {
       const { headers, status } = await post('/v3/kv/put', '{}', {
         method: 'OPTIONS',
@@ -493,17 +493,17 @@ describe('the rest of plain HTTP', () => {
       'POST, GET, OPTIONS, PUT, DELETE',
     );
     assert.equal((await post2('/nope')).headers['access-control-allow-headers'], 'accept, content-type, authorization');
-    await stage.close();
+    await fixture.close();
     await begin({ cors: ['http://a.example', 'http://b.example'] });
     assert.equal(await asked('http://b.example'), 'http://b.example');
     assert.equal(await asked('http://c.example'), undefined);
     assert.equal(await asked(undefined), undefined);
-    await stage.close();
+    await fixture.close();
     await begin();
     assert.equal(await asked('http://b.example'), undefined);
   });
 
-  it('carries out nothing for web pages of other origins', async () => {
+  it('rejects cross-origin requests without executing them', async () => {
     const own = (name: string) => [`http://${name}:2379`, `${name}:2379`] as const;
     const cases: readonly (readonly [origin: string, host: string | undefined, status: number])[] = [
       ['https://evil.example', undefined, 403],
@@ -511,14 +511,14 @@ describe('the rest of plain HTTP', () => {
       ['null', undefined, 403],
       ['file://', undefined, 403],
       ['http://localhost.evil.example', undefined, 403],
-      // A page whose name has been bound to our address.
+      // DNS rebinding.
       [...own('rebound.evil.example'), 403],
       ['https://named.example', undefined, 200],
-      // Whoever serves a page on this machine needs no browser to reach us.
+      // A program that serves a page on this machine could connect without a browser.
       ['http://localhost:3000', undefined, 200],
       ['http://127.0.0.1:3000', undefined, 200],
       ['http://[::1]:3000', undefined, 200],
-      // Clients of websockets that are no browsers name the server itself.
+      // Websocket clients other than browsers send the server itself as the origin.
       [...own('etcd.example'), 200],
       [...own('etcd'), 200],
       [...own('etcd.default.svc'), 200],
@@ -527,7 +527,7 @@ describe('the rest of plain HTTP', () => {
     ];
     await begin({ cors: ['https://named.example'] });
     for (const [origin, host, expected] of cases) {
-      const before = stage.calls.length;
+      const before = fixture.calls.length;
       const simple = { Origin: origin, 'Content-Type': 'text/plain', ...(host === undefined ? {} : { Host: host }) };
       const { status, body, headers } = await post('/v3/kv/put', '{}', { headers: simple });
       assert.equal(status, expected, `${origin} for ${host}`);
@@ -537,14 +537,14 @@ describe('the rest of plain HTTP', () => {
         ...(host === undefined ? {} : { ':authority': host }),
       });
       assert.equal(status2, expected, `${origin} for ${host} over HTTP/2`);
-      assert.equal(stage.calls.length - before, expected === 200 ? 2 : 0, origin);
+      assert.equal(fixture.calls.length - before, expected === 200 ? 2 : 0, origin);
       if (expected === 200) continue;
-      assert.equal(body, `Web pages of ${origin} may not use this server, unless cors names them.\n`);
+      assert.equal(body, `Origin ${origin} is not allowed; add it to cors.\n`);
       assert.equal(headers['access-control-allow-origin'], undefined);
     }
     const read = await post('/metrics', '', { method: 'GET', headers: { Origin: 'https://evil.example' } });
     assert.equal(read.status, 403);
-    await stage.close();
+    await fixture.close();
     await begin({ hostWhitelist: ['listed.example', '127.0.0.1'] });
     for (const [name, expected] of [
       ['listed.example', 200],
@@ -555,7 +555,7 @@ describe('the rest of plain HTTP', () => {
     }
   });
 
-  it('turns away hosts that --host-whitelist does not name', async () => {
+  it('rejects hosts that are not in --host-whitelist', async () => {
     await begin({ hostWhitelist: ['etcd.example', '::1'] });
     for (const [host, expected] of [
       ['etcd.example', 200],
@@ -571,7 +571,7 @@ describe('the rest of plain HTTP', () => {
     }
   });
 
-  it('tells a browser what this is, and programs that there is nothing', async () => {
+  it('serves a page at / to browsers and 404 to other clients', async () => {
     await begin();
     const accept = 'text/html,application/xhtml+xml,*/*;q=0.8';
     const page = await post('/', '', { method: 'GET', headers: { Accept: accept } });
@@ -591,7 +591,7 @@ describe('the rest of plain HTTP', () => {
     assert.deepEqual([status, body], [404, '404 page not found\n']);
   });
 
-  it('still refuses gRPC that is none', async () => {
+  it('rejects gRPC-Web with 415', async () => {
     await begin();
     const refused = await post2('/v3/kv/put', '', { 'content-type': 'application/grpc-web' });
     assert.equal(refused.status, 415);
@@ -599,7 +599,7 @@ describe('the rest of plain HTTP', () => {
 });
 
 async function openSocket(): Promise<Socket> {
-  const socket = connect(Number(new URL(stage.origin).port), '127.0.0.1');
+  const socket = connect(Number(new URL(fixture.origin).port), '127.0.0.1');
   socket.setNoDelay(true);
   await once(socket, 'connect');
   return socket;

@@ -1,5 +1,5 @@
 /**
- * The JSON mapping: transcripts of both directions, every message of the API there and back, and the reader's refusals.
+ * The JSON mapping: examples in both directions, a round trip of every API message, and parse errors.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
@@ -15,7 +15,7 @@ function bytes(text: string): Uint8Array {
   return Buffer.from(text);
 }
 
-/** What a request's JSON means, as a decoded message without its zero values. */
+/** Parses a JSON request and returns the decoded message without zero values. */
 function read(name: MessageName, json: string): Record<string, unknown> {
   const message = decode(name, messageFromJson(name, bytes(json))) as Record<string, unknown>;
   const isZero = (value: unknown) =>
@@ -26,20 +26,20 @@ function read(name: MessageName, json: string): Record<string, unknown> {
   );
 }
 
-function refusal(name: MessageName, json: string): string {
+function parseError(name: MessageName, json: string): string {
   try {
     messageFromJson(name, bytes(json));
   } catch (error) {
     assert.ok(error instanceof JsonError, String(error));
     return error.message;
   }
-  return assert.fail(`${json} was taken`);
+  return assert.fail(`${json} was accepted`);
 }
 
-const range = 'etcdserverpb.RangeRequest';
-const put = 'etcdserverpb.PutRequest';
+const RANGE = 'etcdserverpb.RangeRequest';
+const PUT = 'etcdserverpb.PutRequest';
 
-describe('messages as JSON', () => {
+describe('messageToJson', () => {
   it('uses proto names, strings for 64 bits, base64, enum names, and leaves zeros out', () => {
     const event = { type: 1, kv: { key: bytes('foo'), mod_revision: 2n ** 53n + 1n }, prev_kv: {} };
     const response = encode('etcdserverpb.WatchResponse', {
@@ -74,7 +74,7 @@ describe('messages as JSON', () => {
     assert.equal(messageToJson('mvccpb.KeyValue', shared), '{"key":"Zm9v"}');
   });
 
-  it('takes every message of the API there and back', () => {
+  it('round-trips every API message', () => {
     const prng = new Prng(7);
     const names = new Set(
       METHODS.filter(info => !info.service.startsWith('grpc.')).flatMap(m => [m.request, m.response]),
@@ -85,7 +85,7 @@ describe('messages as JSON', () => {
         const message: Uint8Array = encode(name, randomMessage(prng, name, 3) as object);
         const json = messageToJson(name, message);
         assert.deepEqual(messageFromJson(name, bytes(json)), message, `${name} ${json}`);
-        // Parsed and written again by somebody else, with the other names.
+        // Reformatted by JSON.stringify, with lowerCamelCase names.
         const other = JSON.stringify(renamed(JSON.parse(json)), undefined, 2);
         assert.deepEqual(messageFromJson(name, bytes(other)), message, `${name} ${other}`);
       }
@@ -102,27 +102,27 @@ function renamed(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, inner]) => [camel(name), renamed(inner)]));
 }
 
-describe('messages out of JSON', () => {
-  it('takes both names of a field, and ignores what it does not know', () => {
-    assert.deepEqual(read(range, '{"range_end":"Zm9v"}'), { range_end: 'foo' });
-    assert.deepEqual(read(range, '{"rangeEnd":"Zm9v"}'), { range_end: 'foo' });
+describe('messageFromJson', () => {
+  it('accepts both names of a field and ignores unknown fields', () => {
+    assert.deepEqual(read(RANGE, '{"range_end":"Zm9v"}'), { range_end: 'foo' });
+    assert.deepEqual(read(RANGE, '{"rangeEnd":"Zm9v"}'), { range_end: 'foo' });
     const unknown = '{"nope":[{"a":[1,"x\\"]}",true,null]}], "key":"Zm9v" , "more":{"key":"YmFy"}}';
-    assert.deepEqual(read(range, unknown), { key: 'foo' });
-    assert.deepEqual(read(range, ' {} '), {});
-    assert.deepEqual(read(range, '{"key":null,"limit":null,"sort_order":null}'), {});
+    assert.deepEqual(read(RANGE, unknown), { key: 'foo' });
+    assert.deepEqual(read(RANGE, ' {} '), {});
+    assert.deepEqual(read(RANGE, '{"key":null,"limit":null,"sort_order":null}'), {});
   });
 
   it('keeps every digit of an integer', () => {
     for (const text of ['9007199254740993', '"9007199254740993"', '9.007199254740993e15', '90071992547409930e-1']) {
-      assert.deepEqual(read(range, `{"revision":${text}}`), { revision: 9007199254740993n }, text);
+      assert.deepEqual(read(RANGE, `{"revision":${text}}`), { revision: 9007199254740993n }, text);
     }
-    assert.deepEqual(read(range, '{"revision":-9223372036854775808}'), { revision: -(2n ** 63n) });
+    assert.deepEqual(read(RANGE, '{"revision":-9223372036854775808}'), { revision: -(2n ** 63n) });
     assert.deepEqual(read('etcdserverpb.MemberRemoveRequest', '{"ID":18446744073709551615}'), { ID: 2n ** 64n - 1n });
-    assert.deepEqual(read(range, '{"limit":0e99}'), {});
-    assert.deepEqual(read(range, '{"limit":1.0E+2}'), { limit: 100n });
+    assert.deepEqual(read(RANGE, '{"limit":0e99}'), {});
+    assert.deepEqual(read(RANGE, '{"limit":1.0E+2}'), { limit: 100n });
   });
 
-  it('refuses numbers that are no such integers', () => {
+  it('rejects fractional, malformed and out-of-range integers', () => {
     for (const text of [
       '1.5',
       '9223372036854775808',
@@ -135,41 +135,41 @@ describe('messages out of JSON', () => {
       '1e400',
       `"${'9'.repeat(500)}"`,
     ]) {
-      assert.match(refusal(range, `{"limit":${text}}`), /^proto: .*invalid value for int64 field limit/, text);
+      assert.match(parseError(RANGE, `{"limit":${text}}`), /^proto: .*invalid value for int64 field limit/, text);
     }
-    assert.match(refusal('etcdserverpb.MemberRemoveRequest', '{"ID":-1}'), /invalid value for uint64 field ID: -1$/);
+    assert.match(parseError('etcdserverpb.MemberRemoveRequest', '{"ID":-1}'), /invalid value for uint64 field ID: -1$/);
   });
 
-  it('takes base64 of both alphabets, padded or not', () => {
+  it('accepts both base64 alphabets, with or without padding', () => {
     const value = (text: string) => [
-      ...decode(put, messageFromJson(put, bytes(JSON.stringify({ value: text })))).value,
+      ...decode(PUT, messageFromJson(PUT, bytes(JSON.stringify({ value: text })))).value,
     ];
     for (const text of ['+/8=', '+/8', '-_8=', '-_8', '+/\r\n8=\n']) assert.deepEqual(value(text), [0xfb, 0xff], text);
     assert.deepEqual(value(''), []);
     assert.deepEqual(value('YQ=='), [97]);
     for (const text of ['+_8=', 'YQ=', 'YQ===', 'Y', 'Y Q=', '=', 'YWJjZA=', 'é']) {
-      assert.match(refusal(put, JSON.stringify({ value: text })), /invalid value for bytes field value/, text);
+      assert.match(parseError(PUT, JSON.stringify({ value: text })), /invalid value for bytes field value/, text);
     }
-    assert.match(refusal(put, '{"value":1}'), /^proto: \(line 1:10\): invalid value for bytes field value: 1$/);
+    assert.match(parseError(PUT, '{"value":1}'), /^proto: \(line 1:10\): invalid value for bytes field value: 1$/);
   });
 
-  it('takes enums by name and number, and ignores names nobody knows', () => {
-    assert.deepEqual(read(range, '{"sort_order":"DESCEND","sort_target":2}'), { sort_order: 2, sort_target: 2 });
-    assert.deepEqual(read(range, '{"sort_order":"descend","sort_target":"NOPE"}'), {});
+  it('accepts enums by name and number, and ignores unknown names', () => {
+    assert.deepEqual(read(RANGE, '{"sort_order":"DESCEND","sort_target":2}'), { sort_order: 2, sort_target: 2 });
+    assert.deepEqual(read(RANGE, '{"sort_order":"descend","sort_target":"NOPE"}'), {});
     const filters = '{"filters":["NODELETE","NOPE",0,1]}';
     assert.deepEqual(read('etcdserverpb.WatchCreateRequest', filters), { filters: [1, 0, 1] });
-    assert.match(refusal(range, '{"sort_order":1.5}'), /invalid value for enum field sort_order/);
+    assert.match(parseError(RANGE, '{"sort_order":1.5}'), /invalid value for enum field sort_order/);
   });
 
-  it('refuses a field given twice and two members of a oneof', () => {
-    assert.match(refusal(range, '{"range_end":"","rangeEnd":""}'), /duplicate field "rangeEnd"/);
+  it('rejects a duplicate field and two members of a oneof', () => {
+    assert.match(parseError(RANGE, '{"range_end":"","rangeEnd":""}'), /duplicate field "rangeEnd"/);
     const two = '{"request_put":{},"requestRange":{}}';
-    assert.match(refusal('etcdserverpb.RequestOp', two), /oneof etcdserverpb\.RequestOp\.request is already set/);
+    assert.match(parseError('etcdserverpb.RequestOp', two), /oneof etcdserverpb\.RequestOp\.request is already set/);
     assert.deepEqual(read('etcdserverpb.Compare', '{"version":null,"lease":"5"}'), { lease: 5n });
   });
 
-  it('refuses what is no JSON, and says where', () => {
-    const flaws: readonly (readonly [string, RegExp])[] = [
+  it('reports syntax errors with their position', () => {
+    const cases: readonly (readonly [string, RegExp])[] = [
       ['{"key":foo}', /^proto: syntax error \(line 1:8\): unexpected token foo$/],
       ['{\n "key": "" x}', /^proto: syntax error \(line 2:12\): unexpected token x$/],
       ['[]', /unexpected token \[/],
@@ -192,24 +192,24 @@ describe('messages out of JSON', () => {
       ['{"nope":', /unexpected EOF/],
       ['{', /unexpected EOF/],
     ];
-    for (const [json, expected] of flaws) assert.match(refusal(put, json), expected, json);
-    assert.throws(() => messageFromJson(put, new Uint8Array([0x7b, 0xff, 0x7d])), /invalid UTF-8/);
-    assert.match(refusal('etcdserverpb.MemberAddRequest', '{"peerURLs":[null]}'), /invalid value for string field/);
-    assert.match(refusal('etcdserverpb.MemberAddRequest', '{"peerURLs":"a"}'), /unexpected token/);
-    assert.match(refusal('etcdserverpb.MemberAddRequest', '{"isLearner":"true"}'), /invalid value for bool field/);
+    for (const [json, expected] of cases) assert.match(parseError(PUT, json), expected, json);
+    assert.throws(() => messageFromJson(PUT, new Uint8Array([0x7b, 0xff, 0x7d])), /invalid UTF-8/);
+    assert.match(parseError('etcdserverpb.MemberAddRequest', '{"peerURLs":[null]}'), /invalid value for string field/);
+    assert.match(parseError('etcdserverpb.MemberAddRequest', '{"peerURLs":"a"}'), /unexpected token/);
+    assert.match(parseError('etcdserverpb.MemberAddRequest', '{"isLearner":"true"}'), /invalid value for bool field/);
   });
 
-  it('refuses nesting without end, in what it knows and in what it skips', () => {
+  it('limits nesting in known and skipped fields', () => {
     const nested = (depth: number, key: string) => `${`{"${key}":[`.repeat(depth)}${']}'.repeat(depth)}`;
-    assert.match(refusal(range, nested(20_000, 'nope')), /exceeded maximum recursion depth/);
+    assert.match(parseError(RANGE, nested(20_000, 'nope')), /exceeded maximum recursion depth/);
     const txn = (depth: number) => `${'{"success":[{"request_txn":'.repeat(depth)}{}${'}]}'.repeat(depth)}`;
-    assert.match(refusal('etcdserverpb.TxnRequest', txn(20_000)), /exceeded maximum recursion depth/);
+    assert.match(parseError('etcdserverpb.TxnRequest', txn(20_000)), /exceeded maximum recursion depth/);
     assert.ok(messageFromJson('etcdserverpb.TxnRequest', bytes(txn(300))).length > 0);
   });
 
-  it('takes nothing that is no JSON, and fails in no other way than its own', () => {
+  it('accepts only valid JSON and throws only JsonError for corrupted input', () => {
     const prng = new Prng(11);
-    let refused = 0;
+    let rejected = 0;
     for (let round = 0; round < 4_000; round++) {
       const name = round % 2 === 0 ? 'etcdserverpb.TxnRequest' : 'etcdserverpb.WatchRequest';
       const message: Uint8Array = encode(name, randomMessage(prng, name, 3) as object);
@@ -220,11 +220,11 @@ describe('messages out of JSON', () => {
       } catch (error) {
         assert.ok(error instanceof JsonError, `${Buffer.from(json)}: ${error}`);
         isTaken = false;
-        refused += 1;
+        rejected += 1;
       }
       if (isTaken) assert.doesNotThrow(() => JSON.parse(Buffer.from(json).toString()), Buffer.from(json).toString());
     }
-    assert.ok(refused > 1_000 && refused < 4_000);
+    assert.ok(rejected > 1_000 && rejected < 4_000);
   });
 
   it('writes fields by number, whatever their order in the text', () => {
@@ -239,66 +239,66 @@ describe('messages out of JSON', () => {
   });
 });
 
-describe('objects out of a body', () => {
+describe('JsonSplitter', () => {
   class Sink {
-    readonly heard: string[] = [];
+    readonly events: string[] = [];
     onObject(object: Uint8Array): boolean {
-      this.heard.push(Buffer.from(object).toString());
+      this.events.push(Buffer.from(object).toString());
       return true;
     }
     onTooLarge(length: number): void {
-      this.heard.push(`too large: ${length}`);
+      this.events.push(`too large: ${length}`);
     }
     onTooMany(marks: number): void {
-      this.heard.push(`too many: ${marks}`);
+      this.events.push(`too many: ${marks}`);
     }
     onOther(character: string): void {
-      this.heard.push(`other: ${character}`);
+      this.events.push(`other: ${character}`);
     }
   }
 
-  it('finds them however the body is cut', () => {
+  it('finds the same objects for every chunk size', () => {
     const objects = ['{}', '{"a":"}]\\"{\\\\"}', '{"b":[{"c":[]},"ü{"]}', '{"d":{"e":{}}}'];
     const body = bytes(`\n${objects.join(' \r\n')}{}\t`);
     for (let size = 1; size <= body.length; size++) {
       const sink = new Sink();
       const splitter = new JsonSplitter(1_000);
       for (let at = 0; at < body.length; at += size) splitter.read(body.slice(at, at + size), sink);
-      assert.deepEqual(sink.heard, [...objects, '{}'], `pieces of ${size}`);
+      assert.deepEqual(sink.events, [...objects, '{}'], `chunks of ${size}`);
       assert.equal(splitter.midObject, false);
     }
   });
 
-  it('holds an unfinished one in as much memory as it has bytes', () => {
-    const piece = Buffer.allocUnsafeSlow(8 * 1024).fill('x');
+  it('buffers an incomplete object with little overhead', () => {
+    const part = Buffer.allocUnsafeSlow(8 * 1024).fill('x');
     const splitter = new JsonSplitter(8_000_000);
     splitter.read(bytes('{"a":"'), new Sink());
     const before = process.memoryUsage().arrayBuffers;
-    for (let at = 0; at < 500; at++) splitter.read(piece, new Sink());
+    for (let at = 0; at < 500; at++) splitter.read(part, new Sink());
     const grownBytes = process.memoryUsage().arrayBuffers - before;
-    assert.ok(grownBytes < 500 * piece.length + 32 * 1024, `${grownBytes} bytes, garbage included`);
+    assert.ok(grownBytes < 500 * part.length + 32 * 1024, `${grownBytes} bytes, garbage included`);
   });
 
-  it('stops at anything else, and at an object that is too long', () => {
+  it('stops at a non-object and at an object that is too long', () => {
     const other = new Sink();
     new JsonSplitter(100).read(bytes('{} 5 {}'), other);
-    assert.deepEqual(other.heard, ['{}', 'other: 5']);
+    assert.deepEqual(other.events, ['{}', 'other: 5']);
     const large = new Sink();
     const splitter = new JsonSplitter(10);
     splitter.read(bytes('{"a":1}{"aaa'), large);
     assert.equal(splitter.midObject, true);
     splitter.read(bytes('aaaaaa":1}'), large);
-    assert.deepEqual(large.heard, ['{"a":1}', 'too large: 15']);
+    assert.deepEqual(large.events, ['{"a":1}', 'too large: 15']);
   });
 
-  it('stops at an object that would take long to read, but not at a long string', () => {
+  it('limits structural characters, but not those inside strings', () => {
     const sink = new Sink();
     const splitter = new JsonSplitter(1_000_000);
     const most = `{"a":[0${',0'.repeat(32_765)}]}`;
     const long = `{"a":"${',[{:'.repeat(100_000)}"}`;
     for (const object of [most, long, most]) splitter.read(bytes(object), sink);
-    assert.deepEqual(sink.heard, [most, long, most]);
+    assert.deepEqual(sink.events, [most, long, most]);
     splitter.read(bytes(`{"a":[0,0${',0'.repeat(32_765)}`), sink);
-    assert.deepEqual(sink.heard.slice(3), ['too many: 32768']);
+    assert.deepEqual(sink.events.slice(3), ['too many: 32768']);
   });
 });

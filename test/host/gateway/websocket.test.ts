@@ -1,15 +1,15 @@
 /**
- * The gateway over websockets: frames in, frames out, the end of the call ends the socket.
+ * The gateway over websockets: one frame per message, and the socket closes when the call ends.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { afterEach, it } from 'node:test';
 import { type ClientOptions, WebSocket } from 'ws';
-import { base64, Stage, type StageOptions } from './stage.js';
+import { base64, type FixtureOptions, GatewayFixture } from './fixture.js';
 
-let stage: Stage;
-afterEach(() => stage.close());
+let fixture: GatewayFixture;
+afterEach(() => fixture.close());
 
 /** Opens a socket and collects its frames. */
 class Client {
@@ -18,13 +18,13 @@ class Client {
   readonly closed: Promise<unknown>;
 
   constructor(path: string, options: ClientOptions = {}, protocols: string[] = []) {
-    this.socket = new WebSocket(`${stage.origin.replace('http', 'ws')}${path}`, protocols, options);
+    this.socket = new WebSocket(`${fixture.origin.replace('http', 'ws')}${path}`, protocols, options);
     this.socket.on('message', data => this.frames.push((data as Buffer).toString()));
     this.socket.on('error', () => {});
     this.closed = new Promise(resolve => this.socket.on('close', resolve));
   }
 
-  /** The status that the handshake is answered with; the socket is given up. */
+  /** Returns the status of the handshake and terminates the socket. */
   async handshake(): Promise<number> {
     const status = await new Promise<number>(resolve => {
       this.socket.on('unexpected-response', (_request, response) => resolve(response.statusCode as number));
@@ -46,11 +46,11 @@ class Client {
   }
 }
 
-async function begin(options: StageOptions = {}): Promise<void> {
-  stage = await Stage.start(options);
+async function begin(options: FixtureOptions = {}): Promise<void> {
+  fixture = await GatewayFixture.start(options);
 }
 
-it('streams both ways, and cancels the call when the client goes', async () => {
+it('a websocket streams both ways, and closing it cancels the call', async () => {
   await begin();
   const client = new Client('/v3/lease/keepalive');
   await client.send('{"ID":1}');
@@ -61,21 +61,21 @@ it('streams both ways, and cancels the call when the client goes', async () => {
     '{"result":{"ID":"3","TTL":"7"}}',
   ]);
   client.socket.close();
-  await stage.hears('cancel client');
-  assert.ok(!stage.heard.includes('half-close'));
+  await fixture.waitFor('cancel client');
+  assert.ok(!fixture.events.includes('half-close'));
 });
 
-it('answers one frame of a unary call with one frame, and closes', async () => {
+it('a unary call over a websocket gets one frame, then the socket closes', async () => {
   await begin();
   const client = new Client('/v3beta/kv/put', {}, ['Bearer', 'to.ken']);
   await client.send('{"value":"YWJj"}');
   assert.equal(await client.closed, 1_000);
   assert.deepEqual(client.frames, ['{"header":{"revision":"3"}}']);
-  assert.equal(stage.lastCall.metadata.get('authorization'), 'Bearer to.ken');
+  assert.equal(fixture.lastCall.metadata.get('authorization'), 'Bearer to.ken');
   assert.equal(client.socket.protocol, 'Bearer');
 });
 
-it('sends errors as frames', async () => {
+it('errors are sent as websocket frames', async () => {
   await begin();
   const late = new Client('/v3/watch');
   await late.send(`{"create_request":{"key":"${base64('fail')}"}}`);
@@ -90,76 +90,76 @@ it('sends errors as frames', async () => {
   assert.match(bad.frames[0] ?? '', /"message":"proto: /);
 });
 
-/** A client that does not read, and the flood for it has begun. */
+/** Starts a flood of events to a client that does not read. */
 async function beginFlood(): Promise<Client> {
   await begin();
   const client = new Client('/v3/watch');
   await once(client.socket, 'open');
   client.socket.pause();
   await client.send(`{"create_request":{"key":"${base64('flood')}"}}`);
-  await stage.hears('message');
+  await fixture.waitFor('message');
   return client;
 }
 
-it('holds a flood back until its reader takes it', async () => {
+it('a websocket applies backpressure until its client reads', async () => {
   const client = await beginFlood();
-  const before = stage.floodMessages;
+  const before = fixture.floodMessages;
   assert.ok(before < 1_000);
   client.socket.resume();
-  await stage.hears('drain');
+  await fixture.waitFor('drain');
   await client.receive(before + 20);
-  assert.ok(stage.floodMessages > before);
+  assert.ok(fixture.floodMessages > before);
   client.socket.terminate();
-  await stage.hears('cancel client');
+  await fixture.waitFor('cancel client');
 });
 
-it('ends a flood whose reader breaks off', async () => {
+it('a websocket stops streaming when its client resets the connection', async () => {
   await begin();
   const client = new Client('/v3/watch');
   await client.send('{"create_request":{}}');
   await client.receive(1);
   (client.socket as unknown as { _socket: Socket })._socket.resetAndDestroy();
-  // The server's side does not know yet: the kernel refuses what is written.
-  assert.ok(stage.floodNow() < 100);
-  await stage.hears('cancel client');
+  // The server has not seen the reset yet, but its writes fail.
+  assert.ok(fixture.floodNow() < 100);
+  await fixture.waitFor('cancel client');
 });
 
-it('refuses frames that are too large', async () => {
+it('an oversized websocket frame is rejected', async () => {
   await begin({ receiveBytesMax: 1_000 });
   const client = new Client('/v3/kv/put');
   await client.send('x'.repeat(5_000));
   assert.equal(await client.closed, 1_009);
 });
 
-it('lets no page of another origin in, unless --cors names it', async () => {
+it('a cross-origin websocket is rejected unless --cors lists the origin', async () => {
   await begin({ cors: ['http://friend.example'] });
   const status = (origin?: string): Promise<number> =>
     new Client('/v3/kv/put', origin === undefined ? {} : { origin }).handshake();
   assert.equal(await status('http://evil.example'), 403);
   assert.equal(await status('null'), 403);
   assert.equal(await status('http://friend.example'), 101);
-  assert.equal(await status(stage.origin), 101);
+  assert.equal(await status(fixture.origin), 101);
   assert.equal(await status(), 101);
 });
 
-it('is offered below /v3/ only, to hosts that are allowed, and not without the gateway', async () => {
+it('websockets require a /v3/ path, an allowed host and an enabled gateway', async () => {
   const status = (path: string, options: ClientOptions = {}) => new Client(path, options).handshake();
   await begin({ hostWhitelist: ['localhost'] });
   assert.equal(await status('/v3/watch'), 421);
   assert.equal(await status('/watch', { headers: { Host: 'localhost' } }), 404);
   assert.equal(await status('/version', { headers: { Host: 'localhost' } }), 200);
-  await stage.close();
+  await fixture.close();
   await begin({ gateway: false });
   assert.equal(await status('/v3/watch'), 404);
 });
 
-it('answers pings, but not a burst of them', async () => {
+it('a websocket responds to pings but closes after a burst', async () => {
   await begin();
   const client = new Client('/v3/lease/keepalive');
   await once(client.socket, 'open');
   const { _socket: socket } = client.socket as unknown as { readonly _socket: Socket };
   const pings = (count: number): void => {
-    socket.cork(); // they leave in one piece
+    socket.cork(); // send them in one write
     for (let at = 0; at < count; at++) client.socket.ping();
     socket.uncork();
   };

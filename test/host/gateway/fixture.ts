@@ -1,8 +1,8 @@
 /**
- * A real listener with plain HTTP and gateway in front of a made-up service, and a note of what that service hears.
+ * A real listener with plain HTTP and the gateway in front of a fake service, which records its events.
  *
  *     KV/Put          replies with the value's length as revision
- *     KV/Range        ends with the code in `limit` and the key as text; key `never`: not at all
+ *     KV/Range        ends with the code in `limit` and the key as text; key `never`: no response
  *     LeaseKeepAlive  echoes every id, ends when the client half-closes
  *     Watch           `created` per create request; key `flood`: events as fast as they are taken, key `fail`: an error
  *     Snapshot        three blobs
@@ -15,7 +15,7 @@ import { createGrpcListener, type GrpcListener } from '../../../src/host/grpc/se
 import { HealthCounts } from '../../../src/host/metrics/health-counts.js';
 import { decode, encode } from '../../../src/wire/schema.js';
 
-export interface StageOptions {
+export interface FixtureOptions {
   readonly cors?: readonly string[];
   readonly hostWhitelist?: readonly string[];
   readonly gateway?: boolean;
@@ -23,28 +23,28 @@ export interface StageOptions {
   readonly connectionsMax?: number;
 }
 
-export const blobBytes = 100_000;
-/** Of one event of a flood; JSON makes four thirds of it. */
+export const BLOB_BYTES = 100_000;
+/** Value of one flood event. Base64 makes it a third larger. */
 const floodValue = new Uint8Array(30_000).fill(7);
 
-/** Far more than a listener and a kernel hold for one client: who takes so many takes for ever. */
-export const floodMessagesMax = 10_000;
+/** Far more than the listener and the kernel buffer for one client. Reaching it means there is no backpressure. */
+export const FLOOD_MESSAGES_MAX = 10_000;
 
-export class Stage {
+export class GatewayFixture {
   readonly calls: Call[] = [];
   /** `open`, `message`, `half-close`, `cancel client`, `drain` … in order. */
-  readonly heard: string[] = [];
+  readonly events: string[] = [];
   floodMessages = 0;
   readonly #events = new EventEmitter();
-  /** A listener keeps no process alive; a test that waits for what the service hears must. */
+  /** Keeps the process alive while a test waits for an event, which the listener does not do. */
   readonly #alive = setInterval(() => undefined, 1_000);
   #listener!: GrpcListener;
   origin = '';
 
-  static async start(options: StageOptions = {}): Promise<Stage> {
-    const stage = new Stage();
+  static async start(options: FixtureOptions = {}): Promise<GatewayFixture> {
+    const fixture = new GatewayFixture();
     const receiveBytesMax = options.receiveBytesMax ?? 2_097_152;
-    const service = (call: Call) => stage.#serve(call);
+    const service = (call: Call) => fixture.#serve(call);
     const http = new PlainHttp({
       commonNames: false,
       access: { cors: options.cors ?? [], hostWhitelist: options.hostWhitelist ?? ['*'], ownHosts: ['etcd.example'] },
@@ -58,22 +58,22 @@ export class Stage {
         load: () => ({ connections: 0, calls: 0 }),
       },
     });
-    stage.#listener = createGrpcListener({
+    fixture.#listener = createGrpcListener({
       service,
       httpServer: http.server,
       acceptPlain: (stream, head, peer) => http.acceptStream(stream, head, peer),
       receiveBytesMax,
     });
-    const { port } = await stage.#listener.listen('127.0.0.1', 0);
-    stage.origin = `http://127.0.0.1:${port}`;
-    return stage;
+    const { port } = await fixture.#listener.listen('127.0.0.1', 0);
+    fixture.origin = `http://127.0.0.1:${port}`;
+    return fixture;
   }
 
   get lastCall(): Call {
     return this.calls.at(-1) as Call;
   }
 
-  /** Sends the last call as many events as are taken at once, and says how many were. */
+  /** Sends events on the last call until it reports backpressure, and returns their number. */
   floodNow(): number {
     const before = this.floodMessages;
     this.#flood(this.lastCall);
@@ -85,13 +85,13 @@ export class Stage {
     return this.#listener.calls();
   }
 
-  /** Waits until the service has heard this. */
-  async hears(what: string): Promise<void> {
-    while (!this.heard.includes(what)) await once(this.#events, 'heard');
+  /** Waits until the service has recorded this event. */
+  async waitFor(what: string): Promise<void> {
+    while (!this.events.includes(what)) await once(this.#events, 'heard');
   }
 
-  /** Waits until it hears anything more. */
-  async hearsNext(): Promise<void> {
+  /** Waits for the next event. */
+  async waitForNext(): Promise<void> {
     await once(this.#events, 'heard');
   }
 
@@ -101,7 +101,7 @@ export class Stage {
   }
 
   #note(what: string): void {
-    this.heard.push(what);
+    this.events.push(what);
     this.#events.emit('heard');
   }
 
@@ -143,7 +143,7 @@ export class Stage {
       this.#watch(call, decode('etcdserverpb.WatchRequest', bytes).create_request?.key ?? new Uint8Array());
     } else if (name === 'Snapshot') {
       for (const version of ['1', '2', '3']) {
-        const message = encode('etcdserverpb.SnapshotResponse', { blob: new Uint8Array(blobBytes), version });
+        const message = encode('etcdserverpb.SnapshotResponse', { blob: new Uint8Array(BLOB_BYTES), version });
         // As a shared body arrives: in two parts.
         call.sendMessage(message.subarray(5), false, message.subarray(0, 5));
       }
@@ -162,7 +162,7 @@ export class Stage {
     const message = encode('etcdserverpb.WatchResponse', { events: [{ kv: { value: floodValue } }] });
     const before = this.floodMessages;
     do this.floodMessages += 1;
-    while (call.sendMessage(message) && this.floodMessages < before + floodMessagesMax);
+    while (call.sendMessage(message) && this.floodMessages < before + FLOOD_MESSAGES_MAX);
   }
 }
 

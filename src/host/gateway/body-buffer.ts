@@ -1,11 +1,10 @@
 /**
- * Holds what arrives of a request's body until a listener reads it. The listener gets everything once and nothing after
- * the end.
+ * Buffers a request body until a listener is attached. The listener receives every event once, and none after the end.
  */
 import type { CancelReason } from '../grpc/call.js';
 import type { BodyListener } from './exchange.js';
 
-export class BodyGate {
+export class BodyBuffer {
   #listener: BodyListener | undefined = undefined;
   #held: Uint8Array[] = [];
   #heldBytes = 0;
@@ -24,7 +23,7 @@ export class BodyGate {
     return this.#listener === undefined ? this.#heldBytes : this.#listener.heldBytes;
   }
 
-  /** From now on the listener gets everything, starting with what was held. */
+  /** Attaches `listener` and replays the buffered events to it. */
   read(listener: BodyListener): void {
     this.#listener = listener;
     const held = this.#held;
@@ -58,7 +57,7 @@ export class BodyGate {
     if (!this.#closed && this.#gone === undefined) this.#listener?.onDrain();
   }
 
-  /** Drops what follows. */
+  /** Discards all later events. */
   close(): void {
     this.#closed = true;
   }
