@@ -1,13 +1,13 @@
 /**
- * The certificates of --auto-tls. They are made once and kept in the data directory for later starts.
+ * The certificates of --auto-tls. They are generated once and stored in the data directory for later starts.
  *
  *     <data directory>/tls/    ca.pem ca-key.pem           signs the others
  *                              server.pem server-key.pem   for the listen addresses, localhost, 127.0.0.1 and ::1
  *                              client.pem client-key.pem   for etcdctl and other clients
  *
- * The authority is valid for longer than the certificates, so clients that trust it do not need new ones. A certificate
- * is used as long as it is complete, valid, and covers every listen address. Otherwise a new one is made, signed by the
- * old authority if possible. Only the owner can read the files.
+ * The CA is valid for longer than the certificates, so that clients keep trusting renewed ones. A certificate is reused
+ * as long as it is complete, valid, and covers every listen address. Otherwise a new one is issued, by the existing CA
+ * if possible. Only the owner can read the files.
  */
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
@@ -19,12 +19,18 @@ import { nameOf } from '../config/option-names.js';
 import { writeOutputFiles } from '../output/files.js';
 import { invalidOption, StartError } from '../start-error.js';
 import { runTask } from '../tasks.js';
-import { isFor } from './peer-certificate.js';
+import { matchesHost } from './peer-certificate.js';
 
-/** What a client needs to connect: as PEM, and as the paths of files with the same content. */
+/**
+ * The generated credentials that a client needs to connect, as PEM text and as files.
+ *
+ * @example
+ * const client = connect({ endpoints: cluster.endpoints, tls: cluster.tls });
+ */
 export interface ClientCredentials extends CredentialsPem {
-  /** The certificate of the authority that has signed the server's. */
+  /** The certificate of the CA that signed the server's certificate, in PEM format. */
   readonly ca: string;
+  /** Absolute paths of files with the same contents, for other programs such as etcdctl. */
   readonly files: { readonly ca: string; readonly cert: string; readonly key: string };
 }
 
@@ -34,30 +40,30 @@ export interface AutoTls {
   readonly client: ClientCredentials;
 }
 
-const dayMs = 24 * 3_600_000;
-const yearMs = 365 * dayMs;
-const authorityYears = 10;
+const DAY_MS = 24 * 3_600_000;
+const YEAR_MS = 365 * DAY_MS;
+const AUTHORITY_YEARS = 10;
 /** A certificate that expires sooner than this is renewed at a start. */
-const renewMs = 30 * dayMs;
-const localHosts = ['localhost', '127.0.0.1', '::1'];
+const RENEW_MS = 30 * DAY_MS;
+const LOCAL_HOSTS = ['localhost', '127.0.0.1', '::1'];
 
-/** The certificates in `directory`, made or renewed if necessary. Rejects with StartError. */
+/** Returns the certificates in `directory`, generating or renewing them if necessary. Rejects with StartError. */
 export async function autoTls(directory: string, listenHosts: readonly string[], years: number): Promise<AutoTls> {
   if (!Number.isInteger(years) || years < 1) {
     throw invalidOption('selfSignedCertValidity is invalid,it should be greater than 0');
   }
   // Absolute, because the paths are printed for programs that run elsewhere.
   const folder = resolve(directory, 'tls');
-  const hosts = [...new Set([...listenHosts, ...localHosts])];
+  const hosts = [...new Set([...listenHosts, ...LOCAL_HOSTS])];
   const now = realClock.wallMs();
-  const authority = usable(folder, 'ca', now);
-  const server = authority && usable(folder, 'server', now, authority);
-  const client = authority && usable(folder, 'client', now, authority);
+  const authority = readIfUsable(folder, 'ca', now);
+  const server = authority && readIfUsable(folder, 'server', now, authority);
+  const client = authority && readIfUsable(folder, 'client', now, authority);
   const isComplete = server !== undefined && client !== undefined && coversAll(server, hosts);
   if (!isComplete) {
     const replaced: Part[] = authority === undefined ? ['ca', 'server', 'client'] : ['server', 'client'];
-    const untilMs = now + years * yearMs;
-    const authorityUntilMs = Math.max(untilMs, now + authorityYears * yearMs);
+    const untilMs = now + years * YEAR_MS;
+    const authorityUntilMs = Math.max(untilMs, now + AUTHORITY_YEARS * YEAR_MS);
     const issued = await runTask('issueCertificates', { authority, hosts, untilMs, authorityUntilMs });
     const parts = { ca: issued.authority, server: issued.server, client: issued.client };
     await save(folder, parts, replaced, existsSync(join(directory, 'cluster.json')));
@@ -81,17 +87,17 @@ function keyPathOf(folder: string, part: Part): string {
   return join(folder, `${part}-key.pem`);
 }
 
-/** A usable certificate with its key; undefined if it has to be made. */
-function usable(folder: string, part: Part, now: number, authority?: CredentialsPem): CredentialsPem | undefined {
+/** Reads a certificate and its key. Returns undefined if they must be issued again. */
+function readIfUsable(folder: string, part: Part, now: number, authority?: CredentialsPem): CredentialsPem | undefined {
   try {
     const cert = readFileSync(pathOf(folder, part), 'utf8');
     const key = readFileSync(keyPathOf(folder, part), 'utf8');
     const certificate = new X509Certificate(cert);
     const signer = new X509Certificate(authority?.cert ?? cert);
     const isOurs = certificate.checkIssued(signer) && certificate.verify(signer.publicKey);
-    const isInTime = Date.parse(certificate.validTo) > now + renewMs && Date.parse(certificate.validFrom) <= now;
+    const isValidNow = Date.parse(certificate.validTo) > now + RENEW_MS && Date.parse(certificate.validFrom) <= now;
     const isPair = certificate.checkPrivateKey(createPrivateKey(key));
-    return isOurs && isInTime && isPair ? { cert, key } : undefined;
+    return isOurs && isValidNow && isPair ? { cert, key } : undefined;
   } catch {
     return undefined; // missing or damaged
   }
@@ -111,10 +117,10 @@ function isGenerated(folder: string, part: Part, hasCluster: boolean): boolean {
 
 function coversAll({ cert }: CredentialsPem, hosts: readonly string[]): boolean {
   const certificate = new X509Certificate(cert);
-  return hosts.every(host => isFor(certificate, host));
+  return hosts.every(host => matchesHost(certificate, host));
 }
 
-/** If a start is killed in between, a certificate and its key do not match and are made again. */
+/** Writes the files. If the process dies midway, a certificate and its key do not match and are issued again. */
 async function save(
   folder: string,
   parts: Readonly<Record<Part, CredentialsPem>>,

@@ -8,10 +8,10 @@
 import { nameOf } from '../config/option-names.js';
 import { invalidOption } from '../start-error.js';
 
-const tls13 = ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256'];
+const TLS13 = ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256'];
 
 /** The default: the suites of TLS 1.2 that HTTP/2 allows. */
-const tls12Default = [
+const TLS12_DEFAULT = [
   'ECDHE-ECDSA-AES128-GCM-SHA256',
   'ECDHE-RSA-AES128-GCM-SHA256',
   'ECDHE-ECDSA-AES256-GCM-SHA384',
@@ -21,8 +21,8 @@ const tls12Default = [
 ];
 
 /** From Go's name to OpenSSL's; undefined if OpenSSL no longer has the suite. */
-const suites: Readonly<Record<string, string | undefined>> = {
-  ...Object.fromEntries(tls13.map(name => [name, name])),
+const SUITES: Readonly<Record<string, string | undefined>> = {
+  ...Object.fromEntries(TLS13.map(name => [name, name])),
   TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256: 'ECDHE-ECDSA-AES128-GCM-SHA256',
   TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384: 'ECDHE-ECDSA-AES256-GCM-SHA384',
   TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305: 'ECDHE-ECDSA-CHACHA20-POLY1305',
@@ -52,8 +52,8 @@ const suites: Readonly<Record<string, string | undefined>> = {
 /** OpenSSL's cipher list for `--cipher-suites`; empty means the default. Throws StartError with etcd's text. */
 export function cipherList(names: readonly string[]): string {
   const chosen = names.map(name => {
-    if (!Object.hasOwn(suites, name)) throw invalidOption(`unexpected TLS cipher suite ${JSON.stringify(name)}`);
-    const suite = suites[name];
+    if (!Object.hasOwn(SUITES, name)) throw invalidOption(`unexpected TLS cipher suite ${JSON.stringify(name)}`);
+    const suite = SUITES[name];
     if (suite === undefined) {
       throw invalidOption(
         `${nameOf('cipherSuites')}: ${name} is too weak and no longer available; use ECDHE with AES-GCM`,
@@ -61,6 +61,6 @@ export function cipherList(names: readonly string[]): string {
     }
     return suite;
   });
-  const tls12 = names.length === 0 ? tls12Default : chosen.filter(suite => !tls13.includes(suite));
-  return [...tls13, ...tls12].join(':');
+  const tls12 = names.length === 0 ? TLS12_DEFAULT : chosen.filter(suite => !TLS13.includes(suite));
+  return [...TLS13, ...tls12].join(':');
 }

@@ -1,9 +1,9 @@
 /**
  * The certificates in use, which are replaced when their files change.
  *
- *     new connection -> files unchanged? - yes --> the present context
+ *     new connection -> files unchanged? - yes --> the current context
  *                              `--- no --> read, check --- valid --> a new context
- *                                                 `--- invalid --> the present context, and a line in the log
+ *                                                 `--- invalid --> the current context, and a line in the log
  *
  * etcd reads its certificate for every handshake. kvorum checks at every handshake whether the files have changed,
  * which has the same effect and takes a few microseconds. A certificate and its key are two files that change one after
@@ -24,7 +24,7 @@ import type { ClientRules } from './peer-certificate.js';
 import { revokedSerials } from './revocation-list.js';
 import type { ProtocolSettings } from './settings.js';
 
-/** The files and their purposes. */
+/** The TLS files and the rules for client certificates. */
 export interface TlsFiles {
   readonly certFile: string;
   readonly keyFile: string;
@@ -41,7 +41,7 @@ export interface TlsContext {
   readonly rules: ClientRules;
 }
 
-const errorTexts: Readonly<Record<string, string>> = {
+const ERROR_TEXTS: Readonly<Record<string, string>> = {
   ENOENT: 'no such file or directory',
   EACCES: 'permission denied',
   EISDIR: 'is a directory',
@@ -52,7 +52,7 @@ export class TlsContexts {
   readonly #protocol: ProtocolSettings;
   readonly #logger: Logger;
   readonly #paths: readonly string[];
-  #stamp: string;
+  #signature: string;
   #current: TlsContext;
 
   /** Reads the files. Throws a StartError that names the file, in one line. */
@@ -63,15 +63,15 @@ export class TlsContexts {
     const { certFile, keyFile, trustedCaFile, clientCrlFile } = files;
     this.#paths = [certFile, keyFile, trustedCaFile, clientCrlFile].filter(path => path !== undefined);
     // Taken before the files are read, so that a later write counts as a change.
-    this.#stamp = stampOf(this.#paths);
+    this.#signature = fileSignature(this.#paths);
     this.#current = load(files, protocol);
   }
 
   /** The context for a new connection: the same object until the files change. */
   get current(): TlsContext {
-    const stamp = stampOf(this.#paths);
-    if (stamp === this.#stamp) return this.#current;
-    this.#stamp = stamp;
+    const signature = fileSignature(this.#paths);
+    if (signature === this.#signature) return this.#current;
+    this.#signature = signature;
     try {
       this.#current = load(this.files, this.#protocol);
       this.#logger.info({ certFile: this.files.certFile }, 'reloaded TLS files for new connections');
@@ -82,9 +82,9 @@ export class TlsContexts {
   }
 }
 
-/** Identifies the present content of the files. */
-function stampOf(paths: readonly string[]): string {
-  const stamps = paths.map(path => {
+/** Returns a value that changes whenever one of the files does. */
+function fileSignature(paths: readonly string[]): string {
+  const signatures = paths.map(path => {
     try {
       const { ino, size, mtimeNs, ctimeNs } = statSync(path, { bigint: true });
       return `${ino} ${size} ${mtimeNs} ${ctimeNs}`;
@@ -92,27 +92,27 @@ function stampOf(paths: readonly string[]): string {
       return String((error as NodeJS.ErrnoException).code);
     }
   });
-  return stamps.join('|');
+  return signatures.join('|');
 }
 
 function load(files: TlsFiles, protocol: ProtocolSettings): TlsContext {
   const { certFile, keyFile, trustedCaFile, clientCrlFile, allowedHostnames } = files;
   const cert = read(nameOf('certFile'), certFile);
   const key = read(nameOf('keyFile'), keyFile);
-  checkPair(certificateOf(nameOf('certFile'), certFile, cert), keyOf(keyFile, key), files);
+  checkPair(parseCertificate(nameOf('certFile'), certFile, cert), parseKey(keyFile, key), files);
   const ca = trustedCaFile === undefined ? undefined : read(nameOf('trustedCaFile'), trustedCaFile);
-  if (ca !== undefined) certificateOf(nameOf('trustedCaFile'), trustedCaFile as string, ca);
+  if (ca !== undefined) parseCertificate(nameOf('trustedCaFile'), trustedCaFile as string, ca);
   const options = { cert, key, ...(ca === undefined ? {} : { ca }), ...protocol, honorCipherOrder: true };
   try {
     createSecureContext(options);
   } catch (error) {
     throw new StartError(
       'KVORUM_INVALID_CERTIFICATE',
-      `TLS with ${certFile} and ${keyFile} does not work: ${(error as Error).message}`,
+      `cannot use ${certFile} and ${keyFile} for TLS: ${(error as Error).message}`,
     );
   }
   const authorities = ca && fingerprintsOf(ca);
-  return { options, rules: { revoked: revokedOf(clientCrlFile), authorities, allowedHostnames } };
+  return { options, rules: { revoked: readRevoked(clientCrlFile), authorities, allowedHostnames } };
 }
 
 /** The fingerprint of every certificate in a PEM file. Other content is ignored. */
@@ -134,25 +134,27 @@ function read(flag: string, path: string): Buffer {
     return readFileSync(path);
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException;
-    throw new StartError('KVORUM_FILE_ACCESS', `${flag}: open ${path}: ${errorTexts[code] ?? code}`);
+    throw new StartError('KVORUM_FILE_ACCESS', `${flag}: open ${path}: ${ERROR_TEXTS[code] ?? code}`);
   }
 }
 
-function certificateOf(flag: string, path: string, pem: Buffer): X509Certificate {
+function parseCertificate(flag: string, path: string, pem: Buffer): X509Certificate {
   try {
     if (pem.includes('-----BEGIN')) return new X509Certificate(pem);
   } catch {
     // The caller reports this.
   }
-  throw new StartError('KVORUM_INVALID_CERTIFICATE', `${flag}: ${path} has no certificate in PEM form`);
+  throw new StartError('KVORUM_INVALID_CERTIFICATE', `${flag}: ${path} contains no certificate in PEM format`);
 }
 
-function keyOf(path: string, pem: Buffer): KeyObject {
+function parseKey(path: string, pem: Buffer): KeyObject {
   try {
     return createPrivateKey(pem);
   } catch (error) {
     const isEncrypted = (error as NodeJS.ErrnoException).code === 'ERR_MISSING_PASSPHRASE';
-    const problem = isEncrypted ? 'is encrypted with a passphrase; decrypt it' : 'has no private key in PEM form';
+    const problem = isEncrypted
+      ? 'is encrypted with a passphrase; decrypt it'
+      : 'contains no private key in PEM format';
     throw new StartError('KVORUM_INVALID_CERTIFICATE', `${nameOf('keyFile')}: ${path} ${problem}`);
   }
 }
@@ -168,7 +170,7 @@ function checkPair(certificate: X509Certificate, key: KeyObject, { certFile, key
   if (Date.parse(certificate.validTo) < now) {
     throw new StartError(
       'KVORUM_INVALID_CERTIFICATE',
-      `${nameOf('certFile')}: ${certFile} has expired on ${certificate.validTo}; renew it`,
+      `${nameOf('certFile')}: ${certFile} expired on ${certificate.validTo}; renew it`,
     );
   }
   if (Date.parse(certificate.validFrom) > now) {
@@ -179,7 +181,7 @@ function checkPair(certificate: X509Certificate, key: KeyObject, { certFile, key
   }
 }
 
-function revokedOf(path: string | undefined): ReadonlySet<string> | undefined {
+function readRevoked(path: string | undefined): ReadonlySet<string> | undefined {
   if (path === undefined) return undefined;
   const file = read(nameOf('clientCrlFile'), path);
   try {

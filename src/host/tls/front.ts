@@ -16,8 +16,8 @@ import type { Logger } from 'pino';
 import { realClock } from '../../runtime/real-clock.js';
 import { PacedLog } from '../paced-log.js';
 import type { TlsContext, TlsContexts } from './contexts.js';
-import { clientGone, handshakeProblem } from './handshake-problems.js';
-import { namesOf, peerCommonName, refusalOf } from './peer-certificate.js';
+import { CLIENT_GONE, describeHandshakeError } from './handshake-errors.js';
+import { checkClientCertificate, namesOf, peerCommonName } from './peer-certificate.js';
 
 export type Protocol = 'h2' | 'http/1.1' | undefined;
 
@@ -25,35 +25,35 @@ export type Protocol = 'h2' | 'http/1.1' | undefined;
 export type Ready = (socket: Socket, protocol: Protocol, commonName: string | undefined) => void;
 
 /** etcd's tlsHandshakeTimeout. */
-const handshakeTimeoutMs = 10_000;
-const rejected = 'rejected connection on client endpoint';
+const HANDSHAKE_TIMEOUT_MS = 10_000;
+const REJECTED_MESSAGE = 'rejected connection on client endpoint';
 
 export class TlsFront {
   readonly #contexts: TlsContexts;
   readonly #logger: Logger;
-  readonly #refusals: PacedLog;
+  readonly #rejectionLog: PacedLog;
   readonly #server: Server;
   /** By the client's address and port. */
   readonly #handshakes = new Map<string, Socket>();
-  /** The addresses of sockets that were closed in this round of the event loop and have no reason yet. */
-  readonly #gone: string[] = [];
+  /** Addresses of sockets that closed in this event loop iteration and have no logged reason yet. */
+  readonly #unexplained: string[] = [];
   #applied: TlsContext;
 
-  constructor(contexts: TlsContexts, logger: Logger, ready: Ready, timeoutMs = handshakeTimeoutMs) {
+  constructor(contexts: TlsContexts, logger: Logger, ready: Ready, timeoutMs = HANDSHAKE_TIMEOUT_MS) {
     this.#contexts = contexts;
     this.#logger = logger;
-    this.#refusals = new PacedLog(logger);
+    this.#rejectionLog = new PacedLog(logger);
     this.#applied = contexts.current;
-    const asks = contexts.files.clientCertAuth;
+    const requiresCert = contexts.files.clientCertAuth;
     // This server never listens. It only gets the sockets passed to `accept`.
     this.#server = createServer({
       ...this.#applied.options,
       ALPNProtocols: ['h2', 'http/1.1'],
       handshakeTimeout: timeoutMs,
-      requestCert: asks,
-      rejectUnauthorized: asks,
+      requestCert: requiresCert,
+      rejectUnauthorized: requiresCert,
     });
-    takePartialChains(this.#server);
+    allowPartialChains(this.#server);
     this.#server.on('secureConnection', socket => this.#secured(socket, ready));
     this.#server.on('tlsClientError', (error, socket) => {
       this.#failed(error, socket);
@@ -72,27 +72,27 @@ export class TlsFront {
     if (context !== this.#applied) {
       this.#applied = context;
       this.#server.setSecureContext(context.options);
-      takePartialChains(this.#server);
+      allowPartialChains(this.#server);
     }
     this.#handshakes.set(name, socket);
     socket.on('error', ignore);
     socket.once('close', () => {
       if (this.#handshakes.get(name) !== socket) return;
       this.#handshakes.delete(name);
-      this.#gone.push(name);
+      this.#unexplained.push(name);
       realClock.setImmediate(() => {
-        if (this.#giveReason(name)) this.#refused(name, clientGone, '');
+        if (this.#takeUnexplained(name)) this.#logRejection(name, CLIENT_GONE, '');
       });
     });
     this.#server.emit('connection', socket);
   }
 
-  /** The number of handshakes under way. */
+  /** The number of handshakes in progress. */
   get handshakes(): number {
     return this.#handshakes.size;
   }
 
-  /** Ends the handshakes under way. */
+  /** Aborts the handshakes in progress. */
   close(): void {
     const sockets = [...this.#handshakes.values()];
     this.#handshakes.clear();
@@ -103,9 +103,9 @@ export class TlsFront {
     const name = nameOf(socket);
     if (name !== undefined) this.#handshakes.delete(name);
     socket.on('error', ignore); // 'close' follows
-    const refusal = refusalOf(socket, this.#applied.rules, realClock.wallMs());
-    if (refusal !== undefined) {
-      this.#refused(name ?? '', refusal, socket.servername, namesOf(socket));
+    const rejection = checkClientCertificate(socket, this.#applied.rules, realClock.wallMs());
+    if (rejection !== undefined) {
+      this.#logRejection(name ?? '', rejection, socket.servername, namesOf(socket));
       socket.destroy();
       return;
     }
@@ -115,25 +115,25 @@ export class TlsFront {
   }
 
   #failed(error: Error, socket: TLSSocket): void {
-    const name = nameOf(socket) ?? this.#gone[0];
+    const name = nameOf(socket) ?? this.#unexplained[0];
     if (name === undefined) return; // 'close' follows
-    if (this.#handshakes.delete(name) || this.#giveReason(name)) {
-      this.#refused(name, handshakeProblem(error, socket.authorizationError), socket.servername);
+    if (this.#handshakes.delete(name) || this.#takeUnexplained(name)) {
+      this.#logRejection(name, describeHandshakeError(error, socket.authorizationError), socket.servername);
     }
   }
 
-  /** Returns whether this closed socket had no reason yet. From now on it has one. */
-  #giveReason(name: string): boolean {
-    const at = this.#gone.indexOf(name);
-    if (at !== -1) this.#gone.splice(at, 1);
+  /** Removes a closed socket from those that await a reason. Returns whether it was among them. */
+  #takeUnexplained(name: string): boolean {
+    const at = this.#unexplained.indexOf(name);
+    if (at !== -1) this.#unexplained.splice(at, 1);
     return at !== -1;
   }
 
-  /** Logs a refused client with etcd's words and fields. As in etcd 3.6, a port probe is not worth a warning. */
-  #refused(remoteAddress: string, error: string, serverName: TLSSocket['servername'], names = {}): void {
+  /** Logs a rejected client with etcd's message and fields. As in etcd 3.6, a port probe is logged at debug level. */
+  #logRejection(remoteAddress: string, error: string, serverName: TLSSocket['servername'], names = {}): void {
     const fields = { 'remote-addr': remoteAddress, 'server-name': serverName || '', ...names, error };
-    if (error === clientGone) this.#logger.debug(fields, rejected);
-    else this.#refusals.warn(fields, rejected);
+    if (error === CLIENT_GONE) this.#logger.debug(fields, REJECTED_MESSAGE);
+    else this.#rejectionLog.warn(fields, REJECTED_MESSAGE);
   }
 }
 
@@ -142,7 +142,7 @@ export class TlsFront {
  * certificate in a pool as a root. Node has this option for clients, but its server (20, 22) does not pass it on. If
  * Node's internals change, this has no effect, and chains must lead to a root.
  */
-function takePartialChains(server: Server): void {
+function allowPartialChains(server: Server): void {
   const { _sharedCreds: shared } = server as unknown as { _sharedCreds?: SecureContext };
   const context = shared?.context as { setAllowPartialTrustChain?: () => void } | undefined;
   context?.setAllowPartialTrustChain?.();

@@ -16,7 +16,7 @@ export interface OpenTls {
   readonly credentials: ClientCredentials | undefined;
 }
 
-/** Reads or makes the certificates. `hosts` are the listen addresses. Rejects with StartError. */
+/** Reads or generates the certificates. `hosts` are the listen addresses. Rejects with StartError. */
 export async function openTls(
   options: ClusterTlsOptions,
   hosts: readonly string[],
@@ -30,14 +30,14 @@ export async function openTls(
     throw invalidOption(`KeyFile and CertFile must both be present[key: ${keyFile}, cert: ${certFile}]`);
   }
   if (isGiven && options.autoTls === true) logger.warn('ignoring client auto TLS since certs given');
-  const made = isGiven ? undefined : await autoTls(directory, hosts, options.selfSignedCertValidity ?? 1);
+  const generated = isGiven ? undefined : await autoTls(directory, hosts, options.selfSignedCertValidity ?? 1);
   const files: TlsFiles = {
-    ...(made?.server ?? { certFile, keyFile }),
-    trustedCaFile: trustedCaFile ?? (options.clientCertAuth === true ? made?.caFile : undefined),
+    ...(generated?.server ?? { certFile, keyFile }),
+    trustedCaFile: trustedCaFile ?? (options.clientCertAuth === true ? generated?.caFile : undefined),
     clientCrlFile,
     clientCertAuth: options.clientCertAuth === true || trustedCaFile !== undefined,
     allowedHostnames: clientCertAllowedHostname,
   };
   const contexts = new TlsContexts(files, protocol, logger);
-  return { front: ready => new TlsFront(contexts, logger, ready), credentials: made?.client };
+  return { front: ready => new TlsFront(contexts, logger, ready), credentials: generated?.client };
 }

@@ -1,5 +1,5 @@
 /**
- * The certificate of a client: whom it names, and whether etcd would accept it.
+ * Client certificates: the user that they identify, and etcd's checks on them.
  *
  * The handshake has verified that the certificate leads to a trusted authority, is valid now and may be used by
  * clients. What is left are etcd's own checks: that it is not revoked, and that it is for an allowed host name.
@@ -10,7 +10,7 @@ import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
 
 /** etcd's rules for client certificates besides their chain. */
 export interface ClientRules {
-  /** The revoked serial numbers in --client-crl-file (`serialOf`); undefined if nothing is revoked. */
+  /** The revoked serial numbers in --client-crl-file (`normalizeSerial`); undefined if nothing is revoked. */
   readonly revoked: ReadonlySet<string> | undefined;
   /** The SHA-256 fingerprints of the authorities in --trusted-ca-file; undefined if the system's are trusted. */
   readonly authorities: ReadonlySet<string> | undefined;
@@ -31,20 +31,20 @@ export function peerCommonName(socket: Socket): string | undefined {
 }
 
 /**
- * The reason why a client with a verified certificate is refused; undefined if it is accepted. `now` is the Unix time
+ * Returns the reason to reject a client with a verified certificate, or undefined to accept it. `now` is the Unix time
  * in milliseconds.
  */
-export function refusalOf(socket: TLSSocket, rules: ClientRules, now: number): string | undefined {
+export function checkClientCertificate(socket: TLSSocket, rules: ClientRules, now: number): string | undefined {
   if (!socket.authorized) return undefined; // no certificate was required
   const { allowedHostnames } = rules;
   const leaf = socket.getPeerCertificate(true);
   // A resumed session is not verified again.
   if (Date.parse(leaf.valid_to) < now) return 'certificate has expired';
-  const serial = revokedSerialOf(socket, leaf, rules);
+  const serial = findRevokedSerial(socket, leaf, rules);
   if (serial !== undefined) return `transport: certificate serial ${serial} revoked`;
   if (allowedHostnames.length === 0) return undefined;
   const certificate = new X509Certificate(leaf.raw);
-  const isAllowed = allowedHostnames.some(name => isFor(certificate, name));
+  const isAllowed = allowedHostnames.some(name => matchesHost(certificate, name));
   return isAllowed ? undefined : 'client certificate authentication failed';
 }
 
@@ -56,7 +56,7 @@ export function namesOf(socket: TLSSocket): { readonly 'ip-addresses': string[];
 }
 
 /** A serial number in a canonical form: lower-case hexadecimal without leading zeros. */
-export function serialOf(hex: string): string {
+export function normalizeSerial(hex: string): string {
   return hex.toLowerCase().replace(/^0+(?=.)/, '');
 }
 
@@ -64,8 +64,8 @@ function isTls(socket: Socket): socket is TLSSocket {
   return 'encrypted' in socket;
 }
 
-/** As Go's VerifyHostname: only the alternative names count, and a wildcard stands for one label. */
-export function isFor(certificate: X509Certificate, name: string): boolean {
+/** Matches a host like Go's VerifyHostname: only alternative names count, and a wildcard matches one label. */
+export function matchesHost(certificate: X509Certificate, name: string): boolean {
   const address = name.replace(/^\[|\]$/g, '');
   if (isIP(address) !== 0) return certificate.checkIP(address) !== undefined;
   return certificate.checkHost(name, { subject: 'never', partialWildcards: false }) !== undefined;
@@ -75,21 +75,21 @@ export function isFor(certificate: X509Certificate, name: string): boolean {
  * The first revoked serial number among the certificates that the client has sent, which are those that etcd compares.
  * Node's chain continues with our authorities, and serial numbers are only unique for one issuer.
  */
-function revokedSerialOf(
+function findRevokedSerial(
   socket: TLSSocket,
   leaf: DetailedPeerCertificate,
   { revoked = new Set(), authorities }: ClientRules,
 ): string | undefined {
-  const suspects = chainOf(leaf).filter(({ serialNumber }) => revoked.has(serialOf(serialNumber)));
+  const suspects = chainOf(leaf).filter(({ serialNumber }) => revoked.has(normalizeSerial(serialNumber)));
   const sent = suspects.find(one => one === leaf || authorities?.has(one.fingerprint256) === false);
-  if (sent !== undefined || suspects.length === 0) return sent && serialOf(sent.serialNumber);
-  // The certificate belongs to one of our authorities, but the client may have sent it, too. Only this call tells. It
-  // comes last because Node leaks some memory each time.
+  if (sent !== undefined || suspects.length === 0) return sent && normalizeSerial(sent.serialNumber);
+  // The certificate is one of our CAs, but the client may have sent it too, which only this call reveals. It comes last
+  // because Node leaks some memory each time.
   let certificate = socket.getPeerX509Certificate();
-  while (certificate !== undefined && !revoked.has(serialOf(certificate.serialNumber))) {
+  while (certificate !== undefined && !revoked.has(normalizeSerial(certificate.serialNumber))) {
     certificate = certificate.issuerCertificate;
   }
-  return certificate && serialOf(certificate.serialNumber);
+  return certificate && normalizeSerial(certificate.serialNumber);
 }
 
 /** A client's certificate and the authorities to which it leads. */

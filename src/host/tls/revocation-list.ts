@@ -7,32 +7,32 @@
  *
  * As in etcd, neither the signature nor the dates of the list are checked, because the file is the operator's own.
  */
-import { serialOf } from './peer-certificate.js';
+import { normalizeSerial } from './peer-certificate.js';
 
 const Tag = { Integer: 0x02, Sequence: 0x30, UtcTime: 0x17, GeneralizedTime: 0x18 } as const;
 
-const problem = 'not a certificate revocation list, or not all of one';
+const INVALID_LIST_MESSAGE = 'invalid or truncated certificate revocation list';
 
 interface Element {
   readonly tag: number;
   readonly content: Buffer;
 }
 
-/** The revoked serial numbers in the form of `serialOf`. Throws an Error if the file is not a revocation list. */
+/** The revoked serial numbers in the form of `normalizeSerial`. Throws an Error if the file is not a revocation list. */
 export function revokedSerials(file: Buffer): Set<string> {
-  const [list] = elementsOf(derOf(file));
-  const [toBeSigned] = elementsOf(contentOf(list, Tag.Sequence));
-  const fields = elementsOf(contentOf(toBeSigned, Tag.Sequence));
+  const [list] = parseElements(derOf(file));
+  const [toBeSigned] = parseElements(contentOf(list, Tag.Sequence));
+  const fields = parseElements(contentOf(toBeSigned, Tag.Sequence));
   if (fields[0]?.tag === Tag.Integer) fields.shift();
   contentOf(fields.shift(), Tag.Sequence);
   contentOf(fields.shift(), Tag.Sequence);
-  if (!isTime(fields.shift())) throw new Error(problem);
+  if (!isTime(fields.shift())) throw new Error(INVALID_LIST_MESSAGE);
   if (isTime(fields[0])) fields.shift();
   const [revoked] = fields;
   if (revoked?.tag !== Tag.Sequence) return new Set();
-  const serials = elementsOf(revoked.content).map(entry => {
-    const [serial] = elementsOf(contentOf(entry, Tag.Sequence));
-    return serialOf(contentOf(serial, Tag.Integer).toString('hex'));
+  const serials = parseElements(revoked.content).map(entry => {
+    const [serial] = parseElements(contentOf(entry, Tag.Sequence));
+    return normalizeSerial(contentOf(serial, Tag.Integer).toString('hex'));
   });
   return new Set(serials);
 }
@@ -47,21 +47,21 @@ function isTime(element: Element | undefined): boolean {
 }
 
 function contentOf(element: Element | undefined, tag: number): Buffer {
-  if (element?.tag !== tag) throw new Error(problem);
+  if (element?.tag !== tag) throw new Error(INVALID_LIST_MESSAGE);
   return element.content;
 }
 
 /** The consecutive elements in `der`. */
-function elementsOf(der: Buffer): Element[] {
+function parseElements(der: Buffer): Element[] {
   const elements: Element[] = [];
   for (let at = 0; at < der.length; ) {
     const tag = der[at] as number;
     const first = der[at + 1] ?? 0x80;
     const lengthBytes = first < 0x80 ? 0 : first & 0x7f;
     const start = at + 2 + lengthBytes;
-    if (first === 0x80 || lengthBytes > 4 || start > der.length) throw new Error(problem);
+    if (first === 0x80 || lengthBytes > 4 || start > der.length) throw new Error(INVALID_LIST_MESSAGE);
     const length = lengthBytes === 0 ? first : der.readUIntBE(at + 2, lengthBytes);
-    if (start + length > der.length) throw new Error(problem);
+    if (start + length > der.length) throw new Error(INVALID_LIST_MESSAGE);
     elements.push({ tag, content: der.subarray(start, start + length) });
     at = start + length;
   }

@@ -12,13 +12,13 @@ export interface ProtocolSettings {
   readonly maxVersion: 'TLSv1.2' | 'TLSv1.3';
 }
 
-const versions = { 'TLS1.2': 'TLSv1.2', 'TLS1.3': 'TLSv1.3' } as const;
+const VERSIONS = { 'TLS1.2': 'TLSv1.2', 'TLS1.3': 'TLSv1.3' } as const;
 
 /** Versions and cipher suites. Throws StartError with etcd's texts. */
 export function protocolSettings(options: ClusterTlsOptions): ProtocolSettings {
   const { cipherSuites = [], tlsMinVersion = '', tlsMaxVersion = '' } = options;
-  const minVersion = versionOf(tlsMinVersion) ?? 'TLSv1.2';
-  const maxVersion = versionOf(tlsMaxVersion) ?? 'TLSv1.3';
+  const minVersion = parseVersion(tlsMinVersion) ?? 'TLSv1.2';
+  const maxVersion = parseVersion(tlsMaxVersion) ?? 'TLSv1.3';
   if (minVersion > maxVersion) {
     throw invalidOption(`min version (${tlsMinVersion}) is greater than max version (${tlsMaxVersion})`);
   }
@@ -28,8 +28,8 @@ export function protocolSettings(options: ClusterTlsOptions): ProtocolSettings {
   return { ciphers: cipherList(cipherSuites), minVersion, maxVersion };
 }
 
-function versionOf(text: string): 'TLSv1.2' | 'TLSv1.3' | undefined {
+function parseVersion(text: string): 'TLSv1.2' | 'TLSv1.3' | undefined {
   if (text === '') return undefined;
-  if (text === 'TLS1.2' || text === 'TLS1.3') return versions[text];
+  if (text === 'TLS1.2' || text === 'TLS1.3') return VERSIONS[text];
   throw invalidOption(`unexpected TLS version ${JSON.stringify(text)} (must be one of: TLS1.2, TLS1.3)`);
 }

@@ -1,5 +1,5 @@
 /**
- * One TLS endpoint: who gets in, which protocol it speaks, what happens to the rest, and how certificates change.
+ * One TLS endpoint: client verification, ALPN, rejected connections and certificate reloading.
  */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
@@ -27,18 +27,18 @@ interface Line {
   readonly 'remote-addr'?: string;
 }
 
-interface Stage {
+interface Fixture {
   readonly port: number;
   /** The same endpoint as a unix socket. */
   readonly path: string;
   readonly front: TlsFront;
   readonly lines: Line[];
-  /** Who was let in, in order. */
-  readonly guests: { readonly protocol: Protocol; readonly commonName: string | undefined }[];
+  /** The accepted clients, in order. */
+  readonly accepted: { readonly protocol: Protocol; readonly commonName: string | undefined }[];
 }
 
-/** An endpoint that says `hello` to whoever gets in. */
-async function stage(t: TestContext, files: Partial<TlsFiles>, timeoutMs?: number): Promise<Stage> {
+/** Starts an endpoint that sends `hello` to every accepted client. */
+async function startFront(t: TestContext, files: Partial<TlsFiles>, timeoutMs?: number): Promise<Fixture> {
   const { of } = await certificates();
   const { certFile, keyFile } = of.server;
   const lines: Line[] = [];
@@ -48,9 +48,9 @@ async function stage(t: TestContext, files: Partial<TlsFiles>, timeoutMs?: numbe
   );
   const none = { trustedCaFile: undefined, clientCrlFile: undefined, clientCertAuth: false, allowedHostnames: [] };
   const contexts = new TlsContexts({ certFile, keyFile, ...none, ...files }, protocolSettings({}), logger);
-  const guests: Stage['guests'] = [];
+  const accepted: Fixture['accepted'] = [];
   const ready = (socket: Socket, protocol: Protocol, commonName: string | undefined): void => {
-    guests.push({ protocol, commonName });
+    accepted.push({ protocol, commonName });
     socket.end('hello');
   };
   const front = new TlsFront(contexts, logger, ready, timeoutMs);
@@ -66,26 +66,26 @@ async function stage(t: TestContext, files: Partial<TlsFiles>, timeoutMs?: numbe
     unixServer.close();
     await directory.remove();
   });
-  return { port: (server.address() as AddressInfo).port, path, front, lines, guests };
+  return { port: (server.address() as AddressInfo).port, path, front, lines, accepted };
 }
 
-/** What a client hears: `hello`, or how it was turned away. */
-async function visit(port: number, options: ConnectionOptions): Promise<{ heard: string; isReused: boolean }> {
+/** Connects and returns `hello` or the error code. */
+async function visit(port: number, options: ConnectionOptions): Promise<{ received: string; isReused: boolean }> {
   const { ca } = await certificates();
   const socket = connect({ host: '127.0.0.1', port, ca: ca.cert, ...options });
-  let heard = '';
+  let received = '';
   socket.on('data', chunk => {
-    heard += String(chunk);
+    received += String(chunk);
   });
   socket.on('error', error => {
-    heard = (error as NodeJS.ErrnoException).code ?? error.message;
+    received = (error as NodeJS.ErrnoException).code ?? error.message;
   });
   let isReused = false;
   socket.on('secureConnect', () => {
     isReused = socket.isSessionReused();
   });
   await closed(socket);
-  return { heard, isReused };
+  return { received, isReused };
 }
 
 /** Not `once`, which a socket's error would end. */
@@ -95,18 +95,22 @@ function closed(socket: Socket): Promise<void> {
 
 async function asClient(port: number, name: CertificateName, options: ConnectionOptions = {}): Promise<string> {
   const { cert, key } = (await certificates()).of[name];
-  return (await visit(port, { cert, key, ...options })).heard;
+  return (await visit(port, { cert, key, ...options })).received;
 }
 
-test('clients are let in as Go lets them in', async t => {
+test('client certificates are accepted and rejected as in Go', async t => {
   const { ca, crlFile } = await certificates();
-  const { port, guests } = await stage(t, { trustedCaFile: ca.certFile, clientCertAuth: true, clientCrlFile: crlFile });
+  const { port, accepted } = await startFront(t, {
+    trustedCaFile: ca.certFile,
+    clientCertAuth: true,
+    clientCrlFile: crlFile,
+  });
   const outcomes: Record<string, boolean> = {};
   const names = ['client', 'other', 'expired', 'early', 'serverOnly', 'anyUsage', 'stranger'] as const;
   for (const name of [...names, 'intermediateClient'] as const) {
     outcomes[name] = (await asClient(port, name)) === 'hello';
   }
-  outcomes.none = (await visit(port, {})).heard === 'hello';
+  outcomes.none = (await visit(port, {})).received === 'hello';
   assert.deepEqual(outcomes, {
     client: true,
     other: false, // revoked
@@ -119,38 +123,38 @@ test('clients are let in as Go lets them in', async t => {
     none: false,
   });
   assert.deepEqual(
-    guests.map(({ commonName }) => commonName),
+    accepted.map(({ commonName }) => commonName),
     ['alice', 'any-usage'],
   );
 });
 
 test('an intermediate authority in the trusted file is a root, as in Go', async t => {
   const { intermediate } = await certificates();
-  const { port, guests } = await stage(t, { trustedCaFile: intermediate.certFile, clientCertAuth: true });
+  const { port, accepted } = await startFront(t, { trustedCaFile: intermediate.certFile, clientCertAuth: true });
   assert.equal(await asClient(port, 'intermediateClient'), 'hello');
   assert.notEqual(await asClient(port, 'client'), 'hello');
-  assert.deepEqual(guests, [{ protocol: undefined, commonName: 'carol' }]);
+  assert.deepEqual(accepted, [{ protocol: undefined, commonName: 'carol' }]);
 });
 
-test('an intermediate that is shown leads to the root', async t => {
+test('a client chain with an intermediate verifies against the root', async t => {
   const { ca, intermediate, of } = await certificates();
-  const { port } = await stage(t, { trustedCaFile: ca.certFile, clientCertAuth: true });
+  const { port } = await startFront(t, { trustedCaFile: ca.certFile, clientCertAuth: true });
   const { cert, key } = of.intermediateClient;
-  assert.equal((await visit(port, { cert: cert + intermediate.cert, key })).heard, 'hello');
+  assert.equal((await visit(port, { cert: cert + intermediate.cert, key })).received, 'hello');
 });
 
-test('clients of a unix socket, who have no addresses', async t => {
+test('unix socket clients are verified although they have no address', async t => {
   const { ca, of } = await certificates();
-  const { path, front, lines, guests } = await stage(t, { trustedCaFile: ca.certFile, clientCertAuth: true });
+  const { path, front, lines, accepted } = await startFront(t, { trustedCaFile: ca.certFile, clientCertAuth: true });
   const silent = connectPlain(path);
   while (front.handshakes === 0) await new Promise(resolve => setImmediate(resolve));
-  const heard = ['client', 'stranger', 'anyUsage'] as const;
+  const received = ['client', 'stranger', 'anyUsage'] as const;
   const outcomes = await Promise.all(
-    heard.map(async name => (await visit(0, { path, servername: 'localhost', ...of[name] })).heard === 'hello'),
+    received.map(async name => (await visit(0, { path, servername: 'localhost', ...of[name] })).received === 'hello'),
   );
   assert.deepEqual(outcomes, [true, false, true]);
   assert.equal(front.handshakes, 1);
-  assert.deepEqual(guests.map(({ commonName }) => commonName).sort(), ['alice', 'any-usage']);
+  assert.deepEqual(accepted.map(({ commonName }) => commonName).sort(), ['alice', 'any-usage']);
   front.close();
   await closed(silent);
   assert.deepEqual(
@@ -159,30 +163,30 @@ test('clients of a unix socket, who have no addresses', async t => {
   );
 });
 
-test('only the certificates that a client sends are looked for among the revoked ones', async t => {
+test('only certificates that the client sends are checked against the CRL', async t => {
   const { ca, intermediate, of, directory } = await certificates();
   const [trustedCaFile, clientCrlFile] = [join(directory, 'both.pem'), join(directory, 'revoked-authorities.pem')];
   writeFileSync(trustedCaFile, ca.cert + intermediate.cert);
-  // Numbers are unique per issuer only: those of the authorities may be some revoked clients'.
+  // Serial numbers are unique only per issuer, so a CA's may equal a revoked client's.
   writeFileSync(clientCrlFile, await issueRevocationList(ca, [ca.cert, intermediate.cert]));
   const files = { clientCertAuth: true, clientCrlFile };
   const alone = (name: 'client' | 'intermediateClient') => ({ ...of[name], ca: [], rejectUnauthorized: false });
   const chained = { ...alone('intermediateClient'), cert: of.intermediateClient.cert + intermediate.cert };
   for (const caFile of [trustedCaFile, ca.certFile]) {
-    const { port, lines } = await stage(t, { ...files, trustedCaFile: caFile });
-    assert.equal((await visit(port, alone('client'))).heard, 'hello');
-    assert.notEqual((await visit(port, chained)).heard, 'hello');
+    const { port, lines } = await startFront(t, { ...files, trustedCaFile: caFile });
+    assert.equal((await visit(port, alone('client'))).received, 'hello');
+    assert.notEqual((await visit(port, chained)).received, 'hello');
     const serial = new X509Certificate(intermediate.cert).serialNumber.toLowerCase();
     assert.deepEqual(
       lines.map(({ error }) => error),
       [`transport: certificate serial ${serial} revoked`],
     );
   }
-  const { port } = await stage(t, { ...files, trustedCaFile });
-  assert.equal((await visit(port, alone('intermediateClient'))).heard, 'hello');
+  const { port } = await startFront(t, { ...files, trustedCaFile });
+  assert.equal((await visit(port, alone('intermediateClient'))).received, 'hello');
 });
 
-test('host names that client certificates must be for: alternative names alone count', async t => {
+test('allowedHostnames matches alternative names only', async t => {
   const { ca } = await certificates();
   const files = { trustedCaFile: ca.certFile, clientCertAuth: true };
   for (const [allowed, isIn] of [
@@ -191,21 +195,21 @@ test('host names that client certificates must be for: alternative names alone c
     ['alice', false], // its common name
     ['other.test', false],
   ] as const) {
-    const { port, lines } = await stage(t, { ...files, allowedHostnames: ['nobody.test', allowed] });
+    const { port, lines } = await startFront(t, { ...files, allowedHostnames: ['nobody.test', allowed] });
     assert.equal((await asClient(port, 'client')) === 'hello', isIn, allowed);
     const errors = lines.map(({ error }) => error);
     assert.deepEqual(errors, isIn ? [] : ['client certificate authentication failed']);
   }
 });
 
-test('nobody is asked for a certificate unless it is wanted, and ALPN chooses the protocol', async t => {
-  const { port, guests } = await stage(t, {});
+test('no client certificate is requested by default, and ALPN selects the protocol', async t => {
+  const { port, accepted } = await startFront(t, {});
   assert.equal(await asClient(port, 'stranger', { ALPNProtocols: ['h2'] }), 'hello');
-  assert.equal((await visit(port, { ALPNProtocols: ['http/1.1'] })).heard, 'hello');
-  assert.equal((await visit(port, { ALPNProtocols: ['http/1.1', 'h2'] })).heard, 'hello');
-  assert.match((await visit(port, { ALPNProtocols: ['spdy/3'] })).heard, /NO_APPLICATION_PROTOCOL/);
+  assert.equal((await visit(port, { ALPNProtocols: ['http/1.1'] })).received, 'hello');
+  assert.equal((await visit(port, { ALPNProtocols: ['http/1.1', 'h2'] })).received, 'hello');
+  assert.match((await visit(port, { ALPNProtocols: ['spdy/3'] })).received, /NO_APPLICATION_PROTOCOL/);
   assert.deepEqual(
-    guests.map(({ protocol, commonName }) => [protocol, commonName]),
+    accepted.map(({ protocol, commonName }) => [protocol, commonName]),
     [
       ['h2', undefined],
       ['http/1.1', undefined],
@@ -214,12 +218,12 @@ test('nobody is asked for a certificate unless it is wanted, and ALPN chooses th
   );
 });
 
-test('who was turned away and why is logged as by etcd', async t => {
+test("rejected connections are logged with etcd's reasons", async t => {
   const { ca, crlFile, of } = await certificates();
   const files = { trustedCaFile: ca.certFile, clientCertAuth: true };
   const reasons: Record<string, unknown> = {};
   const logged = async (name: string, visitWith: (port: number) => Promise<unknown>, more: Partial<TlsFiles> = {}) => {
-    const { port, lines } = await stage(t, { ...files, ...more });
+    const { port, lines } = await startFront(t, { ...files, ...more });
     await visitWith(port);
     while (lines.length === 0) await new Promise(setImmediate);
     const [{ level, msg, 'remote-addr': address, ...rest }] = lines as [Line];
@@ -248,19 +252,23 @@ test('who was turned away and why is logged as by etcd', async t => {
     old: { ...warned, error: `${x509}certificate signed by unknown authority` },
     none: { ...warned, error: "tls: client didn't provide a certificate" },
     revoked: {
-      ...{ ...warned, 'ip-addresses': [], 'dns-names': ['bob.test'] },
+      ...warned,
+      'ip-addresses': [],
+      'dns-names': ['bob.test'],
       error: `transport: certificate serial ${serial} revoked`,
     },
     'not allowed': {
-      ...{ ...warned, 'ip-addresses': ['10.1.2.3'], 'dns-names': ['alice.test'] },
+      ...warned,
+      'ip-addresses': ['10.1.2.3'],
+      'dns-names': ['alice.test'],
       error: 'client certificate authentication failed',
     },
     gone: { level: 20, 'server-name': '', error: 'EOF' },
   });
 });
 
-test('plaintext is turned away at once, silence after a while, and neither is left over', async t => {
-  const { port, front, lines } = await stage(t, {}, 200);
+test('plaintext is rejected immediately and silence after the timeout, leaving no handshake', async t => {
+  const { port, front, lines } = await startFront(t, {}, 200);
   for (const first of ['GET / HTTP/1.1\r\n\r\n', 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', '']) {
     const socket = connectPlain(port, '127.0.0.1');
     socket.on('error', () => undefined);
@@ -271,11 +279,11 @@ test('plaintext is turned away at once, silence after a while, and neither is le
   assert.equal(front.handshakes, 0);
   assert.equal(lines[0]?.msg, 'rejected connection on client endpoint');
   assert.equal(lines[0]?.error, 'tls: first record does not look like a TLS handshake');
-  assert.equal((await visit(port, {})).heard, 'hello');
+  assert.equal((await visit(port, {})).received, 'hello');
 });
 
-test('what is still shaking hands is cut when the endpoint closes', async t => {
-  const { port, front } = await stage(t, {});
+test('close() aborts handshakes in progress', async t => {
+  const { port, front } = await startFront(t, {});
   const socket = connectPlain(port, '127.0.0.1');
   socket.on('error', () => undefined);
   socket.resume();
@@ -287,7 +295,7 @@ test('what is still shaking hands is cut when the endpoint closes', async t => {
   assert.equal(front.handshakes, 0);
 });
 
-test('new files are used by the next connection; broken ones are not', async t => {
+test('changed certificate files are reloaded for the next connection, unless invalid', async t => {
   const { of } = await certificates();
   const directory = await ownDirectory('kvorum-reload-');
   t.after(() => directory.remove());
@@ -297,7 +305,7 @@ test('new files are used by the next connection; broken ones are not', async t =
     copyFileSync(of[name].keyFile, keyFile);
   };
   put('server');
-  const { port, lines } = await stage(t, { certFile, keyFile });
+  const { port, lines } = await startFront(t, { certFile, keyFile });
   const served = async (): Promise<string> => {
     const { ca } = await certificates();
     const socket = connect({ host: '127.0.0.1', port, ca: ca.cert });
@@ -322,19 +330,19 @@ test('new files are used by the next connection; broken ones are not', async t =
   writeFileSync(directory.path, 'no directory any more');
   assert.equal(await served(), 'server', 'nor are files that are gone');
   const changes = lines.filter(({ msg }) => msg.includes('TLS files'));
-  const told = changes.map(({ msg }) => (msg.startsWith('failed') ? 'kept' : 'changed'));
-  assert.deepEqual(told, ['kept', 'changed', 'kept', 'kept', 'changed', 'kept']);
+  const outcomes = changes.map(({ msg }) => (msg.startsWith('failed') ? 'kept' : 'changed'));
+  assert.deepEqual(outcomes, ['kept', 'changed', 'kept', 'kept', 'changed', 'kept']);
 });
 
-test('a session does not outlive the files it was made under', async t => {
+test('a session cannot be resumed after the TLS files change', async t => {
   const { ca, crlFile, of } = await certificates();
   const directory = await ownDirectory('kvorum-crl-');
   t.after(() => directory.remove());
   const list = join(directory.path, 'revoked.pem');
-  // Nobody in it is known here.
+  // Start with an empty revocation list.
   const { issueRevocationList } = await import('../../../src/tasks/certificates.js');
   writeFileSync(list, await issueRevocationList(ca, []));
-  const { port } = await stage(t, { trustedCaFile: ca.certFile, clientCertAuth: true, clientCrlFile: list });
+  const { port } = await startFront(t, { trustedCaFile: ca.certFile, clientCertAuth: true, clientCrlFile: list });
   const { cert, key } = of.other;
   let session: Buffer | undefined;
   const first = connect({ host: '127.0.0.1', port, ca: ca.cert, cert, key });
@@ -345,15 +353,15 @@ test('a session does not outlive the files it was made under', async t => {
   await closed(first);
   assert.ok(session !== undefined);
   const again = await visit(port, { cert, key, session });
-  assert.equal(again.heard, 'hello');
+  assert.equal(again.received, 'hello');
   assert.equal(again.isReused, true);
   copyFileSync(crlFile, list);
   const revoked = await visit(port, { cert, key, session });
-  assert.notEqual(revoked.heard, 'hello');
+  assert.notEqual(revoked.received, 'hello');
   assert.equal(revoked.isReused, false);
 });
 
-test('a cluster with tls: true: HTTP/1 and HTTP/2, metrics and health, each over https', async () => {
+test('a cluster with tls: true serves HTTP/1, HTTP/2, metrics and health over https', async () => {
   await using cluster = await startCluster({ members: 1, tls: true });
   const { tls: credentials, endpoints } = cluster;
   assert.ok(credentials !== undefined);

@@ -1,5 +1,5 @@
 /**
- * A cluster's start with TLS: what it is refused for, and the certificates it makes for itself.
+ * Starting a cluster with TLS: invalid options, and generated certificates.
  */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
@@ -20,26 +20,26 @@ import { issue } from '../../../src/tasks/certificates.js';
 import { certificates } from '../../support/certificates.js';
 import { ownDirectory } from '../../support/server-process.js';
 
-const dayMs = 24 * 3_600_000;
+const DAY_MS = 24 * 3_600_000;
 const silent = pino({ level: 'silent' });
 
-async function place(t: TestContext): Promise<string> {
+async function tempDirectory(t: TestContext): Promise<string> {
   const directory = await ownDirectory('kvorum-tls-start-');
   t.after(() => directory.remove());
   return directory.path;
 }
 
-function optionsRefusal(options: ClusterOptions): string {
+function optionsError(options: ClusterOptions): string {
   try {
     resolveOptions(options);
   } catch (error) {
     assert.ok(error instanceof StartError);
     return error.message;
   }
-  assert.fail('not refused');
+  assert.fail('the options were accepted');
 }
 
-test('which endpoints are encrypted', async () => {
+test('the URL scheme and the tls option determine which endpoints use TLS', async () => {
   const { certFile, keyFile } = (await certificates()).of.server;
   const urls = ['https://127.0.0.1:1', 'http://127.0.0.1:2', 'https://[::1]:3'];
   const mixed = resolveOptions({ listenClientUrls: urls, tls: { certFile, keyFile } });
@@ -55,41 +55,41 @@ test('which endpoints are encrypted', async () => {
   assert.equal(plain.secureAdded, false);
   const missing =
     'TLS key/cert (certFile, keyFile) must be provided for client url https://127.0.0.1:1 with HTTPS scheme';
-  assert.equal(optionsRefusal({ listenClientUrls: urls }), missing);
+  assert.equal(optionsError({ listenClientUrls: urls }), missing);
   assert.equal(
-    optionsRefusal({ listenClientUrls: urls, tls: { clientCertAuth: true, autoTls: false, trustedCaFile: 'x' } }),
+    optionsError({ listenClientUrls: urls, tls: { clientCertAuth: true, autoTls: false, trustedCaFile: 'x' } }),
     missing,
   );
-  assert.match(optionsRefusal({ members: 3, advertiseClientUrls: ['http://a:1'] }), /names 1 URLs for 3 members/);
-  assert.match(optionsRefusal({ members: 1, advertiseClientUrls: ['a:1'] }), /is not a client URL/);
+  assert.match(optionsError({ members: 3, advertiseClientUrls: ['http://a:1'] }), /names 1 URLs for 3 members/);
+  assert.match(optionsError({ members: 1, advertiseClientUrls: ['a:1'] }), /is not a client URL/);
 });
 
-test('what a start with TLS is refused for, in one line each', async t => {
+test('openTls rejects invalid options and files with one-line errors', async t => {
   const { of, ca, crlFile } = await certificates();
-  const directory = await place(t);
+  const directory = await tempDirectory(t);
   const { certFile, keyFile } = of.server;
   const none = join(directory, 'none.pem');
   const nonsense = join(directory, 'nonsense.pem');
   writeFileSync(nonsense, 'nonsense');
   const pair = { certFile, keyFile };
-  const refusals: readonly (readonly [ClusterTlsOptions, string])[] = [
+  const cases: readonly (readonly [ClusterTlsOptions, string])[] = [
     [{ certFile }, `KeyFile and CertFile must both be present[key: , cert: ${certFile}]`],
     [{ keyFile }, `KeyFile and CertFile must both be present[key: ${keyFile}, cert: ]`],
     [{ certFile: none, keyFile }, `certFile: open ${none}: no such file or directory`],
     [{ certFile, keyFile: none }, `keyFile: open ${none}: no such file or directory`],
     [{ certFile: directory, keyFile }, `certFile: open ${directory}: is a directory`],
-    [{ certFile: nonsense, keyFile }, `certFile: ${nonsense} has no certificate in PEM form`],
-    [{ certFile, keyFile: nonsense }, `keyFile: ${nonsense} has no private key in PEM form`],
+    [{ certFile: nonsense, keyFile }, `certFile: ${nonsense} contains no certificate in PEM format`],
+    [{ certFile, keyFile: nonsense }, `keyFile: ${nonsense} contains no private key in PEM format`],
     [
       { certFile, keyFile: of.client.keyFile },
       `tls: private key does not match public key: ${of.client.keyFile} is not the key of ${certFile}`,
     ],
     [{ ...pair, trustedCaFile: none }, `trustedCaFile: open ${none}: no such file or directory`],
-    [{ ...pair, trustedCaFile: nonsense }, `trustedCaFile: ${nonsense} has no certificate in PEM form`],
+    [{ ...pair, trustedCaFile: nonsense }, `trustedCaFile: ${nonsense} contains no certificate in PEM format`],
     [{ ...pair, clientCrlFile: none }, `clientCrlFile: open ${none}: no such file or directory`],
     [
       { ...pair, clientCrlFile: ca.certFile },
-      `clientCrlFile: ${ca.certFile}: not a certificate revocation list, or not all of one`,
+      `clientCrlFile: ${ca.certFile}: invalid or truncated certificate revocation list`,
     ],
     [{ ...pair, cipherSuites: ['TLS_FOO'] }, 'unexpected TLS cipher suite "TLS_FOO"'],
     [{ ...pair, cipherSuites: ['constructor'] }, 'unexpected TLS cipher suite "constructor"'],
@@ -108,7 +108,7 @@ test('what a start with TLS is refused for, in one line each', async t => {
     ],
     [{ selfSignedCertValidity: 0 }, 'selfSignedCertValidity is invalid,it should be greater than 0'],
   ];
-  for (const [options, message] of refusals) {
+  for (const [options, message] of cases) {
     await assert.rejects(openTls(options, [], directory, silent), { name: 'StartError', message }, message);
   }
   const { certFile: oldCert, keyFile: oldKey } = of.expiredServer;
@@ -117,15 +117,15 @@ test('what a start with TLS is refused for, in one line each', async t => {
   await openTls({ ...pair, trustedCaFile: ca.certFile, clientCrlFile: crlFile }, [], directory, silent);
 });
 
-test('a cluster that is refused leaves no directory in use', async t => {
-  const dataDir = join(await place(t), 'data');
+test('a failed TLS start releases the data directory', async t => {
+  const dataDir = join(await tempDirectory(t), 'data');
   const tls = { certFile: join(dataDir, 'none'), keyFile: join(dataDir, 'none') };
   await assert.rejects(startCluster({ members: 1, dataDir, tls }), { code: 'KVORUM_FILE_ACCESS' });
   await using cluster = await startCluster({ members: 1, dataDir, tls: true });
   assert.match(cluster.endpoints[0] ?? '', /^https:/);
 });
 
-test('revocation lists: DER and PEM, and nothing else', async () => {
+test('revokedSerials parses DER and PEM and rejects anything else', async () => {
   const { crlFile, of } = await certificates();
   const pem = readFileSync(crlFile);
   const serial = new X509Certificate(of.other.cert).serialNumber.toLowerCase();
@@ -138,8 +138,8 @@ test('revocation lists: DER and PEM, and nothing else', async () => {
   assert.throws(() => revokedSerials(Buffer.from(new X509Certificate(of.other.cert).raw)), /revocation list/);
 });
 
-test('certificates made here: kept, closed to others, used again, and made anew when they no longer do', async t => {
-  const directory = await place(t);
+test('autoTls stores owner-only certificates, reuses them and renews unsuitable ones', async t => {
+  const directory = await tempDirectory(t);
   const folder = join(directory, 'tls');
   const first = await autoTls(directory, ['10.0.0.1', 'etcd.test'], 1);
   const { client, server } = first;
@@ -151,7 +151,7 @@ test('certificates made here: kept, closed to others, used again, and made anew 
   for (const host of ['etcd.test', 'localhost']) assert.equal(served.checkHost(host), host);
   for (const address of ['10.0.0.1', '127.0.0.1', '::1']) assert.equal(served.checkIP(address), address);
   assert.equal(served.verify(new X509Certificate(client.ca).publicKey), true);
-  const years = (Date.parse(served.validTo) - Date.parse(served.validFrom)) / (365 * dayMs);
+  const years = (Date.parse(served.validTo) - Date.parse(served.validFrom)) / (365 * DAY_MS);
   assert.ok(years > 0.99 && years < 1.01);
 
   assert.deepEqual(await autoTls(directory, ['10.0.0.1'], 1), first, 'used again');
@@ -160,21 +160,21 @@ test('certificates made here: kept, closed to others, used again, and made anew 
   assert.equal(new X509Certificate(readFileSync(server.certFile)).checkIP('10.0.0.2'), '10.0.0.2');
 
   const authority = { cert: client.ca, key: readFileSync(join(folder, 'ca-key.pem'), 'utf8') };
-  const late = { commonName: 'kvorum-client', usages: ['clientAuth'], untilMs: Date.now() + dayMs } as const;
+  const late = { commonName: 'kvorum-client', usages: ['clientAuth'], untilMs: Date.now() + DAY_MS } as const;
   const ending = await issue(authority, late);
   writeFileSync(client.files.cert, ending.cert);
   writeFileSync(client.files.key, ending.key);
   const renewed = await autoTls(directory, ['10.0.0.2'], 1);
   assert.equal(renewed.client.ca, client.ca);
-  assert.notEqual(renewed.client.cert, ending.cert, 'it would end soon');
+  assert.notEqual(renewed.client.cert, ending.cert, 'it was about to expire');
 
   copyFileSync(client.files.key, join(folder, 'ca-key.pem'));
   const again = await autoTls(directory, [], 1);
-  assert.notEqual(again.client.ca, client.ca, 'an authority without its key is none');
+  assert.notEqual(again.client.ca, client.ca, 'a CA without its key is replaced');
 });
 
-test('credentials made here open a cluster that asks for them, in the client and on the command line', async t => {
-  const dataDir = join(await place(t), 'data');
+test('generated credentials satisfy clientCertAuth, in the client and the CLI', async t => {
+  const dataDir = join(await tempDirectory(t), 'data');
   const tls = { clientCertAuth: true };
   const options = { members: 1, dataDir, tls, logLevel: 'error' } as const;
   const cluster = await startCluster(options);
@@ -198,7 +198,7 @@ test('credentials made here open a cluster that asks for them, in the client and
   assert.deepEqual(reopened.tls, cluster.tls);
 });
 
-test('members tell clients what they are told to tell', async () => {
+test('members advertise advertiseClientUrls', async () => {
   const advertiseClientUrls = ['https://etcd.test:2379'];
   await using cluster = await startCluster({ members: 1, tls: true, advertiseClientUrls });
   const [member] = await cluster.client().memberList();
