@@ -9,13 +9,13 @@ import { loopLag, mainBusySeconds } from './main-thread.js';
 import type { MetricMember, MetricsSource, RingView } from './source.js';
 import { type Family, histogramFamily, type Labels, type SeriesSink, scalarFamily } from './text.js';
 
-const alarmNames = [
+const ALARM_NAMES = [
   [1, 'NOSPACE'],
   [2, 'CORRUPT'],
 ] as const;
 
 /** The feature gates of etcd 3.7 with their stages. */
-const featureGates = [
+const FEATURE_GATES = [
   ['AllAlpha', 'ALPHA'],
   ['AllBeta', 'BETA'],
   ['CompactHashCheck', 'ALPHA'],
@@ -70,21 +70,21 @@ export function endpointFamilies(source: MetricsSource): Family[] {
     gauge(
       'etcd_server_feature_enabled',
       'Whether or not a feature is enabled. 1 is enabled, 0 is not.',
-      (sink, { openGates }) => {
-        for (const [name, stage] of featureGates) {
+      (sink, { enabledGates }) => {
+        for (const [name, stage] of FEATURE_GATES) {
           sink.series(
             [
               ['name', name],
               ['stage', stage],
             ],
-            openGates.includes(name) ? 1 : 0,
+            enabledGates.includes(name) ? 1 : 0,
           );
         }
       },
     ),
     gauge(
       'kvorum_member_info',
-      '1, labelled with the name, the IDs and the version of the member.',
+      'Always 1, labeled with the name, the IDs and the version of the member.',
       (sink, { id, name, clusterId }) => {
         const ids: Labels = [
           ['member_id', id.toString(16)],
@@ -125,7 +125,7 @@ function alarmFamilies(member: () => MetricMember | undefined): Family[] {
       sink => {
         const found = member();
         const active = found?.cells.get(Cell.alarms) ?? 0;
-        for (const [type, name] of alarmNames) {
+        for (const [type, name] of ALARM_NAMES) {
           if ((active & alarmBit(type)) === 0) continue;
           const labels: Labels = [
             ['server_id', (found as MetricMember).id.toString(16)],
@@ -175,7 +175,7 @@ function bytesOf({ link, direction }: RingView, { metrics, ringBytes: host }: Me
   return peer === undefined ? 0 : metrics.get(peer.from + cell);
 }
 
-/** The bytes that wait for room in a ring. Only the member knows those that it sends. */
+/** Returns the bytes queued because a ring is full. Only the member knows those that it sends. */
 function backlogOf({ link, direction, backlogBytes }: RingView, { metrics }: MetricMember): number {
   if (direction === 'in') return backlogBytes;
   if (link === 'host') return metrics.get(Scalar.hostBacklogBytes);
@@ -197,7 +197,7 @@ function threadFamilies(member: () => MetricMember | undefined): Family[] {
     ),
     histogramFamily(
       'kvorum_event_loop_lag_seconds',
-      "The delay distributions of the thread's timers. 'main' is shared by all members of a process.",
+      "The latency distribution of the thread's timers. 'main' is shared by all members of a process.",
       sink => {
         const main = loopLag();
         sink.histogram([['thread', 'main']], main.bounds, main.counts, main.sum);

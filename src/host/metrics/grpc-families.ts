@@ -11,7 +11,7 @@ import { type Family, histogramFamily, type Labels, scalarFamily } from './text.
 
 interface Series {
   readonly slot: number;
-  readonly prepared: boolean;
+  readonly preinitialized: boolean;
   readonly labels: Labels;
   /** Labels with grpc_code, by code. */
   readonly byCode: readonly Labels[];
@@ -19,7 +19,7 @@ interface Series {
   readonly short: string;
 }
 
-const typeNames: Readonly<Record<MethodKind, string>> = {
+const TYPE_NAMES: Readonly<Record<MethodKind, string>> = {
   [MethodKind.Unary]: 'unary',
   [MethodKind.ServerStream]: 'server_stream',
   [MethodKind.Bidirectional]: 'bidi_stream',
@@ -34,19 +34,19 @@ function codeNamesByNumber(): string[] {
   return names;
 }
 
-/** The services that are recipes over other calls. */
-const unprepared = new Set(['v3lockpb.Lock', 'v3electionpb.Election']);
+/** Services that are built on other calls. Their series appear at first use. */
+const LAZY_SERVICES = new Set(['v3lockpb.Lock', 'v3electionpb.Election']);
 const all = METHODS.map(describe);
 
 function describe({ method, service, name, kind }: MethodInfo): Series {
   const labels: Labels = [
-    ['grpc_type', typeNames[kind]],
+    ['grpc_type', TYPE_NAMES[kind]],
     ['grpc_service', service],
     ['grpc_method', name],
   ];
   return {
     slot: method,
-    prepared: !unprepared.has(service),
+    preinitialized: !LAZY_SERVICES.has(service),
     labels,
     byCode: codeNames.map((code): Labels => [...labels, ['grpc_code', code]]),
     short: `${service.slice(service.lastIndexOf('.') + 1)}/${name}`,
@@ -57,8 +57,8 @@ function describe({ method, service, name, kind }: MethodInfo): Series {
 export function grpcFamilies(counts: GrpcCounts): Family[] {
   const byMethod = (name: string, help: string, values: Float64Array): Family =>
     scalarFamily('counter', name, help, sink => {
-      for (const { slot, prepared, labels } of all) {
-        if (prepared || isUsed(counts, slot)) sink.series(labels, values[slot] as number);
+      for (const { slot, preinitialized, labels } of all) {
+        if (preinitialized || isUsed(counts, slot)) sink.series(labels, values[slot] as number);
       }
     });
   return [
@@ -68,8 +68,8 @@ export function grpcFamilies(counts: GrpcCounts): Family[] {
       'grpc_server_handled_total',
       'Total number of RPCs completed on the server, regardless of success or failure.',
       sink => {
-        for (const { slot, prepared, byCode } of all) {
-          if (!prepared && !isUsed(counts, slot)) continue;
+        for (const { slot, preinitialized, byCode } of all) {
+          if (!preinitialized && !isUsed(counts, slot)) continue;
           byCode.forEach((labels, code) => {
             sink.series(labels, counts.handled[slot * CODES_COUNT + code] as number);
           });

@@ -7,7 +7,7 @@ import type { Timer } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { Histogram } from '../../transport/metric-cells.js';
 
-const everyMs = 50;
+const SAMPLE_INTERVAL_MS = 50;
 
 const { bounds } = Histogram.loopLag;
 const counts = new Float64Array(bounds.length + 1);
@@ -23,8 +23,8 @@ export function mainBusySeconds(): number {
 /** A histogram of the delays of the main thread's timers, in seconds. */
 export function loopLag(): { readonly bounds: readonly number[]; readonly counts: Float64Array; readonly sum: number } {
   if (timer === undefined) {
-    expectedMs = realClock.nowMs() + everyMs;
-    timer = realClock.setInterval(observe, everyMs).unref();
+    expectedMs = realClock.nowMs() + SAMPLE_INTERVAL_MS;
+    timer = realClock.setInterval(observe, SAMPLE_INTERVAL_MS).unref();
   }
   return { bounds, counts, sum };
 }
@@ -33,7 +33,7 @@ function observe(): void {
   const nowMs = realClock.nowMs();
   // Timers have a resolution of a millisecond and may fire slightly early.
   const seconds = Math.max(0, nowMs - expectedMs) / 1_000;
-  expectedMs = nowMs + everyMs;
+  expectedMs = nowMs + SAMPLE_INTERVAL_MS;
   let bucket = 0;
   while (bucket < bounds.length && seconds > (bounds[bucket] as number)) bucket += 1;
   counts[bucket] = (counts[bucket] as number) + 1;

@@ -2,15 +2,15 @@
  * The metrics of a member, most of them under etcd's names: those in the tables of transport/member-metrics.ts, and those
  * with labels, which are here.
  *
- * Some of etcd's metrics have no equivalent here. Their series are shown and stay at 0, so that queries for them have a
- * result (`idle`).
+ * Some of etcd's metrics have no equivalent here. Their series are exposed as 0, so that queries for them have a
+ * result.
  */
 import { HISTOGRAM_METRICS, SCALAR_METRICS } from '../../transport/member-metrics.js';
 import { Histogram, type HistogramLayout, MetricCells, Scalar } from '../../transport/metric-cells.js';
 import type { MetricMember } from './source.js';
 import { type Family, histogramFamily, type SeriesSink, scalarFamily } from './text.js';
 
-const writeStages: readonly (readonly [stage: string, place: HistogramLayout])[] = [
+const WRITE_STAGES: readonly (readonly [stage: string, layout: HistogramLayout])[] = [
   ['queue', Histogram.writeQueue],
   ['propose', Histogram.writePropose],
   ['persist', Histogram.writePersist],
@@ -20,7 +20,7 @@ const writeStages: readonly (readonly [stage: string, place: HistogramLayout])[]
 ];
 
 /** Metrics of things that kvorum does not have: snapshot files of Raft, the v2 store, the proxy. */
-const idle = {
+const UNSUPPORTED = {
   counters: [
     'etcd_debugging_store_expires_total',
     'etcd_debugging_store_watch_requests_total',
@@ -47,11 +47,11 @@ const idle = {
   ],
 } as const;
 
-const idleHelp = 'Always 0: kept for compatibility with etcd.';
+const UNSUPPORTED_HELP = 'Always 0: kept for compatibility with etcd.';
 
 /** The metric families that a member's thread counts. */
 export function memberFamilies(member: () => MetricMember | undefined): Family[] {
-  // Shown before there is a member.
+  // Used until the member exists.
   const none = new MetricCells();
   const cells = (): MetricCells => member()?.metrics ?? none;
   const scalars = Object.entries(SCALAR_METRICS).flatMap(([cell, { type, names, help }]) =>
@@ -59,16 +59,16 @@ export function memberFamilies(member: () => MetricMember | undefined): Family[]
       scalarFamily(type, name, help, sink => sink.series([], cells().get(Scalar[cell as keyof typeof SCALAR_METRICS]))),
     ),
   );
-  const histograms = Object.entries(HISTOGRAM_METRICS).map(([place, { name, help }]) =>
+  const histograms = Object.entries(HISTOGRAM_METRICS).map(([layout, { name, help }]) =>
     histogramFamily(name, help, sink => {
-      const { bounds, counts, sum } = cells().read(Histogram[place as keyof typeof HISTOGRAM_METRICS]);
+      const { bounds, counts, sum } = cells().read(Histogram[layout as keyof typeof HISTOGRAM_METRICS]);
       sink.histogram([], bounds, counts, sum);
     }),
   );
   return [
     ...scalars,
     ...histograms,
-    ...idleFamilies(),
+    ...unsupportedFamilies(),
     histogramFamily(
       'etcd_server_apply_duration_seconds',
       'The latency distributions of v3 apply, by type of request.',
@@ -97,11 +97,11 @@ export function memberFamilies(member: () => MetricMember | undefined): Family[]
       },
     ),
     histogramFamily('etcd_server_range_duration_seconds', 'The latency distributions of txn.Range', sink => {
-      for (const [success, place] of [
+      for (const [success, layout] of [
         ['true', Histogram.rangeOk],
         ['false', Histogram.rangeFailed],
       ] as const) {
-        const { bounds, counts, sum } = cells().read(place);
+        const { bounds, counts, sum } = cells().read(layout);
         sink.histogram([['success', success]], bounds, counts, sum);
       }
     }),
@@ -109,8 +109,8 @@ export function memberFamilies(member: () => MetricMember | undefined): Family[]
       'kvorum_write_stage_seconds',
       'The latency distributions of the stages of a write, sampled.',
       sink => {
-        for (const [stage, place] of writeStages) {
-          const { bounds, counts, sum } = cells().read(place);
+        for (const [stage, layout] of WRITE_STAGES) {
+          const { bounds, counts, sum } = cells().read(layout);
           sink.histogram([['stage', stage]], bounds, counts, sum);
         }
       },
@@ -118,14 +118,16 @@ export function memberFamilies(member: () => MetricMember | undefined): Family[]
   ];
 }
 
-function idleFamilies(): Family[] {
+function unsupportedFamilies(): Family[] {
   const zero = (sink: SeriesSink): void => sink.series([], 0);
   const { bounds } = Histogram.walFsync;
   const empty = new Array<number>(bounds.length + 1).fill(0);
   return [
-    ...idle.counters.map(name => scalarFamily('counter', name, idleHelp, zero)),
-    ...idle.vectors.map(name => scalarFamily('counter', name, idleHelp, () => undefined)),
-    ...idle.gauges.map(name => scalarFamily('gauge', name, idleHelp, zero)),
-    ...idle.histograms.map(name => histogramFamily(name, idleHelp, sink => sink.histogram([], bounds, empty, 0))),
+    ...UNSUPPORTED.counters.map(name => scalarFamily('counter', name, UNSUPPORTED_HELP, zero)),
+    ...UNSUPPORTED.vectors.map(name => scalarFamily('counter', name, UNSUPPORTED_HELP, () => undefined)),
+    ...UNSUPPORTED.gauges.map(name => scalarFamily('gauge', name, UNSUPPORTED_HELP, zero)),
+    ...UNSUPPORTED.histograms.map(name =>
+      histogramFamily(name, UNSUPPORTED_HELP, sink => sink.histogram([], bounds, empty, 0)),
+    ),
   ];
 }

@@ -1,5 +1,5 @@
 /**
- * A member as its metrics show it: its identity, the cells of its thread, and its rings.
+ * The view of a member for metrics: its identity, its thread's cells and its rings.
  */
 import { Cell, type MemberSettings, quotaBytesDefault, type StatusCells } from '../../transport/control.js';
 import type { MetricCells } from '../../transport/metric-cells.js';
@@ -12,7 +12,7 @@ export class MemberView implements MetricMember {
   readonly name: string;
   readonly clusterId: bigint;
   readonly quotaBytes: number;
-  readonly openGates: readonly string[];
+  readonly enabledGates: readonly string[];
   readonly #handle: MemberHandle;
 
   constructor(handle: MemberHandle) {
@@ -22,7 +22,7 @@ export class MemberView implements MetricMember {
     this.name = identity.name;
     this.clusterId = clusterId;
     this.quotaBytes = quotaBackendBytes === 0 ? quotaBytesDefault : Math.max(0, quotaBackendBytes);
-    this.openGates = openGates(settings);
+    this.enabledGates = enabledGates(settings);
     this.#handle = handle;
   }
 
@@ -67,7 +67,7 @@ export class MemberView implements MetricMember {
   }
 }
 
-function openGates(settings: MemberSettings): string[] {
+function enabledGates(settings: MemberSettings): string[] {
   const { initialCorruptCheck, compactHashCheckIntervalMs, leaseCheckpointIntervalMs } = settings;
   const gates = [
     ['LeaseCheckpoint', leaseCheckpointIntervalMs > 0],
@@ -79,7 +79,7 @@ function openGates(settings: MemberSettings): string[] {
     ['FastLeaseKeepAlive', true],
     ['TxnModeWriteWithSharedBuffer', true],
   ] as const;
-  return gates.filter(([, isOpen]) => isOpen).map(([name]) => name);
+  return gates.filter(([, isEnabled]) => isEnabled).map(([name]) => name);
 }
 
 function ringsOf({ hostLinks, port, recipe }: MemberHandle): RingView[] {

@@ -1,5 +1,5 @@
 /**
- * What a member counts for each of its peers. As in etcd, ids are hexadecimal without leading zeros.
+ * Per-peer metrics of a member. As in etcd, IDs are hexadecimal without leading zeros.
  */
 import { type HistogramLayout, PeerHistogram, PeerScalar } from '../../transport/metric-cells.js';
 import type { MetricMember } from './source.js';
@@ -8,7 +8,7 @@ import { type Family, histogramFamily, type Labels, scalarFamily } from './text.
 type Kind = 'counter' | 'gauge';
 type Row = readonly [name: string, kind: Kind, label: 'To' | 'From', cell: number, help: string];
 
-const rows: readonly Row[] = [
+const ROWS: readonly Row[] = [
   [
     'etcd_network_peer_sent_bytes_total',
     'counter',
@@ -74,7 +74,7 @@ const rows: readonly Row[] = [
   ],
 ];
 
-const pairRows: readonly (readonly [name: string, kind: Kind, cell: number | undefined, help: string])[] = [
+const PAIR_ROWS: readonly (readonly [name: string, kind: Kind, cell: number | undefined, help: string])[] = [
   [
     'etcd_network_active_peers',
     'gauge',
@@ -90,33 +90,37 @@ const pairRows: readonly (readonly [name: string, kind: Kind, cell: number | und
   ['etcd_network_known_peers', 'gauge', undefined, 'The current number of known peers.'],
 ];
 
-const histogramRows: readonly (readonly [name: string, label: 'To' | 'From', place: HistogramLayout, help: string])[] =
+const HISTOGRAM_ROWS: readonly (readonly [
+  name: string,
+  label: 'To' | 'From',
+  layout: HistogramLayout,
+  help: string,
+])[] = [
   [
-    [
-      'etcd_network_peer_round_trip_time_seconds',
-      'To',
-      PeerHistogram.roundTrip,
-      'Round-Trip-Time histogram between peers',
-    ],
-    [
-      'kvorum_peer_round_trip_fine_seconds',
-      'To',
-      PeerHistogram.roundTripFine,
-      'Round-trip time to the peer, with buckets from 10 us.',
-    ],
-    [
-      'etcd_network_snapshot_send_total_duration_seconds',
-      'To',
-      PeerHistogram.snapshotSend,
-      'Total latency distributions of v3 snapshot sends',
-    ],
-    [
-      'etcd_network_snapshot_receive_total_duration_seconds',
-      'From',
-      PeerHistogram.snapshotReceive,
-      'Total latency distributions of v3 snapshot receives',
-    ],
-  ];
+    'etcd_network_peer_round_trip_time_seconds',
+    'To',
+    PeerHistogram.roundTrip,
+    'Round-Trip-Time histogram between peers',
+  ],
+  [
+    'kvorum_peer_round_trip_fine_seconds',
+    'To',
+    PeerHistogram.roundTripFine,
+    'Round-trip time to the peer, with buckets from 10 us.',
+  ],
+  [
+    'etcd_network_snapshot_send_total_duration_seconds',
+    'To',
+    PeerHistogram.snapshotSend,
+    'Total latency distributions of v3 snapshot sends',
+  ],
+  [
+    'etcd_network_snapshot_receive_total_duration_seconds',
+    'From',
+    PeerHistogram.snapshotReceive,
+    'Total latency distributions of v3 snapshot receives',
+  ],
+];
 
 /** The metric families with a series for each peer of the member. */
 export function peerFamilies(member: () => MetricMember | undefined): Family[] {
@@ -127,12 +131,12 @@ export function peerFamilies(member: () => MetricMember | undefined): Family[] {
     }
   };
   return [
-    ...rows.map(([name, kind, label, cell, help]) =>
+    ...ROWS.map(([name, kind, label, cell, help]) =>
       scalarFamily(kind, name, help, sink =>
         each((id, _local, from, { metrics }) => sink.series([[label, id]], metrics.get(from + cell))),
       ),
     ),
-    ...pairRows.map(([name, kind, cell, help]) =>
+    ...PAIR_ROWS.map(([name, kind, cell, help]) =>
       scalarFamily(kind, name, help, sink =>
         each((id, local, from, { metrics }) => {
           const labels: Labels = [
@@ -143,10 +147,10 @@ export function peerFamilies(member: () => MetricMember | undefined): Family[] {
         }),
       ),
     ),
-    ...histogramRows.map(([name, label, place, help]) =>
+    ...HISTOGRAM_ROWS.map(([name, label, layout, help]) =>
       histogramFamily(name, help, sink =>
         each((id, _local, from, { metrics }) => {
-          const { bounds, counts, sum } = metrics.read(place, from);
+          const { bounds, counts, sum } = metrics.read(layout, from);
           sink.histogram([[label, id]], bounds, counts, sum);
         }),
       ),

@@ -5,7 +5,7 @@
  *     os_fd_*                  the process's files, under etcd's names
  *     kvorum_backup*           scheduled backups by cluster
  *
- * The text is reused for a moment, so that endpoints scraped at the same time share it.
+ * The text is cached briefly, so that endpoints scraped at the same time share it.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import prometheus from 'prom-client';
@@ -13,9 +13,9 @@ import { realClock } from '../../runtime/real-clock.js';
 import { allBackupCounts } from './backup-counts.js';
 import { type Family, scalarFamily } from './text.js';
 
-const goodForMs = 500;
-/** etcd updates these numbers as often. */
-const filesGoodForMs = 2_000;
+const TEXT_CACHE_MS = 500;
+/** etcd refreshes its file descriptor metrics at the same interval. */
+const FILES_CACHE_MS = 2_000;
 
 const registry = new prometheus.Registry();
 prometheus.collectDefaultMetrics({ register: registry });
@@ -28,16 +28,16 @@ let textMs = 0;
 /** The text of the process's metric families, ending with a line break. */
 export function processText(): Promise<string> {
   const nowMs = realClock.nowMs();
-  if (text !== undefined && nowMs - textMs < goodForMs) return text;
+  if (text !== undefined && nowMs - textMs < TEXT_CACHE_MS) return text;
   textMs = nowMs;
-  text = registry.metrics().then(own => `${own.trimEnd()}\n${families.map(family => family.text()).join('\n')}\n`);
+  text = registry.metrics().then(own => `${own.trimEnd()}\n${FAMILIES.map(family => family.text()).join('\n')}\n`);
   return text;
 }
 
 /** prom-client's content type of the text format. */
 export const contentType = registry.contentType;
 
-const families: readonly Family[] = [
+const FAMILIES: readonly Family[] = [
   scalarFamily('gauge', 'os_fd_used', 'The number of used file descriptors.', sink => sink.series([], files().used)),
   scalarFamily('gauge', 'os_fd_limit', 'The file descriptor limit.', sink => sink.series([], files().limit)),
   scalarFamily(
@@ -90,15 +90,15 @@ const families: readonly Family[] = [
   }),
 ];
 
-let filesKnown = { used: 0, limit: 0 };
+let filesCache = { used: 0, limit: 0 };
 let filesMs = Number.NEGATIVE_INFINITY;
 
 function files(): { readonly used: number; readonly limit: number } {
   const nowMs = realClock.nowMs();
-  if (nowMs - filesMs < filesGoodForMs) return filesKnown;
+  if (nowMs - filesMs < FILES_CACHE_MS) return filesCache;
   filesMs = nowMs;
-  filesKnown = { used: openFiles(), limit: limitOf('Max open files') };
-  return filesKnown;
+  filesCache = { used: openFiles(), limit: limitOf('Max open files') };
+  return filesCache;
 }
 
 function openFiles(): number {

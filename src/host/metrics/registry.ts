@@ -2,7 +2,7 @@
  * /metrics of one endpoint: its own metric families, then those of the process. Loaded by the first scrape.
  *
  *     families (cells in shared memory, plain numbers) --text--,
- *     process families (prom-client) ------------------text----+--> one answer
+ *     process families (prom-client) ------------------text----+--> one response
  *
  * With a registry of prom-client for each endpoint, the same text would take longer (text.ts). As in prom-client, two
  * families must not have the same name.
@@ -18,7 +18,7 @@ import { contentType, processText } from './process.js';
 import type { MetricsSource } from './source.js';
 import { type Family, scalarFamily } from './text.js';
 
-/** The answer to a scrape. */
+/** The response to a scrape. */
 export interface Scrape {
   readonly contentType: string;
   readonly text: string;
@@ -40,7 +40,7 @@ export class EndpointRegistry {
       ),
     ];
     const names = new Set(this.#families.map(({ name }) => name));
-    assert(names.size === this.#families.length, 'families have names of their own');
+    assert(names.size === this.#families.length, 'metric family names are unique');
   }
 
   async scrape(): Promise<Scrape> {

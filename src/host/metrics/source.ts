@@ -1,6 +1,5 @@
 /**
- * The data of a scrape. All of it is on the main thread or in shared memory. No member has to be asked, so none can
- * delay a scrape.
+ * The inputs of a scrape. All are on the main thread or in shared memory, so no member can delay a scrape.
  */
 import type { StatusCells } from '../../transport/control.js';
 import type { LinkBuffers } from '../../transport/layout.js';
@@ -14,18 +13,18 @@ export interface RingView {
   /** Whether the ring leads to the member or away from it. */
   readonly direction: 'in' | 'out';
   readonly buffers: LinkBuffers;
-  /** The bytes that wait for room in the ring, as far as the host knows. */
+  /** Bytes queued because the ring is full, as far as the host knows. */
   readonly backlogBytes: number;
 }
 
-/** The member behind an endpoint, as far as metrics need it. */
+/** The parts of a member that metrics use. */
 export interface MetricMember {
   readonly id: bigint;
   readonly name: string;
   readonly clusterId: bigint;
   readonly quotaBytes: number;
   /** etcd's feature gates that are enabled here. */
-  readonly openGates: readonly string[];
+  readonly enabledGates: readonly string[];
   readonly metrics: MetricCells;
   readonly cells: StatusCells;
   readonly running: boolean;

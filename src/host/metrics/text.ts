@@ -5,8 +5,8 @@
  *     # TYPE name counter
  *     name{label="value"} 17
  *
- * An endpoint has two thousand series. The text before each number is built once and kept. prom-client's formatter
- * takes several milliseconds for that many, during which the main thread could serve no client.
+ * An endpoint has 2,000 series. The prefix of each line is built once and cached. prom-client's formatter would block
+ * the main thread for several milliseconds.
  */
 
 export type FamilyType = 'counter' | 'gauge' | 'histogram';
@@ -102,8 +102,8 @@ interface HistogramHeads {
   readonly count: string;
 }
 
-/** How many label sets are kept: more than any endpoint has. */
-const headsMax = 10_000;
+/** Maximum number of cached label sets: more than any endpoint has. */
+const HEADS_MAX = 10_000;
 
 function preface(name: string, help: string, type: FamilyType): string[] {
   return [`# HELP ${name} ${help.replaceAll('\\', '\\\\').replaceAll('\n', '\\n')}`, `# TYPE ${name} ${type}`];
@@ -114,7 +114,7 @@ function headOf(heads: Map<string, string>, name: string, labels: Labels): strin
   const key = labels.map(([, value]) => value).join('\n');
   let head = heads.get(key);
   if (head === undefined) {
-    if (heads.size >= headsMax) heads.clear();
+    if (heads.size >= HEADS_MAX) heads.clear();
     head = `${name}${labelText(labels)} `;
     heads.set(key, head);
   }
@@ -136,7 +136,7 @@ function histogramHeads(
     sum: `${name}_sum${labelText(labels)} `,
     count: `${name}_count${labelText(labels)} `,
   };
-  if (heads.size >= headsMax) heads.clear();
+  if (heads.size >= HEADS_MAX) heads.clear();
   heads.set(key, made);
   return made;
 }

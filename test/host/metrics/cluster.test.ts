@@ -1,5 +1,5 @@
 /**
- * The metrics of a running cluster: what they count is what was done, as far as it can be known otherwise.
+ * The metrics of a running cluster match the work that it has done.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -9,7 +9,7 @@ import { startTestCluster } from '../../support/cluster.js';
 import { type Exposition, scrape } from '../../support/exposition.js';
 import { GrpcClient } from '../../support/grpc-client.js';
 
-/** Scrapes until it is so: members publish some of their gauges once a tick. */
+/** Scrapes until `holds` is true, because members publish some gauges only once per tick. */
 async function scrapeUntil(member: ClusterMember, holds: (found: Exposition) => boolean): Promise<Exposition> {
   for (;;) {
     const found = await scrape(member.endpoint);
@@ -22,9 +22,9 @@ function kv(name: string, method: string, code?: string): string {
   return `grpc_server_${name}_total{${labels}${code === undefined ? '' : `,grpc_code="${code}"`}}`;
 }
 
-const durationOfPuts = 'etcd_server_apply_duration_seconds_count{version="v3",op="Put",success="true"}';
+const DURATION_OF_PUTS = 'etcd_server_apply_duration_seconds_count{version="v3",op="Put",success="true"}';
 
-test('calls, writes and proposals are counted once, on whom they concern', async t => {
+test('calls, writes and proposals are counted once, on the right members', async t => {
   const { members } = await startTestCluster(t, { metrics: 'extensive' });
   const [called, ...others] = members as [ClusterMember, ...ClusterMember[]];
   const client = connect({ endpoints: called.endpoint });
@@ -48,12 +48,12 @@ test('calls, writes and proposals are counted once, on whom they concern', async
   );
   assert.equal(found.value('kvorum_request_fine_seconds_count{method="KV/Put"}'), puts + 1);
   assert.equal(found.value('etcd_mvcc_put_total'), puts);
-  assert.equal(found.value(durationOfPuts), puts);
+  assert.equal(found.value(DURATION_OF_PUTS), puts);
   assert.equal(found.value('etcd_mvcc_range_total'), 1);
   assert.equal(found.value('etcd_server_range_duration_seconds_count{success="true"}'), 1);
-  const answered = (type: string): number =>
+  const responded = (type: string): number =>
     found.value(`etcd_server_request_duration_seconds_count{type="${type}",success="true"}`);
-  assert.deepEqual(['Put', 'Range'].map(answered), [puts, 1]);
+  assert.deepEqual(['Put', 'Range'].map(responded), [puts, 1]);
   assert.equal(found.value('etcd_server_proposals_pending'), 0);
   const applied = found.value('etcd_server_proposals_applied_total');
   for (const other of others) {
@@ -68,7 +68,7 @@ test('calls, writes and proposals are counted once, on whom they concern', async
   assert.deepEqual(leading.sort(), [0, 0, 1]);
 });
 
-test('bytes are those of the messages; what went into a ring at one end came out at the other', async t => {
+test('byte counters match message sizes, and peers receive what was sent', async t => {
   const { members } = await startTestCluster(t);
   const [first, second] = members as [ClusterMember, ClusterMember];
   const client = await GrpcClient.connect(new URL(first.endpoint).host);
@@ -88,7 +88,7 @@ test('bytes are those of the messages; what went into a ring at one end came out
   await scrapeUntil(first, each => each.value(roundTrips) > 0);
 });
 
-test('watch responses are timed by what they say', async t => {
+test('watch responses are timed by type', async t => {
   const { members } = await startTestCluster(t);
   const [called] = members as [ClusterMember];
   const client = connect({ endpoints: called.endpoint });
@@ -121,9 +121,9 @@ test('a stop of the leader counts as one leader change on the others; the return
       other,
       each => each.value(changes) === (before[at] as number) + 1 && each.value('etcd_server_has_leader') === 1,
     );
-    // Who is heard of is told with the next tick.
-    const told = await scrapeUntil(other, each => each.value(lost) > 0);
-    assert.equal(told.value(lost), 1);
+    // Peer activity is published on the next tick.
+    const scraped = await scrapeUntil(other, each => each.value(lost) > 0);
+    assert.equal(scraped.value(lost), 1);
   }
   await leader.start();
   const found = await scrape(leader.endpoint);
@@ -148,7 +148,7 @@ test('the size of the store equals that in Status', async t => {
   await client.close();
 });
 
-test('a metrics URL of its own shows metrics and health, and nothing else', async t => {
+test('a metrics URL serves only metrics and health checks', async t => {
   const urls = ['http://127.0.0.1:0', 'http://127.0.0.1:0', 'http://127.0.0.1:0'];
   const { members } = await startTestCluster(t, { listenMetricsUrls: urls });
   for (const { metricsUrl, id } of members) {
@@ -166,7 +166,7 @@ test('a metrics URL of its own shows metrics and health, and nothing else', asyn
   }
 });
 
-test('calls over the JSON gateway count as the gRPC calls that they are', async t => {
+test('JSON gateway requests are counted as gRPC calls', async t => {
   const [member] = (await startTestCluster(t, { members: 1 })).members as [ClusterMember];
   const body = JSON.stringify({ key: 'aw==', value: 'dg==' });
   const response = await fetch(`${member.endpoint}/v3/kv/put`, { method: 'POST', body });

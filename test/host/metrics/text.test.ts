@@ -1,11 +1,11 @@
 /**
- * Prometheus' text format: whole families as they are written.
+ * The Prometheus text format of complete metric families.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { goNumber, histogramFamily, scalarFamily } from '../../../src/host/metrics/text.js';
 
-test('bounds are spelled as Go spells them', () => {
+test('goNumber formats bucket bounds like Go', () => {
   const spelled = [
     [0.00001, '1e-05'],
     [0.0001, '0.0001'],
@@ -20,7 +20,7 @@ test('bounds are spelled as Go spells them', () => {
   for (const [value, text] of spelled) assert.equal(goNumber(value), text);
 });
 
-test('a family of labelled series, written twice', () => {
+test('scalarFamily escapes help texts and labels, and writes current values', () => {
   let value = 1;
   const family = scalarFamily('counter', 'calls_total', 'Calls,\nby \\ code.', sink => {
     sink.series([], value);
@@ -41,7 +41,7 @@ calls_total{Reason="a \\"b\\"\\\\c\\nd",code="OK"} 0.5`;
   assert.equal(family.text(), text(2));
 });
 
-test('a histogram adds its buckets up', () => {
+test('histogramFamily writes cumulative buckets', () => {
   const family = histogramFamily('took_seconds', 'Time.', sink => {
     sink.histogram([['op', 'Put']], [0.5, 1], [3, 2, 1], 4.25);
     sink.histogram([], [1], [0, 0], 0);
