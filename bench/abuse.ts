@@ -24,8 +24,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { Histogram } from '../src/load/histogram.js';
-import { quickAttacks, slowAttacks } from '../test/host/abuse/attacks.js';
-import { AbuseStage, GoodClient, largeKey } from '../test/host/abuse/stage.js';
+import { QUICK_ATTACKS, SLOW_ATTACKS } from '../test/host/abuse/attacks.js';
+import { AbuseFixture, GoodClient, largeKey } from '../test/host/abuse/fixture.js';
 import { GrpcClient } from '../test/support/grpc-client.js';
 import { encodeMessage } from '../test/support/messages.js';
 
@@ -48,7 +48,7 @@ const neighbours: readonly Doing[] = [
   { name: 'neighbour: sends megabytes to itself', run: () => sendToItself() },
   { name: 'neighbour: reads large values', run: endpoint => callAlways(endpoint, 4, 'Range', large) },
 ];
-const all: readonly Doing[] = [...neighbours, ...quickAttacks, ...slowAttacks];
+const all: readonly Doing[] = [...neighbours, ...QUICK_ATTACKS, ...SLOW_ATTACKS];
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
@@ -64,9 +64,9 @@ async function main(): Promise<void> {
   if (values.attack !== undefined) return carryOut(values.attack, values.endpoints.split(','));
   const names = all.map(({ name }) => name).filter(name => new RegExp(values.only).test(name));
   const seconds = Number(values.seconds);
-  const stage = await AbuseStage.start();
+  const fixture = await AbuseFixture.start();
   let heard = new Histogram();
-  const good = await GoodClient.start(stage.endpoint, latencyMs => heard.record(latencyMs));
+  const good = await GoodClient.start(fixture.endpoint, latencyMs => heard.record(latencyMs));
   const measure = async (into: Histogram): Promise<void> => {
     heard = into;
     await delay(seconds * 1_000);
@@ -84,7 +84,7 @@ async function main(): Promise<void> {
         [busy.name, seen.busy],
         [name, seen.attack],
       ] as const) {
-        const other = await startOther(doing, values.nice, [stage.endpoint, stage.tlsEndpoint]);
+        const other = await startOther(doing, values.nice, [fixture.endpoint, fixture.tlsEndpoint]);
         let done = 0;
         other.stdout?.on('data', (dots: Buffer) => {
           done += dots.length;
@@ -113,7 +113,7 @@ async function main(): Promise<void> {
   }
   process.stdout.write(`of ${names.length}, within twice the p99 of quiet: ${within.quiet}, of busy: ${within.busy}\n`);
   await good.stop();
-  await stage.end();
+  await fixture.end();
 }
 
 /** Starts the process that does this; resolves when it begins. A dot on stdout says that it has done it once more. */

@@ -39,7 +39,7 @@ async function runCase(t: TestContext, { before = [], send, expect, limits, late
   const frames = client.frames.slice(from);
   if (expect === 'closed') return;
   if (typeof expect === 'string') {
-    assert.equal(client.closed, false, client.story());
+    assert.equal(client.closed, false, client.outcome());
     if (expect === 'response')
       assert.ok(frames.some(({ type, streamId }) => type === FrameType.Headers && streamId === 1));
     return;
@@ -48,7 +48,7 @@ async function runCase(t: TestContext, { before = [], send, expect, limits, late
     ({ type }) => type === FrameType.Goaway || ('reset' in expect && type === FrameType.RstStream),
   );
   const codes = errors.map(codeOf).filter(code => code !== 0);
-  assert.deepEqual(codes, ['reset' in expect ? expect.reset : expect.goaway], client.story());
+  assert.deepEqual(codes, ['reset' in expect ? expect.reset : expect.goaway], client.outcome());
 }
 
 /** Starts a server that rejects every call on its headers and lets the request stay open afterward. */

@@ -1,11 +1,11 @@
 /**
- * A client that keeps to no rule: raw bytes out, and what the server made of them.
+ * A client that ignores the protocol: it sends raw bytes and records the server's reaction.
  *
  *     const attacker = await Attacker.http2(endpoint);
  *     attacker.write(headersFrame(1, false));
  *     await attacker.end()      'GOAWAY 11 too many resets, closed'
  *
- * It knows frames only to tell how the server answered. Everything it waits for comes from the server.
+ * It parses frames only to report the server's response. It waits for the server, never for a timer.
  */
 import { connect, type Socket } from 'node:net';
 import { setImmediate as nextRound } from 'node:timers/promises';
@@ -27,15 +27,15 @@ export class Attacker {
   readonly socket: Socket;
   /** Frames that the server sent, DATA without its payload. */
   readonly frames: Frame[] = [];
-  /** What came from a server that speaks HTTP/1. */
+  /** Data received over HTTP/1. */
   text = '';
   readonly #isHttp2: boolean;
   #held: Buffer = Buffer.alloc(0);
   #closed = false;
-  /** What the last frame said that tells how something ended. */
-  #words = 'nothing';
+  /** Description of the last HEADERS, GOAWAY or RST_STREAM frame. */
+  #lastResponse = 'nothing';
   readonly #decoder = new Decoder(4_096);
-  #heard: () => void = () => undefined;
+  #wake: () => void = () => undefined;
 
   private constructor(socket: Socket, isHttp2: boolean) {
     this.socket = socket;
@@ -44,11 +44,11 @@ export class Attacker {
     socket.on('error', () => undefined); // 'close' follows
     socket.on('close', () => {
       this.#closed = true;
-      this.#heard();
+      this.#wake();
     });
   }
 
-  /** Connects to `host:port` and says nothing. */
+  /** Connects to `host:port` and sends nothing. */
   static async connect(endpoint: string, isHttp2 = false, isSecure = false): Promise<Attacker> {
     const [host = '', port = ''] = endpoint.split(':');
     const address = { host, port: Number(port), noDelay: true };
@@ -62,7 +62,7 @@ export class Attacker {
     return attacker;
   }
 
-  /** Connects, and has shaken hands as a proper client of HTTP/2 does. */
+  /** Connects and completes a valid HTTP/2 handshake. */
   static async http2(
     endpoint: string,
     settings: readonly (readonly [number, number])[] = [],
@@ -79,7 +79,7 @@ export class Attacker {
     return this.#closed;
   }
 
-  /** Sends bytes in one piece. False: the socket holds some of them. */
+  /** Sends `parts` in one write. Returns false if the socket has queued some of them. */
   write(...parts: readonly (Uint8Array | string)[]): boolean {
     if (this.#closed) return false;
     return this.socket.write(Buffer.concat(parts.map(part => Buffer.from(part as Uint8Array))));
@@ -92,7 +92,7 @@ export class Attacker {
     else this.write(head, dataFrame(streamId, true, prefixed(message)));
   }
 
-  /** Sends again and again until the server has closed, at most so often; waits while the socket is full. */
+  /** Writes up to `timesMax` times, until the server closes the connection. Waits while the socket is full. */
   async flood(timesMax: number, bytesOf: (turn: number) => Uint8Array): Promise<void> {
     for (let turn = 0; turn < timesMax && !this.#closed; turn++) {
       if (!this.write(bytesOf(turn))) await this.#drained();
@@ -100,32 +100,32 @@ export class Attacker {
     }
   }
 
-  /** Resolves when a condition holds or the connection is gone; looks again whenever the server says something. */
+  /** Resolves when `condition` holds or the connection closes. Checks again whenever data arrives. */
   async until(condition: () => boolean): Promise<void> {
     while (!this.#closed && !condition()) {
       await new Promise<void>(resolve => {
-        this.#heard = resolve;
+        this.#wake = resolve;
       });
     }
   }
 
-  /** Waits for the server to close the connection, and tells how it ended. */
+  /** Waits for the server to close the connection and returns the outcome. */
   async end(): Promise<string> {
     await this.until(() => false);
-    return this.story();
+    return this.outcome();
   }
 
-  /** Waits for the end of a stream, and tells how it ended. */
+  /** Waits for the end of a stream and returns the outcome. */
   async endOf(streamId: number): Promise<string> {
     await this.until(() => this.frames.some(each => each.streamId === streamId && isEnd(each)));
-    return this.story();
+    return this.outcome();
   }
 
-  /** The last thing that tells something, and whether the connection is closed. */
-  story(): string {
+  /** Describes the last significant response, and whether the connection is closed. */
+  outcome(): string {
     const http1 = /^HTTP\/1\.1 \d+/.exec(this.text)?.[0] ?? 'nothing';
-    const words = this.#isHttp2 ? this.#words : http1;
-    return this.#closed ? `${words}, closed` : words;
+    const response = this.#isHttp2 ? this.#lastResponse : http1;
+    return this.#closed ? `${response}, closed` : response;
   }
 
   destroy(): void {
@@ -147,7 +147,7 @@ export class Attacker {
   #read(chunk: Buffer): void {
     if (this.#isHttp2) this.#readFrames(chunk);
     else if (this.text.length < 10_000) this.text += chunk.toString('latin1');
-    this.#heard();
+    this.#wake();
   }
 
   #readFrames(chunk: Buffer): void {
@@ -172,10 +172,10 @@ export class Attacker {
     if (type === FrameType.Headers) {
       this.#decoder.decode(payload, 0, payload.length, { field: ({ name, value }) => fields.push([name, value]) });
     }
-    // After an early answer comes RST_STREAM with NO_ERROR: it tells nothing.
+    // An early response is followed by RST_STREAM with NO_ERROR, which is not significant.
     const isReset = type === FrameType.RstStream && readUint32(payload, 0) !== 0;
     if (type === FrameType.Headers || type === FrameType.Goaway || isReset) {
-      this.#words = wordsOf(received, fields);
+      this.#lastResponse = describeFrame(received, fields);
     }
   }
 }
@@ -188,7 +188,7 @@ function isEnd({ type, flags }: Frame): boolean {
   return type === FrameType.RstStream || (type === FrameType.Headers && (flags & Flag.EndStream) !== 0);
 }
 
-function wordsOf({ type, payload }: Frame, fields: Fields): string {
+function describeFrame({ type, payload }: Frame, fields: Fields): string {
   if (type === FrameType.Goaway)
     return `GOAWAY ${readUint32(payload, 4)} ${Buffer.from(payload.subarray(8)).toString()}`;
   if (type === FrameType.RstStream) return `RST ${readUint32(payload, 0)}`;
@@ -198,7 +198,7 @@ function wordsOf({ type, payload }: Frame, fields: Fields): string {
 }
 
 /** The fields of a gRPC request, as a client without Huffman coding or a table sends them. */
-export function grpcFields(path: string, ...further: Fields): Fields {
+export function grpcFields(path: string, ...extra: Fields): Fields {
   return [
     [':method', 'POST'],
     [':scheme', 'http'],
@@ -206,11 +206,11 @@ export function grpcFields(path: string, ...further: Fields): Fields {
     [':authority', 'localhost'],
     ['content-type', 'application/grpc'],
     ['te', 'trailers'],
-    ...further,
+    ...extra,
   ];
 }
 
-/** A gRPC message behind its prefix; `claimed` bytes instead of as many as there are. */
+/** Returns a length-prefixed gRPC message. The prefix announces `claimed` bytes. */
 export function prefixed(message: Uint8Array, claimed = message.length, flag = 0): Buffer {
   const bytes = Buffer.alloc(5 + message.length);
   bytes[0] = flag;

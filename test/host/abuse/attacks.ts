@@ -1,10 +1,10 @@
 /**
- * The attacks: each is a small program against one endpoint, and the end that it must come to.
+ * The attacks: each is a small program against one endpoint, with its expected outcome.
  *
- *     quick     come to their end by a count or a size
- *     slow      come to it by a timeout, about ten seconds
+ *     quick     stopped by a count or size limit
+ *     slow      stopped by a timeout of about ten seconds
  *
- * A story is what the attacker saw last: the frame or the status line, and whether the server closed.
+ * An outcome is the last frame or status line that the attacker received, and whether the server closed.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -26,26 +26,26 @@ import {
 } from '../../http2/peer.js';
 import { encodeMessage } from '../../support/messages.js';
 import { Attacker, grpcFields, prefixed } from './attacker.js';
-import { goodKey, largeKey } from './stage.js';
+import { goodKey, largeKey } from './fixture.js';
 
 export interface Attack {
   readonly name: string;
-  /** The story it must have. */
+  /** The expected outcome. */
   readonly ends: string;
   /** The most that the server's heap and buffers may grow meanwhile, in bytes; 128 MiB if absent. */
   readonly growthBytesMax?: number;
-  /** Carries it out, against the one or the other endpoint, and returns its story; `hasty`: goes on to the next soon. */
+  /** Runs the attack against one of the endpoints and returns its outcome. `hasty` shortens it. */
   run(endpoint: string, tlsEndpoint: string, hasty?: boolean): Promise<string>;
 }
 
-const mib = 1024 * 1024;
-const put = '/etcdserverpb.KV/Put';
-const range = '/etcdserverpb.KV/Range';
-const watch = '/etcdserverpb.Watch/Watch';
-const putHead = (streamId: number) => headersFrame(streamId, false, grpcFields(put));
+const MIB = 1024 * 1024;
+const PUT = '/etcdserverpb.KV/Put';
+const RANGE = '/etcdserverpb.KV/Range';
+const WATCH = '/etcdserverpb.Watch/Watch';
+const putHead = (streamId: number) => headersFrame(streamId, false, grpcFields(PUT));
 const idOf = (turn: number): number => 2 * turn + 1;
 
-/** An HTTP/2 attacker does something, and the server closes or ends stream 1. */
+/** An HTTP/2 attack after which the server closes the connection or ends stream 1. */
 function overHttp2(
   name: string,
   ends: string,
@@ -55,14 +55,14 @@ function overHttp2(
   const run = async (endpoint: string): Promise<string> => {
     const attacker = await Attacker.http2(endpoint, settings);
     await act(attacker);
-    const story = ends.endsWith('closed') ? await attacker.end() : await attacker.endOf(1);
+    const outcome = ends.endsWith('closed') ? await attacker.end() : await attacker.endOf(1);
     attacker.destroy();
-    return story;
+    return outcome;
   };
   return { name, ends, run };
 }
 
-/** Frames of one kind, far more than anybody needs. */
+/** A flood of frames of one type. */
 function flood(name: string, text: string, bytesOf: (turn: number) => Uint8Array): Attack {
   return overHttp2(`${name} flood`, `GOAWAY 11 ${text}, closed`, async attacker => {
     attacker.write(putHead(1));
@@ -70,14 +70,14 @@ function flood(name: string, text: string, bytesOf: (turn: number) => Uint8Array
   });
 }
 
-/** One header block on stream 1, which the server cannot or will not read. */
+/** A header block on stream 1 that the server must reject. */
 function headerBlock(name: string, ends: string, bytes: readonly number[]): Attack {
   return overHttp2(name, ends, attacker => {
-    attacker.write(frame(FrameType.Headers, Flag.EndHeaders, 1, [...block(grpcFields(put)), ...bytes]));
+    attacker.write(frame(FrameType.Headers, Flag.EndHeaders, 1, [...block(grpcFields(PUT)), ...bytes]));
   });
 }
 
-/** Whatever it is, the server sees an attacker that leaves it lying around and goes. */
+/** An attack that leaves work unfinished and disconnects. */
 function abandoned(
   name: string,
   growthBytesMax: number,
@@ -94,24 +94,24 @@ function abandoned(
 }
 
 const large = 'x'.repeat(3_900);
-const neverIndexed = {
+const NEVER_INDEXED = {
   eos: [0x10, 0x84, 0xff, 0xff, 0xff, 0xff, 0x00],
   length: [0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff],
 };
 
-/** An attacker is quicker with frames that are made already. */
+/** Prebuilt frames, which make the attacker faster. */
 const firstHead = putHead(1);
 const firstCancel = rstStreamFrame(1, 8);
 const firstNothing = windowUpdateFrame(1, 0);
-/** Sent as fast as the server takes them: one that is slow enough sees no flood in fewer. */
+/** Prebuilt and sent at full speed. A slow server would not detect a flood in fewer resets. */
 let rapidResets: Buffer | undefined;
 
-const floods: readonly Attack[] = [
+const FLOODS: readonly Attack[] = [
   overHttp2('rapid reset flood', 'GOAWAY 11 too many resets, closed', async attacker => {
     rapidResets ??= joined(40_000, at => bothOn(idOf(at), firstHead, firstCancel));
-    const pieceBytes = 65_536;
+    const chunkBytes = 65_536;
     const all = rapidResets;
-    await attacker.flood(all.length / pieceBytes, turn => all.subarray(turn * pieceBytes, (turn + 1) * pieceBytes));
+    await attacker.flood(all.length / chunkBytes, turn => all.subarray(turn * chunkBytes, (turn + 1) * chunkBytes));
   }),
   flood('made-you-reset', 'too many resets', turn => bothOn(idOf(turn + 1), firstHead, firstNothing)),
   flood('SETTINGS', 'too many SETTINGS', () => settingsFrame([])),
@@ -122,15 +122,15 @@ const floods: readonly Attack[] = [
   flood('unknown frame', 'too many frames without effect', () => frame(0xee, 0, 0)),
   flood('WINDOW_UPDATE', 'too many WINDOW_UPDATEs', () => windowUpdateFrame(0, 1)),
   overHttp2('CONTINUATION flood', 'GOAWAY 11 header block too large, closed', async attacker => {
-    attacker.write(frame(FrameType.Headers, 0, 1, block(grpcFields(put))));
+    attacker.write(frame(FrameType.Headers, 0, 1, block(grpcFields(PUT))));
     await attacker.flood(5_000, () => frame(FrameType.Continuation, 0, 1, []));
   }),
   overHttp2('CONTINUATION flood of bytes', 'GOAWAY 11 header block too large, closed', async attacker => {
-    attacker.write(frame(FrameType.Headers, 0, 1, block(grpcFields(put))));
+    attacker.write(frame(FrameType.Headers, 0, 1, block(grpcFields(PUT))));
     await attacker.flood(5_000, () => frame(FrameType.Continuation, 0, 1, new Uint8Array(16_384)));
   }),
   overHttp2('HPACK bombs', 'GOAWAY 9 header block, closed', async attacker => {
-    const bomb = [...block(grpcFields(put)), 0x40, ...literal('bomb'), ...literal(large)];
+    const bomb = [...block(grpcFields(PUT)), 0x40, ...literal('bomb'), ...literal(large)];
     const references = new Array<number>(4_000).fill(0xbe);
     await attacker.flood(5_000, turn =>
       frame(FrameType.Headers, Flag.EndHeaders, idOf(turn), [...bomb, ...references]),
@@ -143,10 +143,10 @@ const floods: readonly Attack[] = [
   }),
 ];
 
-const wrong: readonly Attack[] = [
+const MALFORMED: readonly Attack[] = [
   headerBlock('HPACK index beyond the table', 'GOAWAY 9 header block, closed', [0xff, 0xff, 0x01]),
-  headerBlock('HPACK length that overflows', 'GOAWAY 9 header block, closed', neverIndexed.length),
-  headerBlock('Huffman end of string', 'GOAWAY 9 header block, closed', neverIndexed.eos),
+  headerBlock('HPACK length that overflows', 'GOAWAY 9 header block, closed', NEVER_INDEXED.length),
+  headerBlock('Huffman end of string', 'GOAWAY 9 header block, closed', NEVER_INDEXED.eos),
   headerBlock('HPACK table sizes', 'GOAWAY 9 header block, closed', new Array<number>(1_000).fill(0x20)),
   headerBlock('request head of more than 1 MB', 'RST 11', [
     0x40,
@@ -167,7 +167,7 @@ const wrong: readonly Attack[] = [
     attacker.write('GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n');
   }),
   overHttp2('stream that is used again', 'GOAWAY 5 HEADERS on a closed stream, closed', async attacker => {
-    attacker.request(1, range, encodeMessage('RangeRequest', { key: goodKey }));
+    attacker.request(1, RANGE, encodeMessage('RangeRequest', { key: goodKey }));
     await attacker.endOf(1);
     attacker.write(putHead(1));
   }),
@@ -177,78 +177,78 @@ const wrong: readonly Attack[] = [
     attacker => void attacker.write(putHead(1), dataFrame(1, false, prefixed(Buffer.alloc(100), 2 ** 32 - 1))),
   ),
   overHttp2('gzip bomb', 'grpc 8 grpc: received message after decompression larger than max 2097152', attacker => {
-    const bomb = prefixed(gzipSync(Buffer.alloc(100 * mib), { level: 9 }), undefined, 1);
-    const head = headersFrame(1, false, grpcFields(put, ['grpc-encoding', 'gzip']));
+    const bomb = prefixed(gzipSync(Buffer.alloc(100 * MIB), { level: 9 }), undefined, 1);
+    const head = headersFrame(1, false, grpcFields(PUT, ['grpc-encoding', 'gzip']));
     attacker.write(head, ...framesOf(1, bomb));
   }),
 ];
 
-const piles: readonly Attack[] = [
-  abandoned('10,000 calls without a message', 128 * mib, async attacker => {
+const RESOURCE_HOGS: readonly Attack[] = [
+  abandoned('10,000 calls without a message', 128 * MIB, async attacker => {
     await attacker.flood(100, turn => joined(100, at => putHead(idOf(100 * turn + at))));
   }),
-  abandoned('2,000 messages that are claimed and never sent', 128 * mib, async attacker => {
-    const begun = dataFrame(1, false, prefixed(Buffer.alloc(100), 2 * mib));
+  abandoned('2,000 messages that are claimed and never sent', 128 * MIB, async attacker => {
+    const begun = dataFrame(1, false, prefixed(Buffer.alloc(100), 2 * MIB));
     await attacker.flood(20, turn => joined(100, at => onStream(idOf(100 * turn + at), begun)));
   }),
   {
     name: 'messages that are never finished',
-    ends: '15 of 200 were let on',
-    growthBytesMax: 96 * mib,
+    ends: '15 of 200 got a larger window',
+    growthBytesMax: 96 * MIB,
     run: async endpoint => {
       const attacker = await Attacker.http2(endpoint);
       const streams = Array.from({ length: 200 }, (_, turn) => idOf(turn));
-      for (const id of streams) attacker.write(onStream(id, dataFrame(1, false, prefixed(new Uint8Array(0), 2 * mib))));
-      await attacker.until(() => letOn(attacker).length === unfinishedMax);
+      for (const id of streams) attacker.write(onStream(id, dataFrame(1, false, prefixed(new Uint8Array(0), 2 * MIB))));
+      await attacker.until(() => widenedStreams(attacker).length === UNFINISHED_MAX);
       let sentBytes = 5 * streams.length;
       const allButOne = async (id: number, bytes: number): Promise<void> => {
         for (let left = bytes - 1; left > 0; left -= 16_000) {
-          const piece = dataFrame(id, false, new Uint8Array(Math.min(left, 16_000)));
-          await attacker.until(() => openedBytes(attacker, 0) > sentBytes + piece.length);
-          await attacker.flood(1, () => piece);
-          sentBytes += piece.length;
+          const chunk = dataFrame(id, false, new Uint8Array(Math.min(left, 16_000)));
+          await attacker.until(() => openedBytes(attacker, 0) > sentBytes + chunk.length);
+          await attacker.flood(1, () => chunk);
+          sentBytes += chunk.length;
         }
       };
       for (const id of streams) await allButOne(id, 65_535 - 5);
-      for (const id of letOn(attacker)) await allButOne(id, 2 * mib - 65_529);
-      const story = `${letOn(attacker).length} of ${streams.length} were let on`;
+      for (const id of widenedStreams(attacker)) await allButOne(id, 2 * MIB - 65_529);
+      const outcome = `${widenedStreams(attacker).length} of ${streams.length} got a larger window`;
       attacker.destroy();
-      return story;
+      return outcome;
     },
   },
-  abandoned('messages that are never finished, beyond all windows', 96 * mib, async attacker => {
-    const piece = dataFrame(1, false, prefixed(new Uint8Array(16_000), 2 * mib));
-    await attacker.flood(20, turn => joined(10, at => onStream(idOf(10 * turn + at), piece)));
-    await attacker.flood(1_000, turn => pieceOn(idOf(turn % 200), piece));
+  abandoned('messages that are never finished, beyond all windows', 96 * MIB, async attacker => {
+    const chunk = dataFrame(1, false, prefixed(new Uint8Array(16_000), 2 * MIB));
+    await attacker.flood(20, turn => joined(10, at => onStream(idOf(10 * turn + at), chunk)));
+    await attacker.flood(1_000, turn => withStreamId(idOf(turn % 200), chunk));
     const resets = (): Frame[] => attacker.frames.filter(({ type }) => type === FrameType.RstStream);
-    await attacker.until(() => resets().length === 200 - unfinishedMax);
+    await attacker.until(() => resets().length === 200 - UNFINISHED_MAX);
     assert.deepEqual([...new Set(resets().map(({ payload }) => payload[3]))], [ErrorCode.FlowControlError]);
   }),
   {
     name: 'heads of a megabyte that are never finished',
-    ends: 'some were turned away',
+    ends: 'some were rejected',
     run: async endpoint => {
       const attackers = await Promise.all(Array.from({ length: 80 }, () => Attacker.http2(endpoint)));
-      const begin = frame(FrameType.Headers, 0, 1, block(grpcFields(put)));
-      const piece = frame(FrameType.Continuation, 0, 1, new Uint8Array(16_384));
+      const begin = frame(FrameType.Headers, 0, 1, block(grpcFields(PUT)));
+      const chunk = frame(FrameType.Continuation, 0, 1, new Uint8Array(16_384));
       await Promise.all(
         attackers.map(async attacker => {
           attacker.write(begin);
-          await attacker.flood(60, () => piece);
+          await attacker.flood(60, () => chunk);
         }),
       );
-      // 48 MiB are 51 of them.
+      // 51 of them fill 48 MiB.
       const ends = attackers.map(attacker => attacker.end());
-      const stories = new Set([await Promise.race(ends)]);
+      const outcomes = new Set([await Promise.race(ends)]);
       for (const attacker of attackers) attacker.destroy();
-      return stories.has('GOAWAY 11 header block too large, closed') ? 'some were turned away' : [...stories].join();
+      return outcomes.has('GOAWAY 11 header block too large, closed') ? 'some were rejected' : [...outcomes].join();
     },
   },
-  askingForLarge('replies that no window lets out', 0),
-  askingForLarge('replies that nobody reads', 2 ** 31 - 1),
+  unreadLargeReads('replies that no window lets out', 0),
+  unreadLargeReads('replies that nobody reads', 2 ** 31 - 1),
   abandoned(
     'watches that never read',
-    128 * mib,
+    128 * MIB,
     async attacker => {
       const create = encodeMessage('WatchRequest', {
         create_request: { key: goodKey, range_end: Buffer.from('goof'), prev_kv: true },
@@ -256,79 +256,79 @@ const piles: readonly Attack[] = [
       await attacker.flood(5, turn =>
         joined(100, at => {
           const id = idOf(100 * turn + at);
-          return Buffer.concat([headersFrame(id, false, grpcFields(watch)), dataFrame(id, false, prefixed(create))]);
+          return Buffer.concat([headersFrame(id, false, grpcFields(WATCH)), dataFrame(id, false, prefixed(create))]);
         }),
       );
-      attacker.request(5_001, range, encodeMessage('RangeRequest', { key: goodKey }));
+      attacker.request(5_001, RANGE, encodeMessage('RangeRequest', { key: goodKey }));
       await attacker.until(() => attacker.frames.some(({ streamId }) => streamId === 5_001));
     },
     [[Setting.InitialWindowSize, 0]],
   ),
 ];
 
-/** Messages of two megabytes that a connection may be in the middle of, beyond the windows that streams begin with. */
-const unfinishedMax = 15;
+/** Number of 2 MB messages per connection that may exceed the initial stream window at once. */
+const UNFINISHED_MAX = 15;
 
-/** How far the server has opened a stream's window, or with 0 the connection's. */
+/** Returns the total window granted to a stream, or to the connection for ID 0. */
 function openedBytes({ frames }: Attacker, id: number): number {
   const updates = frames.filter(({ type, streamId }) => type === FrameType.WindowUpdate && streamId === id);
   return updates.reduce((sum, { payload }) => sum + Buffer.from(payload).readUInt32BE(0), 65_535);
 }
 
-/** The streams that were opened further than they began. */
-function letOn({ frames }: Attacker): number[] {
+/** Returns the streams whose window the server has increased. */
+function widenedStreams({ frames }: Attacker): number[] {
   const updates = frames.filter(({ type, streamId }) => type === FrameType.WindowUpdate && streamId > 0);
   return [...new Set(updates.map(({ streamId }) => streamId))];
 }
 
-/** How often an attacker asks for a large value, and how often it could have been answered when it leaves. */
-const asks = 400;
-const othersTurns = 150;
-const othersTurnsHasty = 5;
+/** Number of large reads, and number of another client's round trips before the attacker disconnects. */
+const READ_COUNT = 400;
+const OTHERS_TURNS = 150;
+const OTHERS_TURNS_HASTY = 5;
 
 /**
- * Asks for a large value again and again and takes none of the replies, or (with a window) not even what says so. By the
- * time it leaves, another client has waited for its turn so often that as many replies could have been made.
+ * Requests a large value repeatedly and reads no response (with an open window, not even the headers). Before it
+ * disconnects, another client makes enough round trips that the server could have produced as many responses.
  */
-function askingForLarge(name: string, windowBytes: number): Attack {
+function unreadLargeReads(name: string, windowBytes: number): Attack {
   const run = async (endpoint: string, _tlsEndpoint: string, hasty = false): Promise<string> => {
     const attacker = await Attacker.http2(endpoint, [[Setting.InitialWindowSize, windowBytes]]);
     attacker.write(windowUpdateFrame(0, 2 ** 31 - 1 - 65_535));
     if (windowBytes > 0) attacker.socket.pause();
-    const ask = prefixed(encodeMessage('RangeRequest', { key: largeKey }));
-    const head = grpcFields(range);
-    for (let turn = 0; turn < asks / 100; turn++) {
+    const request = prefixed(encodeMessage('RangeRequest', { key: largeKey }));
+    const head = grpcFields(RANGE);
+    for (let turn = 0; turn < READ_COUNT / 100; turn++) {
       attacker.write(
         joined(100, at => {
           const id = idOf(100 * turn + at);
-          return Buffer.concat([headersFrame(id, false, head), dataFrame(id, true, ask)]);
+          return Buffer.concat([headersFrame(id, false, head), dataFrame(id, true, request)]);
         }),
       );
     }
     const other = await Attacker.http2(endpoint);
-    for (let turn = 0; turn < (hasty ? othersTurnsHasty : othersTurns); turn++) {
-      other.request(idOf(turn), range, encodeMessage('RangeRequest', { key: goodKey }));
+    for (let turn = 0; turn < (hasty ? OTHERS_TURNS_HASTY : OTHERS_TURNS); turn++) {
+      other.request(idOf(turn), RANGE, encodeMessage('RangeRequest', { key: goodKey }));
       await other.endOf(idOf(turn));
     }
     other.destroy();
     const made = attacker.frames.filter(({ type }) => type === FrameType.Headers).length;
-    const story = attacker.story();
+    const outcome = attacker.outcome();
     attacker.destroy();
-    return `${made < asks / 10 ? 'few' : made} were made, ${story}`;
+    return `${made < READ_COUNT / 10 ? 'few' : made} were made, ${outcome}`;
   };
-  const story = windowBytes > 0 ? 'nothing' : 'status 200';
-  return { name, ends: `few were made, ${story}`, growthBytesMax: 64 * mib, run };
+  const outcome = windowBytes > 0 ? 'nothing' : 'status 200';
+  return { name, ends: `few were made, ${outcome}`, growthBytesMax: 64 * MIB, run };
 }
 
-/** Bytes of HTTP/1, or of nothing at all, and the server's answer. */
-function overHttp1(name: string, ends: string, ...pieces: readonly (string | Uint8Array)[]): Attack {
+/** Sends HTTP/1 or arbitrary bytes and checks the server's response. */
+function overHttp1(name: string, ends: string, ...chunks: readonly (string | Uint8Array)[]): Attack {
   const run = async (endpoint: string): Promise<string> => {
     const attacker = await Attacker.connect(endpoint);
-    for (const piece of pieces) attacker.write(piece);
+    for (const chunk of chunks) attacker.write(chunk);
     if (ends.endsWith('closed')) await attacker.end();
     else await attacker.until(() => attacker.text.includes('\r\n\r\n'));
     attacker.destroy();
-    return ends.endsWith('closed') ? attacker.story() : attacker.story().replace(', closed', '');
+    return ends.endsWith('closed') ? attacker.outcome() : attacker.outcome().replace(', closed', '');
   };
   return { name, ends, run };
 }
@@ -338,11 +338,11 @@ function gatewayCall(path: string, body: string): string {
   return `POST ${path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${length}\r\n\r\n${body}`;
 }
 
-const websocketHead =
+const WEBSOCKET_HEAD =
   'GET /v3/watch HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n' +
   'Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n';
 
-const http1: readonly Attack[] = [
+const HTTP1: readonly Attack[] = [
   overHttp1('garbage', 'nothing, closed', Buffer.concat([Buffer.from('\0\x01garbage'), randomBytes(10_000)])),
   overHttp1(
     'head of 1.2 MB',
@@ -385,7 +385,7 @@ const http1: readonly Attack[] = [
     ends: 'HTTP/1.1 101, closed',
     run: async endpoint => {
       const attacker = await Attacker.connect(endpoint);
-      attacker.write(websocketHead);
+      attacker.write(WEBSOCKET_HEAD);
       await attacker.until(() => attacker.text.includes('\r\n\r\n'));
       attacker.socket.pause();
       const ping = Buffer.concat([Buffer.from([0x89, 0xfd, 0, 0, 0, 0]), Buffer.alloc(125)]);
@@ -399,7 +399,7 @@ const http1: readonly Attack[] = [
     ends: 'HTTP/1.1 101, closed',
     run: async endpoint => {
       const attacker = await Attacker.connect(endpoint);
-      attacker.write(websocketHead);
+      attacker.write(WEBSOCKET_HEAD);
       await attacker.until(() => attacker.text.includes('\r\n\r\n'));
       attacker.write(randomBytes(1_000).fill(0x81, 0, 1).fill(0x05, 1, 2));
       return await attacker.end();
@@ -420,29 +420,29 @@ const http1: readonly Attack[] = [
       attacker.socket.resume();
       await attacker.until(() => attacker.text !== '');
       attacker.destroy();
-      return attacker.story();
+      return attacker.outcome();
     },
   },
 ];
 
-/** The record that a handshake begins with, cut off in its length. */
+/** A truncated TLS ClientHello record. */
 const clientHello = Buffer.from([0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc, 0x03, 0x03]);
 
-/** An attack on the port that speaks TLS only. */
+/** Directs an attack at the TLS port. */
 function onTlsPort({ name, ends, run }: Attack): Attack {
   return { name: `TLS port: ${name}`, ends, run: (_endpoint, tlsEndpoint) => run(tlsEndpoint, tlsEndpoint) };
 }
 
-const overTls: readonly Attack[] = [
+const OVER_TLS: readonly Attack[] = [
   onTlsPort(overHttp1('plaintext HTTP/1', 'nothing, closed', 'GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n')),
   onTlsPort(overHttp1('plaintext HTTP/2', 'nothing, closed', 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', settingsFrame([]))),
   onTlsPort(overHttp1('broken handshake', 'nothing, closed', clientHello, randomBytes(2_000))),
 ];
 
-/** By count and size. */
-export const quickAttacks: readonly Attack[] = [...floods, ...wrong, ...http1, ...overTls, ...piles];
+/** Attacks that a count or size limit stops. */
+export const QUICK_ATTACKS: readonly Attack[] = [...FLOODS, ...MALFORMED, ...HTTP1, ...OVER_TLS, ...RESOURCE_HOGS];
 
-/** A byte a second of what a client would say at once. */
+/** Sends `first`, then `rest` at one byte per second. */
 function dripping(name: string, ends: string, isHttp2: boolean, first: Uint8Array | string, rest: Uint8Array): Attack {
   const run = async (endpoint: string): Promise<string> => {
     const attacker = await Attacker.connect(endpoint, isHttp2);
@@ -452,32 +452,32 @@ function dripping(name: string, ends: string, isHttp2: boolean, first: Uint8Arra
       () => attacker.write(rest.subarray(at++ % rest.length, ((at - 1) % rest.length) + 1)),
       1_000,
     );
-    const story = await attacker.end();
+    const outcome = await attacker.end();
     clearInterval(dripper);
-    return story;
+    return outcome;
   };
   return { name, ends, run };
 }
 
-/** More of them than seconds pass. */
+/** Enough settings that the frame is incomplete at the timeout. */
 const manySettings = Array.from({ length: 10 }, () => [Setting.InitialWindowSize, 65_535] as const);
-const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
+const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
 
-/** By time. */
-export const slowAttacks: readonly Attack[] = [
-  dripping('preface that drips', 'nothing, closed', true, 'PRI', Buffer.from(preface.slice(3))),
+/** Attacks that a timeout stops. */
+export const SLOW_ATTACKS: readonly Attack[] = [
+  dripping('preface that drips', 'nothing, closed', true, 'PRI', Buffer.from(PREFACE.slice(3))),
   dripping(
     'preface and no SETTINGS',
     'GOAWAY 4 timed out waiting for SETTINGS, closed',
     true,
-    preface,
+    PREFACE,
     settingsFrame(manySettings),
   ),
   dripping(
     'header block that drips',
     'GOAWAY 11 timed out waiting for the end of a header block, closed',
     true,
-    Buffer.concat([Buffer.from(preface), settingsFrame([]), frame(FrameType.Headers, 0, 1, block(grpcFields(put)))]),
+    Buffer.concat([Buffer.from(PREFACE), settingsFrame([]), frame(FrameType.Headers, 0, 1, block(grpcFields(PUT)))]),
     frame(FrameType.Continuation, 0, 1, new Uint8Array(100)),
   ),
   dripping(
@@ -492,36 +492,36 @@ export const slowAttacks: readonly Attack[] = [
   onTlsPort(silent('500 connections that say nothing', 500)),
 ];
 
-/** Connections that are opened, and that is all. */
+/** Opens connections and sends nothing. */
 function silent(name: string, connections: number): Attack {
   const run = async (endpoint: string): Promise<string> => {
-    const stories = Array.from({ length: connections }, async () => (await Attacker.connect(endpoint)).end());
-    return [...new Set(await Promise.all(stories))].join(' | ');
+    const outcomes = Array.from({ length: connections }, async () => (await Attacker.connect(endpoint)).end());
+    return [...new Set(await Promise.all(outcomes))].join(' | ');
   };
   return { name, ends: 'nothing, closed', run };
 }
 
 // Bytes. --------------------------------------------------------------------------------------------------------------
 
-/** So many pieces behind one another. */
-function joined(count: number, pieceOf: (at: number) => Uint8Array): Buffer {
-  return Buffer.concat(Array.from({ length: count }, (_, at) => pieceOf(at)));
+/** Concatenates `count` generated chunks. */
+function joined(count: number, chunkOf: (at: number) => Uint8Array): Buffer {
+  return Buffer.concat(Array.from({ length: count }, (_, at) => chunkOf(at)));
 }
 
 /** A prepared frame on another stream. */
-function pieceOn(streamId: number, prepared: Uint8Array): Buffer {
+function withStreamId(streamId: number, prepared: Uint8Array): Buffer {
   const copy = Buffer.from(prepared);
   copy.writeUInt32BE(streamId, 5);
   return copy;
 }
 
 function bothOn(streamId: number, first: Uint8Array, second: Uint8Array): Buffer {
-  return Buffer.concat([pieceOn(streamId, first), pieceOn(streamId, second)]);
+  return Buffer.concat([withStreamId(streamId, first), withStreamId(streamId, second)]);
 }
 
 /** A request whose first DATA frame is prepared. */
 function onStream(streamId: number, prepared: Uint8Array): Buffer {
-  return Buffer.concat([putHead(streamId), pieceOn(streamId, prepared)]);
+  return Buffer.concat([putHead(streamId), withStreamId(streamId, prepared)]);
 }
 
 /** A body as DATA frames, the last of which ends the stream. */

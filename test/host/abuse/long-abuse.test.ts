@@ -1,45 +1,45 @@
 /**
- * Every quick attack against a real server of three members, beside a client that behaves: the attack comes to its end,
- * every call of the good client succeeds, and what the server holds afterwards is what it held before.
+ * Runs every quick attack against a three-member server while a well-behaved client uses it. The attack has its
+ * expected outcome, every call of that client succeeds, and the server's resource usage returns to its baseline.
  *
- * Nothing here measures time: that is bench/abuse.ts. Attacks that come to their end by time: slow.test.ts.
+ * bench/abuse.ts measures latency. Attacks that a timeout stops are in long-slow.test.ts.
  */
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
-import { quickAttacks } from './attacks.js';
-import type { Census } from './server.js';
-import { AbuseStage, GoodClient } from './stage.js';
+import { QUICK_ATTACKS } from './attacks.js';
+import { AbuseFixture, GoodClient } from './fixture.js';
+import type { ResourceUsage } from './server.js';
 
-const mib = 1024 * 1024;
-/** What may be left over: pools, compiled code, caches. A leak of an attack is larger. */
-const leftBytesMax = 48 * mib;
+const MIB = 1024 * 1024;
+/** Allowance for pools, compiled code and caches. A leak from an attack would be larger. */
+const LEFT_BYTES_MAX = 48 * MIB;
 
-let stage: AbuseStage;
+let fixture: AbuseFixture;
 let good: GoodClient;
-let atStart: Census;
+let atStart: ResourceUsage;
 
 before(async () => {
-  stage = await AbuseStage.start();
-  good = await GoodClient.start(stage.endpoint);
+  fixture = await AbuseFixture.start();
+  good = await GoodClient.start(fixture.endpoint);
   await good.served(500);
-  atStart = await stage.census();
+  atStart = await fixture.usage();
 });
 
 after(async () => {
   await good.stop();
-  await stage.end();
+  await fixture.end();
 });
 
-for (const { name, ends, growthBytesMax = 128 * mib, run } of quickAttacks) {
+for (const { name, ends, growthBytesMax = 128 * MIB, run } of QUICK_ATTACKS) {
   it(name, async () => {
-    const before = await stage.census();
-    assert.equal(await run(stage.endpoint, stage.tlsEndpoint), ends);
+    const before = await fixture.usage();
+    assert.equal(await run(fixture.endpoint, fixture.tlsEndpoint), ends);
     await good.served(20);
     assert.deepEqual(good.failures, []);
-    const { memoryBytes, peakBytes } = await stage.censusWithin(atStart.sockets, atStart.memoryBytes + leftBytesMax);
-    const grown = Math.round((peakBytes - before.memoryBytes) / mib);
-    assert.ok(grown <= growthBytesMax / mib, `it grew by ${grown} MiB`);
-    const left = Math.round((memoryBytes - atStart.memoryBytes) / mib);
-    assert.ok(left <= leftBytesMax / mib, `${left} MiB are left over`);
+    const { memoryBytes, peakBytes } = await fixture.usageWithin(atStart.sockets, atStart.memoryBytes + LEFT_BYTES_MAX);
+    const grown = Math.round((peakBytes - before.memoryBytes) / MIB);
+    assert.ok(grown <= growthBytesMax / MIB, `it grew by ${grown} MiB`);
+    const left = Math.round((memoryBytes - atStart.memoryBytes) / MIB);
+    assert.ok(left <= LEFT_BYTES_MAX / MIB, `${left} MiB are left over`);
   });
 }

@@ -1,6 +1,6 @@
 /**
- * More connections than the process may have files open. Every listener turns away what is above its share, so that the
- * members can always open what they write, and whoever was in stays in.
+ * More connections than the file descriptor limit allows. Every listener rejects connections above its share, so that
+ * the members can always open their files and existing clients stay connected.
  *
  *     ulimit -n 256 -> 150 for the members, 17 for each of three endpoints and three metrics listeners
  */
@@ -17,36 +17,36 @@ import { freePorts } from '../../support/etcd.js';
 import { GrpcClient } from '../../support/grpc-client.js';
 import { ownDirectory, startServer } from '../../support/server-process.js';
 
-const filesMax = 256;
-const knocks = 60;
+const FILES_MAX = 256;
+const CONNECTIONS_PER_PORT = 60;
 const command = fileURLToPath(new URL('../../../lib/src/cli/main.js', import.meta.url));
 
-/** The process that knocks: on every port so often, all of it held until it ends. */
+/** In the child process: open many connections to every port and hold them until exit. */
 if (process.send !== undefined && process.argv[2] === 'knock') {
   const [metricsPort, ...ports] = process.argv.slice(3).map(Number) as [number, ...number[]];
   const sockets = new Set<Socket>();
-  const knock = (port: number): Socket => {
+  const open = (port: number): Socket => {
     const socket = connectTcp(port, '127.0.0.1');
     sockets.add(socket);
     socket.on('error', () => undefined);
     socket.resume();
     return socket.once('close', () => sockets.delete(socket));
   };
-  const silent = Array.from({ length: knocks }, () => knock(metricsPort));
+  const silent = Array.from({ length: CONNECTIONS_PER_PORT }, () => open(metricsPort));
   const settled = ports.flatMap(port =>
-    Array.from({ length: knocks }, () => {
-      const socket = knock(port);
+    Array.from({ length: CONNECTIONS_PER_PORT }, () => {
+      const socket = open(port);
       socket.once('connect', () => socket.write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0'));
-      // Let in: the server speaks first. Turned away: the end.
+      // An accepted connection receives data; a rejected one is closed.
       return new Promise(resolve => socket.once('data', resolve).once('close', resolve));
     }),
   );
-  while (silent.filter(socket => !socket.destroyed).length > knocks / 2) await new Promise(setImmediate);
+  while (silent.filter(socket => !socket.destroyed).length > CONNECTIONS_PER_PORT / 2) await new Promise(setImmediate);
   await Promise.all(settled);
   process.send(sockets.size);
 } else {
   test('a flood of connections uses no files of the members and does not affect earlier clients', flood);
-  test('a limit that leaves nothing for clients ends the start', tooFew);
+  test('the start fails if the file descriptor limit leaves none for clients', tooFew);
 }
 
 interface Server {
@@ -55,7 +55,7 @@ interface Server {
   readonly end: () => Promise<void>;
 }
 
-async function start(data: string, metricsPorts: readonly number[], limit = filesMax): Promise<Server> {
+async function start(data: string, metricsPorts: readonly number[], limit = FILES_MAX): Promise<Server> {
   const shell = ['-c', `ulimit -n ${limit}; exec "$0" "$@"`, process.execPath, command];
   const urls = Array.from({ length: 3 }, () => 'http://127.0.0.1:0').join(',');
   const flags = ['--data-dir', data, '--listen-client-urls', urls];
@@ -84,18 +84,18 @@ async function flood(t: TestContext): Promise<void> {
   const child = fork(import.meta.filename, ['knock', ...[metricsPort, ...server.ports].map(String)]);
   t.after(() => ended(child));
   const [held] = (await once(child, 'message')) as [number];
-  assert.ok(held >= 4 * 12 && held <= filesMax - 150, `${held} of ${4 * knocks} were let in`);
-  assert.ok(readdirSync(`/proc/${server.pid}/fd`).length <= filesMax - 40, 'files are left');
-  // The endpoint is full: a connection ends before anything was said.
+  assert.ok(held >= 4 * 12 && held <= FILES_MAX - 150, `${held} of ${4 * CONNECTIONS_PER_PORT} were accepted`);
+  assert.ok(readdirSync(`/proc/${server.pid}/fd`).length <= FILES_MAX - 40, 'files are left');
+  // The endpoint is full, so a new connection is closed immediately.
   await once(connectTcp(server.ports[1] as number, '127.0.0.1').resume(), 'close');
 
-  // What opens files: log segments, a state that is rewritten, a snapshot.
+  // These operations open files: WAL segments, a defragmented store, a snapshot.
   const value = 'v'.repeat(500_000);
   for (let count = 0; count < 30; count += 1) await good.put(`key-${count}`, value);
   const { grpcStatus } = await control.unary('/etcdserverpb.Maintenance/Defragment', new Uint8Array());
   assert.equal(grpcStatus, 0);
   let bytes = 0;
-  for await (const { bytes: piece } of good.snapshot()) bytes += piece.length;
+  for await (const { bytes: chunk } of good.snapshot()) bytes += chunk.length;
   assert.ok(bytes > 15_000_000);
 
   await ended(child);

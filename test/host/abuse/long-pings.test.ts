@@ -1,5 +1,5 @@
 /**
- * Pings of a client, at a real etcd and at kvorum with the same flags: who is disconnected, when, and with which words.
+ * Compares the ping policy of kvorum and etcd under the same flags: when a client is disconnected, and how.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -13,23 +13,23 @@ import { Attacker } from './attacker.js';
 const ping = frame(FrameType.Ping, 0, 0, Buffer.from('kvorum42'));
 const put = encodeMessage('PutRequest', { key: Buffer.from('k'), value: Buffer.from('v') });
 
-/** So many pings, each after the answer to the one before, with a put before each where `busy`. */
+/** Sends `times` pings, each after the previous ack. With `busy`, a put precedes each ping. */
 async function pings(endpoint: string, times: number, busy: boolean, isSecure = false): Promise<string> {
   const attacker = await Attacker.http2(endpoint, [], isSecure);
   attacker.request(1, '/etcdserverpb.Watch/Watch');
-  const answers = (): number =>
+  const acks = (): number =>
     attacker.frames.filter(({ type, flags }) => type === FrameType.Ping && flags === Flag.Ack).length;
   for (let turn = 0; turn < times && !attacker.closed; turn++) {
     const streamId = 2 * turn + 3;
     if (busy) attacker.request(streamId, '/etcdserverpb.KV/Put', put);
     if (busy) await attacker.endOf(streamId);
-    const before = answers();
+    const before = acks();
     attacker.write(ping);
-    await attacker.until(() => answers() > before);
+    await attacker.until(() => acks() > before);
   }
-  const story = attacker.story().startsWith('GOAWAY') ? await attacker.end() : `${answers()} answered`;
+  const outcome = attacker.outcome().startsWith('GOAWAY') ? await attacker.end() : `${acks()} answered`;
   attacker.destroy();
-  return story;
+  return outcome;
 }
 
 const flags: readonly (readonly string[])[] = [
@@ -38,7 +38,7 @@ const flags: readonly (readonly string[])[] = [
   ['--grpc-keepalive-min-time=1us'],
 ];
 
-test('pings are judged as by etcd', async t => {
+test('the ping limit matches etcd', async t => {
   if ((await requireEtcd(t, '3.4')) === undefined) return;
   await Promise.all(
     flags.map(async kvorumFlags => {
@@ -59,18 +59,18 @@ test('pings are judged as by etcd', async t => {
   );
 });
 
-test('pings over TLS are not judged, as by etcd: there it serves HTTP/2 by another library', async t => {
+test('pings over TLS are unlimited, as in etcd', async t => {
   if ((await requireEtcd(t, '3.4')) === undefined) return;
   const { server } = (await certificates()).of;
   const tls = [`--cert-file=${server.certFile}`, `--key-file=${server.keyFile}`];
-  const stories: string[] = [];
+  const outcomes: string[] = [];
   for (const family of ['etcd-3.4', 'kvorum'] as const) {
     const subject = await startSubject(family, { members: 1, tls });
     try {
-      for (const busy of [false, true]) stories.push(await pings(subject.endpoints[0] as string, 50, busy, true));
+      for (const busy of [false, true]) outcomes.push(await pings(subject.endpoints[0] as string, 50, busy, true));
     } finally {
       await subject.stop();
     }
   }
-  assert.deepEqual(stories, ['50 answered', '50 answered', '50 answered', '50 answered']);
+  assert.deepEqual(outcomes, ['50 answered', '50 answered', '50 answered', '50 answered']);
 });

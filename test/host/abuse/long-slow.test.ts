@@ -1,31 +1,34 @@
 /**
- * Attacks that take their time, all at once and with a server of their own: each is closed by a timeout, every call of
- * the good client beside them succeeds, and nothing is left over.
+ * Runs all slow attacks at once against a dedicated server. A timeout closes each, every call of a concurrent
+ * well-behaved client succeeds, and nothing leaks.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { slowAttacks } from './attacks.js';
-import { AbuseStage, GoodClient } from './stage.js';
+import { SLOW_ATTACKS } from './attacks.js';
+import { AbuseFixture, GoodClient } from './fixture.js';
 
-const leftBytesMax = 48 * 1024 * 1024;
+const LEFT_BYTES_MAX = 48 * 1024 * 1024;
 
-test('what says too little, too slowly is closed in time', async () => {
-  const stage = await AbuseStage.start();
+test('slow and silent connections are closed by timeouts', async () => {
+  const fixture = await AbuseFixture.start();
   try {
-    const good = await GoodClient.start(stage.endpoint);
+    const good = await GoodClient.start(fixture.endpoint);
     await good.served(100);
-    const atStart = await stage.census();
-    const stories = await Promise.all(slowAttacks.map(({ run }) => run(stage.endpoint, stage.tlsEndpoint)));
+    const atStart = await fixture.usage();
+    const outcomes = await Promise.all(SLOW_ATTACKS.map(({ run }) => run(fixture.endpoint, fixture.tlsEndpoint)));
     assert.deepEqual(
-      stories,
-      slowAttacks.map(({ ends }) => ends),
+      outcomes,
+      SLOW_ATTACKS.map(({ ends }) => ends),
     );
     await good.served(20);
     assert.deepEqual(good.failures, []);
-    const { memoryBytes } = await stage.censusWithin(atStart.sockets, atStart.memoryBytes + leftBytesMax);
-    assert.ok(memoryBytes - atStart.memoryBytes <= leftBytesMax, `${memoryBytes - atStart.memoryBytes} bytes are left`);
+    const { memoryBytes } = await fixture.usageWithin(atStart.sockets, atStart.memoryBytes + LEFT_BYTES_MAX);
+    assert.ok(
+      memoryBytes - atStart.memoryBytes <= LEFT_BYTES_MAX,
+      `${memoryBytes - atStart.memoryBytes} bytes are left`,
+    );
     await good.stop();
   } finally {
-    await stage.end();
+    await fixture.end();
   }
 });

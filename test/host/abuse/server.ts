@@ -1,9 +1,9 @@
 /**
- * The server that is attacked: three members in a process of their own, the last of them behind TLS, and a second port
- * that tells what they hold.
+ * The server under attack: three members in a separate process, the last with TLS, and a control port that reports
+ * resource usage.
  *
  *     stderr    {"endpoints": ["127.0.0.1:…", …], "control": "127.0.0.1:…"}
- *     GET /     Census: of now, after a collection of garbage, and the most memory since the last question
+ *     GET /     ResourceUsage: current, after garbage collection, and the peak since the last request
  */
 import { once } from 'node:events';
 import { readdirSync, readlinkSync } from 'node:fs';
@@ -12,17 +12,16 @@ import type { AddressInfo } from 'node:net';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { startCluster } from 'kvorum';
 
-/** What the process holds. */
-export interface Census {
+export interface ResourceUsage {
   /** Open connections. */
   readonly sockets: number;
-  /** Heap and buffers, in bytes; the members' threads included in neither. */
+  /** Bytes of heap and buffers, excluding the members' threads. */
   readonly memoryBytes: number;
-  /** The most that was seen of it since the last question, garbage included. */
+  /** Peak of `memoryBytes` since the last request, including garbage. */
   readonly peakBytes: number;
 }
 
-const sampleMs = 20;
+const SAMPLE_MS = 20;
 
 /** Run as the child's program. */
 if (process.argv[1] === import.meta.filename) {
@@ -34,11 +33,11 @@ if (process.argv[1] === import.meta.filename) {
   let peakBytes = 0;
   setInterval(() => {
     peakBytes = Math.max(peakBytes, memoryBytes());
-  }, sampleMs);
+  }, SAMPLE_MS);
   const control = createServer((_request, response) => {
-    void census().then(now => {
+    void usage().then(now => {
       response.setHeader('connection', 'close');
-      response.end(JSON.stringify({ ...now, peakBytes } satisfies Census));
+      response.end(JSON.stringify({ ...now, peakBytes } satisfies ResourceUsage));
       peakBytes = 0;
     });
   });
@@ -48,7 +47,7 @@ if (process.argv[1] === import.meta.filename) {
   process.stderr.write(`${JSON.stringify({ endpoints, control: `127.0.0.1:${port}` })}\n`);
 }
 
-async function census(): Promise<Omit<Census, 'peakBytes'>> {
+async function usage(): Promise<Omit<ResourceUsage, 'peakBytes'>> {
   for (let round = 0; round < 3; round++) {
     gc?.();
     await nextRound();
@@ -62,7 +61,7 @@ function isSocket(descriptor: string): boolean {
   try {
     return readlinkSync(`/proc/self/fd/${descriptor}`).startsWith('socket:');
   } catch {
-    return false; // It was that of the listing.
+    return false; // The descriptor of the directory listing itself.
   }
 }
 

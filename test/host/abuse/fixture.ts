@@ -1,5 +1,5 @@
 /**
- * A server to attack, a client that behaves beside the attackers, and what the server holds before and after.
+ * A server to attack, a well-behaved client, and measurements of the server's resource usage.
  */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { GrpcClient } from '../../support/grpc-client.js';
 import { encodeMessage } from '../../support/messages.js';
 import { packageRoot } from '../../support/package-root.js';
 import { type ServerProcess, startServer } from '../../support/server-process.js';
-import type { Census } from './server.js';
+import type { ResourceUsage } from './server.js';
 
 const program = fileURLToPath(new URL('./server.js', import.meta.url));
 
@@ -21,7 +21,7 @@ const { scripts } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), '
 };
 const nodeFlags = scripts.start.split(' ').filter(word => word.startsWith('--'));
 
-export class AbuseStage {
+export class AbuseFixture {
   readonly endpoints: readonly string[];
   readonly #control: string;
   readonly #server: ServerProcess;
@@ -32,8 +32,8 @@ export class AbuseStage {
     this.#control = control;
   }
 
-  /** Starts the server; `end` is owed. */
-  static async start(): Promise<AbuseStage> {
+  /** Starts the server. The caller must call `end`. */
+  static async start(): Promise<AbuseFixture> {
     const flags = [...nodeFlags, '--expose-gc', program];
     const { server, ready } = await startServer('abused kvorum', process.execPath, flags, line =>
       line.startsWith('{"endpoints"') ? (JSON.parse(line) as { endpoints: string[]; control: string }) : undefined,
@@ -41,7 +41,7 @@ export class AbuseStage {
     const writer = await GrpcClient.connect(ready.endpoints[0] as string);
     await writer.unary('/etcdserverpb.KV/Put', encodeMessage('PutRequest', { key: largeKey, value: largeValue }));
     writer.close();
-    return new AbuseStage(server, ready.endpoints, ready.control);
+    return new AbuseFixture(server, ready.endpoints, ready.control);
   }
 
   /** The endpoint that is attacked, and that the good client uses too. */
@@ -54,22 +54,22 @@ export class AbuseStage {
     return this.endpoints[2] as string;
   }
 
-  async census(): Promise<Census> {
+  async usage(): Promise<ResourceUsage> {
     const [response] = await once(get(`http://${this.#control}`), 'response');
-    return JSON.parse(await text(response)) as Census;
+    return JSON.parse(await text(response)) as ResourceUsage;
   }
 
   /**
-   * Asks until no more connections are open than `sockets`, and so many times until no more memory is held than
-   * `memoryBytes`: a close takes its time to be noticed, and buffers are kept for the next one for some seconds.
+   * Polls until at most `sockets` connections are open and, for a limited number of polls, until memory is at most
+   * `memoryBytes`. A close takes time to be noticed, and buffers stay pooled for a few seconds.
    */
-  async censusWithin(sockets: number, memoryBytes: number): Promise<Census> {
+  async usageWithin(sockets: number, memoryBytes: number): Promise<ResourceUsage> {
     let peakBytes = 0;
-    for (let asked = 0; ; asked += 1) {
-      const census = await this.census();
-      peakBytes = Math.max(peakBytes, census.peakBytes);
-      const isBack = census.memoryBytes <= memoryBytes || asked >= asksForMemory;
-      if (census.sockets <= sockets && isBack) return { ...census, peakBytes };
+    for (let polls = 0; ; polls += 1) {
+      const usage = await this.usage();
+      peakBytes = Math.max(peakBytes, usage.peakBytes);
+      const isBack = usage.memoryBytes <= memoryBytes || polls >= MEMORY_POLLS_MAX;
+      if (usage.sockets <= sockets && isBack) return { ...usage, peakBytes };
     }
   }
 
@@ -78,17 +78,17 @@ export class AbuseStage {
   }
 }
 
-/** Each takes some thirty milliseconds. */
-const asksForMemory = 500;
+/** Each poll takes about 30 ms. */
+const MEMORY_POLLS_MAX = 500;
 
 /** Keys that the good client writes; attackers watch them. */
 export const goodKey = Buffer.from('good');
-/** A key with a large value, for those who ask and never listen. */
+/** A key with a large value, for attackers that never read responses. */
 export const largeKey = Buffer.from('large');
 const largeValue = Buffer.alloc(1024 * 1024, 'x');
-const pacing = { loops: 4, valueBytes: 200 } as const;
+const PACING = { loops: 4, valueBytes: 200 } as const;
 
-/** A few puts and ranges at a time, one after the other, until it is told to stop. */
+/** Runs a few concurrent loops of puts and ranges until it is stopped. */
 export class GoodClient {
   calls = 0;
   /** Why calls failed. */
@@ -102,15 +102,15 @@ export class GoodClient {
   private constructor(client: GrpcClient, called: (latencyMs: number) => void) {
     this.#client = client;
     this.#called = called;
-    this.#loops = Array.from({ length: pacing.loops }, (_, at) => this.#loop(at));
+    this.#loops = Array.from({ length: PACING.loops }, (_, at) => this.#loop(at));
   }
 
-  /** `called` hears how long each call took. */
+  /** `called` receives the latency of each call. */
   static async start(endpoint: string, called: (latencyMs: number) => void = () => undefined): Promise<GoodClient> {
     return new GoodClient(await GrpcClient.connect(endpoint), called);
   }
 
-  /** Resolves when so many more calls have been answered: the server serves. */
+  /** Resolves when `calls` more calls have completed, or one has failed. */
   async served(calls: number): Promise<void> {
     const wanted = this.calls + calls;
     while (this.calls < wanted && this.failures.length === 0) {
@@ -128,7 +128,7 @@ export class GoodClient {
 
   async #loop(at: number): Promise<void> {
     const key = Buffer.concat([goodKey, Buffer.from(String(at))]);
-    const put = encodeMessage('PutRequest', { key, value: Buffer.alloc(pacing.valueBytes, 'v') });
+    const put = encodeMessage('PutRequest', { key, value: Buffer.alloc(PACING.valueBytes, 'v') });
     const range = encodeMessage('RangeRequest', { key });
     for (let turn = 0; !this.#stopping; turn++) {
       await this.#call(turn % 2 === 0 ? 'Put' : 'Range', turn % 2 === 0 ? put : range);
