@@ -1,8 +1,8 @@
 /**
- * A client of one member for the tests of leases: raw gRPC, answers and refusals as short values to compare.
+ * A raw gRPC client of one member for lease tests. Responses and errors are reduced to short comparable values.
  *
- * Times are the test's own monotone milliseconds. What a server promises for a TTL counts from the moment at which the
- * question left at the latest, so that is what the tests hold it against.
+ * Times are the test's monotonic milliseconds. A TTL starts no earlier than when its request was sent, so the tests
+ * measure from that moment.
  */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
@@ -11,11 +11,11 @@ import { GrpcClient, type GrpcStream } from '../../support/grpc-client.js';
 import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
 import { patienceMs } from '../../support/patience.js';
 
-/** A member's turn reads the clock before it takes what has come: so much may be missing from a TTL on a busy machine. */
-export const clockSlackMs = 50;
+/** A member reads the clock before it receives requests, so a TTL may be this much shorter on a busy machine. */
+export const CLOCK_SLACK_MS = 50;
 
-/** An answer that is an error: `5 etcdserver: requested lease not found`. */
-export class Refusal extends Error {}
+/** An error response, such as `5 etcdserver: requested lease not found`. */
+export class RpcError extends Error {}
 
 export function pause(ms: number): Promise<void> {
   return new Promise(resolve => setTimeout(resolve, ms));
@@ -45,7 +45,7 @@ export class LeaseClient {
     return new LeaseClient(await GrpcClient.connect(new URL(member.endpoint).host));
   }
 
-  /** One that is closed when the test ends. */
+  /** Connects a client that is closed when the test ends. */
   static async connectFor(context: TestContext, member: ClusterMember): Promise<LeaseClient> {
     const client = await LeaseClient.connect(member);
     context.after(() => client.close());
@@ -59,8 +59,8 @@ export class LeaseClient {
   async call(path: string, message: string, request: Message, deadlineMs = patienceMs): Promise<Message> {
     const body = encodeMessage(`${message}Request`, request);
     const { grpcStatus, grpcMessage, messages } = await this.grpc.unary(`/etcdserverpb.${path}`, body, { deadlineMs });
-    if (grpcStatus !== 0) throw new Refusal(`${grpcStatus} ${grpcMessage}`);
-    return decodeMessage(`${message}Response`, messages[0] ?? assert.fail('an answer has a message'));
+    if (grpcStatus !== 0) throw new RpcError(`${grpcStatus} ${grpcMessage}`);
+    return decodeMessage(`${message}Response`, messages[0] ?? assert.fail('the response has no message'));
   }
 
   async grant(ID: bigint, ttlSeconds: number, deadlineMs?: number): Promise<{ id: bigint; ttlSeconds: number }> {
@@ -75,10 +75,10 @@ export class LeaseClient {
   }
 
   async timeToLive(ID: bigint, deadlineMs?: number): Promise<LeaseTime> {
-    const answer = await this.call('Lease/LeaseTimeToLive', 'LeaseTimeToLive', { ID, keys: true }, deadlineMs);
-    assert.equal(answer.ID, ID);
-    const keys = (answer.keys as Uint8Array[]).map(String).sort();
-    return { ttlSeconds: Number(answer.TTL), grantedSeconds: Number(answer.grantedTTL), keys };
+    const response = await this.call('Lease/LeaseTimeToLive', 'LeaseTimeToLive', { ID, keys: true }, deadlineMs);
+    assert.equal(response.ID, ID);
+    const keys = (response.keys as Uint8Array[]).map(String).sort();
+    return { ttlSeconds: Number(response.TTL), grantedSeconds: Number(response.grantedTTL), keys };
   }
 
   async list(): Promise<bigint[]> {
@@ -96,17 +96,17 @@ export class LeaseClient {
     await this.call('KV/DeleteRange', 'DeleteRange', { key: Buffer.from(key) });
   }
 
-  /** The keys there are, as `key@lease`, and the revision. */
+  /** Returns the keys with `prefix` as `key@lease`, and the revision. */
   async keys(prefix: string, more: Message = {}, deadlineMs?: number): Promise<{ keys: string[]; revision: number }> {
     const range = { key: Buffer.from(prefix), range_end: Buffer.from(`${prefix}\xff`, 'latin1'), ...more };
-    // A read that was asked of a former leader is refused; clients ask it again.
+    // A read that was sent to a previous leader fails, and clients retry it.
     const again = (error: Error): Promise<Message> => {
       if (!error.message.endsWith('leader changed')) throw error;
       return this.call('KV/Range', 'Range', range, deadlineMs);
     };
-    const answer = await this.call('KV/Range', 'Range', range, deadlineMs).catch(again);
-    const keys = (answer.kvs as Message[]).map(({ key, lease }) => `${key}@${lease}`);
-    return { keys, revision: revisionOf(answer) };
+    const response = await this.call('KV/Range', 'Range', range, deadlineMs).catch(again);
+    const keys = (response.kvs as Message[]).map(({ key, lease }) => `${key}@${lease}`);
+    return { keys, revision: revisionOf(response) };
   }
 
   async hashKv(revision: number): Promise<number> {
@@ -118,7 +118,7 @@ export class LeaseClient {
     return new KeepAlives(this.grpc.stream('/etcdserverpb.Lease/LeaseKeepAlive', { metadata }));
   }
 
-  /** Watches a prefix and hears of deletions; begins before this resolves. */
+  /** Watches a prefix for deletions. Resolves once the watch is created. */
   async deletions(prefix: string): Promise<Deletions> {
     const stream = this.grpc.stream('/etcdserverpb.Watch/Watch');
     const create = { key: Buffer.from(prefix), range_end: Buffer.from(`${prefix}\xff`, 'latin1'), filters: [0] };
@@ -143,7 +143,7 @@ export class KeepAlives {
     this.stream.send(encodeMessage('LeaseKeepAliveRequest', { ID }));
   }
 
-  /** The next answer; undefined when the stream has ended. */
+  /** Returns the next response, or undefined if the stream has ended. */
   async next(): Promise<{ id: bigint; ttlSeconds: number } | undefined> {
     const { value, done } = await this.stream.next();
     if (done === true) return undefined;
@@ -151,12 +151,13 @@ export class KeepAlives {
     return { id: ID as bigint, ttlSeconds: Number(TTL) };
   }
 
-  /** Asks for one renewal and resolves with the TTL that is answered. */
+  /** Renews the lease once and resolves with its TTL. */
   async renew(id: bigint): Promise<number> {
     this.send(id);
-    const answer = (await this.next()) ?? assert.fail(`the stream ended: ${JSON.stringify(await this.stream.status)}`);
-    assert.equal(answer.id, id);
-    return answer.ttlSeconds;
+    const response =
+      (await this.next()) ?? assert.fail(`the stream ended: ${JSON.stringify(await this.stream.status)}`);
+    assert.equal(response.id, id);
+    return response.ttlSeconds;
   }
 }
 
@@ -169,7 +170,7 @@ export class Deletions {
 
   /** The deletions of the next revisions, until `count` keys are gone. */
   async next(count: number | (() => number)): Promise<Deletion[]> {
-    const heard = new Map<number, { revision: number; keys: string[]; seenMs: number }>();
+    const observed = new Map<number, { revision: number; keys: string[]; seenMs: number }>();
     for (let seen = 0; seen < (typeof count === 'number' ? count : count()); ) {
       const { value, done } = await this.#stream.next();
       if (done === true) assert.fail(`the watch ended: ${JSON.stringify(await this.#stream.status)}`);
@@ -177,12 +178,12 @@ export class Deletions {
       for (const { type, kv } of decodeMessage('WatchResponse', value).events as Message[]) {
         assert.equal(type, 1, 'only deletions');
         const revision = Number((kv as Message).mod_revision);
-        const deletion = heard.get(revision) ?? { revision, keys: [], seenMs };
-        heard.set(revision, deletion);
+        const deletion = observed.get(revision) ?? { revision, keys: [], seenMs };
+        observed.set(revision, deletion);
         deletion.keys.push(String((kv as Message).key));
         seen += 1;
       }
     }
-    return [...heard.values()];
+    return [...observed.values()];
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Leases on real clusters: what their calls do through any member, and what becomes of them when members die, stop or
- * all begin again. Never early (L1), never shortened by a change of leaders (L2), one revision for all keys (L4), no
- * success for what is gone (L6).
+ * Leases on real clusters: their calls through any member, and their behavior when members are killed, stopped or
+ * restarted. A lease never expires early (L1) and is never shortened by a leader change (L2). Its keys are deleted in
+ * one revision (L4), and no call succeeds for a lease that is gone (L6).
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -10,44 +10,44 @@ import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import type { Cluster, ClusterMember } from 'kvorum';
 import { followersOf, leaderOf, startTestCluster, until } from '../../support/cluster.js';
-import { clockSlackMs, type Deletion, LeaseClient, pause, Refusal } from './lease-client.js';
+import { CLOCK_SLACK_MS, type Deletion, LeaseClient, pause, RpcError } from './lease-client.js';
 
-const unknown = { ttlSeconds: -1, grantedSeconds: 0, keys: [] };
+const UNKNOWN = { ttlSeconds: -1, grantedSeconds: 0, keys: [] };
 
 /** Members that elect within a few hundred milliseconds: the shortest TTL is one second. */
-const quick = { electionTimeoutMs: 250, heartbeatIntervalMs: 50 } as const;
+const QUICK = { electionTimeoutMs: 250, heartbeatIntervalMs: 50 } as const;
 
 async function everyMember(context: TestContext, cluster: Cluster): Promise<LeaseClient[]> {
   return Promise.all(cluster.members.map(member => LeaseClient.connectFor(context, member)));
 }
 
 /** Every member holds the same history. */
-async function assertAlike(clients: readonly LeaseClient[]): Promise<void> {
+async function assertConsistent(clients: readonly LeaseClient[]): Promise<void> {
   const revisions = await Promise.all(clients.map(async client => (await client.keys('none')).revision));
   const revision = Math.min(...revisions);
   const hashes = await Promise.all(clients.map(client => client.hashKv(revision)));
   assert.equal(new Set(hashes).size, 1, `hashes at ${revision}: ${hashes}`);
 }
 
-/** Puts a key on a short lease; false: on a slow machine it may be over by now. */
+/** Puts a key with a short lease. Returns false if the lease has already expired, as it may on a slow machine. */
 async function putInTime(client: LeaseClient, key: string, lease: bigint): Promise<boolean> {
   try {
     await client.put(key, lease);
     return true;
   } catch (error) {
-    if (error instanceof Refusal && error.message.endsWith('lease not found')) return false;
+    if (error instanceof RpcError && error.message.endsWith('lease not found')) return false;
     throw error;
   }
 }
 
-test('grants, lists and questions through any member', async context => {
+test('Grant, Leases and TimeToLive work through any member', async context => {
   const cluster = await startTestCluster(context);
   const client = await LeaseClient.connectFor(context, followersOf(cluster)[0]);
   const chosen = await client.grant(0n, 60);
   assert.ok(chosen.id > 0n, `a positive id: ${chosen.id}`);
   assert.equal(chosen.ttlSeconds, 60);
   const [lowest, highest] = [-(2n ** 63n), 2n ** 63n - 1n];
-  for (const [id, asked, given] of [
+  for (const [id, requested, given] of [
     [77n, 30, 30],
     [-5n, 40, 40],
     [lowest, 9_000_000_000, 9_000_000_000],
@@ -55,7 +55,7 @@ test('grants, lists and questions through any member', async context => {
     [6n, 0, 2],
     [7n, -100, 2],
   ] as const) {
-    assert.deepEqual(await client.grant(id, asked), { id, ttlSeconds: given });
+    assert.deepEqual(await client.grant(id, requested), { id, ttlSeconds: given });
   }
   await assert.rejects(client.grant(-5n, 60), { message: '9 etcdserver: lease already exists' });
   await assert.rejects(client.grant(9n, 9_000_000_001), { message: '11 etcdserver: too large lease TTL' });
@@ -66,7 +66,7 @@ test('grants, lists and questions through any member', async context => {
   assert.deepEqual(await leader.list(), [77n, -5n, highest, chosen.id, lowest], 'soonest expiry first');
   await leader.keepAlives().renew(77n);
   for (const each of await everyMember(context, cluster)) {
-    assert.deepEqual(await each.timeToLive(9n), unknown);
+    assert.deepEqual(await each.timeToLive(9n), UNKNOWN);
     const { ttlSeconds, ...rest } = await each.timeToLive(-5n);
     assert.deepEqual(rest, { grantedSeconds: 40, keys: [] });
     assert.ok(ttlSeconds >= 20 && ttlSeconds < 40, `what is left, rounded down: ${ttlSeconds}`);
@@ -97,22 +97,22 @@ test('keys move between leases and leave them; a revocation deletes the rest in 
   assert.equal(await other.revoke(1n), revision + 1);
   assert.deepEqual((await client.keys('k')).keys, ['k4@-2', 'k5@0']);
   for (const watch of watches) {
-    const heard = (await watch.next(6)).map(deletion => [deletion.revision, ...deletion.keys]);
-    assert.deepEqual(heard, [
+    const observed = (await watch.next(6)).map(deletion => [deletion.revision, ...deletion.keys]);
+    assert.deepEqual(observed, [
       [revision - 1, 'k6'],
       [revision + 1, 'k\x00', 'k1', 'k1x', 'k2', 'k3'],
     ]);
   }
-  assert.deepEqual(await third.timeToLive(1n), unknown);
+  assert.deepEqual(await third.timeToLive(1n), UNKNOWN);
   assert.equal(await client.keepAlives().renew(1n), 0);
-  await assertAlike([client, other, third]);
+  await assertConsistent([client, other, third]);
 });
 
-test('a keep-alive that comes as its lease expires is told TTL 0 only when the keys are gone (L6)', async context => {
-  const cluster = await startTestCluster(context, quick);
+test('a keep-alive that races with expiry gets TTL 0 only after the keys are deleted (L6)', async context => {
+  const cluster = await startTestCluster(context, QUICK);
   const clients = await everyMember(context, cluster);
   let gone = 0;
-  const life = async (number: number): Promise<void> => {
+  const runLease = async (number: number): Promise<void> => {
     const id = BigInt(number);
     const client = clients[number % 3] as LeaseClient;
     const sentMs = performance.now();
@@ -122,23 +122,23 @@ test('a keep-alive that comes as its lease expires is told TTL 0 only when the k
     const ttlSeconds = await client.keepAlives().renew(id);
     if (ttlSeconds === 0) {
       gone += 1;
-      assert.ok(performance.now() - sentMs > 1_000 - clockSlackMs, 'not early');
+      assert.ok(performance.now() - sentMs > 1_000 - CLOCK_SLACK_MS, 'not early');
       for (const each of clients) assert.deepEqual((await each.keys(`k${id}.`)).keys, []);
-      assert.deepEqual(await client.timeToLive(id), unknown);
+      assert.deepEqual(await client.timeToLive(id), UNKNOWN);
     } else {
       assert.equal(ttlSeconds, 1);
       assert.deepEqual((await client.keys(`k${id}.`)).keys, [`k${id}.@${id}`]);
     }
   };
   for (let first = 1; gone === 0; first += 40) {
-    await Promise.all(Array.from({ length: 40 }, (_, number) => life(first + number)));
+    await Promise.all(Array.from({ length: 40 }, (_, number) => runLease(first + number)));
   }
 });
 
-test('2,000 leases of 2 s whose leader dies end one after the other, none early, none left', async context => {
+test('2,000 leases expire at a limited rate after a leader kill, none early and none missed', async context => {
   const count = 2_000;
   let left = count + 1;
-  // Members that give a busy leader its second: the one whose client waits must not lead by then.
+  // Use the default election timeout, so that the client's member does not replace a busy leader.
   const cluster = await startTestCluster(context);
   const client = await LeaseClient.connectFor(context, followersOf(cluster)[0]);
   const deletions = await client.deletions('k');
@@ -148,22 +148,22 @@ test('2,000 leases of 2 s whose leader dies end one after the other, none early,
     await client.grant(BigInt(number), 2);
     return putInTime(client, `k${number}`, BigInt(number));
   };
-  const heard = deletions.next(() => left);
+  const observed = deletions.next(() => left);
   for (let from = 1; from <= count; from += 500) {
     const inTime = await Promise.all(Array.from({ length: 500 }, (_, at) => grant(from + at)));
     left -= inTime.filter(each => !each).length;
   }
-  // When this one ends it is certain how many there are.
+  // When this last lease expires, the expected count is final.
   for (let number = count + 1; !(await grant(number)); number += 1);
   const leader = leaderOf(cluster);
   const killedMs = performance.now();
   await leader.kill();
-  const all = await heard;
+  const all = await observed;
   const early = all.filter(({ keys: [key], seenMs }) => {
     const grantedMs = sentMs.get(key as string)!;
-    // What was due before the kill the former leader may have revoked, even if it is heard of later.
+    // The previous leader may have revoked leases that were due before the kill, even if the event arrives later.
     const sinceMs = grantedMs + 2_000 < killedMs ? grantedMs : killedMs;
-    return seenMs < sinceMs + 2_000 - clockSlackMs;
+    return seenMs < sinceMs + 2_000 - CLOCK_SLACK_MS;
   });
   assert.deepEqual(early, []);
   assert.equal(all.length, left, 'a revision each');
@@ -175,8 +175,8 @@ test('2,000 leases of 2 s whose leader dies end one after the other, none early,
   assert.deepEqual(await client.list(), []);
 });
 
-test('200 streams whose leader dies: a cancelled one is forgotten, every other is answered once', async context => {
-  const cluster = await startTestCluster(context, quick);
+test('after a leader kill, each of 200 keep-alive streams gets one response per request unless canceled', async context => {
+  const cluster = await startTestCluster(context, QUICK);
   const client = await LeaseClient.connectFor(context, followersOf(cluster)[0]);
   await client.grant(5n, 60);
   const streams = Array.from({ length: 200 }, () => client.keepAlives());
@@ -191,25 +191,25 @@ test('200 streams whose leader dies: a cancelled one is forgotten, every other i
   await killed;
   for (const stream of kept) {
     stream.stream.halfClose();
-    const answers = [await stream.next(), await stream.next(), await stream.next()];
-    assert.deepEqual(answers, [{ id: 5n, ttlSeconds: 60 }, { id: 6n, ttlSeconds: 0 }, undefined]);
+    const responses = [await stream.next(), await stream.next(), await stream.next()];
+    assert.deepEqual(responses, [{ id: 5n, ttlSeconds: 60 }, { id: 6n, ttlSeconds: 0 }, undefined]);
     assert.deepEqual(await stream.stream.status, { grpcStatus: 0, grpcMessage: '' });
   }
   await until(() => cluster.leader() !== undefined);
   assert.equal(await client.keepAlives().renew(5n), 60);
 });
 
-// Mostly waiting, so side by side.
-describe('members that die, stop and begin again', { concurrency: 3 }, () => {
+// Concurrent, because these tests mostly wait.
+describe('leases across kills, stops and restarts', { concurrency: 3 }, () => {
   const cases = [
     ['the leader is killed after a renewal', 300, (member: ClusterMember) => member.kill()],
     ['the leader is killed right before the expiry', 1_700, (member: ClusterMember) => member.kill()],
-    ['the leader is stopped in order', 1_000, (member: ClusterMember) => member.stop()],
+    ['the leader is stopped gracefully', 1_000, (member: ClusterMember) => member.stop()],
   ] as const;
   for (const [name, afterMs, takeDown] of cases) {
-    /** False: the lease was over before anything had begun. */
-    const play = async (context: TestContext): Promise<boolean> => {
-      const cluster = await startTestCluster(context, quick);
+    /** Returns false if the lease expired before the scenario began. */
+    const runScenario = async (context: TestContext): Promise<boolean> => {
+      const cluster = await startTestCluster(context, QUICK);
       const leader = leaderOf(cluster);
       const clients = await Promise.all(followersOf(cluster).map(each => LeaseClient.connectFor(context, each)));
       const [client] = clients as [LeaseClient];
@@ -225,7 +225,7 @@ describe('members that die, stop and begin again', { concurrency: 3 }, () => {
       const leads = cluster.leader() === leader;
       const beginsMs = performance.now();
       await takeDown(leader);
-      const inTime = leads && performance.now() < renewedMs + 2_000 - clockSlackMs;
+      const inTime = leads && performance.now() < renewedMs + 2_000 - CLOCK_SLACK_MS;
       const [first, second] = (await deleted) as [Deletion[], Deletion[]];
       const what = ({ keys, revision }: Deletion) => ({ keys, revision });
       assert.deepEqual(first.map(what), second.map(what), 'on every member the same');
@@ -235,27 +235,27 @@ describe('members that die, stop and begin again', { concurrency: 3 }, () => {
         'one revision (L4)',
       );
       const seenMs = Math.min(first[0]!.seenMs, second[0]!.seenMs);
-      assert.ok(seenMs >= renewedMs + 2_000 - clockSlackMs, `early by ${renewedMs + 2_000 - seenMs} ms (L1)`);
-      // On a machine so busy that the leader went too late, or another led by then, L1 is all there is to check.
-      if (inTime) assert.ok(seenMs >= beginsMs + 2_000 - clockSlackMs, 'the next leader began anew (L2)');
+      assert.ok(seenMs >= renewedMs + 2_000 - CLOCK_SLACK_MS, `early by ${renewedMs + 2_000 - seenMs} ms (L1)`);
+      // If the machine was so busy that the leader went down too late or had changed, only L1 can be checked.
+      if (inTime) assert.ok(seenMs >= beginsMs + 2_000 - CLOCK_SLACK_MS, 'the new leader restarted the TTL (L2)');
       assert.equal(await renewals.renew(5n), 0);
       await leader.start();
       const back = await LeaseClient.connectFor(context, leader);
       assert.deepEqual((await back.keys('k')).keys, []);
       assert.deepEqual(await back.list(), []);
-      await assertAlike([...clients, back]);
+      await assertConsistent([...clients, back]);
       return true;
     };
-    test(`${name}: its leases have their whole time again, and end everywhere at once`, async context => {
-      while (!(await play(context)));
+    test(`${name}: its leases get their full TTL again and expire on all members in one revision`, async context => {
+      while (!(await runScenario(context)));
     });
   }
 
-  test('a cluster that begins again finds its leases and their keys', async context => {
+  test('a restarted cluster recovers its leases and their keys', async context => {
     const dataDir = mkdtempSync(join(tmpdir(), 'kvorum-leases-'));
     context.after(() => rmSync(dataDir, { recursive: true, force: true }));
-    const former = await startTestCluster(context, { dataDir });
-    const before = await LeaseClient.connect(leaderOf(former));
+    const previous = await startTestCluster(context, { dataDir });
+    const before = await LeaseClient.connect(leaderOf(previous));
     for (const [id, ttlSeconds] of [
       [1n, 600],
       [-2n, 300],
@@ -271,45 +271,45 @@ describe('members that die, stop and begin again', { concurrency: 3 }, () => {
     const lastMs = performance.now();
     await before.keepAlives().renew(3n);
     before.close();
-    await former.close();
+    await previous.close();
     const cluster = await startTestCluster(context, { dataDir });
     const clients = await everyMember(context, cluster);
     const client = await LeaseClient.connectFor(context, leaderOf(cluster));
     const deletions = await client.deletions('k');
     const listed = await client.list();
-    // On a slow machine the short one is over by now.
+    // On a slow machine the short lease has already expired.
     assert.deepEqual(listed, performance.now() < lastMs + 4_000 ? [3n, -2n, 1n] : [...listed.slice(0, -2), -2n, 1n]);
     assert.deepEqual((await client.timeToLive(1n)).keys, ['k1']);
     const { ttlSeconds, grantedSeconds, keys } = await client.timeToLive(-2n);
     assert.deepEqual({ grantedSeconds, keys }, { grantedSeconds: 300, keys: ['k-2', 'k-2-moved', 'k1-moved'] });
     // The new leader has added an election timeout, so that even a fresh lease may have its whole TTL left.
-    assert.ok(ttlSeconds >= 290 && ttlSeconds <= 301, `its whole time again: ${ttlSeconds}`);
-    assert.deepEqual(await client.timeToLive(4n), unknown);
+    assert.ok(ttlSeconds >= 290 && ttlSeconds <= 301, `the full TTL again: ${ttlSeconds}`);
+    assert.deepEqual(await client.timeToLive(4n), UNKNOWN);
     const [expired] = (await deletions.next(2)) as [Deletion];
     assert.deepEqual(expired.keys, ['k3', 'k3-moved']);
-    assert.ok(expired.seenMs >= lastMs + 4_000 - clockSlackMs, 'not early');
+    assert.ok(expired.seenMs >= lastMs + 4_000 - CLOCK_SLACK_MS, 'not early');
     await client.revoke(-2n);
     for (const each of clients) assert.deepEqual((await each.keys('k')).keys, ['k1@1']);
-    await assertAlike(clients);
+    await assertConsistent(clients);
   });
 
-  test('no leader: questions end with etcd’s errors after the request timeout, leases lose no time', async context => {
-    const cluster = await startTestCluster(context, quick);
+  test("without a leader, requests time out with etcd's errors and leases do not expire", async context => {
+    const cluster = await startTestCluster(context, QUICK);
     const [survivor, second] = followersOf(cluster);
     const leader = leaderOf(cluster);
     const client = await LeaseClient.connectFor(context, survivor);
-    // Two seconds may be over before the leader is.
+    // A 2 s lease could expire before the leader is killed.
     await client.grant(5n, 5);
     await client.put('k', 5n);
     await Promise.all([leader.kill(), second.kill()]);
-    const timeoutMs = 5_000 + 2 * quick.electionTimeoutMs;
+    const timeoutMs = 5_000 + 2 * QUICK.electionTimeoutMs;
     const beganMs = performance.now();
     const tookMs = (): number => performance.now() - beganMs;
     let timedOut = false;
     const after = async (what: Promise<unknown>): Promise<void> => {
       await what;
       const ms = tookMs();
-      assert.ok(ms >= timeoutMs - clockSlackMs, `after the request timeout: ${ms} ms`);
+      assert.ok(ms >= timeoutMs - CLOCK_SLACK_MS, `after the request timeout: ${ms} ms`);
       timedOut = true;
     };
     const noLeader = { grpcStatus: 14, grpcMessage: 'etcdserver: no leader' };
@@ -324,14 +324,14 @@ describe('members that die, stop and begin again', { concurrency: 3 }, () => {
       after(assert.rejects(client.timeToLive(5n), { message: '14 etcdserver: no leader' })),
       after(assert.rejects(client.grant(6n, 60), { message: '4 context deadline exceeded' })),
       after(assert.rejects(client.revoke(5n), { message: '4 context deadline exceeded' })),
-      ends({ hasleader: 'true' }).then(() => assert.ok(!timedOut, 'who asks for a leader hears sooner')),
-      client.list().then(ids => assert.deepEqual(ids, [5n], 'the local table answers')),
+      ends({ hasleader: 'true' }).then(() => assert.ok(!timedOut, 'a request with hasleader fails sooner')),
+      client.list().then(ids => assert.deepEqual(ids, [5n], 'served from the local table')),
     ]);
     const againMs = performance.now();
     const deletions = await client.deletions('k');
     await Promise.all([leader.start(), second.start()]);
     const [expired] = (await deletions.next(1)) as [Deletion];
-    assert.ok(expired.seenMs >= againMs + 5_000 - clockSlackMs, 'nothing expired without a leader');
-    assert.deepEqual(await client.list(), [], 'what was refused has not happened later');
+    assert.ok(expired.seenMs >= againMs + 5_000 - CLOCK_SLACK_MS, 'nothing expired without a leader');
+    assert.deepEqual(await client.list(), [], 'the failed grant was not applied later');
   });
 });

@@ -1,14 +1,13 @@
 /**
- * Clients that grant, renew, use and revoke short leases, while random members are killed all the time,
- * now and then two at once.
+ * Clients grant, renew, use and revoke short leases while random members are killed, sometimes two at once.
  *
- * The oracle knows of each lease until when it must exist (its TTL after the last renewal that was answered had been
- * asked for), whether somebody may have revoked it, and whether it was reported gone:
+ * For each lease the oracle tracks until when it must exist (its TTL after the last acknowledged renewal was sent),
+ * whether a client may have revoked it, and whether it was reported gone:
  *
- *   before `safeUntilMs`   every answer says that it exists, and every key that was put on it does
- *   once reported gone     no later answer says that it exists, and none of its keys does
+ *   before `safeUntilMs`   every response reports that it exists, and every key that was put on it does
+ *   once reported gone     no later response reports that it exists, and none of its keys does
  *
- * In the end all leases run out on all members, and all members hold the same history.
+ * Finally all leases expire on all members, and all members have the same history.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -16,13 +15,13 @@ import type { Cluster, ClusterMember } from 'kvorum';
 import { Prng } from '../../../src/base/prng.js';
 import { startTestCluster, until } from '../../support/cluster.js';
 import { newSeed } from '../../support/seeds.js';
-import { clockSlackMs, type KeepAlives, LeaseClient, pause, Refusal } from './lease-client.js';
+import { CLOCK_SLACK_MS, type KeepAlives, LeaseClient, pause, RpcError } from './lease-client.js';
 
-/** As long at least, and until everything has happened. */
-const runMs = 10_000;
-const workers = 8;
-const leasesPerWorker = 4;
-const callDeadlineMs = 3_000;
+/** Minimum duration. The test also runs until every kind of event has occurred. */
+const RUN_MS = 10_000;
+const WORKERS = 8;
+const LEASES_PER_WORKER = 4;
+const CALL_DEADLINE_MS = 3_000;
 
 class ModelLease {
   readonly id: bigint;
@@ -30,9 +29,9 @@ class ModelLease {
   safeUntilMs: number;
   /** A revocation was sent: from then on it may be gone any time. */
   revoking = false;
-  /** Nobody renews it any more, or hardly. */
+  /** The lease is rarely renewed any more. */
   abandoned = false;
-  /** When the answer came that it is gone. */
+  /** When a response first reported the lease as gone. */
   goneMs = Number.POSITIVE_INFINITY;
   readonly keys = new Set<string>();
 
@@ -42,26 +41,26 @@ class ModelLease {
     this.safeUntilMs = sentMs + this.ttlMs;
   }
 
-  /** An answer to a question that left at `sentMs` says whether the lease, or something on it, exists. */
-  heard(exists: boolean, sentMs: number, what: string): void {
+  /** Checks a response to a request sent at `sentMs`, which reports whether the lease or one of its keys exists. */
+  check(exists: boolean, sentMs: number, what: string): void {
     const nowMs = performance.now();
     if (exists) {
       assert.ok(sentMs <= this.goneMs, `lease ${this.id} was gone and is back: ${what}`);
       return;
     }
-    const missingMs = this.safeUntilMs - clockSlackMs - nowMs;
+    const missingMs = this.safeUntilMs - CLOCK_SLACK_MS - nowMs;
     assert.ok(this.revoking || missingMs <= 0, `lease ${this.id} is gone ${missingMs} ms early: ${what}`);
   }
 
   gone(): void {
-    if (this.goneMs === Number.POSITIVE_INFINITY) counts[this.revoking ? 'revoked' : 'expired'] += 1;
+    if (this.goneMs === Number.POSITIVE_INFINITY) COUNTS[this.revoking ? 'revoked' : 'expired'] += 1;
     this.goneMs = Math.min(this.goneMs, performance.now());
   }
 }
 
-const counts = { granted: 0, renewed: 0, revoked: 0, expired: 0, checked: 0, unanswered: 0 };
+const COUNTS = { granted: 0, renewed: 0, revoked: 0, expired: 0, checked: 0, failed: 0 };
 
-/** One client after the other on random members, each until its connection breaks or it has had enough. */
+/** Uses one connection at a time to a random member, until it breaks or is replaced at random. */
 class Worker {
   readonly #number: number;
   readonly #cluster: Cluster;
@@ -77,15 +76,15 @@ class Worker {
     this.#prng = new Prng(seed + number);
   }
 
-  async run(over: () => boolean): Promise<void> {
-    while (!over()) {
+  async run(isDone: () => boolean): Promise<void> {
+    while (!isDone()) {
       try {
         await this.#step();
       } catch (error) {
-        // A wrong answer ends the test; none, or a refusal, is what faults bring.
+        // A wrong response fails the test. Missing responses and errors are expected under faults.
         if (error instanceof assert.AssertionError) throw error;
-        counts.unanswered += 1;
-        if (!(error instanceof Refusal) || this.#prng.nextBelow(3) === 0) this.#disconnect();
+        COUNTS.failed += 1;
+        if (!(error instanceof RpcError) || this.#prng.nextBelow(3) === 0) this.#disconnect();
         await pause(20);
       }
     }
@@ -106,19 +105,19 @@ class Worker {
     else if (dice < 92) await pause(this.#prng.nextBelow(1_200));
     else await pause(this.#prng.nextBelow(60));
     const wanted = this.#leases.filter(({ goneMs }) => goneMs === Number.POSITIVE_INFINITY);
-    if (wanted.length < leasesPerWorker && this.#client !== undefined) await this.#grant(this.#client);
+    if (wanted.length < LEASES_PER_WORKER && this.#client !== undefined) await this.#grant(this.#client);
   }
 
   async #grant(client: LeaseClient): Promise<void> {
     this.#granted += 1;
     const id = BigInt(this.#number * 100_000 + this.#granted);
     const sentMs = performance.now();
-    const { ttlSeconds } = await client.grant(id, 1 + this.#prng.nextBelow(2), callDeadlineMs);
+    const { ttlSeconds } = await client.grant(id, 1 + this.#prng.nextBelow(2), CALL_DEADLINE_MS);
     this.#leases.push(new ModelLease(id, ttlSeconds, sentMs));
-    counts.granted += 1;
+    COUNTS.granted += 1;
   }
 
-  /** Some of its leases at once, answered in their order. */
+  /** Renews several leases at once and expects the responses in order. */
   async #renew(client: LeaseClient): Promise<void> {
     const some = this.#recent().filter(({ abandoned }) => this.#prng.nextBelow(20) < (abandoned ? 1 : 14));
     this.#renewals ??= client.keepAlives();
@@ -126,20 +125,20 @@ class Worker {
     const sentMs = performance.now();
     for (const { id } of some) renewals.send(id);
     for (const lease of some) {
-      const answer = await renewals.next();
-      if (answer === undefined) {
+      const response = await renewals.next();
+      if (response === undefined) {
         this.#renewals = undefined;
         throw new Error('the stream ended');
       }
-      assert.equal(answer.id, lease.id, 'answers come in the order of the questions');
-      lease.heard(answer.ttlSeconds > 0, sentMs, 'renewal');
-      if (answer.ttlSeconds === 0) {
+      assert.equal(response.id, lease.id, 'responses arrive in request order');
+      lease.check(response.ttlSeconds > 0, sentMs, 'renewal');
+      if (response.ttlSeconds === 0) {
         lease.gone();
         continue;
       }
-      assert.equal(answer.ttlSeconds * 1_000, lease.ttlMs);
+      assert.equal(response.ttlSeconds * 1_000, lease.ttlMs);
       lease.safeUntilMs = Math.max(lease.safeUntilMs, sentMs + lease.ttlMs);
-      counts.renewed += 1;
+      COUNTS.renewed += 1;
     }
   }
 
@@ -149,14 +148,14 @@ class Worker {
     const key = `k${lease.id}.${this.#prng.nextBelow(3)}`;
     const sentMs = performance.now();
     try {
-      await client.put(key, lease.id, {}, callDeadlineMs);
+      await client.put(key, lease.id, {}, CALL_DEADLINE_MS);
     } catch (error) {
-      if (!(error instanceof Refusal) || !error.message.startsWith('5 ')) throw error;
-      lease.heard(false, sentMs, 'put');
+      if (!(error instanceof RpcError) || !error.message.startsWith('5 ')) throw error;
+      lease.check(false, sentMs, 'put');
       lease.gone();
       return;
     }
-    lease.heard(true, sentMs, 'put');
+    lease.check(true, sentMs, 'put');
     lease.keys.add(key);
   }
 
@@ -164,12 +163,12 @@ class Worker {
     const lease = this.#someLease();
     if (lease === undefined) return;
     const sentMs = performance.now();
-    const { ttlSeconds, grantedSeconds } = await client.timeToLive(lease.id, callDeadlineMs);
-    lease.heard(grantedSeconds > 0, sentMs, 'time to live');
+    const { ttlSeconds, grantedSeconds } = await client.timeToLive(lease.id, CALL_DEADLINE_MS);
+    lease.check(grantedSeconds > 0, sentMs, 'time to live');
     if (grantedSeconds === 0) lease.gone();
-    // One that is past its time waits for its revocation.
-    else lease.heard(ttlSeconds >= 0 || lease.safeUntilMs < performance.now(), sentMs, `${ttlSeconds} s left`);
-    counts.checked += 1;
+    // An expired lease still exists until it is revoked.
+    else lease.check(ttlSeconds >= 0 || lease.safeUntilMs < performance.now(), sentMs, `${ttlSeconds} s left`);
+    COUNTS.checked += 1;
   }
 
   async #checkKeys(client: LeaseClient): Promise<void> {
@@ -177,12 +176,12 @@ class Worker {
     if (lease === undefined) return;
     const wanted = [...lease.keys];
     const sentMs = performance.now();
-    const { keys } = await client.keys(`k${lease.id}.`, {}, callDeadlineMs);
-    if (keys.length > 0) lease.heard(true, sentMs, `keys ${keys}`);
+    const { keys } = await client.keys(`k${lease.id}.`, {}, CALL_DEADLINE_MS);
+    if (keys.length > 0) lease.check(true, sentMs, `keys ${keys}`);
     for (const key of wanted) {
-      if (!keys.includes(`${key}@${lease.id}`)) lease.heard(false, sentMs, `key ${key}`);
+      if (!keys.includes(`${key}@${lease.id}`)) lease.check(false, sentMs, `key ${key}`);
     }
-    counts.checked += 1;
+    COUNTS.checked += 1;
   }
 
   async #revoke(client: LeaseClient): Promise<void> {
@@ -192,13 +191,13 @@ class Worker {
     lease.revoking = true;
     const sentMs = performance.now();
     try {
-      await client.revoke(lease.id, callDeadlineMs);
-      lease.heard(true, sentMs, 'revocation');
+      await client.revoke(lease.id, CALL_DEADLINE_MS);
+      lease.check(true, sentMs, 'revocation');
     } catch (error) {
-      if (!(error instanceof Refusal) || !error.message.startsWith('5 ')) throw error;
+      if (!(error instanceof RpcError) || !error.message.startsWith('5 ')) throw error;
       // Gone before this revocation.
       lease.revoking = before;
-      lease.heard(false, sentMs, 'revocation');
+      lease.check(false, sentMs, 'revocation');
     }
     lease.gone();
   }
@@ -210,7 +209,7 @@ class Worker {
   }
 
   #recent(): ModelLease[] {
-    return this.#leases.slice(-leasesPerWorker - 2);
+    return this.#leases.slice(-LEASES_PER_WORKER - 2);
   }
 
   #abandon(): void {
@@ -229,34 +228,34 @@ class Worker {
   }
 }
 
-async function disturb(cluster: Cluster, seed: number, over: () => boolean): Promise<void> {
+async function injectFaults(cluster: Cluster, seed: number, isDone: () => boolean): Promise<void> {
   const prng = new Prng(seed);
-  while (!over()) {
+  while (!isDone()) {
     await pause(prng.nextBelow(900));
     const victims = new Set<ClusterMember>();
     const leader = cluster.leader();
     if (leader !== undefined && prng.nextBelow(2) === 0) victims.add(leader);
     else victims.add(cluster.members[prng.nextBelow(3)] as ClusterMember);
     if (prng.nextBelow(5) === 0) victims.add(cluster.members[prng.nextBelow(3)] as ClusterMember);
-    const inOrder = prng.nextBelow(4) === 0;
-    await Promise.all([...victims].map(member => (inOrder ? member.stop() : member.kill())));
+    const graceful = prng.nextBelow(4) === 0;
+    await Promise.all([...victims].map(member => (graceful ? member.stop() : member.kill())));
     await pause(prng.nextBelow(700));
     await Promise.all([...victims].map(member => member.start()));
   }
 }
 
-test('leases under random faults', async context => {
-  // Hardly any log is kept: who comes back gets a snapshot, and reads its leases from that.
+test('leases keep their guarantees under random member failures', async context => {
+  // Keep almost no log, so that a restarted member loads its leases from a snapshot.
   const log = { snapshotCount: 20, snapshotCatchUpEntries: 2 };
   const cluster = await startTestCluster(context, { electionTimeoutMs: 250, heartbeatIntervalMs: 50, ...log });
   const seed = newSeed(context);
-  const untilMs = performance.now() + runMs;
-  const { unanswered: _, ...wanted } = counts;
+  const untilMs = performance.now() + RUN_MS;
+  const { failed: _, ...wanted } = COUNTS;
   const happened = Object.keys(wanted) as (keyof typeof wanted)[];
-  const over = () => performance.now() > untilMs && happened.every(what => counts[what] > 0);
-  const clients = Array.from({ length: workers }, (_, number) => new Worker(number + 1, cluster, seed).run(over));
-  await Promise.all([disturb(cluster, seed, over), ...clients]);
-  context.diagnostic(JSON.stringify(counts));
+  const isDone = () => performance.now() > untilMs && happened.every(what => COUNTS[what] > 0);
+  const clients = Array.from({ length: WORKERS }, (_, number) => new Worker(number + 1, cluster, seed).run(isDone));
+  await Promise.all([injectFaults(cluster, seed, isDone), ...clients]);
+  context.diagnostic(JSON.stringify(COUNTS));
   const all = await Promise.all(cluster.members.map(member => LeaseClient.connectFor(context, member)));
   const [client] = all as [LeaseClient];
   await until(async () => (await Promise.all(all.map(each => each.list()))).every(ids => ids.length === 0));
