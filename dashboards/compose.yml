@@ -2,13 +2,14 @@
 #
 #   docker compose up
 #
-# Everyone may look; to change a dashboard sign in as admin, password admin.
+# Anonymous users can view. To edit a dashboard, sign in as admin with the password admin.
 #
-# Both use the host's network, because the members listen on the loopback address only. That works on Linux as it is and
-# in Docker Desktop with "Enable host networking" (Settings, Resources, Network). Without it the host is called
-# host.docker.internal inside a container: write that for 127.0.0.1 in prometheus/targets.json, `url:
-# http://prometheus:9090` in grafana/provisioning/datasources/prometheus.yml, and below `ports: ['9090:9090']` and
-# `ports: ['3000:3000']` for each network_mode, and 0.0.0.0 for 127.0.0.1.
+# Both containers use the host's network, because the members listen on loopback only. That works on Linux, and in
+# Docker Desktop with "Enable host networking" (Settings, Resources, Network). Without host networking:
+#
+#   - in prometheus/targets.json, replace 127.0.0.1 with host.docker.internal
+#   - in grafana/provisioning/datasources/prometheus.yml, set `url: http://prometheus:9090`
+#   - below, replace each network_mode with `ports: ['9090:9090']` or `ports: ['3000:3000']`, and 127.0.0.1 with 0.0.0.0
 services:
   prometheus:
     image: prom/prometheus:v3.5.0

@@ -1,6 +1,6 @@
 /**
- * The files of dashboards/ by themselves: complete panels that do not overlap, expressions and rules that parse, alerts
- * that fire when they should (rules.yml), and the command that writes it all.
+ * Static checks of dashboards/: complete panels that do not overlap, expressions and rules that parse, alerts that fire
+ * when they should (rules.yml), and the command that writes the files.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -15,13 +15,13 @@ import { requirePeer } from '../support/peers.js';
 import { type Dashboard, filled, type Panel, promtool, readDashboards } from '../support/prometheus.js';
 import { ownDirectory } from '../support/server-process.js';
 import { runVerb } from '../support/verb.js';
-import { faultsOf } from './schema.js';
+import { findViolations } from './schema.js';
 
-const units = ['none', 's', 'bytes', 'Bps', 'ops', 'reqps', 'percentunit'];
-const panelTypes = ['stat', 'timeseries', 'state-timeline'];
+const UNITS = ['none', 's', 'bytes', 'Bps', 'ops', 'reqps', 'percentunit'];
+const PANEL_TYPES = ['stat', 'timeseries', 'state-timeline'];
 const rules = ['alerts.yml', 'recording.yml'].map(name => join(packageRoot, 'dashboards', 'prometheus', 'rules', name));
 
-test('every panel says what it shows, in which unit, and when it is too much', () => {
+test('every panel has a title, description, unit and thresholds, and none overlap', () => {
   const dashboards = readDashboards();
   assert.deepEqual(
     [...dashboards.keys()],
@@ -36,20 +36,20 @@ test('every panel says what it shows, in which unit, and when it is too much', (
     assert.equal(new Set(dashboard.panels.map(({ id }) => id)).size, dashboard.panels.length, `${name}: ids`);
     assert.deepEqual(overlaps(dashboard), [], name);
     for (const panel of dashboard.panels.filter(({ type }) => type !== 'row')) {
-      assert.deepEqual(lacking(panel), [], `${name}: ${panel.title}`);
+      assert.deepEqual(findOmissions(panel), [], `${name}: ${panel.title}`);
     }
   }
 });
 
-function lacking(panel: Panel): string[] {
+function findOmissions(panel: Panel): string[] {
   const found: string[] = [];
   const { unit, thresholds } = panel.fieldConfig?.defaults ?? {};
   const steps = thresholds?.steps ?? [];
   const limits = steps.slice(1).map(({ value }) => value ?? Number.NaN);
   const targets = panel.targets ?? [];
-  if (!panelTypes.includes(panel.type)) found.push(`type ${panel.type}`);
+  if (!PANEL_TYPES.includes(panel.type)) found.push(`type ${panel.type}`);
   if (panel.title === '' || !/\.$/.test(panel.description ?? '')) found.push('title or description');
-  if (unit === undefined || !units.includes(unit)) found.push(`unit ${unit}`);
+  if (unit === undefined || !UNITS.includes(unit)) found.push(`unit ${unit}`);
   if (steps[0]?.value !== null || limits.some((limit, at) => !(limit > (limits[at - 1] ?? -1))))
     found.push('thresholds');
   if (targets.length === 0 || new Set(targets.map(({ refId }) => refId)).size < targets.length) found.push('refIds');
@@ -73,20 +73,20 @@ function overlaps({ panels }: Dashboard): string[] {
   return found;
 }
 
-test('every field is one of Grafana’s own schema, and none that it requires is missing', () => {
+test("the dashboards match Grafana's schema", () => {
   for (const [name, dashboard] of readDashboards()) {
-    assert.deepEqual(faultsOf(dashboard), [], name);
+    assert.deepEqual(findViolations(dashboard), [], name);
     const [, second] = dashboard.panels as unknown as [unknown, { options: Record<string, unknown> }];
     second.options.colourMode = 'value';
     delete second.options.colorMode;
-    assert.deepEqual(faultsOf(dashboard), [
+    assert.deepEqual(findViolations(dashboard), [
       'panels 1 options colorMode: missing',
       'panels 1 options colourMode: not in the schema',
     ]);
   }
 });
 
-test('promtool: configuration, rules, every expression of every panel, and the rules told by example', async t => {
+test('promtool accepts the configuration, rules and panel expressions, and the rule tests pass', async t => {
   if (requirePeer(t, 'promtool') === undefined) return;
   await using directory = await temporary();
   const expressions = [...readDashboards().values()].flatMap(({ panels }) =>
@@ -107,7 +107,7 @@ test('promtool: configuration, rules, every expression of every panel, and the r
   assert.ok(expressions.length > 100, `${expressions.length} expressions`);
 });
 
-test('every query asks for metrics that are served or recorded', async () => {
+test('every query uses only exposed or recorded metrics', async () => {
   await using cluster = await startCluster({ members: 1, metrics: 'extensive', logLevel: 'silent' });
   const { families } = await scrape(cluster.endpoints[0] as string);
   const texts = rules.map(file => readFileSync(file, 'utf8'));
@@ -115,15 +115,17 @@ test('every query asks for metrics that are served or recorded', async () => {
   const known = new Set([...families.keys(), ...recorded, 'up', 'ALERTS']);
   const panels = [...readDashboards().values()].flatMap(dashboard => dashboard.panels);
   const expressions = [...texts, ...panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr))];
-  const asked = new Set(
+  const queried = new Set(
     expressions.flatMap(text => [...text.matchAll(/([a-zA-Z_:][\w:]*)\{/g)].map(match => match[1])),
   );
-  assert.ok(asked.size > 80, `${asked.size} metrics`);
-  const unknown = [...asked].filter(name => !known.has(name) && !known.has(name?.replace(/_(bucket|sum|count)$/, '')));
+  assert.ok(queried.size > 80, `${queried.size} metrics`);
+  const unknown = [...queried].filter(
+    name => !known.has(name) && !known.has(name?.replace(/_(bucket|sum|count)$/, '')),
+  );
   assert.deepEqual(unknown, []);
 });
 
-test('every alert is told by example', () => {
+test('every alert has a rule test', () => {
   const alerts = readFileSync(rules[0] as string, 'utf8').matchAll(/^ +- alert: (\w+)$/gm);
   const examples = readFileSync(join(packageRoot, 'test', 'dashboards', 'rules.yml'), 'utf8');
   const missing = [...alerts]
@@ -132,7 +134,7 @@ test('every alert is told by example', () => {
   assert.deepEqual(missing, []);
 });
 
-test('kvorum dashboards writes everything for the members of the cluster that answers', async () => {
+test('kvorum dashboards writes all files for the members of a running cluster', async () => {
   await using directory = await temporary();
   await using cluster = await startCluster({ members: 3, logLevel: 'silent' });
   const out = join(directory.path, 'new', 'folder');
@@ -148,7 +150,7 @@ test('kvorum dashboards writes everything for the members of the cluster that an
   );
 });
 
-test('kvorum dashboards takes the endpoints as they stand when nobody answers, and refuses in one line', async () => {
+test('kvorum dashboards falls back to the given endpoints and rejects invalid arguments', async () => {
   await using directory = await temporary();
   const { out: said, error: warned } = await runVerb(
     dashboardsCommand,

@@ -2,7 +2,7 @@
  * A real Prometheus scrapes a running cluster under load, on the files that `kvorum dashboards` wrote.
  *
  *     every query of every panel, and every series of etcd's own dashboard and alerts, finds data
- *     alerts are quiet while all is well; one member down, then two: the right ones speak
+ *     no alert fires on a healthy cluster; the right ones fire with one member down, then two
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -16,16 +16,15 @@ import { requirePeer } from '../support/peers.js';
 import { filled, Prometheus, readDashboards } from '../support/prometheus.js';
 import { ownDirectory } from '../support/server-process.js';
 import { startWorkload } from '../support/workload.js';
-import { officialAlerts, officialPanels, officialRules, seriesOf } from './official.js';
+import { OFFICIAL_ALERTS, OFFICIAL_PANELS, officialRules, seriesOf } from './official.js';
 
-/** On a quiet machine everything is there after some seconds; this is for the busiest. */
-const lookEveryMs = 500;
+const POLL_INTERVAL_MS = 500;
 
 /**
- * etcd's alerts that only a broken cluster raises. Others speak of a slow or full machine, or of a database that would
- * outgrow its quota in four hours if it went on as in these seconds: on a test machine they may.
+ * Alerts that only a broken cluster raises. The others report a slow or full machine, or extrapolate database growth
+ * over four hours, and may fire on a test machine.
  */
-const quietWhenWell = [
+const FAILURE_ALERTS = [
   'etcdMembersDown',
   'etcdInsufficientMembers',
   'etcdNoLeader',
@@ -45,7 +44,7 @@ const quietWhenWell = [
   'KvorumDatabaseNearQuota',
 ];
 
-test('a real Prometheus: every panel has data, and alerts speak when they should', async t => {
+test('with a real Prometheus, every panel has data and alerts fire when they should', async t => {
   if (requirePeer(t, 'prometheus') === undefined) return;
   const directory = await ownDirectory('kvorum-prometheus-');
   const cluster = await startCluster({ members: 3, logLevel: 'silent', metrics: 'extensive' });
@@ -56,32 +55,32 @@ test('a real Prometheus: every panel has data, and alerts speak when they should
   try {
     const workload = await startWorkload(cluster.endpoints, 20);
     await t.test('every query of every panel returns data', () => allHaveData(prometheus, queriesOfPanels()));
-    await t.test("so does every series of etcd's dashboard and alerts", () =>
+    await t.test("every series of etcd's dashboard and alerts has data", () =>
       allHaveData(prometheus, officialQueries()),
     );
     assert.deepEqual(await workload.stop(), []);
-    await t.test('all is well, and nothing says otherwise', async () => {
-      // A member that is asked by a busy machine may answer too late, and counts as down until it is asked again.
-      let speaking: string[] = [];
+    await t.test('no alert fires on a healthy cluster', async () => {
+      // On a busy machine a scrape may time out, and the member counts as down until the next one.
+      let firing: string[] = [];
       await until(
         async () => {
-          speaking = (await prometheus.alerts()).map(({ name }) => name).filter(name => quietWhenWell.includes(name));
-          return speaking.length === 0;
+          firing = (await prometheus.alerts()).map(({ name }) => name).filter(name => FAILURE_ALERTS.includes(name));
+          return firing.length === 0;
         },
-        () => `still active: ${speaking.join(', ')}`,
+        () => `still active: ${firing.join(', ')}`,
       );
     });
-    await t.test('one member stops: it is down, another leads', async () => {
+    await t.test('one stopped member raises the member-down alerts', async () => {
       await cluster.members[2]?.stop();
-      await spoken(prometheus, ['etcdMembersDown', 'KvorumMemberDown']);
-      await shows(prometheus, 'Who is up, who leads', ['0', '1', '2']);
-      await shows(prometheus, 'Members down', ['1']);
-      await shows(prometheus, 'Failures it can take', ['0']);
+      await waitForAlerts(prometheus, ['etcdMembersDown', 'KvorumMemberDown']);
+      await waitForPanel(prometheus, 'Member roles', ['0', '1', '2']);
+      await waitForPanel(prometheus, 'Members down', ['1']);
+      await waitForPanel(prometheus, 'Failure tolerance', ['0']);
     });
-    await t.test('a second stops: no quorum, no leader', async () => {
+    await t.test('two stopped members raise the quorum and leader alerts', async () => {
       await cluster.members[1]?.stop();
-      await spoken(prometheus, ['etcdInsufficientMembers', 'etcdNoLeader', 'KvorumNoQuorum', 'KvorumNoLeader']);
-      await shows(prometheus, 'Failures it can take', ['-1']);
+      await waitForAlerts(prometheus, ['etcdInsufficientMembers', 'etcdNoLeader', 'KvorumNoQuorum', 'KvorumNoLeader']);
+      await waitForPanel(prometheus, 'Failure tolerance', ['-1']);
     });
   } finally {
     await prometheus.end();
@@ -90,7 +89,7 @@ test('a real Prometheus: every panel has data, and alerts speak when they should
   }
 });
 
-/** What is asked, by a name that says where it stands. */
+/** Queries by a name that identifies their panel or alert. */
 type Queries = ReadonlyMap<string, string>;
 
 function queriesOfPanels(): Queries {
@@ -105,8 +104,8 @@ function queriesOfPanels(): Queries {
 
 function officialQueries(): Queries {
   const queries = new Map<string, string>();
-  for (const [panel, expression] of officialPanels) queries.set(panel, filled(expression, '.*'));
-  for (const [alert, , condition] of officialAlerts) {
+  for (const [panel, expression] of OFFICIAL_PANELS) queries.set(panel, filled(expression, '.*'));
+  for (const [alert, , condition] of OFFICIAL_ALERTS) {
     for (const series of seriesOf(condition)) queries.set(`${alert}: ${series}`, series);
   }
   return queries;
@@ -117,10 +116,10 @@ async function allHaveData(prometheus: Prometheus, queries: Queries): Promise<vo
   const missing = new Map(queries);
   await until(
     async () => {
-      const asked = [...missing].map(async ([name, query]) => {
+      const queried = [...missing].map(async ([name, query]) => {
         if ((await prometheus.query(query)).some(({ value }) => Number.isFinite(value))) missing.delete(name);
       });
-      await Promise.all(asked);
+      await Promise.all(queried);
       return missing.size === 0;
     },
     () => `no data for ${[...missing].map(([name, query]) => `${name}\n    ${query}`).join('\n')}`,
@@ -128,7 +127,7 @@ async function allHaveData(prometheus: Prometheus, queries: Queries): Promise<vo
 }
 
 /** Resolves when all of these alerts are pending or firing. */
-async function spoken(prometheus: Prometheus, names: readonly string[]): Promise<void> {
+async function waitForAlerts(prometheus: Prometheus, names: readonly string[]): Promise<void> {
   let active: string[] = [];
   await until(
     async () => {
@@ -140,7 +139,7 @@ async function spoken(prometheus: Prometheus, names: readonly string[]): Promise
 }
 
 /** Resolves when the overview's panel has these values, in ascending order. */
-async function shows(prometheus: Prometheus, title: string, expected: readonly string[]): Promise<void> {
+async function waitForPanel(prometheus: Prometheus, title: string, expected: readonly string[]): Promise<void> {
   const panel = readDashboards()
     .get('cluster.json')
     ?.panels.find(candidate => candidate.title === title);
@@ -155,9 +154,9 @@ async function shows(prometheus: Prometheus, title: string, expected: readonly s
   );
 }
 
-async function until(done: () => Promise<boolean>, say: () => string): Promise<void> {
+async function until(done: () => Promise<boolean>, describe: () => string): Promise<void> {
   for (const untilMs = performance.now() + patienceMs; !(await done()); ) {
-    assert.ok(performance.now() < untilMs, say());
-    await new Promise(resolve => setTimeout(resolve, lookEveryMs));
+    assert.ok(performance.now() < untilMs, describe());
+    await new Promise(resolve => setTimeout(resolve, POLL_INTERVAL_MS));
   }
 }

@@ -1,4 +1,4 @@
-# What each alert says, told by example: series second by second (a value every 5 s), and who fires when.
+# Unit tests of the rules: input series with a value every 5 s, and the alerts expected at each time.
 rule_files:
   - ../../dashboards/prometheus/rules/recording.yml
   - ../../dashboards/prometheus/rules/alerts.yml
@@ -23,8 +23,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: etcd, cluster: dev, instance: c }
             exp_annotations:
-              summary: "Member c does not answer"
-              description: "Its thread was stopped, killed or has died. The process logs why, and starts a member that died again by itself."
+              summary: "Member c is down"
+              description: "Its thread was stopped, killed or crashed. The process logs the reason and restarts a crashed member automatically."
       - eval_time: 1m
         alertname: KvorumNoQuorum
         exp_alerts: []
@@ -43,12 +43,12 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: etcd, cluster: dev }
             exp_annotations:
-              summary: "Only 1 members of etcd answer, which is no majority"
-              description: "No write and no linearizable read is answered until more of them are back."
+              summary: "Only 1 members of etcd are up, which is not a quorum"
+              description: "Writes and linearizable reads fail until more members are up."
       - eval_time: 1m30s
         alertname: KvorumNoQuorum
         exp_alerts: []
-  - name: two of four are no majority
+  - name: two of four members are not a quorum
     interval: 5s
     input_series:
       - series: 'up{job="etcd", cluster="dev", instance="a"}'
@@ -65,9 +65,9 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: etcd, cluster: dev }
             exp_annotations:
-              summary: "Only 2 members of etcd answer, which is no majority"
-              description: "No write and no linearizable read is answered until more of them are back."
-  - name: a member loses its leader; an election of a second is nothing
+              summary: "Only 2 members of etcd are up, which is not a quorum"
+              description: "Writes and linearizable reads fail until more members are up."
+  - name: a member loses its leader; a one-second election raises no alert
     interval: 5s
     input_series:
       - series: 'etcd_server_has_leader{job="etcd", cluster="dev", instance="a"}'
@@ -80,8 +80,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: etcd, cluster: dev, instance: a }
             exp_annotations:
-              summary: "Member a knows no leader"
-              description: "It is cut off, or there is no majority. It answers serializable reads only."
+              summary: "Member a has no leader"
+              description: "It is partitioned, or there is no quorum. It serves only serializable reads."
   - name: the leader changes every ten seconds
     interval: 5s
     input_series:
@@ -99,11 +99,11 @@ tests:
           - exp_labels: { severity: warning, job: etcd, cluster: dev }
             exp_annotations:
               summary: "6 leader changes in 15 minutes"
-              description: "Heartbeats come late. See the busy share of the threads and the sync time of the log; a longer --election-timeout hides it."
+              description: "Heartbeats are late. Check thread utilization and WAL fsync latency; a longer --election-timeout masks the problem."
       - eval_time: 17m
         alertname: KvorumManyLeaderChanges
         exp_alerts: []
-  - name: a member dies again and again; one restart is nothing
+  - name: a member crashes repeatedly; one restart raises no alert
     interval: 5s
     input_series:
       - series: 'kvorum_member_starts_total{job="etcd", cluster="dev", instance="a"}'
@@ -116,8 +116,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: etcd, cluster: dev, instance: a }
             exp_annotations:
-              summary: "Member a was started again and again"
-              description: "The process's log has the error that it died of."
+              summary: "Member a is restarting repeatedly"
+              description: "See the process log for the cause of the crashes."
   - name: a member is paused
     interval: 5s
     input_series:
@@ -135,7 +135,7 @@ tests:
           - exp_labels: { severity: info, job: etcd, cluster: dev, instance: a }
             exp_annotations:
               summary: "Member a has been paused for a minute"
-              description: "A fault was injected and not taken back."
+              description: "An injected fault has not been cleared."
   - name: a member is far behind
     interval: 5s
     input_series:
@@ -157,7 +157,7 @@ tests:
           - exp_labels: { severity: warning, job: etcd, cluster: dev, instance: b }
             exp_annotations:
               summary: "Member b is more than 15 seconds behind"
-              description: "It was away or is slow; while it catches up its clients read old data with serializable reads."
+              description: "It was down or is slow. Its serializable reads return stale data until it has caught up."
   - name: an alarm is raised
     interval: 5s
     input_series:
@@ -196,11 +196,11 @@ tests:
           - exp_labels: { severity: warning, job: etcd, cluster: dev, instance: a, result: failed }
             exp_annotations:
               summary: "A scheduled backup has failed"
-              description: "The process's log has the error; is there room in --backup-dir?"
+              description: "See the process log for the error, and check the free space in --backup-dir."
       - eval_time: 61m
         alertname: KvorumBackupFailed
         exp_alerts: []
-  - name: a tenth of the calls fail; what clients do wrong does not count
+  - name: a tenth of the calls fail; client errors are not counted
     interval: 5s
     input_series:
       - series: 'grpc_server_handled_total{job="etcd", cluster="dev", instance="a", grpc_type="unary", grpc_method="Put", grpc_code="OK"}'
@@ -236,7 +236,7 @@ tests:
           - exp_labels: { severity: warning, job: etcd, cluster: dev }
             exp_annotations:
               summary: "20% of the calls fail"
-              description: 'The panel "Answers that are not OK" of the dashboard Client API says which and how.'
+              description: 'See the panel "Errors by method and code" of the Client API dashboard.'
     promql_expr_test:
       - expr: job:grpc_calls:rate1m
         eval_time: 2m
@@ -260,7 +260,7 @@ tests:
           - exp_labels: { severity: warning, job: etcd, cluster: dev, instance: a }
             exp_annotations:
               summary: "Writes at member a fail"
-              description: "There is no leader, it changes, or a majority does not answer in time."
+              description: "There is no leader, it changes, or a majority is down in time."
   - name: the disk is slow at one member
     interval: 5s
     input_series:
@@ -285,8 +285,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: etcd, cluster: dev, instance: a }
             exp_annotations:
-              summary: "Syncs of member a take 199ms (p99)"
-              description: "Every write waits for a majority's syncs. Use a quicker disk, or --ephemeral where data may be lost."
+              summary: "WAL fsyncs of member a take 199ms (p99)"
+              description: "Every write waits for the fsync of a majority. Use a faster disk, or --ephemeral if data loss is acceptable."
   - name: a thread is always busy
     interval: 5s
     input_series:
@@ -303,8 +303,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: info, job: etcd, cluster: dev, instance: a, thread: main }
             exp_annotations:
-              summary: "Thread main of a is busy all the time"
-              description: "This is the cluster's limit now. More clients will only wait longer."
+              summary: "Thread main of a is saturated"
+              description: "This thread limits throughput. More clients will only increase latency."
     promql_expr_test:
       - expr: round(instance_thread:kvorum_thread_busy:ratio1m, 0.01)
         eval_time: 3m
@@ -332,7 +332,7 @@ tests:
           - exp_labels: { severity: warning, job: etcd, cluster: dev, instance: a, thread: main }
             exp_annotations:
               summary: "Timers of thread main of a fire 995ms late (p99)"
-              description: "Heartbeats are as late, and leaders get lost. Something blocks the thread, or the machine has no core for it."
+              description: "Heartbeats are delayed too, which causes elections. The thread is blocked or starved of CPU."
   - name: a ring stays full
     interval: 5s
     input_series:
@@ -350,7 +350,7 @@ tests:
           - exp_labels: { severity: warning, job: etcd, cluster: dev, instance: a, link: host, direction: in }
             exp_annotations:
               summary: "The in ring between a and host is full"
-              description: "2kiB wait beside it: its reader does not keep up."
+              description: "2kiB are queued because its reader does not keep up."
   - name: the database nears its quota
     interval: 5s
     input_series:
@@ -368,8 +368,8 @@ tests:
           - exp_labels: { severity: warning, job: etcd, cluster: dev, instance: a }
             exp_annotations:
               summary: "The database of a has reached 105% of its quota"
-              description: "At the quota writes are refused. Compact and defragment, or raise --quota-backend-bytes."
-  - name: most of a large file is free; of a small one it does not matter
+              description: "Writes are rejected at the quota. Compact and defragment, or raise --quota-backend-bytes."
+  - name: a mostly free file raises an alert only if it is large
     interval: 5s
     input_series:
       - series: 'etcd_mvcc_db_total_size_in_bytes{job="etcd", cluster="dev", instance="a"}'
@@ -390,8 +390,8 @@ tests:
           - exp_labels: { severity: info, job: etcd, cluster: dev, instance: a }
             exp_annotations:
               summary: "Only 10% of the file of a is in use"
-              description: "etcdctl defrag gives the rest back to the disk."
-  - name: puts of three members are the same puts; stages have their mean
+              description: "etcdctl defrag returns the rest to the file system."
+  - name: recording rules count each put once and compute stage means
     interval: 5s
     input_series:
       - series: 'etcd_mvcc_put_total{job="etcd", cluster="dev", instance="a"}'

@@ -1,5 +1,5 @@
-# What the alerts and long ranges ask again and again, computed once; names are level:metric:operation, as Prometheus
-# recommends. Every member applies every put, and once more after a restart: the median member's rate is the cluster's.
+# Precomputed queries for alerts and long time ranges, named level:metric:operation as Prometheus recommends. Every
+# member applies every put, and again after a restart, so the median member's rate is the cluster's.
 groups:
   - name: kvorum-recording
     rules:
