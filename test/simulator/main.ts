@@ -52,6 +52,7 @@ if (values.plant === 'all') {
     count: Number(values.count),
     calls: Number(values.calls ?? first.calls),
     instead: values.plant === undefined ? undefined : plants[values.plant]?.plan,
+    expected: values.plant === undefined ? undefined : plants[values.plant]?.by,
   });
 }
 

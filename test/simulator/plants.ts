@@ -40,7 +40,7 @@ type Finder =
   | 'leaks';
 
 const anyRead = ['real time', 'search', 'answers'] as const;
-const anyLoss = ['law', 'disk', 'events', 'answers', 'hashes', 'logs', 'progress'] as const;
+const anyLoss = ['law', 'disk', 'events', 'answers', 'hashes', 'logs', 'progress', 'checkpoints'] as const;
 const lostWrite = [...anyLoss, ...anyRead];
 
 /**
@@ -63,6 +63,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: 'this.#open.log.append(entries, hardState, mustSync);',
     to: 'this.#open.log.append(entries, hardState, mustSync && entries.length > 0);',
     by: anyLoss,
+    plan: repeated('duel'),
   },
   'entries of older terms are committed by counting': {
     file: 'raft/replication',
@@ -75,6 +76,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: 'const mayVote = core.vote === message.from ||',
     to: 'const mayVote = true ||',
     by: ['law'],
+    plan: repeated('duel'),
   },
   'a vote for a shorter log': {
     file: 'raft/election',
@@ -112,6 +114,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: 'Math.min(core.tracker.echoedPosition(), core.reads.newestPosition())',
     to: 'core.reads.newestPosition()',
     by: anyRead,
+    plan: repeated('echoes'),
   },
   'acknowledged before it is written': {
     file: 'member',

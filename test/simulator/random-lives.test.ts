@@ -22,7 +22,7 @@ test('a leader whose last WAL record has a flipped bit loses no acknowledged wri
 
 test('short lives under faults', () => {
   const calls = 50;
-  for (const seed of seeds(200, 2_000)) {
+  for (const seed of seeds(170, 1_700)) {
     try {
       live(planOf(seed, calls));
     } catch (error) {

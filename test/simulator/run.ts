@@ -12,6 +12,8 @@ export interface Wanted {
   readonly plant?: string | undefined;
   /** What the plant has instead of what a seed says. */
   readonly instead?: Partial<Plan> | undefined;
+  /** With a mutant: the search continues until one of these checkers finds it. */
+  readonly expected?: readonly string[] | undefined;
   readonly trace: boolean;
   readonly shrink: boolean;
 }
@@ -41,7 +43,7 @@ export function run(wanted: Wanted): number {
       const further = ` --calls ${calls}${plant === undefined ? '' : ` --plant '${plant}'`}`;
       say(`npm run simulate -- --seed ${seed}${further}`);
       if (wanted.shrink) say(`npm run simulate -- --trace --plan '${JSON.stringify(shrink(life))}'`);
-      if (plant !== undefined) {
+      if (wanted.expected?.includes(judge)) {
         say(`found by ${judge} with seed ${seed} after ${cpuSeconds(cpu)} CPU s`);
         return 0;
       }
