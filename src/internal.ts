@@ -7,7 +7,7 @@ export { didYouMean } from './base/nearest.js';
 export type { Channel, ClientStream } from './client/channel.js';
 export { ClosedError, createClient, type EtcdClient } from './client/client.js';
 export { inProcessClient } from './host/endpoint/in-process.js';
-export { serverContext } from './host/member/call.js';
+export { SERVER_CONTEXT } from './host/member/call.js';
 export { MemberPort, type PortEvents } from './host/member/port.js';
 export { awaited } from './host/process.js';
 export { invalidOption, StartError } from './host/start-error.js';

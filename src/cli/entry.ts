@@ -1,9 +1,9 @@
 #!/usr/bin/env node
 /** Stands in the place of the command, and runs the bundled file beside it. A server's first thread starts before that. */
-import { startWorkerAhead } from '../host/member/worker.js';
+import { prestartWorker } from '../host/member/worker.js';
 import { loadBundle } from '../loader/code-cache.js';
 
-if (seemsToRunMembers(process.argv.slice(2))) startWorkerAhead();
+if (seemsToRunMembers(process.argv.slice(2))) prestartWorker();
 loadBundle(__filename, module, require)();
 
 /** A guess, because the flags are not read yet. A wrong one costs an idle thread, or starts the first one later. */

@@ -119,7 +119,7 @@ export function queryMember<Result>(
   { handle }: Supervised,
   request: (control: RemoteMemberControl) => Promise<Result>,
 ): Promise<Result | undefined> {
-  return Promise.race([handle.ask(request), sleep(realClock, QUERY_TIMEOUT_MS, { ref: false })]);
+  return Promise.race([handle.query(request), sleep(realClock, QUERY_TIMEOUT_MS, { ref: false })]);
 }
 
 export function readState(
@@ -194,7 +194,7 @@ function readLinks(
   windows: HistogramWindows,
 ): LinkState[] {
   const blocks = handle.metrics.peers();
-  return handle.recipe.peers().flatMap(({ position, id, toPeer }) => {
+  return handle.bootConfig.peers().flatMap(({ position, id, toPeer }) => {
     const to = supervisors.find(other => other.handle.position === position)?.name;
     if (to === undefined) return [];
     const { cut, dropPermille, delayMsMin } = new LinkFaultCells(toPeer).get();

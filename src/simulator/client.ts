@@ -8,7 +8,7 @@ import {
   type EtcdClient,
   inProcessClient,
   type MemberPort,
-  serverContext,
+  SERVER_CONTEXT,
 } from '../internal.js';
 import { originRun, type RunContext } from './node/context.js';
 
@@ -26,7 +26,7 @@ const INERT_STREAM: ClientStream = { send: noop, halfClose: noop, cancel: noop, 
  */
 export function createSimulatedClient(run: RunContext, port: () => MemberPort): EtcdClient {
   const { clock } = run.time;
-  const { channel: inner } = inProcessClient(port, { context: serverContext, auth: AUTH, clock });
+  const { channel: inner } = inProcessClient(port, { context: SERVER_CONTEXT, auth: AUTH, clock });
   const channel: Channel = {
     clock,
     unary: (method, request, options) =>

@@ -24,17 +24,17 @@ const thread: Surroundings = {
 };
 
 /** The bcrypt text of a password. */
-export function hashPassword({ password, cost, rests }: HashPasswordTask, surroundings = thread): string {
+export function hashPassword({ password, cost, isThrottled }: HashPasswordTask, surroundings = thread): string {
   const salt = genSaltSync(cost).replace(/^\$2b\$/, '$2a$');
   const hash = (): string => hashSync(password, salt);
-  return rests ? paced(hash, surroundings) : hash();
+  return isThrottled ? paced(hash, surroundings) : hash();
 }
 
 /** Whether this is the password; a text that is no bcrypt text is nobody's. */
-export function comparePassword({ password, hash, rests }: ComparePasswordTask, surroundings = thread): boolean {
+export function comparePassword({ password, hash, isThrottled }: ComparePasswordTask, surroundings = thread): boolean {
   const compare = (): boolean => compareSync(password, hash);
   try {
-    return rests ? paced(compare, surroundings) : compare();
+    return isThrottled ? paced(compare, surroundings) : compare();
   } catch {
     return false;
   }

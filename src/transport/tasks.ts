@@ -1,25 +1,25 @@
 /**
- * What crosses to and from the threads that do long work (workers/task.ts), and the head of the stream that carries a
- * member's state to one of them.
+ * The messages to and from task threads (workers/task.ts), and the header of the stream that carries a member's state
+ * to one of them.
  *
- *     member --head, frames--> host --head, frames--> task --taken, for each--> host --credit--> member
+ *     member --header, frames--> host --header, frames--> task --bytes consumed--> host --credit--> member
  *
- * The stream of frames is that of a state transfer between members; only what the frames do not say stands in the head.
+ * The frames are those of a state transfer between members. The header only has the fields that the frames lack.
  */
 import type { MessagePort } from 'node:worker_threads';
 import { utf8Decode, utf8Encode } from '../base/bytes.js';
 
-/** The entry that a state is as of, and what the file it becomes says beside it. */
+/** The last entry that a state includes, and the other metadata of its snapshot file. */
 export interface StateHead {
   readonly appliedIndex: number;
   readonly appliedTerm: number;
   readonly voters: readonly bigint[];
   readonly learners: readonly bigint[];
-  /** The release whose form the file has, e.g. `3.6.0`. */
+  /** The etcd release whose format the file has, for example `3.6.0`. */
   readonly storageVersion: string;
 }
 
-/** The first message of a state's stream; frames follow. */
+/** Encodes the first message of a state stream; frames follow. */
 export function encodeStateHead({ voters, learners, ...rest }: StateHead): Uint8Array {
   return utf8Encode(JSON.stringify({ ...rest, voters: voters.map(String), learners: learners.map(String) }));
 }
@@ -29,54 +29,57 @@ export function decodeStateHead(bytes: Uint8Array): StateHead {
   return { ...head, voters: head.voters.map(BigInt), learners: head.learners.map(BigInt) };
 }
 
-/** What a task found out, or why it cannot be done: one line for whoever asked. */
+/** The result of a task, or a one-line reason for its failure. */
 export type TaskOutcome<Value> = { readonly value: Value } | { readonly problem: string };
 
-/** A member's state becomes a snapshot file. */
+/** Encodes a member's state as a snapshot file. */
 export interface EncodeTask {
   readonly target: EncodeTarget;
   /**
-   * The head and the frames come in (EncodeFeed), each is answered with EncodeTaken; the first answer asks for them. The
-   * last answer, to a descriptor's task, is EncodedSnapshot: all is in the file but its digest, which takes a second look.
+   * Receives the header and the frames (EncodeFeed), and acknowledges each with EncodeAck; the first ack requests them.
+   * If the target is a descriptor, the last message is an EncodedSnapshot: the file is then complete except for its
+   * digest, which needs a second pass.
    */
   readonly port: MessagePort;
 }
 
 /**
- * Where the file goes: into an empty file that is open for reading and writing, and stays open; or under a name, where it
- * appears when it is on disk, has been read again and found whole.
+ * The destination: an empty file that is open for reading and writing and stays open, or a path at which the file
+ * appears once it is synced, read back and verified.
  */
 export type EncodeTarget = { readonly descriptor: number } | { readonly path: string };
 
-/** The head, then frames; `end`: there are no more; `abort`: whatever there is will not be needed. */
+/** The header, then the frames. `end` follows the last frame; `abort` discards the snapshot. */
 export type EncodeFeed = Uint8Array | 'end' | 'abort';
 
-/** Bytes that were taken. */
-export type EncodeTaken = number;
+/** Number of bytes that the encoder has consumed. */
+export type EncodeAck = number;
 
 export interface EncodedSnapshot {
-  /** Of the file, its digest included. */
+  /** Size of the file in bytes, including its digest. */
   readonly bytes: number;
+  /** Number of key-value records in the file. */
   readonly records: number;
+  /** The store's revision at the time of the snapshot. */
   readonly revision: number;
 }
 
-/** A snapshot file becomes the stores of a new cluster's members. */
+/** Creates the stores of a new cluster's members from a snapshot file. */
 export interface RestoreTask {
   readonly path: string;
   readonly clusterId: bigint;
   readonly members: readonly { readonly id: bigint; readonly name: string; readonly peerUrls: readonly string[] }[];
   /** The members whose stores are created, each in a directory that does not exist yet. */
   readonly stores: readonly { readonly id: bigint; readonly directory: string }[];
-  /** Takes a file without a digest, or with a wrong one. */
+  /** Accepts a file whose digest is missing or wrong. */
   readonly skipHashCheck: boolean;
-  /** How far the revisions move ahead; all before is marked as compacted. Zero: they stay. */
+  /** Raises the revision by this number and marks all earlier revisions as compacted. 0 leaves it unchanged. */
   readonly bumpRevision: number;
   /** Whether the stores are synced. */
   readonly durable: boolean;
   /** As in MemberSettings. */
   readonly quotaBackendBytes: number;
-  /** Hears RestoreProgress now and then. */
+  /** Receives RestoreProgress periodically. */
   readonly port: MessagePort;
 }
 
@@ -99,7 +102,7 @@ export interface StoredMember {
   readonly directory: string;
 }
 
-/** The log of a member whose files open. */
+/** The log of a member whose files can be opened. */
 export interface IntactMember {
   readonly term: number;
   readonly lastTerm: number;
@@ -111,7 +114,7 @@ export interface IntactMember {
 
 export type InspectedMember = IntactMember | { readonly damage: string };
 
-/** Members get a copy of another member's state and log. */
+/** Copies one member's state and log to other members. */
 export interface RebuildTask {
   readonly source: StoredMember;
   /** The directories must not exist. */
@@ -128,11 +131,11 @@ export interface CredentialsPem {
 
 /** Certificates for a server and its clients. */
 export interface CertificateTask {
-  /** Who signs; undefined: an authority that is made first. */
+  /** The signing CA; if undefined, a new one is created. */
   readonly authority: CredentialsPem | undefined;
-  /** Names and addresses the server's certificate is for. */
+  /** The host names and IP addresses in the server's certificate. */
   readonly hosts: readonly string[];
-  /** Ends of the validity, in milliseconds of the epoch. */
+  /** Expiry times, in milliseconds since the epoch. */
   readonly untilMs: number;
   readonly authorityUntilMs: number;
 }
@@ -143,19 +146,19 @@ export interface IssuedCertificates {
   readonly client: CredentialsPem;
 }
 
-/** A password becomes its bcrypt text. */
+/** Hashes a password with bcrypt. */
 export interface HashPasswordTask {
   readonly password: string;
-  /** The logarithm of the rounds, 4 to 31. */
+  /** Base-2 logarithm of the number of rounds, from 4 to 31. */
   readonly cost: number;
-  /** Others are being served: it rests for as long as it works. */
-  readonly rests: boolean;
+  /** Other clients are being served, so the task sleeps for as long as it computes. */
+  readonly isThrottled: boolean;
 }
 
-/** Whether a password is the one that a bcrypt text was made of. */
+/** Checks a password against a bcrypt hash. */
 export interface ComparePasswordTask {
   readonly password: string;
   readonly hash: string;
-  /** Others are being served: it rests for as long as it works. */
-  readonly rests: boolean;
+  /** Other clients are being served, so the task sleeps for as long as it computes. */
+  readonly isThrottled: boolean;
 }

@@ -83,7 +83,7 @@ test('the remedy for a lost quorum keeps the entries that are only in the log of
   await cluster.client().put('k', 'committed');
   await Promise.all(others.map(each => each.pause()));
   const value = 'v'.repeat(700_000);
-  const lastIndex = async () => (await survivor.handle.ask(control => control.entries(1, 100)))?.[0]?.index ?? 0;
+  const lastIndex = async () => (await survivor.handle.query(control => control.entries(1, 100)))?.[0]?.index ?? 0;
   for (const key of ['a', 'b', 'k']) {
     const before = await lastIndex();
     cluster

@@ -78,13 +78,13 @@ test('bcrypt asks the time after each round, so it rests; what it finds is the s
       assert.equal(Date.now, clock);
       return value;
     };
-    const right = counted(world => comparePassword({ password: 'secret', hash, rests }, world));
-    const wrong = counted(world => comparePassword({ password: 'Secret', hash, rests }, world));
+    const right = counted(world => comparePassword({ password: 'secret', hash, isThrottled: rests }, world));
+    const wrong = counted(world => comparePassword({ password: 'Secret', hash, isThrottled: rests }, world));
     assert.deepEqual([right, wrong], [true, false]);
-    const made = counted(world => hashPassword({ password: 'ß', cost, rests }, world));
+    const made = counted(world => hashPassword({ password: 'ß', cost, isThrottled: rests }, world));
     assert.match(made, /^\$2a\$06\$/);
-    assert.equal(comparePassword({ password: 'ß', hash: made, rests }), true, 'in the thread’s own surroundings');
+    assert.equal(comparePassword({ password: 'ß', hash: made, isThrottled: rests }), true, 'in the thread’s own surroundings');
   }
-  assert.equal(comparePassword({ password: 'secret', hash: `$2x${hash.slice(3)}`, rests: true }), false);
+  assert.equal(comparePassword({ password: 'secret', hash: `$2x${hash.slice(3)}`, isThrottled: true }), false);
   assert.equal(Date.now, clock);
 });

@@ -56,7 +56,7 @@ async function observe(cluster: Cluster): Promise<unknown> {
     running,
     paused,
     disk: [...new Int32Array(handle.diskFaults.buffer, 0, 3)],
-    links: handle.recipe.peers().map(({ toPeer }) => new LinkFaultCells(toPeer).get()),
+    links: handle.bootConfig.peers().map(({ toPeer }) => new LinkFaultCells(toPeer).get()),
   }));
   const state = {
     kvs: kvs.map(({ key, value, createRevision, modRevision, version, lease }) => [

@@ -7,7 +7,7 @@ import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { Method, type MethodInfo } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
 import type { Call, CallListener } from '../grpc/call.js';
-import { checkResponse, healthStatus, type ServingStatus } from '../member/serving-status.js';
+import { CHECK_RESPONSE, HEALTH_STATUS, type ServingStatus } from '../member/serving-status.js';
 
 /** Opens a health call. `info` is one of the three health methods. */
 export function openHealth(call: Call, info: MethodInfo, serving: ServingStatus): CallListener {
@@ -24,7 +24,7 @@ export function openHealth(call: Call, info: MethodInfo, serving: ServingStatus)
     const service = serviceName(bytes);
     if (service === undefined) call.end(GrpcCode.Internal, etcdError(EtcdErrorCode.Undecodable).message);
     else if (info.method === Method.HealthWatch) watch(call, service, serving);
-    else if (service === '') call.reply(encode(checkResponse, { status: serving.get() }));
+    else if (service === '') call.reply(encode(CHECK_RESPONSE, { status: serving.get() }));
     else {
       const { grpcCode, message } = etcdError(EtcdErrorCode.HealthUnknownService);
       call.end(grpcCode, message);
@@ -51,5 +51,5 @@ function serviceName(bytes: Uint8Array): string | undefined {
 
 function watch(call: Call, service: string, serving: ServingStatus): void {
   if (service === '') serving.watch(call);
-  else call.sendMessage(encode(checkResponse, { status: healthStatus.serviceUnknown }));
+  else call.sendMessage(encode(CHECK_RESPONSE, { status: HEALTH_STATUS.serviceUnknown }));
 }

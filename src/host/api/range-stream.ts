@@ -150,9 +150,9 @@ class RangeStreamCall implements CallListener, Waiter {
   #requestChunk(method: Method): void {
     const request = this.#request as RangeRequest;
     const limit = BigInt(Math.min(this.#chunkKeys, this.#keysLeft));
-    const { principal, ofServer, requireLeader = false } = this.#context;
+    const { principal, isInternal, requireLeader = false } = this.#context;
     const bytes = encode('etcdserverpb.RangeRequest', { ...request, limit });
-    this.#requestId = this.#port.open(method, bytes, requireLeader, this, principal, ofServer);
+    this.#requestId = this.#port.open(method, bytes, requireLeader, this, principal, isInternal);
   }
 
   #finish(grpcCode: GrpcCode, text: string): void {

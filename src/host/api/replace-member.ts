@@ -3,7 +3,7 @@ import { EtcdError } from '../../client/channel.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
-import { askMember, type CallContext } from '../member/call.js';
+import { type CallContext, callMember } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
 
 /** Rebuilds the member with this name or id, and returns the path of its previous files. */
@@ -17,7 +17,7 @@ export async function replaceMemberCall(
   context: CallContext,
 ): Promise<Uint8Array> {
   // Only members check permissions, and only root may list the users.
-  await askMember(port, Method.UserList, new Uint8Array(), {}, context);
+  await callMember(port, Method.UserList, new Uint8Array(), {}, context);
   try {
     const { member } = decode('kvorumpb.MemberReplaceRequest', Buffer.from(request));
     return encode('kvorumpb.MemberReplaceResponse', { previous_files: (await replace(member)) ?? '' });

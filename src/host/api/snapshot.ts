@@ -12,7 +12,7 @@ import { encode } from '../../wire/schema.js';
 import type { CallListener, StreamResponder } from '../grpc/call.js';
 import type { CallContext } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
-import { SnapshotFailure, type Spooled, spoolSnapshot } from '../member/snapshots.js';
+import { SnapshotFailure, type SpooledSnapshot, spoolSnapshot } from '../member/snapshots.js';
 
 const SNAPSHOT_CHUNK_BYTES = 32_768;
 const DIGEST_BYTES = 32;
@@ -83,7 +83,7 @@ class SnapshotCall implements CallListener {
     this.#call.end(grpcCode, message);
   }
 
-  async #send({ descriptor, bytes, version, whole }: Spooled): Promise<void> {
+  async #send({ descriptor, bytes, version, digestWritten }: SpooledSnapshot): Promise<void> {
     const databaseBytes = bytes - DIGEST_BYTES;
     const buffer = new Uint8Array(READ_BYTES);
     for (let position = 0; position < databaseBytes; ) {
@@ -95,7 +95,7 @@ class SnapshotCall implements CallListener {
       }
       position += length;
     }
-    await whole;
+    await digestWritten;
     await readFully(descriptor, buffer, DIGEST_BYTES, databaseBytes);
     await this.#sendBlob(buffer.subarray(0, DIGEST_BYTES), 0, version);
   }

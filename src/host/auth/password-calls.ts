@@ -16,7 +16,7 @@ import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { ProtoError } from '../../wire/proto.js';
 import { decode, encode } from '../../wire/schema.js';
-import { type AskedPort, askMember, type CallContext, failure, isError, serverContext } from '../member/call.js';
+import { type CallContext, callMember, failure, isError, type RequestPort, SERVER_CONTEXT } from '../member/call.js';
 import type { HostAuth } from './host-auth.js';
 import { comparePassword, hashPassword } from './passwords.js';
 
@@ -32,7 +32,7 @@ export function isPasswordMethod(method: Method): method is PasswordMethod {
 /** Serves a password call and resolves with the encoded response. Rejects with EtcdError or the signal's reason. */
 export async function passwordCall(
   auth: HostAuth,
-  port: AskedPort,
+  port: RequestPort,
   method: PasswordMethod,
   request: Uint8Array,
   options: CallOptions,
@@ -43,7 +43,7 @@ export async function passwordCall(
       return await unlessStopping(port, authenticate(auth, port, request, options, context));
     }
     const hashed = await withHash(auth, method, request, options.signal, context.source);
-    return await askMember(port, method, hashed, options, context);
+    return await callMember(port, method, hashed, options, context);
   } catch (error) {
     throw error instanceof ProtoError ? failure(EtcdErrorCode.Undecodable, error.message) : error;
   }
@@ -53,7 +53,7 @@ export async function passwordCall(
  * Returns the response to a login unless the member is stopping, because the restarted member would reject the token.
  * The error is deliberately unknown to etcd's client, which gives up after known errors but retries this one.
  */
-async function unlessStopping(port: AskedPort, pending: Promise<Uint8Array>): Promise<Uint8Array> {
+async function unlessStopping(port: RequestPort, pending: Promise<Uint8Array>): Promise<Uint8Array> {
   try {
     const response = await pending;
     if (!port.leaving) return response;
@@ -65,15 +65,15 @@ async function unlessStopping(port: AskedPort, pending: Promise<Uint8Array>): Pr
 
 async function authenticate(
   { tokens, log }: HostAuth,
-  port: AskedPort,
+  port: RequestPort,
   request: Uint8Array,
   options: CallOptions,
   { requireLeader = false, source }: CallContext,
 ): Promise<Uint8Array> {
   const { name, password } = decode('etcdserverpb.AuthenticateRequest', request);
-  const context: CallContext = { ...serverContext, requireLeader };
+  const context: CallContext = { ...SERVER_CONTEXT, requireLeader };
   for (;;) {
-    const info = decodePasswordInfo(await askMember(port, Method.AuthPassword, utf8Encode(name), options, context));
+    const info = decodePasswordInfo(await callMember(port, Method.AuthPassword, utf8Encode(name), options, context));
     if (!info.enabled) throw errorFromCode(EtcdErrorCode.AuthNotEnabled);
     if (info.noPassword) throw logFailedLogin(log, name, EtcdErrorCode.NoPasswordUser);
     const matches = info.hash !== '' && (await comparePassword(password, info.hash, options.signal, source));
@@ -82,7 +82,7 @@ async function authenticate(
     const prefix = tokens === undefined ? tokenPrefix() : '';
     try {
       const login = encodeAuthenticate(info.revision, name, prefix);
-      const reply = await askMember(port, Method.Authenticate, login, options, context);
+      const reply = await callMember(port, Method.Authenticate, login, options, context);
       const { revision, response } = decodeAuthenticated(reply);
       const token = tokens === undefined ? response.token : await tokens.sign(name, revision);
       return encode('etcdserverpb.AuthenticateResponse', { ...response, token });

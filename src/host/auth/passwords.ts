@@ -56,7 +56,7 @@ export async function hashPassword(
   source?: number,
 ): Promise<string> {
   if (Buffer.byteLength(password) > PASSWORD_BYTES_MAX) throw errorFromCode(EtcdErrorCode.PasswordTooLong);
-  const task = (): HashPasswordTask => ({ password, cost, rests: isServing() });
+  const task = (): HashPasswordTask => ({ password, cost, isThrottled: isServing() });
   const hash = (await limiter.run(() => run('hashPassword', task()), signal, source)) as string;
   return Buffer.from(hash).toString('base64');
 }
@@ -82,7 +82,7 @@ export async function comparePassword(
   const key = `${hash} ${compared}`;
   let comparison = comparisons.get(key);
   if (comparison === undefined) {
-    const task = (): ComparePasswordTask => ({ password: compared, hash, rests: isServing() });
+    const task = (): ComparePasswordTask => ({ password: compared, hash, isThrottled: isServing() });
     const aborter = new AbortController();
     const result = limiter.run(() => run('comparePassword', task()), aborter.signal, source) as Promise<boolean>;
     comparison = { result, aborter, waiting: 0 };

@@ -5,7 +5,7 @@
  */
 import { Method } from '../../wire/methods.js';
 import type { HostAuth } from '../auth/host-auth.js';
-import { askMember, serverContext } from '../member/call.js';
+import { callMember, SERVER_CONTEXT } from '../member/call.js';
 import { StartError } from '../start-error.js';
 import type { LabRequest, LabRequests, LabResponse } from './lab-requests.js';
 import type { Roster } from './roster.js';
@@ -84,5 +84,5 @@ export class Checkpoints {
 }
 
 function defragment({ handle }: Supervised): Promise<Uint8Array> {
-  return askMember(handle.port, Method.Defragment, new Uint8Array(), {}, serverContext);
+  return callMember(handle.port, Method.Defragment, new Uint8Array(), {}, SERVER_CONTEXT);
 }

@@ -34,7 +34,7 @@ import { temporaryPath } from '../data/temporary.js';
 import { Endpoint } from '../endpoint/endpoint.js';
 import { inProcessClient } from '../endpoint/in-process.js';
 import { type Log, openLog } from '../logger.js';
-import { type CallContext, serverContext } from '../member/call.js';
+import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
 import { type HandleCallbacks, MemberHandle } from '../member/handle.js';
 import type { MemberPort } from '../member/port.js';
 import { type SavedSnapshot, SnapshotFailure, saveSnapshot } from '../member/snapshots.js';
@@ -149,7 +149,7 @@ export class Cluster {
       return seatMember({ ...seating, damage: this.#damage, replacer: this.#replacer }, identity, endpoint);
     };
     const roster = new Roster(
-      { directory, resolved, auth, mesh, logger, tls, client: this.#clientWith(serverContext), seat },
+      { directory, resolved, auth, mesh, logger, tls, client: this.#clientWith(SERVER_CONTEXT), seat },
       founding.description,
     );
     this.#options = options;
@@ -386,7 +386,7 @@ export class Cluster {
    */
   async moveLeader(to: MemberRef): Promise<void> {
     const request = encode('etcdserverpb.MoveLeaderRequest', { targetID: BigInt(`0x${this.member(to).id}`) });
-    await this.#clientWith(serverContext).channel.unary(Method.MoveLeader, request);
+    await this.#clientWith(SERVER_CONTEXT).channel.unary(Method.MoveLeader, request);
   }
 
   /**
@@ -489,7 +489,7 @@ export class Cluster {
     checkOptionsArgument(example, options, { member: ['object', 'string'] });
     // `{ member: cluster.leader() }` during an election must not give an unpinned client.
     const pinned = 'member' in options ? findMember(this.#supervised, options.member).handle.port : undefined;
-    const client = this.#clientWith(serverContext, pinned);
+    const client = this.#clientWith(SERVER_CONTEXT, pinned);
     this.#openScope?.add(() => client.close());
     return client;
   }
@@ -528,7 +528,7 @@ export class Cluster {
    * @internal
    */
   async hashes(): Promise<ReadonlyMap<string, number>> {
-    const { revision } = await this.#clientWith(serverContext).getAll('\0', { countOnly: true });
+    const { revision } = await this.#clientWith(SERVER_CONTEXT).getAll('\0', { countOnly: true });
     const asked = this.#supervised.filter(({ running, paused }) => running && !paused);
     const hashes = asked.map(async ({ name, handle }) => {
       await this.#confirmApplied(handle.port);
@@ -578,7 +578,7 @@ export class Cluster {
 
   /** A client of this one member, with all permissions. It repeats a read that a change of the leader has failed. */
   #memberClient(port: MemberPort): EtcdClient {
-    return this.#clientWith(serverContext, port);
+    return this.#clientWith(SERVER_CONTEXT, port);
   }
 
   /** Stops everything. Further calls return the same promise as the first. */

@@ -9,7 +9,7 @@ import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode, type Message, type MessageInput } from '../../wire/schema.js';
-import { askMember, serverContext } from '../member/call.js';
+import { callMember, SERVER_CONTEXT } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
 import { awaited } from '../process.js';
 import { StartError } from '../start-error.js';
@@ -66,7 +66,7 @@ export class LabRequests {
   async send(member: Supervised, request: LabRequest, options?: CallOptions): Promise<LabResponse> {
     const { port, diskFaults } = member.handle;
     const timeout = options ?? { timeoutMs: 2 * (this.#electionTimeoutMs + diskFaults.delayMs) };
-    const response = await askMember(port, Method.Lab, encode('kvorumpb.LabRequest', request), timeout, serverContext);
+    const response = await callMember(port, Method.Lab, encode('kvorumpb.LabRequest', request), timeout, SERVER_CONTEXT);
     return decode('kvorumpb.LabResponse', response);
   }
 

@@ -12,7 +12,7 @@ import type { PeerConnection } from '../../transport/control.js';
 import { createDoorbell, Doorbell, type DoorbellBuffer } from '../../transport/doorbell.js';
 import { type Faults, LinkFaultCells } from '../../transport/faults.js';
 import { createLink, type LinkBuffers, RING_BYTES_MIN } from '../../transport/layout.js';
-import { keepLink, takeLink } from '../member/kept.js';
+import { releaseLink, takeLink } from '../member/pool.js';
 
 /** The size of each ring between two members: two full appends of the largest request. */
 const peerRingBytes = 8 * 1024 * 1024;
@@ -57,7 +57,7 @@ export class Mesh {
     for (const { to } of this.#nodes.values()) {
       for (const [other, link] of to) {
         to.set(other, createLink(RING_BYTES_MIN));
-        keepLink(link);
+        releaseLink(link);
       }
     }
   }

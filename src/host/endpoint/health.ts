@@ -31,7 +31,7 @@ export interface HealthMember {
   readonly port: Pick<MemberPort, 'open' | 'cancel'>;
   readonly cells: StatusCells;
   readonly metrics: MetricCells;
-  readonly recipe: { readonly settings: Pick<MemberSettings, 'electionTimeoutMs'> };
+  readonly bootConfig: { readonly settings: Pick<MemberSettings, 'electionTimeoutMs'> };
 }
 
 /** Resolves with the reason if the check fails. */
@@ -118,7 +118,7 @@ async function run(check: Check, member: HealthMember | undefined): Promise<stri
 }
 
 /** Reads one key or none. Resolves with etcd's error text if the response does not arrive in time. */
-function read({ port, recipe }: HealthMember, serializable: boolean): Promise<string | undefined> {
+function read({ port, bootConfig }: HealthMember, serializable: boolean): Promise<string | undefined> {
   return new Promise(resolve => {
     const range = encode('etcdserverpb.RangeRequest', { key: new Uint8Array(1), limit: 1n, serializable });
     const finish = (failure: string | undefined): void => {
@@ -132,7 +132,7 @@ function read({ port, recipe }: HealthMember, serializable: boolean): Promise<st
     const timer = realClock.setTimeout(() => {
       port.cancel(requestId);
       finish('etcdserver: request timed out');
-    }, requestTimeoutMs(recipe.settings)); // as long as etcd's health checks wait
+    }, requestTimeoutMs(bootConfig.settings)); // as long as etcd's health checks wait
     const requestId = port.open(Method.KvRange, range, false, waiter, undefined, true);
   });
 }

@@ -22,7 +22,7 @@ import { openSnapshot } from '../api/snapshot.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { isPasswordMethod, passwordCall } from '../auth/password-calls.js';
 import type { CallListener, StreamResponder } from '../grpc/call.js';
-import { type AskedPort, askMember, type CallContext, failure, isError } from '../member/call.js';
+import { type CallContext, callMember, failure, isError, type RequestPort } from '../member/call.js';
 import type { MemberPort, StreamWaiter } from '../member/port.js';
 import { awaited } from '../process.js';
 
@@ -65,7 +65,7 @@ export function inProcessClient(port: () => MemberPort, settings: InProcessSetti
     },
     unary: (method, request, options = {}) => {
       if (closed) return rejectClosed();
-      if (!isPasswordMethod(method)) return askMember(port(), method, request, options, context);
+      if (!isPasswordMethod(method)) return callMember(port(), method, request, options, context);
       const whileOpen = openWhile(port(), () => !closed);
       return awaited(passwordCall(auth, whileOpen, method, request, options, context));
     },
@@ -100,7 +100,7 @@ function closedRejections(clock: Clock): () => Promise<never> {
 }
 
 /** Returns a port that cancels a request whose client was closed while its password was being hashed. */
-function openWhile(port: MemberPort, isOpen: () => boolean): AskedPort {
+function openWhile(port: MemberPort, isOpen: () => boolean): RequestPort {
   return {
     clock: port.clock,
     get leaving() {
@@ -186,7 +186,7 @@ class InProcessStream implements ClientStream, StreamWaiter {
   constructor(
     port: MemberPort,
     method: Method,
-    { principal, ofServer, requireLeader = false, failsOver }: CallContext & { readonly failsOver: boolean },
+    { principal, isInternal, requireLeader = false, failsOver }: CallContext & { readonly failsOver: boolean },
     listener: StreamListener,
     siblings: Set<OpenStream>,
     isClosed: () => boolean,
@@ -197,7 +197,7 @@ class InProcessStream implements ClientStream, StreamWaiter {
     this.#siblings = siblings;
     this.#isClosed = isClosed;
     siblings.add(this);
-    this.#streamId = port.openStream(method, requireLeader, this, principal, ofServer);
+    this.#streamId = port.openStream(method, requireLeader, this, principal, isInternal);
   }
 
   // Caller side (ClientStream).

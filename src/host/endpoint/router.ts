@@ -34,10 +34,10 @@ import { inProcessClient } from './in-process.js';
 import { StreamCall } from './stream-call.js';
 
 /** What the endpoint needs of its member. */
-type ServedMember = Pick<MemberHandle, 'port' | 'serving' | 'door'>;
+type ServedMember = Pick<MemberHandle, 'port' | 'serving' | 'gate'>;
 
 /** The gRPC service of one member's endpoint. */
-export function memberService({ port, serving, door }: ServedMember, auth: HostAuth, replace?: ReplaceMember): Service {
+export function memberService({ port, serving, gate }: ServedMember, auth: HostAuth, replace?: ReplaceMember): Service {
   const principals = new Principals(auth);
   return call => {
     const info = methodByPath(call.path);
@@ -48,7 +48,7 @@ export function memberService({ port, serving, door }: ServedMember, auth: HostA
       return rejectCall(call, grpcCode, message);
     }
     const principal = principals.of(call);
-    const { opened } = door;
+    const { opened } = gate;
     if (opened === undefined && !(principal instanceof Promise))
       return open(call, info, port, auth, principal, replace);
     const known = Promise.all([principal, opened]).then(([identity]) => identity);

@@ -10,27 +10,27 @@ import type { Method } from '../../wire/methods.js';
 import { holdProcess, releaseProcess } from '../process.js';
 import type { MemberPort, Waiter } from './port.js';
 
-/** On whose behalf the host asks. */
+/** The identity and the options with which the host sends a request. */
 export interface CallContext {
   /** The client, encoded by transport/principal.ts; undefined if it is anonymous. */
   readonly principal?: Uint8Array | undefined;
-  /** The server itself asks, which needs no permission. */
-  readonly ofServer?: boolean;
+  /** The request comes from the server itself and needs no permission. */
+  readonly isInternal?: boolean;
   /** The request fails at once if there is no leader. */
   readonly requireLeader?: boolean;
-  /** The client's connection, whose reads take turns with those of others. */
+  /** The client's connection. Reads of different connections are scheduled round-robin. */
   readonly source?: number | undefined;
 }
 
 /** The part of a member's port that requests need. */
-export type AskedPort = Pick<MemberPort, 'open' | 'cancel' | 'leaving' | 'clock'>;
+export type RequestPort = Pick<MemberPort, 'open' | 'cancel' | 'leaving' | 'clock'>;
 
 /** For requests of the server itself. */
-export const serverContext: CallContext = { ofServer: true };
+export const SERVER_CONTEXT: CallContext = { isInternal: true };
 
-/** Returns a copy of the member's answer. Rejects with EtcdError or the signal's reason. */
-export function askMember(
-  port: AskedPort,
+/** Sends a unary request and returns a copy of the response. Rejects with EtcdError or the signal's reason. */
+export function callMember(
+  port: RequestPort,
   method: Method,
   request: Uint8Array,
   options: CallOptions,
@@ -44,17 +44,17 @@ export function askMember(
 class MemberCall implements Waiter {
   readonly #resolve: (message: Uint8Array) => void;
   readonly #reject: (error: Error) => void;
-  readonly #port: AskedPort;
+  readonly #port: RequestPort;
   readonly #requestId: number;
   readonly #timer: Timer | undefined;
   readonly #signal: AbortSignal | undefined;
 
   constructor(
-    port: AskedPort,
+    port: RequestPort,
     method: Method,
     request: Uint8Array,
     options: CallOptions,
-    { principal, ofServer, requireLeader = false }: CallContext,
+    { principal, isInternal, requireLeader = false }: CallContext,
     resolve: (message: Uint8Array) => void,
     reject: (error: Error) => void,
   ) {
@@ -69,14 +69,14 @@ class MemberCall implements Waiter {
     }
     holdProcess();
     if (options.timeoutMs !== undefined && options.timeoutMs <= TIMER_MS_MAX) {
-      const expire = (): void => this.#giveUp(failure(EtcdErrorCode.ContextDeadlineExceeded));
+      const expire = (): void => this.#abort(failure(EtcdErrorCode.ContextDeadlineExceeded));
       this.#timer = port.clock.setTimeout(expire, options.timeoutMs);
     }
     if (options.signal !== undefined) {
       allowManyListeners(options.signal);
       options.signal.addEventListener('abort', this.#onAbort, { once: true });
     }
-    this.#requestId = port.open(method, request, requireLeader, this, principal, ofServer);
+    this.#requestId = port.open(method, request, requireLeader, this, principal, isInternal);
   }
 
   reply(message: Uint8Array): void {
@@ -89,9 +89,9 @@ class MemberCall implements Waiter {
     this.#reject(failure(code, detail));
   }
 
-  readonly #onAbort = (): void => this.#giveUp(this.#signal?.reason as Error);
+  readonly #onAbort = (): void => this.#abort(this.#signal?.reason as Error);
 
-  #giveUp(error: Error): void {
+  #abort(error: Error): void {
     this.#settle();
     if (this.#requestId >= 0) this.#port.cancel(this.#requestId);
     this.#reject(error);
@@ -104,7 +104,7 @@ class MemberCall implements Waiter {
   }
 }
 
-/** Turns an error code and the member's detail into an error for the client. */
+/** Converts an error code and the member's detail to an error for the client. */
 export function failure(code: EtcdErrorCode, detail = ''): EtcdError {
   const { grpcCode, message } = etcdError(code, detail);
   return new EtcdError(grpcCode, message);

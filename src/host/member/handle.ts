@@ -4,8 +4,8 @@
  *     down --start--> starting --> up --stop/crash--> stopping --> down
  *                        \          \--died--> down (the cluster decides about a restart)
  *
- * The cluster starts and stops members with it, and endpoints find the member's port here. The thread obeys stop and
- * crash between two turns (member/run.ts). A running member can be paused and resumed; stop and crash end a pause.
+ * The cluster starts and stops members with it, and endpoints find the member's port here. The thread handles stop and
+ * crash between two turns. A running member can be paused and resumed; stop and crash end a pause.
  */
 import { assert } from '../../base/assert.js';
 import { realClock } from '../../runtime/real-clock.js';
@@ -19,32 +19,32 @@ import {
 import { DiskFaultCells } from '../../transport/disk-faults.js';
 import { Doorbell } from '../../transport/doorbell.js';
 import { MetricCells, Scalar } from '../../transport/metric-cells.js';
-import { Door } from './door.js';
-import { keepLink, takeLink } from './kept.js';
+import { releaseLink, takeLink } from './pool.js';
 import { MemberPort } from './port.js';
+import { ReadinessGate } from './readiness-gate.js';
 import { ServingStatus } from './serving-status.js';
 import type { MemberThread, MemberThreads } from './thread.js';
 
 export type MemberState = 'down' | 'starting' | 'up' | 'stopping';
 
-/** What the handle needs to start a member's thread, besides the rings that it creates. */
-export interface BootRecipe
+/** The settings with which the handle starts a member's thread, except the rings that it creates. */
+export interface BootConfig
   extends Omit<
     MemberBoot,
     'incarnation' | 'startTimeMs' | 'cells' | 'diskFaults' | 'metrics' | 'fromHost' | 'toHost' | 'seed' | 'peers'
   > {
-  /** The other members at the time of a start. */
+  /** Returns the other members at the time of a start. */
   readonly peers: () => readonly PeerConnection[];
 }
 
 /** The rings between the host and a member. */
 export type HostLinks = Pick<MemberBoot, 'fromHost' | 'toHost'>;
 
-/** What the owner of a handle is told. */
+/** The events that a handle reports to its owner. */
 export interface HandleCallbacks {
-  /** The thread has ended, for whatever reason. */
+  /** The thread has exited, for any reason. */
   readonly gone: () => void;
-  /** The thread has ended although it was not asked to. */
+  /** The thread has exited unexpectedly. */
   readonly died: (error: Error) => void;
   /** The member has written a log line (JSON). */
   readonly log: (payload: Uint8Array) => void;
@@ -53,23 +53,21 @@ export interface HandleCallbacks {
 }
 
 /** The size of each ring between the host and a member. */
-const hostRingBytes = 4 * 1024 * 1024;
+const HOST_RING_BYTES = 4 * 1024 * 1024;
 
-/**
- * How many election timeouts calls wait for a leader after a start. Without one by then, there is probably no quorum.
- */
-const leaderlessTimeouts = 2;
+/** Number of election timeouts for which calls wait for a leader after a start. Later there is probably no quorum. */
+const LEADERLESS_TIMEOUTS = 2;
 
 export class MemberHandle {
   readonly position: number;
   readonly cells = new StatusCells();
-  /** The disk faults stay when the thread is replaced. */
+  /** The disk faults persist when the thread is replaced. */
   readonly diskFaults = new DiskFaultCells();
   readonly port: MemberPort;
   readonly serving = new ServingStatus();
-  /** For clients; the host's own requests do not pass it. */
-  readonly door = new Door();
-  readonly recipe: BootRecipe;
+  /** Holds back the calls of clients. The host's own requests bypass it. */
+  readonly gate = new ReadinessGate();
+  readonly bootConfig: BootConfig;
   readonly #doorbell: Doorbell;
   readonly #callbacks: HandleCallbacks;
   readonly #threads: MemberThreads;
@@ -77,30 +75,34 @@ export class MemberHandle {
   #thread: MemberThread | undefined;
   #exited: Promise<void> = Promise.resolve();
   #ready: Promise<void> = Promise.resolve();
-  #becomeReady: () => void = () => undefined;
+  #resolveReady: () => void = () => undefined;
   #incarnation = 0;
   #busySeconds = 0;
   #metrics = new MetricCells();
   #hostLinks: HostLinks | undefined;
   #isPaused = false;
-  /** Undefined for those of the recipe. */
+  /** Overrides the client URLs of the boot config. */
   #clientUrls: readonly string[] | undefined;
   /** A start has succeeded. If the directory is empty after that, its data were lost. */
   #opened = false;
 
-  constructor(recipe: BootRecipe, threads: MemberThreads, callbacks: HandleCallbacks) {
+  constructor(bootConfig: BootConfig, threads: MemberThreads, callbacks: HandleCallbacks) {
     this.#threads = threads;
-    this.position = recipe.position;
-    this.recipe = recipe;
-    this.#doorbell = new Doorbell(recipe.doorbell);
+    this.position = bootConfig.position;
+    this.bootConfig = bootConfig;
+    this.#doorbell = new Doorbell(bootConfig.doorbell);
     this.#callbacks = callbacks;
     const { log, members } = callbacks;
     const serving = (isServing: boolean) => this.serving.set(isServing);
     const ready = () => {
-      this.#becomeReady();
-      this.door.open();
+      this.#resolveReady();
+      this.gate.open();
     };
-    this.port = new MemberPort({ ready, log, members, serving }, recipe.directory, recipe.settings.maxRequestBytes);
+    this.port = new MemberPort(
+      { ready, log, members, serving },
+      bootConfig.directory,
+      bootConfig.settings.maxRequestBytes,
+    );
   }
 
   /** Resolves when the member, since its last start, knows a leader and has published its attributes. */
@@ -108,7 +110,7 @@ export class MemberHandle {
     return this.#ready;
   }
 
-  /** Resolves when the thread of the last start has ended. */
+  /** Resolves when the thread of the last start has exited. */
   get exited(): Promise<void> {
     return this.#exited;
   }
@@ -123,16 +125,16 @@ export class MemberHandle {
     return this.#hostLinks;
   }
 
-  /** How long the thread was busy, in seconds; undefined without a thread. */
+  /** Returns the thread's busy time in seconds; undefined without a thread. */
   busySeconds(): number | undefined {
     if (this.#thread === undefined) return undefined;
-    // A sleep is only counted at its end, and a counter never goes back.
+    // A sleep is only counted at its end, and a counter must never decrease.
     const seconds = this.#thread.busySeconds() - this.#metrics.get(Scalar.blockedMs) / 1_000;
     this.#busySeconds = Math.max(this.#busySeconds, seconds);
     return this.#busySeconds;
   }
 
-  /** How often the member was started. */
+  /** Number of times that the member was started. */
   get starts(): number {
     return this.#incarnation;
   }
@@ -151,23 +153,23 @@ export class MemberHandle {
     this.#busySeconds = 0;
     this.serving.set(true);
     const boot: MemberBoot = {
-      ...this.recipe,
-      identity: { ...this.recipe.identity, clientUrls: this.#clientUrls ?? this.recipe.identity.clientUrls },
-      mayFound: this.recipe.mayFound && !this.#opened,
-      peers: this.recipe.peers(),
+      ...this.bootConfig,
+      identity: { ...this.bootConfig.identity, clientUrls: this.#clientUrls ?? this.bootConfig.identity.clientUrls },
+      mayFound: this.bootConfig.mayFound && !this.#opened,
+      peers: this.bootConfig.peers(),
       incarnation: this.#incarnation,
       startTimeMs: realClock.wallMs(),
       seed: (realClock.random() * 2 ** 32) >>> 0,
       cells: this.cells.buffer,
       diskFaults: this.diskFaults.buffer,
       metrics: this.#metrics.buffer,
-      fromHost: takeLink(hostRingBytes),
-      toHost: takeLink(hostRingBytes),
+      fromHost: takeLink(HOST_RING_BYTES),
+      toHost: takeLink(HOST_RING_BYTES),
     };
     this.#thread = thread;
     this.#exited = thread.ended.then(failure => this.#onExit(failure ?? new Error('the member thread ended')));
     this.#ready = new Promise(resolve => {
-      this.#becomeReady = resolve;
+      this.#resolveReady = resolve;
     });
     this.#hostLinks = boot;
     this.port.attach(boot.fromHost, boot.toHost, this.#incarnation, this.#doorbell, this.#metrics);
@@ -175,7 +177,7 @@ export class MemberHandle {
     this.#opened = true;
     // The member may have been stopped meanwhile.
     if (this.#state === 'starting') this.#state = 'up';
-    this.door.openLater(leaderlessTimeouts * this.recipe.settings.electionTimeoutMs);
+    this.gate.openLater(LEADERLESS_TIMEOUTS * this.bootConfig.settings.electionTimeoutMs);
     return report;
   }
 
@@ -184,61 +186,61 @@ export class MemberHandle {
     this.#clientUrls = clientUrls;
   }
 
-  /** A member was added to the host. A running thread is told; one that starts later gets it from the recipe. */
+  /** Connects a member that was added. A running thread is notified; one that starts later reads the boot config. */
   connect(peer: PeerConnection): void {
-    this.#thread?.tell(control => control.connect(peer));
+    this.#thread?.notify(control => control.connect(peer));
   }
 
-  /** The member at `position` was removed, and its thread has ended. */
+  /** Disconnects the member at `position`, which was removed and whose thread has exited. */
   disconnect(position: number): void {
-    this.#thread?.tell(control => control.disconnect(position));
+    this.#thread?.notify(control => control.disconnect(position));
   }
 
-  /** Tells the member to campaign at once. */
+  /** Makes the member campaign immediately. */
   campaign(): void {
-    this.#thread?.tell(control => control.campaign());
+    this.#thread?.notify(control => control.campaign());
   }
 
-  /**
-   * Asks the member's thread a question. Undefined if the member cannot answer because it is down, paused or ending.
-   */
-  async ask<Answer>(question: (control: RemoteMemberControl) => Promise<Answer>): Promise<Answer | undefined> {
+  /** Runs a control call in the member's thread. Resolves with undefined if the member is down, paused or stopping. */
+  async query<Result>(call: (control: RemoteMemberControl) => Promise<Result>): Promise<Result | undefined> {
     if (this.#state !== 'up' || this.paused) return undefined;
-    return await this.#thread?.ask(question).catch(() => undefined);
+    return await this.#thread?.query(call).catch(() => undefined);
   }
 
   get paused(): boolean {
     return this.#isPaused;
   }
 
-  /** Stops the member between two turns until `resume`. Resolves when it stands still or has ended. */
+  /** Pauses the member between two turns until `resume`. Resolves when it is paused or has exited. */
   async pause(): Promise<void> {
     this.#isPaused = true;
-    const paused = this.#thread?.ask(control => control.pause());
+    const paused = this.#thread?.query(control => control.pause());
     if (paused !== undefined) await this.diskFaults.withoutDelay(paused).catch(() => undefined);
   }
 
   resume(): void {
     this.#isPaused = false;
-    this.#thread?.tell(control => control.resume());
+    this.#thread?.notify(control => control.resume());
   }
 
-  /** Stops the member: it commits, closes its store and ends. With `handOver` a leader first hands over leadership. */
+  /**
+   * Stops the member gracefully: it commits and closes its store. With `handOver` a leader first transfers leadership.
+   */
   async stop(handOver: boolean): Promise<void> {
-    await this.#end(thread => thread.stop(handOver));
+    await this.#terminate(thread => thread.stop(handOver));
   }
 
-  /** Ends the member at once, without a commit. */
+  /** Stops the member immediately, without a commit. */
   async crash(): Promise<void> {
-    await this.#end(thread => thread.crash());
+    await this.#terminate(thread => thread.crash());
   }
 
-  async #end(verb: (thread: MemberThread) => void): Promise<void> {
+  async #terminate(action: (thread: MemberThread) => void): Promise<void> {
     const thread = this.#thread;
     if (thread === undefined) return;
     if (this.#state !== 'stopping') {
       this.#state = 'stopping';
-      verb(thread);
+      action(thread);
     }
     this.#isPaused = false;
     await this.diskFaults.withoutDelay(this.#exited);
@@ -247,13 +249,13 @@ export class MemberHandle {
   #onExit(failure: Error): void {
     const unexpected = this.#state === 'up';
     this.#state = 'down';
-    this.door.close();
+    this.gate.close();
     this.#thread = undefined;
     this.#isPaused = false;
     this.port.detach();
     if (this.#hostLinks !== undefined) {
-      keepLink(this.#hostLinks.fromHost);
-      keepLink(this.#hostLinks.toHost);
+      releaseLink(this.#hostLinks.fromHost);
+      releaseLink(this.#hostLinks.toHost);
       this.#hostLinks = undefined;
     }
     this.#callbacks.gone();

@@ -1,17 +1,17 @@
 /**
- * The requests that a member has been sent and has not answered.
+ * The in-flight requests to one member.
  *
  * A request id consists of a slot number (low 20 bits) and the slot's generation (high 12 bits). A lookup is thus an
- * array index, and a late answer to a cancelled request is recognised by its old generation and dropped.
+ * array index, and a delayed response to a canceled request is recognized by its old generation and dropped.
  *
  * Invariant (B2): every waiter that is added is removed exactly once, by `take` or by `drain`.
  */
 import { assert } from '../../base/assert.js';
 import { CALLS_MAX } from '../../transport/envelope.js';
 
-const slotBits = Math.log2(CALLS_MAX);
-const slotMask = CALLS_MAX - 1;
-const generationCount = 2 ** (32 - slotBits);
+const SLOT_BITS = Math.log2(CALLS_MAX);
+const SLOT_MASK = CALLS_MAX - 1;
+const GENERATION_COUNT = 2 ** (32 - SLOT_BITS);
 
 export class PendingTable<Waiter> {
   readonly #waiters: (Waiter | undefined)[] = [];
@@ -34,32 +34,32 @@ export class PendingTable<Waiter> {
     assert(this.#waiters[slot] === undefined, 'a free slot holds no waiter', { slot });
     this.#waiters[slot] = waiter;
     this.#size += 1;
-    return (((this.#generations[slot] as number) << slotBits) | slot) >>> 0;
+    return (((this.#generations[slot] as number) << SLOT_BITS) | slot) >>> 0;
   }
 
-  /** The waiter of a request, which stays in the table (for streams); undefined if the request is over. */
+  /** Returns the waiter of a request without removing it (for streams); undefined if the request has finished. */
   get(requestId: number): Waiter | undefined {
-    const slot = requestId & slotMask;
-    return this.#generations[slot] === requestId >>> slotBits ? this.#waiters[slot] : undefined;
+    const slot = requestId & SLOT_MASK;
+    return this.#generations[slot] === requestId >>> SLOT_BITS ? this.#waiters[slot] : undefined;
   }
 
-  /** Removes and returns the waiter of a request; undefined if the request is over. */
+  /** Removes and returns the waiter of a request; undefined if the request has finished. */
   take(requestId: number): Waiter | undefined {
     const waiter = this.get(requestId);
     if (waiter === undefined) return undefined;
-    const slot = requestId & slotMask;
+    const slot = requestId & SLOT_MASK;
     this.#waiters[slot] = undefined;
-    this.#generations[slot] = ((this.#generations[slot] as number) + 1) % generationCount;
+    this.#generations[slot] = ((this.#generations[slot] as number) + 1) % GENERATION_COUNT;
     this.#free.push(slot);
     this.#size -= 1;
     return waiter;
   }
 
-  /** Calls `visit` for every waiter. It may take the waiter. */
+  /** Calls `visit` for every waiter. The callback may remove the waiter with `take`. */
   visit(visit: (waiter: Waiter, requestId: number) => void): void {
     for (let slot = 0; slot < this.#waiters.length; slot++) {
       const waiter = this.#waiters[slot];
-      if (waiter !== undefined) visit(waiter, (((this.#generations[slot] as number) << slotBits) | slot) >>> 0);
+      if (waiter !== undefined) visit(waiter, (((this.#generations[slot] as number) << SLOT_BITS) | slot) >>> 0);
     }
   }
 

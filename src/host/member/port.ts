@@ -1,19 +1,19 @@
 /**
- * The host's end of the rings to one member: sends requests and receives answers.
+ * The host's end of the rings to one member: sends requests and receives responses.
  *
  *     open(method, bytes, waiter) --ring--> member --ring--> waiter.reply(bytes) | waiter.end(code, detail)
  *     openStream, send*, halfClose? --ring--> member --ring--> waiter.received* ... waiter.ended(code, detail)
  *
- * Everything in the host that asks a member uses its port: endpoints, the in-process client, health checks, snapshots.
+ * All requests from the host to a member use its port: endpoints, the in-process client, health checks, snapshots.
  *
  * All requests of a tick are published together, with one ring of the doorbell. The port knows nothing about sockets: a
  * gRPC call, the in-process client and a health check are all waiters.
  *
- * A stream may be sent `streamCreditBytes` ahead of its client. Its waiter returns credit for what the client has read.
+ * A member may send `STREAM_CREDIT_BYTES` ahead of a stream's client. The waiter returns credit as the client reads.
  * Without credit the member sends no watch events, so a slow client costs no more memory than that.
  *
  * Invariants: a waiter gets `reply` or `end` exactly once (B2) and nothing after it. No request is dropped: if the ring
- * is full, requests wait in memory, and new ones are refused once more than `backlogBytesMax` wait.
+ * is full, requests wait in memory, and new ones are rejected once more than `BACKLOG_BYTES_MAX` are waiting.
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import type { Clock } from '../../runtime/clock.js';
@@ -40,11 +40,11 @@ import type { Method } from '../../wire/methods.js';
 import type { Peer } from '../grpc/call.js';
 import { PendingTable } from './pending.js';
 
-/** Receives the answer to one request. */
+/** Receives the response to one request. */
 export interface Waiter {
-  /** The source of the request (transport/envelope.ts), whose reads take turns with those of others; 0 if absent. */
+  /** The source of the request (transport/envelope.ts), for round-robin scheduling of reads; 0 if absent. */
   readonly source?: number;
-  /** The answer, with status OK. `message` is a view and only valid during the call. */
+  /** Receives the response, with status OK. `message` is a view and only valid during the call. */
   reply(message: Uint8Array): void;
   end(code: EtcdErrorCode, detail: string): void;
 }
@@ -52,19 +52,19 @@ export interface Waiter {
 /** Receives the messages of a stream. */
 export interface StreamWaiter {
   /**
-   * A message has arrived. If `given`, it may be kept and does not change any more. Otherwise it is a view and only
-   * valid during the call. A `head` is the beginning of the message and always such a view.
+   * Receives a message. If `isOwned`, it is immutable and may be retained. Otherwise it is a view and only valid during
+   * the call. `head` is the beginning of the message, and always such a view.
    */
-  received(message: Uint8Array, given: boolean, head: Uint8Array | undefined): void;
+  received(message: Uint8Array, isOwned: boolean, head: Uint8Array | undefined): void;
   /** The client at the other end; undefined for this process. */
   readonly peer?: Peer;
-  /** The client opens the stream again at another member if this one is of no use. */
+  /** The client reopens the stream at another member if this one becomes unavailable. */
   readonly failsOver?: boolean;
   /** The stream has ended. Code 0 means status OK. */
   ended(code: EtcdErrorCode | 0, detail: string): void;
 }
 
-/** What a member tells the host besides answers. */
+/** The events that a member sends to the host, other than responses. */
 export interface PortEvents {
   /** The member knows a leader and has published its attributes. */
   ready(): void;
@@ -75,29 +75,29 @@ export interface PortEvents {
    * the call.
    */
   members(appliedIndex: number, list: Uint8Array): void;
-  /** Tells what gRPC health is to report for the member. */
+  /** The status that gRPC health checks report for the member has changed. */
   serving(isServing: boolean): void;
 }
 
-/** How many bytes may wait for room in a member's ring before new requests are refused. */
-const backlogBytesMax = 64 * 1024 * 1024;
+/** Maximum number of bytes that wait for space in a member's ring. Beyond it, new requests are rejected. */
+const BACKLOG_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The payload of a credit record, reused for every one. */
-const creditBytes = new Uint8Array(4);
+const creditPayload = new Uint8Array(4);
 
-/** After this many records, or this many bytes, the other work of the main thread has its turn. */
-const recordsPerDrain = 4096;
-const bytesPerDrain = 1024 * 1024;
+/** After this many records or bytes, a drain yields to the other work of the main thread. */
+const RECORDS_PER_DRAIN = 4096;
+const BYTES_PER_DRAIN = 1024 * 1024;
 
 export class MemberPort {
   /** The member's data directory. */
   readonly directory: string;
   /** --max-request-bytes of the member. */
   readonly maxRequestBytes: number;
-  /** The clock of everything that waits for this member. */
+  /** The clock for all timeouts of requests to this member. */
   readonly clock: Clock;
   readonly #pending = new PendingTable<Waiter | StreamWaiter>();
-  /** The parts of large answers that have arrived, by call. */
+  /** The parts of large responses that have arrived, by request id. */
   readonly #parts = new Map<number, Uint8Array[]>();
   readonly #events: PortEvents;
   #sender: Sender | undefined;
@@ -107,7 +107,7 @@ export class MemberPort {
   #interruptedMs = Number.NEGATIVE_INFINITY;
   #flushScheduled = false;
   #metrics = new MetricCells();
-  /** When the oldest request arrived that the next flush publishes. */
+  /** Arrival time of the oldest request that the next flush publishes. */
   #oldestMs = 0;
 
   constructor(events: PortEvents, directory: string, maxRequestBytes: number, clock = realClock) {
@@ -117,7 +117,7 @@ export class MemberPort {
     this.maxRequestBytes = maxRequestBytes;
   }
 
-  /** The bytes that wait for room in the ring to the member. */
+  /** Number of bytes that wait for space in the ring to the member. */
   get backlogBytes(): number {
     return this.#sender?.backlogBytes ?? 0;
   }
@@ -127,23 +127,23 @@ export class MemberPort {
     return { toMember: this.#sender?.publishedBytes ?? 0, fromMember: this.#receiver?.consumedBytes ?? 0 };
   }
 
-  /** The client of a stream; undefined if it is this process, or if the stream is over. */
+  /** Returns the client of a stream; undefined if it is this process, or if the stream has ended. */
   peerOf(streamId: number): Peer | undefined {
     const waiter = this.#pending.get(streamId);
     return waiter !== undefined && 'received' in waiter ? waiter.peer : undefined;
   }
 
-  /** Whether the member is being stopped. Its tokens end with it. */
+  /** Whether the member is being stopped. Its tokens become invalid when it stops. */
   get leaving(): boolean {
     return this.#leaving;
   }
 
-  /** How often the state had been restored to a checkpoint when the member sent the response that is being handled. */
+  /** Number of checkpoint restores before the member sent the response that is being handled. */
   get restores(): number {
     return this.#restores;
   }
 
-  /** When the member's streams were last ended against their clients' will. */
+  /** The time at which the host last interrupted the member's streams. */
   get interruptedMs(): number {
     return this.#interruptedMs;
   }
@@ -164,9 +164,9 @@ export class MemberPort {
     this.#receiver = new Receiver({ link: fromMember, incarnation, doorbell: memberDoorbell, borrows });
   }
 
-  /** The member's thread has ended. Requests that still wait end with an error. */
+  /** Disconnects the port after the member's thread has exited. In-flight requests fail. */
   detach(): void {
-    // What the member has still sent is handled first: its answers are valid, and its last log lines tell why it died.
+    // Handle the remaining records first: the responses are valid, and the last log lines explain why the member died.
     while (this.drain());
     this.#sender = undefined;
     this.#receiver = undefined;
@@ -176,9 +176,9 @@ export class MemberPort {
   }
 
   /**
-   * Sends a request, which is copied. Returns the request id for `cancel`, or -1 if the waiter was ended at once.
-   * `principal` is the client, encoded by transport/principal.ts. With `ofServer` the server itself asks, which needs
-   * no permission.
+   * Sends a copy of a request. Returns the request id for `cancel`, or -1 if the waiter was ended immediately.
+   * `principal` is the client, encoded by transport/principal.ts. An `isInternal` request comes from the server itself
+   * and needs no permission.
    */
   open(
     method: Method,
@@ -186,11 +186,11 @@ export class MemberPort {
     requireLeader: boolean,
     waiter: Waiter,
     principal?: Uint8Array,
-    ofServer = false,
+    isInternal = false,
   ): number {
-    const requestId = this.#enter(waiter);
+    const requestId = this.#addWaiter(waiter);
     if (requestId === -1) return -1;
-    const flags = FLAG_END | openFlags(requireLeader, principal, ofServer);
+    const flags = FLAG_END | openFlags(requireLeader, principal, isInternal);
     this.#send(EnvelopeKind.Open, openAux(method, waiter.source ?? 0), requestId, request, flags, principal);
     return requestId;
   }
@@ -201,16 +201,16 @@ export class MemberPort {
     requireLeader: boolean,
     waiter: StreamWaiter,
     principal?: Uint8Array,
-    ofServer = false,
+    isInternal = false,
   ): number {
-    const streamId = this.#enter(waiter);
+    const streamId = this.#addWaiter(waiter);
     if (streamId === -1) return -1;
     this.#send(
       EnvelopeKind.Open,
       method,
       streamId,
       EMPTY_BYTES,
-      openFlags(requireLeader, principal, ofServer),
+      openFlags(requireLeader, principal, isInternal),
       principal,
     );
     return streamId;
@@ -220,7 +220,7 @@ export class MemberPort {
   send(streamId: number, message: Uint8Array): void {
     const waiter = this.#pending.get(streamId);
     if (waiter === undefined || this.#sender === undefined) return;
-    if (this.#sender.backlogBytes > backlogBytesMax) {
+    if (this.#sender.backlogBytes > BACKLOG_BYTES_MAX) {
       this.cancel(streamId);
       endWaiter(waiter, ErrorCode.RequestTooManyRequests, '');
       return;
@@ -228,30 +228,30 @@ export class MemberPort {
     this.#send(EnvelopeKind.Message, 0, streamId, message);
   }
 
-  /** The client has sent its last message. */
+  /** Notifies the member that the client has sent its last message. */
   halfClose(streamId: number): void {
     if (this.#pending.get(streamId) !== undefined) this.#send(EnvelopeKind.HalfClose, 0, streamId, EMPTY_BYTES);
   }
 
-  /** The client has read `bytes` more of the stream's messages. */
+  /** Returns credit after the client has read `bytes` more of the stream's messages. */
   credit(streamId: number, bytes: number): void {
     if (this.#pending.get(streamId) === undefined) return;
-    new DataView(creditBytes.buffer).setUint32(0, bytes, true);
-    this.#send(EnvelopeKind.Credit, 0, streamId, creditBytes);
+    new DataView(creditPayload.buffer).setUint32(0, bytes, true);
+    this.#send(EnvelopeKind.Credit, 0, streamId, creditPayload);
   }
 
-  /** The client has cancelled: removes the waiter and tells the member to stop the work. */
+  /** Cancels a request: removes the waiter and notifies the member, which stops the work. */
   cancel(requestId: number): void {
     if (this.#take(requestId) !== undefined) this.#send(EnvelopeKind.Cancel, 0, requestId, EMPTY_BYTES);
   }
 
-  /** The member is about to be stopped. Ends the streams, which would not end by themselves. */
+  /** Ends all streams before the member is stopped, because they would otherwise stay open. */
   endStreams(): void {
     this.#leaving = true;
     this.#endStreams(() => true);
   }
 
-  /** The member is paused or partitioned. Ends the streams that their clients can open elsewhere. */
+  /** Ends the streams that their clients can reopen elsewhere. Called when the member is paused or partitioned. */
   failOverStreams(): void {
     this.#endStreams(({ failsOver }) => failsOver === true);
   }
@@ -265,29 +265,31 @@ export class MemberPort {
     });
   }
 
-  /** The thread of the member at `position` has ended. This member then does not wait for it as its leader. */
+  /**
+   * Notifies the member that the thread at `position` has exited, so that it does not wait for that peer as its leader.
+   */
   peerGone(position: number): void {
     this.#sender?.send(EnvelopeKind.Control, ControlNotice.PeerGone, position, EMPTY_BYTES);
     this.#sender?.flush();
   }
 
   /**
-   * Pauses the reads of a source, or resumes them. A member that has just started knows no paused sources. It need not
-   * be told of any, because the connections to its former thread were cut.
+   * Pauses or resumes the reads of a source. A member that has just started has no paused sources. That is correct,
+   * because the connections to its previous thread were closed.
    */
   pause(source: number, isPaused: boolean): void {
     this.#send(EnvelopeKind.Control, isPaused ? ControlNotice.Pause : ControlNotice.Resume, source, EMPTY_BYTES);
   }
 
-  /** Handles what the member has sent. Returns true if there may be more. */
+  /** Handles the records from the member. Returns true if there may be more. */
   drain(): boolean {
     const receiver = this.#receiver;
     if (receiver === undefined || receiver.isIdle) return false;
-    receiver.drain(this.#handle, recordsPerDrain, 0, bytesPerDrain);
+    receiver.drain(this.#handle, RECORDS_PER_DRAIN, 0, BYTES_PER_DRAIN);
     return receiver.more;
   }
 
-  /** Moves waiting requests into the ring if it has room. */
+  /** Moves waiting requests into the ring if it has free space. */
   flush(): void {
     this.#sender?.flush();
   }
@@ -307,10 +309,10 @@ export class MemberPort {
         this.#parts.get(requestId)?.push(Buffer.from(payload));
         return;
       case EnvelopeKind.Message:
-        this.#message(requestId, payload, !(payload.buffer instanceof SharedArrayBuffer), undefined);
+        this.#deliverMessage(requestId, payload, !(payload.buffer instanceof SharedArrayBuffer), undefined);
         return;
       case EnvelopeKind.FanOut:
-        readFanOut(payload, (streamId, head, body) => this.#message(streamId, body, true, head));
+        readFanOut(payload, (streamId, head, body) => this.#deliverMessage(streamId, body, true, head));
         return;
       case EnvelopeKind.End: {
         const waiter = this.#take(requestId);
@@ -332,24 +334,24 @@ export class MemberPort {
     }
   };
 
-  #message(streamId: number, message: Uint8Array, given: boolean, head: Uint8Array | undefined): void {
+  #deliverMessage(streamId: number, message: Uint8Array, isOwned: boolean, head: Uint8Array | undefined): void {
     const waiter = this.#pending.get(streamId);
-    if (waiter !== undefined && 'received' in waiter) waiter.received(message, given, head);
+    if (waiter !== undefined && 'received' in waiter) waiter.received(message, isOwned, head);
   }
 
-  /** Removes and returns the waiter of a call that is over. */
+  /** Removes and returns the waiter of a call that has finished. */
   #take(requestId: number): Waiter | StreamWaiter | undefined {
     if (this.#parts.size > 0) this.#parts.delete(requestId);
     return this.#pending.take(requestId);
   }
 
   /** Adds a waiter. Returns -1 if it was ended at once. */
-  #enter(waiter: Waiter | StreamWaiter): number {
+  #addWaiter(waiter: Waiter | StreamWaiter): number {
     if (this.#sender === undefined) {
       endWaiter(waiter, ErrorCode.Stopped, '');
       return -1;
     }
-    const id = this.#sender.backlogBytes > backlogBytesMax ? -1 : this.#pending.add(waiter);
+    const id = this.#sender.backlogBytes > BACKLOG_BYTES_MAX ? -1 : this.#pending.add(waiter);
     if (id === -1) endWaiter(waiter, ErrorCode.RequestTooManyRequests, '');
     return id;
   }
@@ -374,17 +376,17 @@ export class MemberPort {
   };
 }
 
-function openFlags(requireLeader: boolean, principal: Uint8Array | undefined, ofServer: boolean): number {
+function openFlags(requireLeader: boolean, principal: Uint8Array | undefined, isInternal: boolean): number {
   return (
     (requireLeader ? FLAG_REQUIRE_LEADER : 0) |
     (principal === undefined ? 0 : FLAG_PRINCIPAL) |
-    (ofServer ? FLAG_INTERNAL : 0)
+    (isInternal ? FLAG_INTERNAL : 0)
   );
 }
 
 /**
- * Ends a waiter. A unary request cannot end without an error: code 0 is then a defect of the member, about which the
- * client is told as little as possible.
+ * Ends a waiter. A unary request cannot end without an error: code 0 is then a bug in the member, and the client gets a
+ * generic error.
  */
 function endWaiter(waiter: Waiter | StreamWaiter, code: EtcdErrorCode | 0, detail: string): void {
   if ('received' in waiter) waiter.ended(code, detail);

@@ -1,8 +1,8 @@
 /**
- * Starts the workers in which members run. Node takes as long to start one as the command takes to load, so the command's
- * entry starts one ahead.
+ * Starts the workers in which members run. Node takes as long to start a worker as the CLI takes to load, so the CLI's
+ * entry point prestarts one.
  *
- * That entry is a bundle of its own with its own copy of this module, so the worker is handed over in a global.
+ * That entry point is a separate bundle with its own copy of this module, so the worker is passed in a global.
  */
 import { Worker } from 'node:worker_threads';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
@@ -10,31 +10,31 @@ import { realClock } from '../../runtime/real-clock.js';
 import { bundledPath } from '../bundled.js';
 import { inherited } from '../inherited.js';
 
-const ahead: unique symbol = Symbol.for('kvorum: worker started ahead');
-const globals = globalThis as { [ahead]?: Worker | undefined };
+const PRESTARTED: unique symbol = Symbol.for('kvorum: prestarted worker');
+const globals = globalThis as { [PRESTARTED]?: Worker | undefined };
 
-/** The command asks for its threads within this time, unless another process runs its members. */
-const unclaimedMs = 5_000;
+/** The CLI takes its threads within this time, unless another process runs its members. */
+const UNCLAIMED_TIMEOUT_MS = 5_000;
 
-/** Starts a worker for the next call of `takeWorker`. It does not keep the process alive, and ends if none comes soon. */
-export function startWorkerAhead(): void {
+/** Starts a worker for the next `takeWorker`. It does not keep the process alive, and exits if it is not taken soon. */
+export function prestartWorker(): void {
   const worker = startWorker(0);
-  globals[ahead] = worker;
-  const drop = (): void => {
-    if (globals[ahead] !== worker) return;
-    globals[ahead] = undefined;
+  globals[PRESTARTED] = worker;
+  const discard = (): void => {
+    if (globals[PRESTARTED] !== worker) return;
+    globals[PRESTARTED] = undefined;
     void worker.terminate();
   };
-  // The worker that is started in its place meets the same error, and reports it.
-  worker.on('error', drop).unref();
-  realClock.setTimeout(drop, unclaimedMs).unref();
+  // The replacement worker fails with the same error, and reports it.
+  worker.on('error', discard).unref();
+  realClock.setTimeout(discard, UNCLAIMED_TIMEOUT_MS).unref();
 }
 
-/** A worker for the member at `position`. It waits for its first message (loader/member-entry.ts). */
+/** Returns a worker for the member at `position`. It waits for its first message (loader/member-entry.ts). */
 export function takeWorker(position: number): Worker {
-  const worker = globals[ahead];
+  const worker = globals[PRESTARTED];
   if (worker === undefined) return startWorker(position);
-  globals[ahead] = undefined;
+  globals[PRESTARTED] = undefined;
   return worker;
 }
 

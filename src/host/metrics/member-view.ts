@@ -16,7 +16,7 @@ export class MemberView implements MetricMember {
   readonly #handle: MemberHandle;
 
   constructor(handle: MemberHandle) {
-    const { clusterId, identity, settings } = handle.recipe;
+    const { clusterId, identity, settings } = handle.bootConfig;
     const { quotaBackendBytes } = settings;
     this.id = identity.id;
     this.name = identity.name;
@@ -52,10 +52,10 @@ export class MemberView implements MetricMember {
   }
 
   leaderId(): bigint {
-    const { cells, recipe } = this.#handle;
+    const { cells, bootConfig } = this.#handle;
     const position = cells.get(Cell.leaderPosition);
-    if (position === recipe.position) return this.id;
-    return recipe.peers().find(peer => peer.position === position)?.id ?? 0n;
+    if (position === bootConfig.position) return this.id;
+    return bootConfig.peers().find(peer => peer.position === position)?.id ?? 0n;
   }
 
   rings(): RingView[] {
@@ -82,7 +82,7 @@ function enabledGates(settings: MemberSettings): string[] {
   return gates.filter(([, isEnabled]) => isEnabled).map(([name]) => name);
 }
 
-function ringsOf({ hostLinks, port, recipe }: MemberHandle): RingView[] {
+function ringsOf({ hostLinks, port, bootConfig }: MemberHandle): RingView[] {
   const rings: RingView[] = [];
   if (hostLinks !== undefined) {
     rings.push(
@@ -90,7 +90,7 @@ function ringsOf({ hostLinks, port, recipe }: MemberHandle): RingView[] {
       { link: 'host', direction: 'out', buffers: hostLinks.toHost, backlogBytes: 0 },
     );
   }
-  for (const { id, fromPeer, toPeer } of recipe.peers()) {
+  for (const { id, fromPeer, toPeer } of bootConfig.peers()) {
     const link = id.toString(16);
     rings.push(
       { link, direction: 'in', buffers: fromPeer, backlogBytes: 0 },

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { EtcdError } from '../../../src/client/channel.js';
 import type { Supervised } from '../../../src/host/cluster/supervised.js';
-import { askMember, type CallContext, serverContext } from '../../../src/host/member/call.js';
+import { type CallContext, callMember, SERVER_CONTEXT } from '../../../src/host/member/call.js';
 import type { MemberPort, StreamWaiter } from '../../../src/host/member/port.js';
 import type { Cluster, ClusterOptions } from '../../../src/index.js';
 import { decodeAuthenticated, decodePasswordInfo, encodeAuthenticate } from '../../../src/transport/authentication.js';
@@ -57,7 +57,7 @@ class Fixture {
   /** Calls member `at` and returns the response or the error text. */
   async call(at: number, context: CallContext, method: Method, request: Uint8Array): Promise<Uint8Array | string> {
     try {
-      return await askMember(this.ports[at] as MemberPort, method, request, { timeoutMs: 10_000 }, context);
+      return await callMember(this.ports[at] as MemberPort, method, request, { timeoutMs: 10_000 }, context);
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       return error.message;
@@ -105,11 +105,11 @@ class Fixture {
     }
     await admin(Method.AuthEnable, 'etcdserverpb.AuthEnableRequest', {});
     // A linearizable read makes every member catch up, so that its local checks are current too.
-    for (const at of this.ports.keys()) assert.equal(await this.get(serverContext, 'a', at), 'ok');
+    for (const at of this.ports.keys()) assert.equal(await this.get(SERVER_CONTEXT, 'a', at), 'ok');
   }
 
   async passwordInfo(at: number, name: string) {
-    const reply = await this.call(at, serverContext, Method.AuthPassword, bytes(name));
+    const reply = await this.call(at, SERVER_CONTEXT, Method.AuthPassword, bytes(name));
     assert.ok(typeof reply !== 'string', String(reply));
     return decodePasswordInfo(reply);
   }
@@ -118,7 +118,7 @@ class Fixture {
     const { revision } = await this.passwordInfo(at, name);
     const reply = await this.call(
       at,
-      serverContext,
+      SERVER_CONTEXT,
       Method.Authenticate,
       encodeAuthenticate(revision, name, 'sixteenlettersss'),
     );
@@ -131,8 +131,8 @@ class Fixture {
     const hashes: number[] = [];
     for (const [at, { running }] of this.cluster.members.entries()) {
       if (!running) continue;
-      assert.equal(await this.get(serverContext, 'a', at), 'ok');
-      const reply = await this.call(at, serverContext, Method.Hash, new Uint8Array(0));
+      assert.equal(await this.get(SERVER_CONTEXT, 'a', at), 'ok');
+      const reply = await this.call(at, SERVER_CONTEXT, Method.Hash, new Uint8Array(0));
       assert.ok(typeof reply !== 'string', String(reply));
       hashes.push(decode('etcdserverpb.HashResponse', reply).hash);
     }
@@ -198,7 +198,7 @@ test('every member identifies clients by tokens, certificates and claims, or as 
   });
   const stale = await fixture.call(
     0,
-    serverContext,
+    SERVER_CONTEXT,
     Method.Authenticate,
     encodeAuthenticate(revision - 1, 'alice', 'stale'),
   );
@@ -227,7 +227,7 @@ test('every member identifies clients by tokens, certificates and claims, or as 
     assert.equal(await fixture.put({ principal: encodeClaimsPrincipal('alice', revision) }, 'a1', at), 'ok');
     const old = { principal: encodeClaimsPrincipal('alice', revision - 1) };
     assert.equal(await fixture.put(old, 'a1', at), 'etcdserver: revision of auth store is old');
-    assert.equal(await fixture.put(serverContext, 'b1', at), 'ok', 'the embedding program is the administrator');
+    assert.equal(await fixture.put(SERVER_CONTEXT, 'b1', at), 'ok', 'the embedding program is the administrator');
   }
   assert.equal(new Set(await fixture.hashes()).size, 1);
 });

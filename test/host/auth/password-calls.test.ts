@@ -9,7 +9,7 @@ import { FairLimiter } from '../../../src/host/auth/fair-limiter.js';
 import type { HostAuth } from '../../../src/host/auth/host-auth.js';
 import { isPasswordMethod, passwordCall } from '../../../src/host/auth/password-calls.js';
 import { comparePassword } from '../../../src/host/auth/passwords.js';
-import type { AskedPort } from '../../../src/host/member/call.js';
+import type { RequestPort } from '../../../src/host/member/call.js';
 import type { Waiter } from '../../../src/host/member/port.js';
 import { realClock } from '../../../src/runtime/real-clock.js';
 import {
@@ -33,11 +33,11 @@ interface RecordedRequest {
   readonly method: Method;
   readonly request: Uint8Array;
   readonly principal: Uint8Array | undefined;
-  readonly ofServer: boolean;
+  readonly isInternal: boolean;
 }
 
 /** A fake member that returns scripted responses and records its requests. */
-class ScriptedPort implements AskedPort {
+class ScriptedPort implements RequestPort {
   readonly clock = realClock;
   readonly asked: RecordedRequest[] = [];
   leaving = false;
@@ -53,9 +53,9 @@ class ScriptedPort implements AskedPort {
     _requireLeader: boolean,
     waiter: Waiter,
     principal?: Uint8Array,
-    ofServer = false,
+    isInternal = false,
   ): number {
-    this.asked.push({ method, request: request.slice(), principal, ofServer });
+    this.asked.push({ method, request: request.slice(), principal, isInternal });
     const answer = this.#answers.shift();
     assert.ok(answer !== undefined, `unexpected request for method ${method}`);
     queueMicrotask(() => (typeof answer === 'number' ? waiter.end(answer, '') : waiter.reply(answer)));
@@ -69,7 +69,7 @@ function passwordInfo(change: Partial<PasswordInfo> = {}): Uint8Array {
   return encodePasswordInfo({ enabled: true, hash, noPassword: false, revision: 5, ...change });
 }
 
-function login(port: AskedPort, password: string, auth = SIMPLE, name = 'ann'): Promise<Uint8Array> {
+function login(port: RequestPort, password: string, auth = SIMPLE, name = 'ann'): Promise<Uint8Array> {
   const request = encode('etcdserverpb.AuthenticateRequest', { name, password });
   return passwordCall(auth, port, Method.Authenticate, request, {}, { principal: client });
 }
@@ -86,7 +86,7 @@ test('a login compares the password on the host and does not send it to the memb
   const entry = decode('etcdserverpb.InternalAuthenticateRequest', message);
   assert.deepEqual([revision, entry.name, entry.password], [5, 'ann', '']);
   assert.match(entry.simple_token, /^[a-zA-Z]{16}$/);
-  for (const { principal, ofServer } of port.asked) assert.deepEqual([principal, ofServer], [undefined, true]);
+  for (const { principal, isInternal } of port.asked) assert.deepEqual([principal, isInternal], [undefined, true]);
 });
 
 test('a login compares the password again if the auth revision changed', async () => {
@@ -194,7 +194,7 @@ test("UserAdd sends a bcrypt hash in etcd's format and overwrites the client's h
   const answer = await passwordCall(SIMPLE, port, Method.UserAdd, request, {}, { principal: client });
   assert.deepEqual([...answer], [7]);
   const [asked] = port.asked as [RecordedRequest];
-  assert.deepEqual([asked.method, asked.principal, asked.ofServer], [Method.UserAdd, client, false]);
+  assert.deepEqual([asked.method, asked.principal, asked.isInternal], [Method.UserAdd, client, false]);
   const sent = decode('etcdserverpb.AuthUserAddRequest', asked.request);
   assert.deepEqual([sent.name, sent.password, sent.options?.no_password], ['ann', '', false]);
   const text = Buffer.from(sent.hashedPassword, 'base64').toString();

@@ -29,12 +29,12 @@ class Fixture {
   linearizable: Reads = 'served';
 
   readonly member: HealthMember = {
-    recipe: { settings },
+    bootConfig: { settings },
     cells: this.cells,
     metrics: this.metrics,
     port: {
-      open: (_method, request, _requireLeader, waiter: Waiter, _caller, ofServer) => {
-        assert.equal(ofServer, true);
+      open: (_method, request, _requireLeader, waiter: Waiter, _caller, isInternal) => {
+        assert.equal(isInternal, true);
         const { serializable } = decode('etcdserverpb.RangeRequest', request);
         const reads = serializable ? this.local : this.linearizable;
         if (reads === 'served') waiter.reply(new Uint8Array());

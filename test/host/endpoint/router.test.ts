@@ -4,14 +4,14 @@ import { test } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { memberService } from '../../../src/host/endpoint/router.js';
 import type { Call, CallListener } from '../../../src/host/grpc/call.js';
-import { Door } from '../../../src/host/member/door.js';
 import type { MemberHandle } from '../../../src/host/member/handle.js';
+import { ReadinessGate } from '../../../src/host/member/readiness-gate.js';
 
 class Fixture {
-  readonly door = new Door();
+  readonly gate = new ReadinessGate();
   readonly received: string[] = [];
   readonly service = memberService(
-    { door: this.door, port: this.#port(), serving: undefined } as unknown as MemberHandle,
+    { gate: this.gate, port: this.#port(), serving: undefined } as unknown as MemberHandle,
     { tokens: undefined, commonNames: false, bcryptCost: 4, log: { warn: () => undefined } },
   );
 
@@ -43,18 +43,18 @@ test('calls are buffered in order until the member is ready', async () => {
   given.cancel('client');
   await nextRound();
   assert.deepEqual(fixture.received.splice(0), ['ended: 1 context canceled']);
-  fixture.door.open();
+  fixture.gate.open();
   await nextRound();
   const waited = ['stream', 'message of 3', 'message of 4', 'half-close', 'request of 5'];
   assert.deepEqual(fixture.received.splice(0), waited);
   fixture.call('/etcdserverpb.KV/Range').message(new Uint8Array(7));
   assert.deepEqual(fixture.received.splice(0), ['request of 7'], 'at once');
   // The thread ends and another one starts.
-  fixture.door.close();
+  fixture.gate.close();
   fixture.call('/etcdserverpb.KV/Range').message(new Uint8Array(8));
   await nextRound();
   assert.deepEqual(fixture.received, []);
-  fixture.door.open();
+  fixture.gate.open();
   await nextRound();
   assert.deepEqual(fixture.received, ['request of 8']);
 });
@@ -66,12 +66,12 @@ test('a call that exceeds the buffer limit is rejected without affecting others'
   for (let at = 0; at < 64; at += 1) first.message(mib);
   second.message(mib);
   assert.deepEqual(fixture.received.splice(0), ['ended: 2 etcdserver: too many requests']);
-  fixture.door.open();
+  fixture.gate.open();
   await nextRound();
   assert.deepEqual(fixture.received.length, 65);
   const third = new Fixture();
   third.call('/etcdserverpb.Watch/Watch').message(mib);
-  third.door.open();
+  third.gate.open();
   await nextRound();
   assert.deepEqual(third.received, ['stream', `message of ${mib.length}`], 'delivered messages free the buffer');
 });
