@@ -11,7 +11,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { Cluster } from '../host/cluster/cluster.js';
-import { temporaryStem } from '../host/data/temporary.js';
+import { temporaryPathPrefix } from '../host/data/temporary.js';
 import { membersMax } from '../host/resolve-options.js';
 import { invalidOption } from '../host/start-error.js';
 import type { LabServer } from '../lab/server.js';
@@ -100,7 +100,7 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
 /** The shell that ends what a killed process leaves behind; undefined where there is no such shell. */
 function startGuard(): ChildProcess | undefined {
   if (process.platform === 'win32') return undefined;
-  const args = ['-c', guardScript, 'guard', temporaryStem()];
+  const args = ['-c', guardScript, 'guard', temporaryPathPrefix()];
   const guard = spawn('/bin/sh', args, { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
   for (const part of [guard, guard.stdin]) part.on('error', () => undefined);
   guard.unref();

@@ -8,7 +8,7 @@ import { nearest } from '../base/nearest.js';
 import { parseDurationMs } from '../host/config/duration.js';
 import { clusterFlags, tlsFlags } from '../host/config/option-names.js';
 import { type ClusterOptions, type ClusterTlsOptions, logFormats, logLevels } from '../host/config/options.js';
-import { foundingMembers } from '../host/data/description.js';
+import { initialMemberCount } from '../host/data/description.js';
 import { restoredMemberCount } from '../host/data/etcd-files.js';
 import { isForAll, membersMax } from '../host/resolve-options.js';
 import { invalidOption } from '../host/start-error.js';
@@ -402,7 +402,7 @@ export function clusterOptions(values: FlagValues, defaultPorts: readonly number
   }
   const dataDir = values.get('data-dir') ?? (ephemeral ? undefined : 'kvorum.data');
   const named = urls === undefined || isForAll(urls) ? undefined : urls.length;
-  const founded = dataDir === undefined ? undefined : (foundingMembers(dataDir) ?? restoredMemberCount(dataDir));
+  const founded = dataDir === undefined ? undefined : (initialMemberCount(dataDir) ?? restoredMemberCount(dataDir));
   const members = numberOf(values, 'members') ?? named ?? founded ?? 3;
   const options: { readonly [Name in keyof ClusterOptions]: ClusterOptions[Name] | undefined } = {
     ...optionsOf(values, clusterFlags),

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type EtcdClient, EtcdError } from '../client/client.js';
 import { findMember } from '../host/cluster/arguments.js';
-import { clusterIn, folderOf, presentMembers } from '../host/data/description.js';
+import { currentMembers, memberFolderName, peekDescription } from '../host/data/description.js';
 import { DataDirectory } from '../host/data/directory.js';
 import { ReplaceRequest } from '../host/data/replace-request.js';
 import { type RebuiltMember, StoppedCluster } from '../host/data/stopped-cluster.js';
@@ -47,15 +47,15 @@ export async function replaceAtServer(
 export async function replaceInDirectory(dataDirs: readonly string[], member: string, print: Printer): Promise<void> {
   const replace = (cluster: StoppedCluster) => cluster.replace(findMember(cluster.members, member));
   const [dataDir = ''] = dataDirs;
-  const description = dataDirs.length === 1 ? clusterIn(dataDir) : undefined;
+  const description = dataDirs.length === 1 ? peekDescription(dataDir) : undefined;
   if (description === undefined) return await rebuildStopped(dataDirs, replace, print);
-  const { name } = findMember(presentMembers(description), member);
+  const { name } = findMember(currentMembers(description), member);
   const { standsFor } = description;
   if (standsFor !== undefined && standsFor !== name) {
     const message = `${dataDir} is the data directory of member ${standsFor}; use the --data-dir of member ${name}`;
     throw new StartError('KVORUM_DATA_DIR_MISMATCH', message);
   }
-  const request = new ReplaceRequest(join(resolve(dataDir), folderOf(name)));
+  const request = new ReplaceRequest(join(resolve(dataDir), memberFolderName(name)));
   if (isInUse(dataDir) && (await askCluster(dataDir, name, request, print))) return;
   if (standsFor === undefined) return await rebuildStopped(dataDirs, replace, print);
   // The other members' data are in other processes' directories.

@@ -7,7 +7,7 @@
  */
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { inShell } from '../host/data/files.js';
+import { shellQuote } from '../host/data/files.js';
 import { type RestoreOptions, restoreSnapshot } from '../host/data/restore.js';
 import { memberName, membersMax, peerUrl } from '../host/resolve-options.js';
 import { invalidOption, type StartError } from '../host/start-error.js';
@@ -92,8 +92,8 @@ export async function restoreCommand(args: readonly string[], print: Printer): P
     bumpRevision: bumpOf(values['bump-revision'], values['mark-compacted']),
     onProgress: ({ doneBytes, totalBytes }) => progress.tell(doneBytes, totalBytes),
   });
-  const start = [`kvorum --data-dir ${inShell(dataDir)} --members ${members.length}`];
-  if (token !== tokenDefault) start.push(`--initial-cluster-token ${inShell(token)}`);
+  const start = [`kvorum --data-dir ${shellQuote(dataDir)} --members ${members.length}`];
+  if (token !== tokenDefault) start.push(`--initial-cluster-token ${shellQuote(token)}`);
   const count = `${members.length} member${members.length === 1 ? '' : 's'}`;
   print.out(`restored ${resolve(dataDir)}: ${count}, revision ${revision}, ${records} records\n`);
   print.out(`start it with: ${start.join(' ')}\n`);

@@ -6,7 +6,7 @@
  *
  * The rename decides. After a kill before it, the next start finds the old files complete and begins again. After the
  * rename the new files are complete, and the next start removes the old ones. Both exist for a while, so the host first
- * checks that the disk has room for both (host/data/migration-room.ts).
+ * checks that the disk has room for both (host/data/migration-space.ts).
  *
  * For a new format, raise FORMAT_VERSION (base/format.ts), add the step from the previous format to the end of the
  * list, and keep the tests of all older formats.

@@ -23,13 +23,13 @@ test('the data of a running or stopped etcd can be migrated with the command in 
   client.close();
 
   const start = () => startCluster({ dataDir: dataDirectory, members: 1 });
-  await assert.rejects(start(), /an etcd that runs; .*: kvorum snapshot save etcd.db --endpoints HOST:PORT && /);
+  await assert.rejects(start(), /an etcd that is running; .*: kvorum snapshot save etcd.db --endpoints HOST:PORT && /);
   const saved = join(own, 'etcd.db');
   assert.equal((await runVerb(snapshotCommand, 'save', saved, '--endpoints', endpoint)).code, 0);
   await etcd.kill(0);
   const database = join(dataDirectory, 'member', 'snap', 'db');
   const restore = `kvorum snapshot restore ${database} --data-dir ${dataDirectory}.kvorum --skip-hash-check`;
-  await assert.rejects(start(), { message: `${dataDirectory} belongs to an etcd; to take its data over: ${restore}` });
+  await assert.rejects(start(), { message: `${dataDirectory} belongs to an etcd; to import its data: ${restore}` });
   assert.deepEqual(readdirSync(dataDirectory), ['member']);
 
   for (const [file, ...flags] of [[saved], [database, '--skip-hash-check']] as [string, ...string[]][]) {

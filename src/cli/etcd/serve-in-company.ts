@@ -5,7 +5,7 @@
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Founder } from '../../host/config/options.js';
-import { clusterIn } from '../../host/data/description.js';
+import { peekDescription } from '../../host/data/description.js';
 import { MemberProcess } from '../../host/processes/member-process.js';
 import { StartError } from '../../host/start-error.js';
 import { bootstrapIds } from '../../wire/ids.js';
@@ -37,7 +37,7 @@ export async function serveInCompany({ options, warnings, company = [] }: Settin
       token,
     );
     // The ids of an imported cluster do not depend on the token of this command line.
-    const known = clusterIn(dataDir);
+    const known = peekDescription(dataDir);
     const clusterId = known?.imported === undefined ? ids.clusterId.toString(16) : known.clusterId;
     const member = await MemberProcess.open({
       ...{ name, dataDir: resolve(dataDir), listenClientUrls, listenMetricsUrls, advertiseClientUrls },

@@ -3,7 +3,7 @@
  */
 
 import type { ClusterOptions } from '../../host/config/options.js';
-import { clusterIn } from '../../host/data/description.js';
+import { peekDescription } from '../../host/data/description.js';
 import { checkEtcdFiles, hasDefaultMembership, pendingEtcdRestore } from '../../host/data/etcd-files.js';
 import type { EtcdIdentity } from '../../host/data/etcd-wal.js';
 import { defaultClientPorts } from '../../host/resolve-options.js';
@@ -38,7 +38,7 @@ export function settingsOf(values: FlagValues): Settings {
   const own = kvorumValues(values);
   if (!isTrue(own.get('ephemeral')) || own.has('data-dir')) own.set('data-dir', own.get('data-dir') || `${name}.etcd`);
   const dataDir = own.get('data-dir');
-  const known = dataDir === undefined ? undefined : clusterIn(dataDir);
+  const known = dataDir === undefined ? undefined : peekDescription(dataDir);
   const restored = dataDir === undefined ? undefined : restoreIn(dataDir, values);
   if (dataDir !== undefined && restored === undefined) checkEtcdFiles(dataDir, 1);
   const isAlone = known?.standsFor !== undefined || known?.members.length === 1;
@@ -49,7 +49,7 @@ export function settingsOf(values: FlagValues): Settings {
   if (options.members !== 1) return { options: { ...options, token }, ...common };
   const { members, ports, nextFreePorts, listenClientUrls, advertiseClientUrls, listenMetricsUrls, ...others } =
     options;
-  const company = (known ?? restored)?.members ?? foundingMembers(values, name, of('initial-advertise-peer-urls'));
+  const company = (known ?? restored)?.members ?? initialMemberCount(values, name, of('initial-advertise-peer-urls'));
   const ownName = known?.standsFor ?? restored?.members.find(({ id }) => id === restored.memberId)?.name ?? name;
   const self = company.find(member => member.name === ownName) ?? (company[0] as NamedMember);
   // Who listens elsewhere by a configuration file need not say that clients go there.
@@ -115,7 +115,7 @@ function ignoredFlags(values: FlagValues): string[] {
 }
 
 /** The members of a new cluster. Throws StartError, in etcd's words. */
-function foundingMembers(values: FlagValues, name: string, own: string): readonly NamedMember[] {
+function initialMemberCount(values: FlagValues, name: string, own: string): readonly NamedMember[] {
   const advertised = urlsOf(own);
   const members = initialCluster(values.get('initial-cluster') ?? '');
   if (values.get('initial-cluster-state') === 'existing') {

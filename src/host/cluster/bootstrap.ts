@@ -115,7 +115,7 @@ export function foundOrReopen(
         `not ${ids.clusterId.toString(16)} (token ${resolved.token}); choose another ${nameOf('dataDir')}`,
     );
   } else {
-    directory.raiseFormat(known);
+    directory.upgradeFormatVersion(known);
   }
   const { added = [], removed = [] } = description;
   const left = identities.filter(({ id }) => !removed.includes(id.toString(16)));

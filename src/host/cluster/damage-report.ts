@@ -1,7 +1,7 @@
 /** Describes members that are down because their files are damaged, with the command that recovers them. */
 import { resolve } from 'node:path';
 import type { DataDirectory } from '../data/directory.js';
-import { inShell } from '../data/files.js';
+import { shellQuote } from '../data/files.js';
 import { dataDirOf } from '../data/member-directory.js';
 import { RESTORE_REMEDY, recoverCommand } from '../data/stopped-cluster.js';
 import { StartError } from '../start-error.js';
@@ -34,7 +34,7 @@ export class DamageReport {
   /** Returns the error for a damaged member: one line with its name, the file and the remedy. */
   errorFor(member: Supervised): StartError {
     if (this.isQuorumLost) return this.noQuorumError();
-    const command = `kvorum member replace ${inShell(member.name)} --data-dir ${inShell(this.#dataDirOf(member))}`;
+    const command = `kvorum member replace ${shellQuote(member.name)} --data-dir ${shellQuote(this.#dataDirOf(member))}`;
     return new StartError(
       'KVORUM_MEMBER_DAMAGED',
       `member ${member.name} is damaged and stays down: ${member.damage}; to rebuild it from the others, run: ${command}`,

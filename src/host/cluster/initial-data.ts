@@ -4,7 +4,7 @@ import type { Logger } from 'pino';
 import { idToHex, initialMemberId } from '../../wire/ids.js';
 import { nameOf } from '../config/option-names.js';
 import type { ClusterOptions } from '../config/options.js';
-import { clusterIn } from '../data/description.js';
+import { peekDescription } from '../data/description.js';
 import { pendingEtcdRestore, restoredMemberCount } from '../data/etcd-files.js';
 import type { EtcdIdentity, EtcdMember } from '../data/etcd-wal.js';
 import type { NewCluster, RestoreOptions } from '../data/restore.js';
@@ -40,7 +40,7 @@ export async function prepareInitialData(
     await importCluster(dataDir, clusterWithAllMembers(restored, resolved), resolved.settings, logger);
     return undefined;
   }
-  if (from === undefined || clusterIn(dataDir) !== undefined) return undefined;
+  if (from === undefined || peekDescription(dataDir) !== undefined) return undefined;
   const { downloadSnapshot } = await import('../data/from-server.js');
   return await restore(file => downloadSnapshot(from, file), resolved, dataDir);
 }

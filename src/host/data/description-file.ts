@@ -3,12 +3,12 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
 import { FORMAT_VERSION } from '../../base/format.js';
-import { reason, syncPath } from './files.js';
+import { describeFileError, syncPath } from './files.js';
 
 export const DESCRIPTION_FILE = 'cluster.json';
 export const COPY_FILE = 'cluster.json.copy';
 
-/** A member that was added after the founding. */
+/** A member that was added after the bootstrap. */
 interface AddedMember {
   readonly id: string;
   readonly name: string;
@@ -28,7 +28,7 @@ export interface ClusterDescription {
   readonly clusterId: string;
   readonly token: string;
   readonly members: readonly { readonly id: string; readonly name: string; readonly peerUrls: readonly string[] }[];
-  /** The ids of founding members that were removed. */
+  /** The ids of initial members that were removed. */
   readonly removed?: readonly string[];
   readonly added?: readonly AddedMember[];
   /** The log index up to which membership changes are included. */
@@ -65,8 +65,8 @@ export function readDescriptionFile(dataDir: string): DescriptionFile {
     value = JSON.parse(readFileSync(join(dataDir, DESCRIPTION_FILE), 'utf8'));
   } catch (error) {
     if (error instanceof SyntaxError) return { problem: 'is not valid JSON', isMissing: false };
-    const isMissing = ['ENOENT', 'ENOTDIR'].includes(reason(error));
-    return { problem: isMissing ? 'is missing' : `cannot be read (${reason(error)})`, isMissing };
+    const isMissing = ['ENOENT', 'ENOTDIR'].includes(describeFileError(error));
+    return { problem: isMissing ? 'is missing' : `cannot be read (${describeFileError(error)})`, isMissing };
   }
   const { formatVersion } = Object(value);
   if (Number.isInteger(formatVersion) && formatVersion > FORMAT_VERSION) return { newerFormat: formatVersion };

@@ -16,11 +16,11 @@ import {
   writeDescription,
 } from './description-file.js';
 import { isSetAside, setAside } from './member-directory.js';
-import { migrationShortage } from './migration-room.js';
+import { checkMigrationSpace } from './migration-space.js';
 
 export { type ClusterDescription, writeDescription } from './description-file.js';
 
-/** A description, or what is wrong with `cluster.json`, or both if the copy has replaced it. Neither: a new directory. */
+/** A description, a problem with `cluster.json`, or both if the copy has replaced it. Neither for a new directory. */
 interface FoundDescription {
   readonly description?: ClusterDescription | undefined;
   readonly problem?: string;
@@ -55,7 +55,7 @@ export function repairDescription(
     return undefined;
   }
   const path = join(dataDir, DESCRIPTION_FILE);
-  const stores = storesIn(dataDir);
+  const stores = listStores(dataDir);
   if (description === undefined && !stores.some(({ stamp }) => stamp?.clusterId === fromHex(initial.clusterId))) {
     const folders = stores.map(({ folder }) => folder).join(', ');
     const remedy =
@@ -85,9 +85,9 @@ function refreshCopy(dataDir: string, description: ClusterDescription, durable: 
 function findDescription(dataDir: string, initial?: Omit<ClusterDescription, 'formatVersion'>): FoundDescription {
   const file = readDescriptionFile(dataDir);
   const copy = readCopy(dataDir);
-  if ('newerFormat' in file) throw newerFormat(dataDir, file.newerFormat, copy !== undefined);
+  if ('newerFormat' in file) throw newerFormatError(dataDir, file.newerFormat, copy !== undefined);
   if ('description' in file && isDeepStrictEqual(file.description, copy)) return file;
-  const stores = storesIn(dataDir);
+  const stores = listStores(dataDir);
   const hasData = ({ clusterId }: ClusterDescription) =>
     stores.some(({ stamp }) => stamp?.clusterId === fromHex(clusterId));
   if ('problem' in file) {
@@ -96,7 +96,7 @@ function findDescription(dataDir: string, initial?: Omit<ClusterDescription, 'fo
     return { description: isUsable ? copy : undefined, problem: file.problem };
   }
   if (copy !== undefined && hasData(copy)) {
-    return succeeds(file.description, copy) ? file : { description: copy, problem: `differs from ${COPY_FILE}` };
+    return isNewerThan(file.description, copy) ? file : { description: copy, problem: `differs from ${COPY_FILE}` };
   }
   const isWrong =
     stores.some(({ stamp }) => stamp !== undefined) &&
@@ -105,9 +105,9 @@ function findDescription(dataDir: string, initial?: Omit<ClusterDescription, 'fo
 }
 
 /** Whether `description` was written after `copy`: before a power cut, or by a release that writes no copy. */
-function succeeds(description: ClusterDescription, copy: ClusterDescription): boolean {
+function isNewerThan(description: ClusterDescription, copy: ClusterDescription): boolean {
   const identity = ({ clusterId, token, members }: ClusterDescription) => [clusterId, token, members];
-  const membership = (each: ClusterDescription) => presentMembers(each).map(({ id }) => id);
+  const membership = (each: ClusterDescription) => currentMembers(each).map(({ id }) => id);
   const created = ({ complete, added = [] }: ClusterDescription) =>
     Number(complete) + added.filter(member => member.complete).length;
   if (!isDeepStrictEqual(identity(description), identity(copy))) return false;
@@ -127,7 +127,7 @@ function hasDerivedIds(description: ClusterDescription): boolean {
   return ids.clusterId === fromHex(clusterId) && members.every(({ id }, at) => ids.memberIds[at] === fromHex(id));
 }
 
-/** Whether a member's files are under the name that the options give it, while `description` has another name. */
+/** Whether a member's files are under the name from the options, while `description` has another name for it. */
 function isMisnamed(
   description: ClusterDescription,
   initial: Omit<ClusterDescription, 'formatVersion'> | undefined,
@@ -136,17 +136,18 @@ function isMisnamed(
   return (initial?.members ?? []).some(
     ({ id, name }) =>
       description.members.some(member => member.id === id && member.name !== name) &&
-      stores.some(({ folder, stamp }) => folder === folderOf(name) && stamp?.memberId === fromHex(id)),
+      stores.some(({ folder, stamp }) => folder === memberFolderName(name) && stamp?.memberId === fromHex(id)),
   );
 }
 
-function newerFormat(dataDir: string, format: number, hasCopy: boolean): StartError {
+function newerFormatError(dataDir: string, format: number, hasCopy: boolean): StartError {
   const versions = `format ${format}, this kvorum knows up to ${FORMAT_VERSION}`;
-  const isDoubtful = hasCopy || storesIn(dataDir).some(({ stamp }) => stamp && stamp.formatVersion <= FORMAT_VERSION);
+  const mayBeDamaged =
+    hasCopy || listStores(dataDir).some(({ stamp }) => stamp && stamp.formatVersion <= FORMAT_VERSION);
   const ifDamaged = `; if no newer kvorum has used it, ${DESCRIPTION_FILE} is damaged: move it away and start again`;
   return new StartError(
     'KVORUM_DATA_DIR_MISMATCH',
-    `data directory ${dataDir} was written by a newer kvorum (${versions}); upgrade kvorum${isDoubtful ? ifDamaged : ''}`,
+    `data directory ${dataDir} was written by a newer kvorum (${versions}); upgrade kvorum${mayBeDamaged ? ifDamaged : ''}`,
   );
 }
 
@@ -156,7 +157,7 @@ interface Store {
   readonly stamp: Stamp | undefined;
 }
 
-function storesIn(dataDir: string): Store[] {
+function listStores(dataDir: string): Store[] {
   let folders: string[];
   try {
     folders = readdirSync(dataDir).filter(folder => !folder.startsWith('.') && !isSetAside(folder));
@@ -164,12 +165,12 @@ function storesIn(dataDir: string): Store[] {
     return [];
   }
   return folders
-    .map(folder => ({ folder, stamp: memberStamp(join(dataDir, folder)) }))
+    .map(folder => ({ folder, stamp: readMemberStamp(join(dataDir, folder)) }))
     .filter(({ folder, stamp }) => stamp !== undefined || existsSync(join(dataDir, folder, 'wal-1')));
 }
 
-/** Returns the members that have a directory: the remaining founding members, then those that were added. */
-export function presentMembers({
+/** Returns the members that have a directory: the remaining initial members, then those that were added. */
+export function currentMembers({
   members,
   removed = [],
   added = [],
@@ -180,27 +181,29 @@ export function presentMembers({
 function checkMembers(dataDir: string, description: ClusterDescription): void {
   const { clusterId } = description;
   const older: string[] = [];
-  for (const { id, name } of presentMembers(description)) {
+  for (const { id, name } of currentMembers(description)) {
     const expected = { clusterId: fromHex(clusterId), memberId: fromHex(id), formatVersion: FORMAT_VERSION };
-    const directory = join(dataDir, folderOf(name));
-    const found = memberStamp(directory);
+    const directory = join(dataDir, memberFolderName(name));
+    const found = readMemberStamp(directory);
     if (found === undefined) continue;
     const fault = stampFault(expected, found, directory);
     // Any other fault only keeps this member down; the member reports it.
     if (fault?.fault === 'format') throw new StartError('KVORUM_DATA_DIR_MISMATCH', fault.text);
     if (fault === undefined && found.formatVersion < FORMAT_VERSION) older.push(directory);
   }
-  const shortage = migrationShortage(dataDir, older);
-  if (shortage !== undefined) throw new StartError('KVORUM_NO_SPACE', shortage);
+  const noSpaceReason = checkMigrationSpace(dataDir, older);
+  if (noSpaceReason !== undefined) throw new StartError('KVORUM_NO_SPACE', noSpaceReason);
 }
 
-/** How many founding members the cluster in a data directory has; undefined if there is no readable description. */
-export function foundingMembers(path: string): number | undefined {
-  return clusterIn(path)?.members.length;
+/** Returns the number of initial members in a data directory; undefined if it has no readable description. */
+export function initialMemberCount(path: string): number | undefined {
+  return peekDescription(path)?.members.length;
 }
 
-/** The description of the cluster in a data directory, without opening the directory; undefined likewise. */
-export function clusterIn(path: string): ClusterDescription | undefined {
+/**
+ * Returns the description in a data directory without locking or checking it; undefined if there is no readable one.
+ */
+export function peekDescription(path: string): ClusterDescription | undefined {
   try {
     const { description } = findDescription(path);
     return description?.members.length ? description : undefined;
@@ -209,16 +212,16 @@ export function clusterIn(path: string): ClusterDescription | undefined {
   }
 }
 
-/** The directory of a member: its name, if that can be a directory and is not used for something else here. */
-export function folderOf(name: string): string {
+/** Returns the folder name of a member: its name, or a hash if the name is reserved or not a valid file name. */
+export function memberFolderName(name: string): string {
   const isPlain =
     /^[\w-][\w.-]{0,63}$/.test(name) &&
     !['lock', 'tls', DESCRIPTION_FILE, `${DESCRIPTION_FILE}.new`, COPY_FILE].includes(name);
   return isPlain ? name : `member.${Buffer.from(sha1(Buffer.from(name))).toString('hex')}`;
 }
 
-/** The stamp of a member's files; undefined if it is missing or damaged. */
-function memberStamp(directory: string): Stamp | undefined {
+/** Reads the identity header of a member's files; undefined if it is missing or damaged. */
+function readMemberStamp(directory: string): Stamp | undefined {
   try {
     const file = join(directory, currentFolder(readdirSync(directory)), STAMP_FILE);
     const stamp = decodeStamp(readFileSync(file), file);

@@ -11,9 +11,9 @@ import { closeSync, existsSync, openSync, readdirSync, readSync, statSync } from
 import { join } from 'node:path';
 import { sha1 } from '../../base/sha1.js';
 import { StartError } from '../start-error.js';
-import { clusterIn } from './description.js';
+import { peekDescription } from './description.js';
 import { type EtcdIdentity, parseRestoredWal } from './etcd-wal.js';
-import { inShell, reason } from './files.js';
+import { describeFileError, shellQuote } from './files.js';
 import { isLockedElsewhere } from './lock.js';
 
 const FIRST_WAL_FILE = '0000000000000000-0000000000000000.wal';
@@ -47,7 +47,7 @@ export function hasDefaultMembership({ members }: EtcdIdentity): boolean {
 export function restoredMemberCount(dataDir: string): number | undefined {
   const pending = pendingEtcdRestore(dataDir);
   if (pending !== undefined) return hasDefaultMembership(pending) ? undefined : pending.members.length;
-  const description = clusterIn(dataDir);
+  const description = peekDescription(dataDir);
   return description?.imported === undefined ? undefined : description.members.length;
 }
 
@@ -67,9 +67,9 @@ export function fingerprintEtcdDatabase(dataDir: string): { readonly digest: str
 export function checkEtcdFiles(dataDir: string, members?: number): string | undefined {
   if (!hasDatabase(dataDir)) return undefined;
   if (!hasCluster(dataDir)) {
-    throw mismatch(`${dataDir} belongs to an etcd${importAdvice(dataDir, members)}`);
+    throw mismatchError(`${dataDir} belongs to an etcd${importAdvice(dataDir, members)}`);
   }
-  const description = clusterIn(dataDir);
+  const description = peekDescription(dataDir);
   // The caller reports a damaged description.
   if (description === undefined) return undefined;
   const { imported } = description;
@@ -83,17 +83,17 @@ export function checkEtcdFiles(dataDir: string, members?: number): string | unde
     return `${folder} was imported before and is not imported again; ${toRestore}`;
   }
   if (readEtcdRestore(dataDir) !== undefined) {
-    throw mismatch(`${dataDir} holds both a kvorum cluster and a restore of etcd; ${toRestore}; ${toContinue}`);
+    throw mismatchError(`${dataDir} holds both a kvorum cluster and a restore of etcd; ${toRestore}; ${toContinue}`);
   }
   if (imported === undefined) return undefined;
-  throw mismatch(
+  throw mismatchError(
     `${dataDir} was imported, but has since been used by an etcd${importAdvice(dataDir, members)}; ${toContinue}`,
   );
 }
 
-/** A missing `cluster.json` is restored from its copy. */
+/** Whether the directory has a kvorum cluster. A missing `cluster.json` is restored from its copy. */
 function hasCluster(dataDir: string): boolean {
-  return existsSync(join(dataDir, 'cluster.json')) || clusterIn(dataDir) !== undefined;
+  return existsSync(join(dataDir, 'cluster.json')) || peekDescription(dataDir) !== undefined;
 }
 
 function readEtcdRestore(dataDir: string, walDir = join(dataDir, 'member', 'wal')): EtcdIdentity | undefined {
@@ -105,15 +105,15 @@ function readEtcdRestore(dataDir: string, walDir = join(dataDir, 'member', 'wal'
   return readdirSync(walDir).filter(name => /\.(wal|tmp)$/.test(name)).length === 1 ? identity : undefined;
 }
 
-/** The end of a message, with the commands that import an etcd's data into another directory. */
+/** Returns the end of a message, with the commands that import etcd's data into another directory. */
 function importAdvice(dataDir: string, members: number | undefined): string {
   const target = `${dataDir.replace(/[\\/]+$/, '')}.kvorum`;
-  const flags = `--data-dir ${inShell(target)}${members === undefined ? '' : ` --members ${members}`}`;
+  const flags = `--data-dir ${shellQuote(target)}${members === undefined ? '' : ` --members ${members}`}`;
   const restore = (file: string): string => `kvorum snapshot restore ${file} ${flags}`;
   // The database of a running etcd changes while it is read.
   return isRunning(dataDir)
-    ? ` that runs; to take its data over: kvorum snapshot save etcd.db --endpoints HOST:PORT && ${restore('etcd.db')}`
-    : `; to take its data over: ${restore(inShell(etcdDatabasePath(dataDir)))} --skip-hash-check`;
+    ? ` that is running; to import its data: kvorum snapshot save etcd.db --endpoints HOST:PORT && ${restore('etcd.db')}`
+    : `; to import its data: ${restore(shellQuote(etcdDatabasePath(dataDir)))} --skip-hash-check`;
 }
 
 /** A database that this user cannot see is an error: a start would otherwise create an empty cluster next to it. */
@@ -125,7 +125,7 @@ function hasDatabase(dataDir: string): boolean {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT' || code === 'ENOTDIR' || existsSync(join(dataDir, 'cluster.json'))) return false;
-    throw unreadable(path, error);
+    throw unreadableError(path, error);
   }
 }
 
@@ -134,7 +134,7 @@ function isRunning(dataDir: string): boolean {
   try {
     return isLockedElsewhere(path);
   } catch (error) {
-    throw unreadable(path, error);
+    throw unreadableError(path, error);
   }
 }
 
@@ -145,17 +145,17 @@ function readHead(path: string, length: number): Buffer {
     const bytes = Buffer.alloc(length);
     return bytes.subarray(0, readSync(descriptor, bytes, 0, length, 0));
   } catch (error) {
-    throw unreadable(path, error);
+    throw unreadableError(path, error);
   } finally {
     if (descriptor !== undefined) closeSync(descriptor);
   }
 }
 
-function unreadable(path: string, cause: unknown): StartError {
+function unreadableError(path: string, cause: unknown): StartError {
   const remedy = "make this user the owner of etcd's files (chown -R)";
-  return new StartError('KVORUM_FILE_ACCESS', `cannot read ${path}: ${reason(cause)}; ${remedy}`, { cause });
+  return new StartError('KVORUM_FILE_ACCESS', `cannot read ${path}: ${describeFileError(cause)}; ${remedy}`, { cause });
 }
 
-function mismatch(message: string): StartError {
+function mismatchError(message: string): StartError {
   return new StartError('KVORUM_DATA_DIR_MISMATCH', message);
 }

@@ -5,7 +5,7 @@ import { dirname } from 'node:path';
 /** The directory that mkfs creates at the root of a volume. */
 export const LOST_AND_FOUND = 'lost+found';
 
-/** Unlike mkdir's own `recursive`, this returns if a parent cannot have directories (/proc). */
+/** Creates a directory and its parents. Unlike mkdir's `recursive`, this does not hang below a path such as /proc. */
 export function makeDirectories(path: string): void {
   if (existsSync(path)) return;
   const parent = dirname(path);
@@ -24,12 +24,12 @@ export function syncPath(path: string): void {
 }
 
 /** Returns the cause of a failed file system call, for a message. */
-export function reason(error: unknown): string {
+export function describeFileError(error: unknown): string {
   const { code = String(error) } = error as NodeJS.ErrnoException;
   return code === 'ENOSPC' ? 'no space left on its disk' : code;
 }
 
 /** Quotes a word for a shell, if necessary. */
-export function inShell(word: string): string {
+export function shellQuote(word: string): string {
   return /^[\w./:@%+=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -10,11 +10,11 @@ export async function downloadSnapshot(server: string | ConnectOptions, file: st
   try {
     await download(options, file);
   } catch (error) {
-    // A TypeError is about the given endpoints.
+    // A TypeError means that the endpoints are invalid.
     if (!(error instanceof EtcdError || error instanceof TypeError)) throw error;
     throw new StartError(
       'KVORUM_SNAPSHOT_FAILED',
-      `cannot begin from ${[options.endpoints].flat().join(',')}: ${error.message}`,
+      `cannot start from ${[options.endpoints].flat().join(',')}: ${error.message}`,
     );
   }
 }

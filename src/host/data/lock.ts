@@ -1,10 +1,11 @@
 /**
- * The lock of a data directory: a file that the kernel keeps locked (flock) as long as its owner lives.
+ * The lock of a data directory: a file that the kernel keeps locked (flock) until its owner exits.
  *
  *     lock    process id, start time, host name, 'temporary' if the directory is removed with its owner
  *
- * A process id is only valid in one container, but every process on the same file system sees the kernel's lock. It
- * belongs to the open file. It thus ends with its owner, and a child process that inherits the descriptor shares it.
+ * A process id is only valid in one container, but every process on the same file system sees the kernel's lock. That
+ * lock belongs to the open file, so it is released when its owner exits, and shared with a child process that inherits
+ * the descriptor.
  *
  * An older kvorum only writes its process id, and some file systems have no locks. The lock file then has no host name,
  * and the process id decides.
@@ -28,16 +29,16 @@ import { createRequire } from 'node:module';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 
-const lockFile = 'lock';
+const LOCK_FILE = 'lock';
 const LOCK_BYTES_MAX = 4096;
 
 /** The content of a lock file. */
 interface Owner {
   /** 0 if the file is unreadable. */
   readonly pid: number;
-  /** In clock ticks after boot; empty if the system does not tell. */
+  /** In clock ticks after boot; empty if the system does not report it. */
   readonly startTime: string;
-  /** Empty if the owner had no lock of the kernel. */
+  /** Empty if the owner did not hold a kernel lock. */
   readonly host: string;
   readonly isTemporary: boolean;
 }
@@ -45,66 +46,66 @@ interface Owner {
 export class DirectoryLock {
   /** The open and locked file. A child process that inherits it keeps the directory locked, too. */
   readonly descriptor: number;
-  /** The reason why only process ids protect this directory; undefined if the kernel does. */
-  readonly weakness: string | undefined;
+  /** The reason why only process ids protect this directory; undefined if a kernel lock does. */
+  readonly fallbackReason: string | undefined;
   /** The file existed and was empty. It may be the user's, so it is emptied again instead of being removed. */
   readonly #wasEmpty: boolean;
 
-  private constructor(descriptor: number, weakness: string | undefined, wasEmpty = false) {
+  private constructor(descriptor: number, fallbackReason: string | undefined, wasEmpty = false) {
     this.#wasEmpty = wasEmpty;
     this.descriptor = descriptor;
-    this.weakness = weakness;
+    this.fallbackReason = fallbackReason;
   }
 
   /**
-   * Locks an existing directory. If another process has it, returns a description of that owner. Throws the system's
-   * error if the directory is not writable. With `isTemporary`, any process may remove the directory once its owner has
-   * ended.
+   * Locks an existing directory. If another process holds the lock, returns a description of that owner. Throws the
+   * system error if the directory is not writable. With `isTemporary`, any process may remove the directory after its
+   * owner has exited.
    */
   static take(directory: string, isTemporary: boolean): DirectoryLock | string {
-    const path = join(directory, lockFile);
+    const path = join(directory, LOCK_FILE);
     for (;;) {
       const wasEmpty = statSync(path, { throwIfNoEntry: false })?.size === 0;
       const file = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o644);
       let isTaken = false;
       try {
-        const outcome = lockOpenFile(file);
-        if (outcome === 'locked elsewhere') return inWords(readOwner(path));
-        if (!leadsTo(path, file)) continue;
+        const result = lockOpenFile(file);
+        if (result === 'locked elsewhere') return describeOwner(readOwner(path));
+        if (!isSameFile(path, file)) continue;
         const owner = readOwner(path);
-        const wasKernels = owner.host !== '' && outcome === 'locked';
-        if (!wasKernels && isAlive(owner)) return inWords(owner);
-        writeOwner(file, outcome === 'locked', isTemporary);
+        const hadKernelLock = owner.host !== '' && result === 'locked';
+        if (!hadKernelLock && isAlive(owner)) return describeOwner(owner);
+        writeOwner(file, result === 'locked', isTemporary);
         isTaken = true;
-        return new DirectoryLock(file, outcome === 'locked' ? undefined : outcome.reason, wasEmpty);
+        return new DirectoryLock(file, result === 'locked' ? undefined : result.reason, wasEmpty);
       } finally {
         if (!isTaken) closeSync(file);
       }
     }
   }
 
-  /** Locks a temporary directory of this machine whose owner has ended; undefined for any other directory. */
+  /** Locks a temporary directory of this machine whose owner has exited; undefined for any other directory. */
   static takeAbandoned(directory: string): DirectoryLock | undefined {
-    const path = join(directory, lockFile);
+    const path = join(directory, LOCK_FILE);
     const owner = readOwner(path);
     // A file is complete once its owner has locked it, so one that is being written is never locked here.
     if (!owner.isTemporary || owner.host !== hostName()) return undefined;
     const file = openSync(path, constants.O_RDWR);
-    if (lockOpenFile(file) === 'locked' && leadsTo(path, file)) return new DirectoryLock(file, undefined);
+    if (lockOpenFile(file) === 'locked' && isSameFile(path, file)) return new DirectoryLock(file, undefined);
     closeSync(file);
     return undefined;
   }
 
-  /** The directory is no longer temporary. */
+  /** Marks the directory as no longer temporary. */
   keepDirectory(): void {
-    writeOwner(this.descriptor, this.weakness === undefined, false);
+    writeOwner(this.descriptor, this.fallbackReason === undefined, false);
   }
 
-  /** Removes the file, wherever the directory is now, and unlocks it. */
+  /** Removes the lock file from `directory`, which may have been renamed since `take`, and unlocks it. */
   release(directory: string): void {
-    const path = join(directory, lockFile);
+    const path = join(directory, LOCK_FILE);
     if (this.#wasEmpty) ftruncateSync(this.descriptor, 0);
-    else if (leadsTo(path, this.descriptor)) unlinkSync(path);
+    else if (isSameFile(path, this.descriptor)) unlinkSync(path);
     closeSync(this.descriptor);
   }
 
@@ -113,9 +114,9 @@ export class DirectoryLock {
     closeSync(this.descriptor);
   }
 
-  /** Whether a directory has something under the lock's name that kvorum has not written. */
+  /** Whether a directory has an entry named like the lock file that kvorum did not write. */
   static isForeign(directory: string): boolean {
-    const path = join(directory, lockFile);
+    const path = join(directory, LOCK_FILE);
     try {
       const found = lstatSync(path);
       if (!found.isFile() || found.size > LOCK_BYTES_MAX) return true;
@@ -129,11 +130,11 @@ export class DirectoryLock {
 
   /** Whether this name in a data directory belongs to the lock. */
   static isLock(name: string): boolean {
-    return name === lockFile;
+    return name === LOCK_FILE;
   }
 }
 
-/** Whether another process has locked a file, as etcd locks its database. False if the system does not tell. */
+/** Whether another process has locked a file, as etcd locks its database. False if locks are not supported. */
 export function isLockedElsewhere(path: string): boolean {
   const file = openSync(path, constants.O_RDONLY);
   try {
@@ -143,36 +144,36 @@ export function isLockedElsewhere(path: string): boolean {
   }
 }
 
-type Outcome = 'locked' | 'locked elsewhere' | { readonly reason: string };
+type LockResult = 'locked' | 'locked elsewhere' | { readonly reason: string };
 
-const exclusively = 2;
-const withoutWaiting = 4;
+const LOCK_EX = 2;
+const LOCK_NB = 4;
 /** flock's errors where locks are not supported. Any other error counts as another process's lock, to be safe. */
-const unsupported = ['ENOLCK', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EINVAL', 'EBADF'];
+const UNSUPPORTED_ERRORS = ['ENOLCK', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EINVAL', 'EBADF'];
 
 /** Calls the C library's flock(2), which Node lacks. koffi is only loaded when needed, because that takes 10 ms. */
-function lockOpenFile(file: number): Outcome {
+function lockOpenFile(file: number): LockResult {
   try {
     const koffi = createRequire(import.meta.url)('koffi') as typeof import('koffi');
     const flock = koffi.load(null).func('int flock(int file, int operation)');
-    if (flock(file, exclusively | withoutWaiting) === 0) return 'locked';
+    if (flock(file, LOCK_EX | LOCK_NB) === 0) return 'locked';
     const code = koffi.errno();
-    const name = unsupported.find(known => koffi.os.errno[known] === code);
+    const name = UNSUPPORTED_ERRORS.find(known => koffi.os.errno[known] === code);
     return name === undefined ? 'locked elsewhere' : { reason: name };
   } catch (error) {
     return { reason: (error as Error).message.split('\n')[0] as string };
   }
 }
 
-/** Whether a path leads to an open file. */
-function leadsTo(path: string, file: number): boolean {
+/** Whether `path` still refers to the open file. */
+function isSameFile(path: string, file: number): boolean {
   const found = statSync(path, { throwIfNoEntry: false });
   const open = fstatSync(file);
   return found !== undefined && found.ino === open.ino && found.dev === open.dev;
 }
 
 function writeOwner(file: number, isLocked: boolean, isTemporary: boolean): void {
-  const fields: (string | number)[] = [process.pid, startTimeOf(process.pid) ?? ''];
+  const fields: (string | number)[] = [process.pid, readStartTime(process.pid) ?? ''];
   if (isLocked) fields.push(hostName());
   if (isLocked && isTemporary) fields.push('temporary');
   const length = writeSync(file, `${fields.join(' ')}\n`, 0);
@@ -191,8 +192,8 @@ function readOwner(path: string): Owner {
   return { pid: Number.isInteger(pid) && pid > 0 ? pid : 0, startTime, host, isTemporary: kind === 'temporary' };
 }
 
-/** A description of a living owner. */
-function inWords(owner: Owner): string {
+/** Describes the owner of a held lock for a message. */
+function describeOwner(owner: Owner): string {
   const { pid, host } = owner;
   if (pid === 0) return 'another process';
   if (host !== '' && host !== hostName()) return `process ${pid} of host ${host}`;
@@ -203,7 +204,7 @@ function hostName(): string {
   return hostname().replaceAll(/\s/g, '') || 'localhost';
 }
 
-/** A process id may have been reused. If /proc tells the start time, it must match, too. */
+/** Whether the owner is running. Process ids are reused, so the start time must match, too, if /proc reports it. */
 function isAlive({ pid, startTime }: Owner): boolean {
   if (pid === 0) return false;
   try {
@@ -211,12 +212,12 @@ function isAlive({ pid, startTime }: Owner): boolean {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ESRCH') return false;
   }
-  const now = startTimeOf(pid);
+  const now = readStartTime(pid);
   return now === undefined || startTime === '' || now === startTime;
 }
 
-/** Field 22 of /proc/<pid>/stat: the start time in clock ticks after boot. Undefined without /proc. */
-function startTimeOf(pid: number): string | undefined {
+/** Reads field 22 of /proc/<pid>/stat: the start time in clock ticks after boot. Undefined without /proc. */
+function readStartTime(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
     return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19];

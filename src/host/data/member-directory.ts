@@ -1,5 +1,5 @@
 /**
- * Exchanges a member's directory for a rebuilt one, and keeps the previous files.
+ * Replaces a member's directory with a rebuilt one, and keeps the previous files.
  *
  *     .m2.rebuilding/  is filled  ──>  m2/ becomes m2.damaged-<time>/  ──>  .m2.rebuilding/ becomes m2/
  *

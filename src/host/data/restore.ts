@@ -13,9 +13,9 @@ import { bootstrapIds, idToHex } from '../../wire/ids.js';
 import { prepareStoreThreads } from '../process.js';
 import { StartError } from '../start-error.js';
 import { runTask } from '../tasks.js';
-import { type ClusterDescription, folderOf } from './description.js';
+import { type ClusterDescription, memberFolderName } from './description.js';
 import { etcdDatabasePath, fingerprintEtcdDatabase } from './etcd-files.js';
-import { reason } from './files.js';
+import { describeFileError } from './files.js';
 import { type Staging, stageInEmptyDirectory, stageInside } from './staging.js';
 import { storeFolders } from './unfinished-restore.js';
 
@@ -105,7 +105,7 @@ function checkImportTarget(dataDir: string, cluster: NewCluster): void {
   }
 }
 
-/** Runs `build` in a staging directory, and turns errors of the file system into StartError. */
+/** Runs `build` in a staging directory, and converts file system errors to StartError. */
 async function withStaging<Result>(
   dataDir: string,
   stage: (dataDir: string) => Staging,
@@ -123,7 +123,7 @@ async function withStaging<Result>(
     if (syscall === undefined) throw error;
     throw new StartError(
       code === 'ENOSPC' ? 'KVORUM_NO_SPACE' : 'KVORUM_FILE_ACCESS',
-      `cannot restore into ${dataDir}: ${syscall} ${path}: ${reason(error)}; choose a writable directory with free space`,
+      `cannot restore into ${dataDir}: ${syscall} ${path}: ${describeFileError(error)}; choose a writable directory with free space`,
       { cause: error },
     );
   }
@@ -144,7 +144,10 @@ async function createStores(
       path: file,
       clusterId: BigInt(`0x${clusterId}`),
       members: members.map(member => ({ ...member, id: BigInt(`0x${member.id}`) })),
-      stores: stored.map(({ id, name }) => ({ id: BigInt(`0x${id}`), directory: join(directory, folderOf(name)) })),
+      stores: stored.map(({ id, name }) => ({
+        id: BigInt(`0x${id}`),
+        directory: join(directory, memberFolderName(name)),
+      })),
       skipHashCheck: options.skipHashCheck ?? false,
       bumpRevision: options.bumpRevision ?? 0,
       durable: options.durable ?? true,

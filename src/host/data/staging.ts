@@ -10,7 +10,7 @@
 import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { StartError } from '../start-error.js';
-import { type ClusterDescription, clusterIn, writeDescription } from './description.js';
+import { type ClusterDescription, peekDescription, writeDescription } from './description.js';
 import { COPY_FILE } from './description-file.js';
 import { DataDirectory } from './directory.js';
 import { LOST_AND_FOUND, makeDirectories, syncPath } from './files.js';
@@ -27,7 +27,7 @@ export interface Staging {
   readonly path: string;
   /** Makes the stores and their description the cluster of the data directory. */
   publish(description: Description): void;
-  /** Removes what was not published, and releases the lock. */
+  /** Removes the files that were not published, and releases the lock. */
   close(): void;
 }
 
@@ -75,7 +75,7 @@ export function stageInside(dataDir: string, check: () => void): Staging {
  * another process uses the directory.
  */
 export function discardRestoredCluster(dataDir: string): void {
-  if (clusterIn(dataDir) === undefined) return;
+  if (peekDescription(dataDir) === undefined) return;
   const staging = stageInside(dataDir, () => {});
   try {
     rmSync(join(dataDir, COPY_FILE), { force: true });
@@ -134,6 +134,6 @@ function checkEmpty(dataDir: string, isLocked = false): void {
   if (names?.every(name => name === LOST_AND_FOUND || DirectoryLock.isLock(name))) return;
   throw new StartError(
     'KVORUM_DATA_DIR_MISMATCH',
-    `data-dir "${dataDir}" not empty or could not be read; a restore makes a new one`,
+    `data-dir "${dataDir}" not empty or could not be read; restore into a new or empty directory`,
   );
 }

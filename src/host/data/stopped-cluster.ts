@@ -4,9 +4,9 @@ import { basename, dirname, join } from 'node:path';
 import type { IntactMember, StoredMember } from '../../transport/tasks.js';
 import { StartError } from '../start-error.js';
 import { runTask } from '../tasks.js';
-import { type ClusterDescription, folderOf, presentMembers } from './description.js';
+import { type ClusterDescription, currentMembers, memberFolderName } from './description.js';
 import type { DataDirectory } from './directory.js';
-import { inShell } from './files.js';
+import { shellQuote } from './files.js';
 import { clearStaging, installStaging } from './member-directory.js';
 
 /** A member and the path of its files. */
@@ -42,17 +42,19 @@ export class StoppedCluster {
     if (description === undefined) {
       const remedy =
         "name the cluster's --data-dir; if cluster.json is missing or damaged, start the cluster once first";
-      throw mismatch(`${directories.map(({ path }) => path).join(', ')} has no cluster.json; ${remedy}`);
+      throw mismatchError(`${directories.map(({ path }) => path).join(', ')} has no cluster.json; ${remedy}`);
     }
     const other = described.find(each => (each.description ?? description).clusterId !== description.clusterId);
-    if (other !== undefined) throw mismatch(`${other.directory.path} belongs to another cluster; drop that --data-dir`);
-    this.members = presentMembers(description).map(({ id, name }) => {
+    if (other !== undefined)
+      throw mismatchError(`${other.directory.path} belongs to another cluster; drop that --data-dir`);
+    this.members = currentMembers(description).map(({ id, name }) => {
       const found = described.find(({ directory: { path }, description: own }) =>
         own === undefined
-          ? existsSync(join(path, folderOf(name))) || basename(path) === `${name}.etcd`
+          ? existsSync(join(path, memberFolderName(name))) || basename(path) === `${name}.etcd`
           : (own.standsFor ?? name) === name,
       );
-      if (found === undefined) throw mismatch(`member ${name} has a data directory of its own; add it with --data-dir`);
+      if (found === undefined)
+        throw mismatchError(`member ${name} has a separate data directory; add it with --data-dir`);
       return { id, name, directory: found.directory };
     });
     this.#description = description;
@@ -83,13 +85,13 @@ export class StoppedCluster {
   }
 
   /**
-   * Rebuilds every member except `kept`, or without any, every damaged member. Writes that only the rebuilt members had
-   * are lost. Rejects with StartError.
+   * Rebuilds every member except `retained`; if that is empty, every damaged member. Writes that only the rebuilt
+   * members had are lost. Rejects with StartError.
    */
-  async recover(kept: readonly LocatedMember[]): Promise<RebuiltMember[]> {
-    const { survivors, damages } = await this.#inspect(kept.length > 0 ? kept : this.members);
-    if (survivors.length < Math.max(1, kept.length)) {
-      const remedy = kept.length > 0 ? 'name only intact members, or none' : RESTORE_REMEDY;
+  async recover(retained: readonly LocatedMember[]): Promise<RebuiltMember[]> {
+    const { survivors, damages } = await this.#inspect(retained.length > 0 ? retained : this.members);
+    if (survivors.length < Math.max(1, retained.length)) {
+      const remedy = retained.length > 0 ? 'name only intact members, or none' : RESTORE_REMEDY;
       throw new StartError('KVORUM_DATA_DIR_CORRUPT', [...damages, remedy].join('; '));
     }
     const targets = this.members.filter(member => !survivors.some(each => each.member === member));
@@ -101,7 +103,7 @@ export class StoppedCluster {
     const survivors: Survivor[] = [];
     const damages: string[] = [];
     for (const member of members) {
-      const found = await runTask('inspectMember', this.#stored(member));
+      const found = await runTask('inspectMember', this.#toStoredMember(member));
       if ('damage' in found) damages.push(`member ${member.name} is damaged: ${found.damage}`);
       else survivors.push({ ...found, member });
     }
@@ -111,7 +113,7 @@ export class StoppedCluster {
   async #rebuild(members: readonly LocatedMember[], survivors: readonly Survivor[]): Promise<RebuiltMember[]> {
     const source = (survivors[0] as Survivor).member;
     const term = Math.max(1, ...survivors.map(each => each.term));
-    const stored = members.map(member => this.#stored(member));
+    const stored = members.map(member => this.#toStoredMember(member));
     // A member whose directory is missing after a kill must not start empty.
     for (const { name, directory } of this.members) {
       const own = directory.describe();
@@ -121,7 +123,7 @@ export class StoppedCluster {
     }
     try {
       const targets = stored.map(({ id, directory }) => ({ id, directory: clearStaging(directory) }));
-      await runTask('rebuildMembers', { source: this.#stored(source), targets, term });
+      await runTask('rebuildMembers', { source: this.#toStoredMember(source), targets, term });
       return stored.map(({ name, directory }) => ({
         name,
         source: source.name,
@@ -129,11 +131,11 @@ export class StoppedCluster {
       }));
     } finally {
       for (const { directory } of stored) clearStaging(directory);
-      for (const member of this.members) inheritOwner(this.#stored(member).directory);
+      for (const member of this.members) inheritOwner(this.#toStoredMember(member).directory);
     }
   }
 
-  #stored({ id, name, directory }: LocatedMember): StoredMember {
+  #toStoredMember({ id, name, directory }: LocatedMember): StoredMember {
     const clusterId = BigInt(`0x${this.#description.clusterId}`);
     return { clusterId, id: BigInt(`0x${id}`), name, directory: directory.memberDirectory(name) };
   }
@@ -143,10 +145,10 @@ export class StoppedCluster {
 export const RESTORE_REMEDY =
   'put the files back, or restore a backup into a new directory with: kvorum snapshot restore FILE --data-dir DIR';
 
-/** Returns the command that rebuilds all members except `kept`. */
-export function recoverCommand(kept: readonly string[], dataDirs: readonly string[]): string {
-  const words = [...kept, ...dataDirs.flatMap(path => ['--data-dir', path])];
-  return `kvorum member recover ${words.map(inShell).join(' ')}`;
+/** Returns the command that rebuilds all members except `retained`. */
+export function recoverCommand(retained: readonly string[], dataDirs: readonly string[]): string {
+  const words = [...retained, ...dataDirs.flatMap(path => ['--data-dir', path])];
+  return `kvorum member recover ${words.map(shellQuote).join(' ')}`;
 }
 
 /** After `sudo kvorum member ...`, the cluster's own user must still be able to open the files. */
@@ -159,6 +161,6 @@ function inheritOwner(directory: string): void {
   }
 }
 
-function mismatch(message: string): StartError {
+function mismatchError(message: string): StartError {
   return new StartError('KVORUM_DATA_DIR_MISMATCH', message);
 }

@@ -1,7 +1,7 @@
 /**
  * Temporary directories, which are removed with their process: for clusters without a data directory, and for `kvorum
- * bench`. A killed process cannot remove its own, so the next process that makes one does. The lock in a directory
- * tells that it is temporary and whether its owner has ended.
+ * bench`. A killed process cannot remove its directories, so the next process that creates one does. The lock in a
+ * directory shows that it is temporary and whether its owner has exited.
  */
 import { randomBytes } from 'node:crypto';
 import { readdir, rm } from 'node:fs/promises';
@@ -9,32 +9,32 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DirectoryLock } from './lock.js';
 
-const prefix = 'kvorum-';
+const NAME_PREFIX = 'kvorum-';
 /** Processes of different containers may have the same id. */
-const owner = `${process.pid}-${randomBytes(4).toString('hex')}`;
+const OWNER_ID = `${process.pid}-${randomBytes(4).toString('hex')}`;
 
-/** What only the temporary paths of this process begin with. `kind` is part of the name and ends with a hyphen. */
-export function temporaryStem(kind = ''): string {
-  return join(tmpdir(), `${prefix}${kind}${owner}`);
+/** Returns the prefix that is unique to this process's temporary paths. `kind` is part of it and ends with a hyphen. */
+export function temporaryPathPrefix(kind = ''): string {
+  return join(tmpdir(), `${NAME_PREFIX}${kind}${OWNER_ID}`);
 }
 
-/** A new path for a temporary directory, which begins with the stem of its `kind`. */
+/** Returns a new path for a temporary directory, which begins with the prefix of its `kind`. */
 export function temporaryPath(kind = ''): string {
-  return `${temporaryStem(kind)}${randomBytes(4).toString('hex')}`;
+  return `${temporaryPathPrefix(kind)}${randomBytes(4).toString('hex')}`;
 }
 
 let hasSwept = false;
 
-/** Removes what killed processes have left, once per process. Never rejects; what cannot be removed stays. */
+/** Removes the directories of killed processes, once per process. Never rejects; skips what it cannot remove. */
 export async function sweepTemporaryDirectories(): Promise<void> {
   if (hasSwept) return;
   hasSwept = true;
   for (const name of await readdir(tmpdir()).catch(() => [])) {
-    if (name.startsWith(prefix)) await removeAbandoned(join(tmpdir(), name)).catch(() => {});
+    if (name.startsWith(NAME_PREFIX)) await removeAbandoned(join(tmpdir(), name)).catch(() => {});
   }
 }
 
-/** Removes a temporary directory whose owner has ended, and nothing else. */
+/** Removes `directory` only if it is temporary and its owner has exited. */
 async function removeAbandoned(directory: string): Promise<void> {
   const lock = DirectoryLock.takeAbandoned(directory);
   if (lock === undefined) return;

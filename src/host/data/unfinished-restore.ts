@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { StartError } from '../start-error.js';
-import { type ClusterDescription, clusterIn, folderOf } from './description.js';
+import { type ClusterDescription, memberFolderName, peekDescription } from './description.js';
 import { syncPath } from './files.js';
 
 /** Returns a name for a staging directory. No member's folder begins with a dot. */
@@ -18,7 +18,7 @@ export function isStagingName(name: string): boolean {
 
 /** Returns the folders of the stores that a restore creates. */
 export function storeFolders({ members, standsFor }: Pick<ClusterDescription, 'members' | 'standsFor'>): string[] {
-  return (standsFor === undefined ? members.map(({ name }) => name) : [standsFor]).map(folderOf);
+  return (standsFor === undefined ? members.map(({ name }) => name) : [standsFor]).map(memberFolderName);
 }
 
 /** Removes all staging directories, and the stores that they have moved out. The caller holds the lock. */
@@ -50,9 +50,9 @@ function stagingDirectories(dataDir: string): string[] {
     .map(name => join(dataDir, name));
 }
 
-/** Moves the stores of an incomplete publication back. It can itself be interrupted and repeated. */
+/** Moves the stores of an incomplete publication back. It can be interrupted and repeated. */
 function rollBack(dataDir: string, staging: string): void {
-  const description = clusterIn(staging);
+  const description = peekDescription(staging);
   if (description === undefined || existsSync(join(dataDir, 'cluster.json'))) return;
   for (const folder of storeFolders(description)) {
     const [published, staged] = [join(dataDir, folder), join(staging, folder)];

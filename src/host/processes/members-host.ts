@@ -22,7 +22,7 @@ import { realClock } from '../../runtime/real-clock.js';
 import { Cluster } from '../cluster/cluster.js';
 import type { Supervised } from '../cluster/supervised.js';
 import type { Founder } from '../config/options.js';
-import { clusterIn, folderOf, writeDescription } from '../data/description.js';
+import { peekDescription, memberFolderName, writeDescription } from '../data/description.js';
 import type { MemberRecord } from '../logger.js';
 import { StartError } from '../start-error.js';
 import { Channel, type FromHost, type Join, type Sockets, type ToHost } from './channel.js';
@@ -135,7 +135,7 @@ class MembersHost {
         this.#begin(this.#cluster);
       }
       const cluster = await this.#begun;
-      if (!hasOrigin(wish, clusterIn(this.#data))) {
+      if (!hasOrigin(wish, peekDescription(this.#data))) {
         throw new StartError(
           'KVORUM_DATA_DIR_MISMATCH',
           `${wish.dataDir} does not come from the same snapshot as the other members' data; stop all members and ` +
@@ -249,7 +249,7 @@ class MembersHost {
 
   /** The member's store, where the cluster looks for it. */
   #link({ name, dataDir }: Join): void {
-    const folder = folderOf(name);
+    const folder = memberFolderName(name);
     const link = join(this.#data, folder);
     mkdirSync(join(dataDir, folder), { recursive: true, mode: 0o700 });
     rmSync(link, { force: true });
@@ -258,7 +258,7 @@ class MembersHost {
 
   /** Writes the description of the cluster to every member's data directory. */
   #describe(): void {
-    const description = clusterIn(this.#data);
+    const description = peekDescription(this.#data);
     if (description === undefined) return;
     const isComplete = description.complete || description.members.every(({ name }) => this.#started.has(name));
     for (const seat of this.#seats.values()) {

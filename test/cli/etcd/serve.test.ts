@@ -73,10 +73,7 @@ test('the data of an etcd are not covered by a new cluster', async t => {
   await writeFile(join(path, 'default.etcd', 'member', 'snap', 'db'), '');
   const { status, stderr } = runToEnd(process.execPath, [kvorumEtcd], path);
   assert.equal(status, 1);
-  assert.match(
-    stderr,
-    /default.etcd belongs to an etcd; to take its data over: kvorum snapshot restore .* --members 1/,
-  );
+  assert.match(stderr, /default.etcd belongs to an etcd; to import its data: kvorum snapshot restore .* --members 1/);
 });
 
 test('a link by the name of etcd and a configuration file', async t => {

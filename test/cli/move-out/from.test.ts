@@ -34,7 +34,7 @@ test('a cluster begins from a running etcd, and goes on by itself', async t => {
   const isReady = (line: string) => (line.includes('ready to serve client requests') ? line : undefined);
   const start = (variables: NodeJS.ProcessEnv) =>
     startServer('kvorum', process.execPath, [command, ...flags], isReady, variables);
-  await assert.rejects(start({}), /kvorum: cannot begin from .*: auth: user name is empty/);
+  await assert.rejects(start({}), /kvorum: cannot start from .*: auth: user name is empty/);
   const left = readdirSync(path).filter(name => name.startsWith('data'));
   assert.deepEqual(left, [], 'nothing is left of what failed');
 
@@ -59,8 +59,8 @@ test('refused: a server that nobody is, no endpoint, a file besides', async t =>
   t.after(remove);
   const dataDir = join(path, 'data');
   for (const [options, words] of [
-    [{ from: 'http://127.0.0.1:1' }, /^cannot begin from http:\/\/127\.0\.0\.1:1: no connection/],
-    [{ from: 'no endpoint' }, /^cannot begin from no endpoint: .*not an endpoint/],
+    [{ from: 'http://127.0.0.1:1' }, /^cannot start from http:\/\/127\.0\.0\.1:1: no connection/],
+    [{ from: 'no endpoint' }, /^cannot start from no endpoint: .*not an endpoint/],
     [{ from: '127.0.0.1:1', fromSnapshot: 'a.db' }, /drop one of fromSnapshot and from$/],
   ] as const) {
     await assert.rejects(startCluster({ dataDir, ...options, logLevel: 'silent' }), (error: StartError) => {

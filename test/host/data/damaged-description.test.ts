@@ -4,7 +4,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
-import { clusterIn } from '../../../src/host/data/description.js';
+import { peekDescription } from '../../../src/host/data/description.js';
 import { startTestCluster, until } from '../../support/cluster.js';
 import { assertIntact, previousFiles, stoppedCluster } from '../cluster/damage.js';
 
@@ -72,12 +72,15 @@ test('a start rewrites a damaged copy', async t => {
 
 test('no flipped bit in cluster.json changes the description, except to a newer format', async () => {
   const dataDir = await stoppedCluster({ members: 1 });
-  const [description, bytes] = [clusterIn(dataDir), readFileSync(join(dataDir, 'cluster.json'))];
+  const [description, bytes] = [peekDescription(dataDir), readFileSync(join(dataDir, 'cluster.json'))];
   for (let at = 0; at < bytes.length; at++) {
     const flipped = Buffer.from(bytes);
     flipped[at] = (bytes[at] as number) ^ (1 << (at % 8));
     writeFileSync(join(dataDir, 'cluster.json'), flipped);
-    assert.deepEqual(clusterIn(dataDir), /"formatVersion": [2-9]/.test(String(flipped)) ? undefined : description);
+    assert.deepEqual(
+      peekDescription(dataDir),
+      /"formatVersion": [2-9]/.test(String(flipped)) ? undefined : description,
+    );
   }
 });
 

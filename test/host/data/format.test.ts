@@ -90,7 +90,7 @@ test('before older files are migrated, the directory refuses releases that only 
   const opened = DataDirectory.open(directory, { ephemeral: false });
   const description = opened.describe();
   assert.equal(description?.formatVersion, 0);
-  opened.raiseFormat(description);
+  opened.upgradeFormatVersion(description);
   assert.deepEqual(opened.describe(), { ...description, formatVersion: 1 });
   opened.close();
 });
