@@ -8,15 +8,15 @@ import type { ClusterOptions } from '../config/options.js';
 import type { ClusterDescription } from '../data/description.js';
 import type { MemberRecord } from '../logger.js';
 
-/** A member's process asks the host to run its member. */
-export interface Join {
+/** The request of a member's process that the host run its member. */
+export interface JoinRequest {
   readonly pid: number;
   readonly name: string;
   /** The directory with the member's store and the description of its cluster. */
   readonly dataDir: string;
   /** The client URLs that the member publishes. */
   readonly clientUrls: readonly string[];
-  /** All founding members. */
+  /** All initial members. */
   readonly founders: readonly { readonly name: string; readonly peerUrls: readonly string[] }[];
   /** The options of the cluster, if this process is the one that starts it. */
   readonly options: ClusterOptions;
@@ -26,9 +26,9 @@ export interface Join {
   readonly known: ClusterDescription | undefined;
 }
 
-export type ToHost = { readonly join: Join } | 'stop';
+export type ToHost = { readonly join: JoinRequest } | 'stop';
 
-/** The member is ready. Connections to its addresses are to be forwarded to these sockets. */
+/** The member is ready. Connections to its addresses must be forwarded to these sockets. */
 export interface Started {
   readonly id: string;
   readonly sockets: Sockets;
@@ -43,8 +43,8 @@ export interface Sockets {
 
 export type FromHost =
   | { readonly started: Started }
-  | { readonly refused: string }
-  /** A log record of the member, or of the cluster as a whole. */
+  | { readonly rejected: string }
+  /** A log record of the member or of the whole cluster. */
   | { readonly log: MemberRecord }
   | 'stopped'
   /** The member was removed from the cluster. */
@@ -55,14 +55,14 @@ export class Channel<Received, Sent> {
   readonly closed: Promise<unknown>;
   readonly #socket: Socket;
 
-  constructor(socket: Socket, heard: (message: Received) => void) {
+  constructor(socket: Socket, onMessage: (message: Received) => void) {
     this.#socket = socket;
-    // An error is followed by 'close'. The reader of lines passes errors on, and without a listener they would end this
-    // process: a peer that is killed before it has read everything resets the connection.
+    // An error is followed by 'close'. readline forwards errors, and without a listener they would crash this process:
+    // a peer that is killed before it has read everything resets the connection.
     const lines = createInterface({ input: socket });
     for (const each of [socket, lines]) each.on('error', () => undefined);
     this.closed = new Promise(resolve => socket.once('close', resolve));
-    lines.on('line', line => heard(JSON.parse(line) as Received));
+    lines.on('line', line => onMessage(JSON.parse(line) as Received));
   }
 
   get isClosed(): boolean {

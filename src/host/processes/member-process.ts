@@ -1,6 +1,6 @@
 /**
- * A process that stands for one member, while another process runs all members of the cluster. It owns the member's
- * client addresses and data directory, and forwards the connections of clients.
+ * A process that represents one member, while another process runs all members of the cluster. It owns the member's
+ * client addresses and data directory, and forwards client connections.
  */
 import { connect, type Socket } from 'node:net';
 import { type ListenAddress, parseClientUrl, parseMetricsUrl } from '../config/listen-address.js';
@@ -8,10 +8,10 @@ import { DataDirectory } from '../data/directory.js';
 import { ExtraAddress } from '../endpoint/extra-address.js';
 import type { MemberRecord } from '../logger.js';
 import { StartError } from '../start-error.js';
-import { Channel, type FromHost, type Join, type Sockets, type Started, type ToHost } from './channel.js';
-import { reachHost } from './meeting-place.js';
+import { Channel, type FromHost, type JoinRequest, type Sockets, type Started, type ToHost } from './channel.js';
+import { connectToHost } from './rendezvous.js';
 
-export interface Standing {
+export interface MemberProcessOptions {
   readonly name: string;
   readonly dataDir: string;
   readonly listenClientUrls: readonly string[];
@@ -19,28 +19,26 @@ export interface Standing {
   /** Undefined if the member publishes the addresses where it listens. */
   readonly advertiseClientUrls: readonly string[] | undefined;
   readonly clusterId: string;
-  readonly founders: Join['founders'];
-  readonly options: Join['options'];
+  readonly founders: JoinRequest['founders'];
+  readonly options: JoinRequest['options'];
   /** Writes the member's log records. */
   readonly log: (record: MemberRecord) => void;
   /**
-   * How to start a host: a program for Node and its arguments, which are followed by the directory of meeting-place.ts.
+   * The command that starts a host: a Node program and its arguments, to which the rendezvous directory is appended.
    */
   readonly host: readonly [program: string, ...args: string[]];
 }
 
 export class MemberProcess {
-  #begin: (answer: Promise<Started>) => void = () => undefined;
-  #end: (how: 'removed' | 'gone') => void = () => undefined;
+  #resolveStarted: (response: Promise<Started>) => void = () => undefined;
+  #resolveEnded: (reason: 'removed' | 'gone') => void = () => undefined;
   /** Resolves when the member is ready. Rejects with StartError. */
   readonly started = new Promise<Started>(resolve => {
-    this.#begin = resolve;
+    this.#resolveStarted = resolve;
   });
-  /**
-   * Resolves when the member has ended without being stopped: it was removed from the cluster, or its host has ended.
-   */
+  /** Resolves when the member has stopped without a call of `stop`: it was removed, or its host has exited. */
   readonly ended = new Promise<'removed' | 'gone'>(resolve => {
-    this.#end = resolve;
+    this.#resolveEnded = resolve;
   });
   /** The client addresses. */
   readonly urls: string[] = [];
@@ -54,25 +52,24 @@ export class MemberProcess {
     this.started.catch(() => undefined);
   }
 
-  /** Listens, and has the member started. Throws StartError if an address or the data directory cannot be used. */
-  static async open(standing: Standing): Promise<MemberProcess> {
-    const member = new MemberProcess(DataDirectory.open(standing.dataDir, { ephemeral: false }));
+  /** Listens, and requests the member's start. Throws StartError if an address or the data directory cannot be used. */
+  static async open(config: MemberProcessOptions): Promise<MemberProcess> {
+    const member = new MemberProcess(DataDirectory.open(config.dataDir, { ephemeral: false }));
     try {
-      if (member.#describe() === undefined) member.#directory.checkMemberDirectory(standing.name);
-      for (const url of standing.listenClientUrls) {
+      if (member.#describe() === undefined) member.#directory.checkMemberDirectory(config.name);
+      for (const url of config.listenClientUrls) {
         const address = parseClientUrl(url);
         member.urls.push((await member.#listen(address, address.secure ? 'secure' : 'plain')).advertisedUrl);
       }
-      for (const url of standing.listenMetricsUrls) await member.#listen(parseMetricsUrl(url), 'metrics');
+      for (const url of config.listenMetricsUrls) await member.#listen(parseMetricsUrl(url), 'metrics');
     } catch (error) {
       await member.stop();
       throw error;
     }
-    member.#begin(member.#join(standing));
+    member.#resolveStarted(member.#join(config));
     return member;
   }
 
-  /** Stops the member. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     for (const address of this.#addresses) address.close();
@@ -82,7 +79,7 @@ export class MemberProcess {
   }
 
   /** A damaged description counts as none, because the host replaces it with that of the other members. */
-  #describe(): Join['known'] {
+  #describe(): JoinRequest['known'] {
     try {
       return this.#directory.describe();
     } catch (error) {
@@ -92,14 +89,14 @@ export class MemberProcess {
   }
 
   async #listen(address: ListenAddress, kind: keyof Sockets): Promise<ExtraAddress> {
-    const own = new ExtraAddress(address);
-    await own.open(undefined, socket => this.#passOn(socket, kind).catch(() => socket.destroy()));
-    this.#addresses.push(own);
-    return own;
+    const listener = new ExtraAddress(address);
+    await listener.open(undefined, socket => this.#forward(socket, kind).catch(() => socket.destroy()));
+    this.#addresses.push(listener);
+    return listener;
   }
 
-  /** Until its member is ready a connection waits, as with an etcd that is starting. */
-  async #passOn(client: Socket, kind: keyof Sockets): Promise<void> {
+  /** Forwards a connection. It waits until the member is ready, as with an etcd that is starting. */
+  async #forward(client: Socket, kind: keyof Sockets): Promise<void> {
     client.on('error', () => client.destroy());
     const { sockets } = await this.started;
     const member = connect(sockets[kind]);
@@ -109,34 +106,39 @@ export class MemberProcess {
     client.pipe(member).pipe(client);
   }
 
-  async #join({ name, dataDir, founders, options, host, ...standing }: Standing): Promise<Started> {
+  async #join({ name, dataDir, founders, options, host, ...config }: MemberProcessOptions): Promise<Started> {
     const [program, ...args] = host;
     const known = this.#describe();
-    const wish: Join = {
-      ...{ pid: process.pid, name, dataDir, founders, options, known },
-      clientUrls: standing.advertiseClientUrls ?? this.urls,
+    const request: JoinRequest = {
+      pid: process.pid,
+      name,
+      dataDir,
+      founders,
+      options,
+      known,
+      clientUrls: config.advertiseClientUrls ?? this.urls,
       isSecure: this.#addresses.some(({ isSecure }) => isSecure),
     };
     for (;;) {
-      const socket = await reachHost(standing.clusterId, program, args);
-      const answer = await new Promise<Started | StartError | undefined>(resolve => {
+      const socket = await connectToHost(config.clusterId, program, args);
+      const response = await new Promise<Started | StartError | undefined>(resolve => {
         const channel = new Channel<FromHost, ToHost>(socket, message => {
-          if (message === 'removed') this.#end('removed');
+          if (message === 'removed') this.#resolveEnded('removed');
           else if (message === 'stopped') channel.close();
-          else if ('log' in message) standing.log(message.log);
+          else if ('log' in message) config.log(message.log);
           else if ('started' in message) resolve(message.started);
-          else resolve(new StartError('KVORUM_START_FAILED', message.refused));
+          else resolve(new StartError('KVORUM_START_FAILED', message.rejected));
         });
         this.#channel = channel;
         void channel.closed.then(() => resolve(undefined));
-        channel.send({ join: wish });
+        channel.send({ join: request });
       });
-      if (answer instanceof StartError) throw answer;
-      if (answer !== undefined) {
-        void this.#channel?.closed.then(() => this.#isStopping || this.#end('gone'));
-        return answer;
+      if (response instanceof StartError) throw response;
+      if (response !== undefined) {
+        void this.#channel?.closed.then(() => this.#isStopping || this.#resolveEnded('gone'));
+        return response;
       }
-      // The host was about to end when it was reached, so the next one is tried. A stopped member needs none.
+      // The host was about to exit when it was reached, so try the next one. A stopped member needs no host.
       if (this.#isStopping) return await new Promise(() => undefined);
     }
   }

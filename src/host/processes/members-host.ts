@@ -1,14 +1,14 @@
 /**
- * Hosts all members of a cluster whose members are started one by one, each by a process of its own, like etcd's.
+ * Hosts all members of a cluster whose members are started one by one, each by a separate process, like etcd's.
  *
  *     process of a ──join──> member a runs ──> the process exits: the member is stopped ────────┐
  *     process of b ──join──> member b runs ──> the process is killed: the member is killed ─────┼──> none left: exit
  *     process of c ──join──> member c runs ──> …                                                ┘
  *
  * The cluster starts when a majority has joined. Each process has its member's store in its own data directory,
- * together with the description of the cluster, because any of them may tell it to the next host.
+ * together with the description of the cluster, because any process may have to pass it to the next host.
  *
- * The members' log records are sent to their processes through a file, because this process has no output of its own.
+ * The members' log records are sent to their processes through a file, because this process has no stdout.
  *
  * Invariant: a member only runs while its process is connected.
  */
@@ -25,71 +25,68 @@ import type { Founder } from '../config/options.js';
 import { peekDescription, memberFolderName, writeDescription } from '../data/description.js';
 import type { MemberRecord } from '../logger.js';
 import { StartError } from '../start-error.js';
-import { Channel, type FromHost, type Join, type Sockets, type ToHost } from './channel.js';
-import { hostLog, hostSocket } from './meeting-place.js';
+import { Channel, type FromHost, type JoinRequest, type Sockets, type ToHost } from './channel.js';
+import { hostLogPath, hostSocketPath } from './rendezvous.js';
 
-/** A host without any member ends after this time. */
-const patienceMs = 10_000;
-/** The end of a killed process may be noticed only after its successor has joined. */
-const formerMs = 2_000;
+/** A host without any member exits after this time. */
+const IDLE_TIMEOUT_MS = 10_000;
+/** The exit of a killed process may be detected only after its successor has joined. */
+const PREDECESSOR_TIMEOUT_MS = 2_000;
 
-interface Seat {
-  readonly join: Join;
+interface Session {
+  readonly join: JoinRequest;
   readonly channel: Channel<ToHost, FromHost>;
-  /** Resolves when the member has ended. */
-  readonly over: Promise<void>;
-  readonly end: () => void;
+  /** Resolves when the member has stopped. */
+  readonly stopped: Promise<void>;
+  readonly resolveStopped: () => void;
   isLeaving: boolean;
   /** The description that was last written to the process's data directory. */
   written?: object;
 }
 
-/**
- * Hosts members until the last of their processes has ended. `place` is the directory of meeting-place.ts, whose lock
- * this process has.
- */
-export async function hostMembers(place: string): Promise<void> {
-  await new MembersHost(place).run();
+/** Hosts members until their last process has exited. This process holds the lock of the rendezvous `directory`. */
+export async function hostMembers(directory: string): Promise<void> {
+  await new MembersHost(directory).run();
 }
 
 /**
- * Whether a member's data began like those of `cluster`: empty, or from the same snapshot. The ids do not show this, and
- * Raft would not notice that the members' states differ.
+ * Whether a member's data have the same origin as those of `cluster`: empty, or the same snapshot. The ids do not show
+ * this, and Raft would not detect that the members' states differ.
  */
-function hasOrigin({ known }: Join, cluster: Join['known']): boolean {
+function hasSameOrigin({ known }: JoinRequest, cluster: JoinRequest['known']): boolean {
   if (known === undefined) return true;
   const [own, other] = [known.imported, cluster?.imported];
   return own?.revision === other?.revision && own?.records === other?.records;
 }
 
 class MembersHost {
-  readonly #place: string;
+  readonly #directory: string;
   readonly #data: string;
   /** The members whose processes are connected, by name. */
-  readonly #seats = new Map<string, Seat>();
+  readonly #sessions = new Map<string, Session>();
   readonly #started = new Set<string>();
   #cluster: Promise<Cluster> | undefined;
-  #begin: (cluster: Promise<Cluster>) => void = () => undefined;
+  #resolveClusterStarted: (cluster: Promise<Cluster>) => void = () => undefined;
   /** Settles like the start of the cluster, which begins when a majority has joined. */
-  readonly #begun = new Promise<Cluster>(resolve => {
-    this.#begin = resolve;
+  readonly #clusterStarted = new Promise<Cluster>(resolve => {
+    this.#resolveClusterStarted = resolve;
   });
   /** The last process has disconnected. Processes that join from now on start another host. */
-  #isOver = false;
-  #empty: () => void = () => undefined;
-  readonly #left = new Promise<void>(resolve => {
-    this.#empty = resolve;
+  #isExiting = false;
+  #resolveAllLeft: () => void = () => undefined;
+  readonly #allLeft = new Promise<void>(resolve => {
+    this.#resolveAllLeft = resolve;
   });
 
-  constructor(place: string) {
-    this.#place = place;
-    this.#data = join(place, 'data');
-    this.#begun.catch(() => undefined);
+  constructor(directory: string) {
+    this.#directory = directory;
+    this.#data = join(directory, 'data');
+    this.#clusterStarted.catch(() => undefined);
   }
 
   async run(): Promise<void> {
     rmSync(this.#data, { recursive: true, force: true });
-    rmSync(hostSocket(this.#place), { force: true });
+    rmSync(hostSocketPath(this.#directory), { force: true });
     const server = createServer(socket => {
       const channel: Channel<ToHost, FromHost> = new Channel(socket, message => {
         if (message === 'stop') void this.#leave(channel, true);
@@ -97,97 +94,97 @@ class MembersHost {
       });
       void channel.closed.then(() => this.#leave(channel, false));
     });
-    server.listen(hostSocket(this.#place));
+    server.listen(hostSocketPath(this.#directory));
     await once(server, 'listening');
-    const log = watch(hostLog(this.#place), () => this.#passOnLog());
-    const alone = realClock.setTimeout(() => this.#seats.size === 0 && this.#empty(), patienceMs);
-    await this.#left;
-    this.#isOver = true;
-    alone.close();
+    const log = watch(hostLogPath(this.#directory), () => this.#forwardLog());
+    const idleTimer = realClock.setTimeout(() => this.#sessions.size === 0 && this.#resolveAllLeft(), IDLE_TIMEOUT_MS);
+    await this.#allLeft;
+    this.#isExiting = true;
+    idleTimer.close();
     log.close();
     server.close();
     await (await this.#cluster?.catch(() => undefined))?.close();
-    rmSync(this.#place, { recursive: true, force: true });
+    rmSync(this.#directory, { recursive: true, force: true });
   }
 
-  async #join(channel: Seat['channel'], wish: Join): Promise<void> {
-    const { name } = wish;
-    await Promise.race([this.#seats.get(name)?.over, sleep(realClock, formerMs, { ref: false })]);
-    // Without an answer the process looks for another host. If it has ended by now, nothing would end its member.
-    if (this.#isOver || channel.isClosed) return channel.close();
-    const other = this.#seats.get(name);
+  async #join(channel: Session['channel'], request: JoinRequest): Promise<void> {
+    const { name } = request;
+    await Promise.race([this.#sessions.get(name)?.stopped, sleep(realClock, PREDECESSOR_TIMEOUT_MS, { ref: false })]);
+    // Without a response the process looks for another host. If it has exited by now, nothing would stop its member.
+    if (this.#isExiting || channel.isClosed) return channel.close();
+    const other = this.#sessions.get(name);
     if (other !== undefined) {
-      channel.send({ refused: `member ${name} is running already, for process ${other.join.pid}` });
+      channel.send({ rejected: `member ${name} is already running, for process ${other.join.pid}` });
       return;
     }
-    let end = (): void => undefined;
-    const over = new Promise<void>(resolve => {
-      end = resolve;
+    let resolveStopped = (): void => undefined;
+    const stopped = new Promise<void>(resolve => {
+      resolveStopped = resolve;
     });
-    const seat: Seat = { join: wish, channel, over, end, isLeaving: false };
-    this.#seats.set(name, seat);
+    const session: Session = { join: request, channel, stopped, resolveStopped, isLeaving: false };
+    this.#sessions.set(name, session);
     try {
-      const wishes = [...this.#seats.values()].map(each => each.join);
-      const origin = wish.known ?? wishes.find(each => each.known !== undefined)?.known;
-      const agreeing = wishes.filter(each => hasOrigin(each, origin));
-      if (this.#cluster === undefined && agreeing.length > wish.founders.length / 2) {
+      const requests = [...this.#sessions.values()].map(each => each.join);
+      const origin = request.known ?? requests.find(each => each.known !== undefined)?.known;
+      const agreeing = requests.filter(each => hasSameOrigin(each, origin));
+      if (this.#cluster === undefined && agreeing.length > request.founders.length / 2) {
         this.#cluster = this.#start(agreeing);
-        this.#begin(this.#cluster);
+        this.#resolveClusterStarted(this.#cluster);
       }
-      const cluster = await this.#begun;
-      if (!hasOrigin(wish, peekDescription(this.#data))) {
+      const cluster = await this.#clusterStarted;
+      if (!hasSameOrigin(request, peekDescription(this.#data))) {
         throw new StartError(
           'KVORUM_DATA_DIR_MISMATCH',
-          `${wish.dataDir} does not come from the same snapshot as the other members' data; stop all members and ` +
+          `${request.dataDir} does not come from the same snapshot as the other members' data; stop all members and ` +
             'restore each from the same snapshot',
         );
       }
       const member = cluster.members.find(each => each.name === name) as Supervised | undefined;
       if (member === undefined)
         throw new StartError('KVORUM_MEMBER_REMOVED', `member ${name} was removed from the cluster`);
-      if (seat.isLeaving) return;
+      if (session.isLeaving) return;
       if (!member.running) {
-        this.#link(wish);
-        member.handle.advertise(wish.clientUrls);
+        this.#linkStore(request);
+        member.handle.advertise(request.clientUrls);
       }
       member.isAbsent = false;
       await cluster.replaceIfRequested(member);
-      if (seat.isLeaving) return;
+      if (session.isLeaving) return;
       if (!member.running) await member.start();
       await member.waitUntilReady();
       this.#started.add(name);
-      this.#describe();
-      channel.send({ started: { id: member.id, sockets: this.#socketsOf(wish, name) } });
+      this.#writeDescriptions();
+      channel.send({ started: { id: member.id, sockets: this.#socketsOf(request, name) } });
       void member.retired.then(() => {
         channel.send('removed');
-        this.#describe();
+        this.#writeDescriptions();
       });
     } catch (error) {
-      channel.send({ refused: (error as Error).message });
+      channel.send({ rejected: (error as Error).message });
       channel.close();
     }
   }
 
-  async #leave(channel: Seat['channel'], inOrder: boolean): Promise<void> {
-    const [name, seat] = [...this.#seats].find(([, each]) => each.channel === channel) ?? [];
-    if (name === undefined || seat === undefined || seat.isLeaving) return;
-    seat.isLeaving = true;
+  async #leave(channel: Session['channel'], isGraceful: boolean): Promise<void> {
+    const [name, session] = [...this.#sessions].find(([, each]) => each.channel === channel) ?? [];
+    if (name === undefined || session === undefined || session.isLeaving) return;
+    session.isLeaving = true;
     const cluster = await this.#cluster?.catch(() => undefined);
     const member = cluster?.members.find(each => each.name === name) as Supervised | undefined;
     if (member !== undefined) member.isAbsent = true;
-    await (inOrder ? member?.stop() : member?.kill())?.catch(() => undefined);
-    if (cluster !== undefined) this.#describe();
-    this.#passOnLog();
-    this.#seats.delete(name);
-    this.#isOver = this.#seats.size === 0;
-    seat.end();
+    await (isGraceful ? member?.stop() : member?.kill())?.catch(() => undefined);
+    if (cluster !== undefined) this.#writeDescriptions();
+    this.#forwardLog();
+    this.#sessions.delete(name);
+    this.#isExiting = this.#sessions.size === 0;
+    session.resolveStopped();
     channel.send('stopped');
-    if (this.#isOver) this.#empty();
+    if (this.#isExiting) this.#resolveAllLeft();
   }
 
   /** This thread writes the log, so nothing is written between reading and emptying it. */
-  #passOnLog(): void {
-    const path = hostLog(this.#place);
+  #forwardLog(): void {
+    const path = hostLogPath(this.#directory);
     if (!existsSync(path)) return;
     const lines = readFileSync(path, 'utf8')
       .split('\n')
@@ -196,59 +193,58 @@ class MembersHost {
     truncateSync(path);
     for (const line of lines) {
       const { ts, ...log } = JSON.parse(line) as MemberRecord;
-      for (const [name, { channel }] of this.#seats) if ((log.member ?? name) === name) channel.send({ log });
+      for (const [name, { channel }] of this.#sessions) if ((log.member ?? name) === name) channel.send({ log });
     }
   }
 
   /** Starts the cluster with the members whose processes are connected. */
-  async #start(wishes: readonly Join[]): Promise<Cluster> {
-    const [{ founders, options }] = wishes as [Join];
-    const [known] = wishes
-      .flatMap(wish => wish.known ?? [])
+  async #start(requests: readonly JoinRequest[]): Promise<Cluster> {
+    const [{ founders, options }] = requests as [JoinRequest];
+    const [known] = requests
+      .flatMap(request => request.known ?? [])
       .sort((a, b) => (b.membersIndex ?? 0) - (a.membersIndex ?? 0));
     mkdirSync(this.#data, { recursive: true });
-    for (const wish of wishes) this.#link(wish);
+    for (const request of requests) this.#linkStore(request);
     if (known !== undefined) {
       const { standsFor, ...description } = known;
       writeFileSync(join(this.#data, 'cluster.json'), JSON.stringify(description));
     }
-    const isSecure = wishes.some(wish => wish.isSecure);
+    const isSecure = requests.some(request => request.isSecure);
     const { tls, ...others } = options;
     const cluster = await Cluster.start({
       ...others,
       ...(isSecure && tls !== undefined ? { tls } : {}),
       dataDir: this.#data,
       founders: (known?.members ?? founders).map(({ name, peerUrls }): Founder => {
-        const wish = wishes.find(each => each.name === name);
-        const { plain, secure, metrics } = this.#socketsOf(wishes[0] as Join, name);
+        const request = requests.find(each => each.name === name);
+        const { plain, secure, metrics } = this.#socketsOf(requests[0] as JoinRequest, name);
         return {
-          ...{ name, peerUrls, startsLater: wish === undefined },
+          name, peerUrls, startsLater: request === undefined,
           listenClientUrls: [`unix://${plain}`, ...(isSecure ? [`unixs://${secure}`] : [])],
           listenMetricsUrls: [`unix://${metrics}`],
-          ...(wish && { advertiseClientUrls: wish.clientUrls }),
+          ...(request && { advertiseClientUrls: request.clientUrls }),
         };
       }),
       // As in etcd, an added member waits for its process.
       startAddedMembers: false,
-      logOutputs: [hostLog(this.#place)],
+      logOutputs: [hostLogPath(this.#directory)],
       keepProcessAlive: true,
     });
-    for (const member of cluster.members as Supervised[]) member.isAbsent = !this.#seats.has(member.name);
+    for (const member of cluster.members as Supervised[]) member.isAbsent = !this.#sessions.has(member.name);
     return cluster;
   }
 
   /**
-   * The names are short whatever the member's name is, because the path of a unix socket is limited to about a hundred
-   * bytes.
+   * Returns a member's socket paths. They omit its name, because a unix socket's path is limited to about 100 bytes.
    */
-  #socketsOf({ founders }: Join, name: string): Sockets {
+  #socketsOf({ founders }: JoinRequest, name: string): Sockets {
     const names = founders.map(founder => founder.name).sort();
-    const path = join(this.#place, String(names.indexOf(name)));
+    const path = join(this.#directory, String(names.indexOf(name)));
     return { plain: `${path}.sock`, secure: `${path}s.sock`, metrics: `${path}m.sock` };
   }
 
-  /** The member's store, where the cluster looks for it. */
-  #link({ name, dataDir }: Join): void {
+  /** Creates a symbolic link to the member's store at the path where the cluster expects it. */
+  #linkStore({ name, dataDir }: JoinRequest): void {
     const folder = memberFolderName(name);
     const link = join(this.#data, folder);
     mkdirSync(join(dataDir, folder), { recursive: true, mode: 0o700 });
@@ -257,27 +253,27 @@ class MembersHost {
   }
 
   /** Writes the description of the cluster to every member's data directory. */
-  #describe(): void {
+  #writeDescriptions(): void {
     const description = peekDescription(this.#data);
     if (description === undefined) return;
     const isComplete = description.complete || description.members.every(({ name }) => this.#started.has(name));
-    for (const seat of this.#seats.values()) {
-      const { join: wish } = seat;
-      if (!hasOrigin(wish, description)) continue;
+    for (const session of this.#sessions.values()) {
+      const { join: request } = session;
+      if (!hasSameOrigin(request, description)) continue;
       // Each directory keeps the fingerprint of its own copy of etcd's database.
-      const imported = wish.known?.imported ?? description.imported;
+      const imported = request.known?.imported ?? description.imported;
       const own = {
         ...description,
         complete: isComplete,
-        standsFor: wish.name,
+        standsFor: request.name,
         ...(imported && { imported }),
       };
-      if (isDeepStrictEqual(own, seat.written)) continue;
+      if (isDeepStrictEqual(own, session.written)) continue;
       try {
-        writeDescription(wish.dataDir, own, false);
-        seat.written = own;
+        writeDescription(request.dataDir, own, false);
+        session.written = own;
       } catch {
-        // A test may remove the directories before the processes have ended.
+        // A test may remove the directories before the processes have exited.
       }
     }
   }
