@@ -2,7 +2,7 @@
 import { compareBytes, isOpenEnded, successorKey } from '../base/bytes.js';
 import type { EtcdClient } from '../client/client.js';
 import { parseRange } from '../client/ranges.js';
-import type { Supervised } from '../host/cluster/supervised.js';
+import type { MemberSupervisor } from '../host/cluster/supervisor.js';
 import type { KeyRevision } from '../transport/control.js';
 import { EtcdErrorCode, etcdError } from '../wire/errors.js';
 import { decodeField, encodeField, formatLeaseId } from './encoding.js';
@@ -85,7 +85,7 @@ function cursorBetween(previous: Uint8Array, key: Uint8Array): Uint8Array {
 /** Returns a page of a key's revisions since the last compaction, deletions too, newest first. */
 export async function readHistory(
   client: EtcdClient,
-  member: Supervised,
+  member: MemberSupervisor,
   compactRevision: number,
   params: QueryParams<'history'>,
 ): Promise<object> {

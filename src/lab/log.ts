@@ -5,7 +5,7 @@
  *     log summaries in shared memory ──> which entries exist on which members, including members that are down
  *     running members                ──> the contents of the entries
  */
-import type { Supervised } from '../host/cluster/supervised.js';
+import type { MemberSupervisor } from '../host/cluster/supervisor.js';
 import { Cell, type LogEntry } from '../transport/control.js';
 import { type LogSummaryView, readLogSummary } from '../transport/log-summary.js';
 import { Scalar } from '../transport/metric-cells.js';
@@ -26,7 +26,7 @@ export interface LogEntryInfo {
 }
 
 interface Log {
-  readonly member: Supervised;
+  readonly member: MemberSupervisor;
   readonly summary: LogSummaryView;
   readonly commitIndex: number;
 }
@@ -38,7 +38,7 @@ interface LogPage {
 }
 
 /** Returns the last `limit` indexes below `before`, or as many as fit in a page. */
-export async function readLog(members: readonly Supervised[], limit: number, before: number): Promise<LogPage> {
+export async function readLog(members: readonly MemberSupervisor[], limit: number, before: number): Promise<LogPage> {
   const logs = members.map(member => ({
     member,
     summary: readLogSummary(member.handle.cells, Cell.logSummary),

@@ -2,7 +2,7 @@
  * The cluster state for `GET /lab/state`. It is read from shared memory, so it is available even if no member responds.
  */
 import type { Cluster } from '../host/cluster/cluster.js';
-import { Supervised } from '../host/cluster/supervised.js';
+import { MemberSupervisor } from '../host/cluster/supervisor.js';
 import { sleep } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import { Cell, type RemoteMemberControl, Role } from '../transport/control.js';
@@ -85,18 +85,18 @@ const DISCARDED_RETENTION_MS = 15_000;
 const DISCARDED_MAX = 200;
 
 /** Returns the objects of `cluster.members` with their internal type. */
-export function listMembers({ members }: Pick<Cluster, 'members'>): readonly Supervised[] {
-  return members.filter(member => member instanceof Supervised);
+export function listMembers({ members }: Pick<Cluster, 'members'>): readonly MemberSupervisor[] {
+  return members.filter(member => member instanceof MemberSupervisor);
 }
 
 /** Returns the current leader, if one is known. */
-export function findLeader(cluster: Pick<Cluster, 'members' | 'leader'>): Supervised | undefined {
+export function findLeader(cluster: Pick<Cluster, 'members' | 'leader'>): MemberSupervisor | undefined {
   const leader = cluster.leader();
   return listMembers(cluster).find(member => member === leader);
 }
 
 /** Finds a member by name or hexadecimal ID. Throws LabError if there is none. */
-export function findMember(cluster: Pick<Cluster, 'members'>, nameOrId: string): Supervised {
+export function findMember(cluster: Pick<Cluster, 'members'>, nameOrId: string): MemberSupervisor {
   const supervisors = listMembers(cluster);
   const member = supervisors.find(({ name, id }) => name === nameOrId || id === nameOrId);
   if (member !== undefined) return member;
@@ -108,7 +108,7 @@ export function findMember(cluster: Pick<Cluster, 'members'>, nameOrId: string):
 }
 
 /** Returns the leader, or else any running member. Throws LabError if there is none. */
-export function findServingMember(cluster: Pick<Cluster, 'members' | 'leader'>): Supervised {
+export function findServingMember(cluster: Pick<Cluster, 'members' | 'leader'>): MemberSupervisor {
   const member = findLeader(cluster) ?? listMembers(cluster).find(({ running, paused }) => running && !paused);
   if (member !== undefined) return member;
   throw new LabError(503, 'no-member', 'no member is running; start one with POST /lab/start');
@@ -116,7 +116,7 @@ export function findServingMember(cluster: Pick<Cluster, 'members' | 'leader'>):
 
 /** Sends a control request to a member. Resolves with undefined if the member is down, paused or times out. */
 export function queryMember<Result>(
-  { handle }: Supervised,
+  { handle }: MemberSupervisor,
   request: (control: RemoteMemberControl) => Promise<Result>,
 ): Promise<Result | undefined> {
   return Promise.race([handle.query(request), sleep(realClock, QUERY_TIMEOUT_MS, { ref: false })]);
@@ -131,7 +131,7 @@ export function readState(
   const members = supervisors.map(member => readMemberState(member, supervisors));
   const voters = supervisors.filter(member => !isLearner(member)).length;
   // Use the most up-to-date member: the leader, or else the one with the highest applied index.
-  const appliedBy = ({ handle }: Supervised): number => handle.metrics.get(Scalar.proposalsApplied);
+  const appliedBy = ({ handle }: MemberSupervisor): number => handle.metrics.get(Scalar.proposalsApplied);
   const source = leader ?? supervisors.toSorted((a, b) => appliedBy(b) - appliedBy(a))[0];
   const read = (scalar: number): number => Math.max(0, source?.handle.metrics.get(scalar) ?? 0);
   return {
@@ -148,11 +148,11 @@ export function readState(
 }
 
 /** Also works for a member that is down, so that a stopped learner is not counted as a voter. */
-function isLearner({ handle }: Supervised): boolean {
+function isLearner({ handle }: MemberSupervisor): boolean {
   return handle.metrics.get(Scalar.isLearner) === 1;
 }
 
-function readMemberState(member: Supervised, supervisors: readonly Supervised[]): MemberState {
+function readMemberState(member: MemberSupervisor, supervisors: readonly MemberSupervisor[]): MemberState {
   const { handle, running, paused } = member;
   const { cells, metrics } = handle;
   const nameAt = (cell: number): string | null => {
@@ -189,8 +189,8 @@ function readMemberState(member: Supervised, supervisors: readonly Supervised[])
 }
 
 function readLinks(
-  { name, handle }: Supervised,
-  supervisors: readonly Supervised[],
+  { name, handle }: MemberSupervisor,
+  supervisors: readonly MemberSupervisor[],
   windows: HistogramWindows,
 ): LinkState[] {
   const blocks = handle.metrics.peers();

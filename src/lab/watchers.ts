@@ -2,7 +2,7 @@
 import { compareBytes, equalBytes, isOpenEnded } from '../base/bytes.js';
 import type { EtcdClient } from '../client/client.js';
 import { parseRange } from '../client/ranges.js';
-import type { Supervised } from '../host/cluster/supervised.js';
+import type { MemberSupervisor } from '../host/cluster/supervisor.js';
 import type { WatcherView } from '../transport/control.js';
 import { encodeField, formatLeaseId, parseLeaseId } from './encoding.js';
 import { clampLimit, PageBudget } from './page-budget.js';
@@ -10,7 +10,10 @@ import type { QueryParams } from './queries.js';
 import { queryMember } from './state.js';
 
 /** Returns a page of the watchers of all responding members, ordered by decreasing lag. */
-export async function listWatchers(members: readonly Supervised[], params: QueryParams<'watchers'>): Promise<object> {
+export async function listWatchers(
+  members: readonly MemberSupervisor[],
+  params: QueryParams<'watchers'>,
+): Promise<object> {
   const { from = 0 } = params;
   const end = from + clampLimit(params.limit);
   const perMember = await Promise.all(
@@ -31,7 +34,7 @@ export async function listWatchers(members: readonly Supervised[], params: Query
   return { watchers, ...(next < all.length ? { next } : {}) };
 }
 
-function describeWatcher({ name, handle }: Supervised, view: WatcherView): object {
+function describeWatcher({ name, handle }: MemberSupervisor, view: WatcherView): object {
   const { streamId, startRevision, revision, behind } = view;
   const peer = handle.port.peerOf(streamId);
   const client = peer === undefined ? 'this process' : `${peer.address}:${peer.port}`;

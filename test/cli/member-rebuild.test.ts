@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type Cluster, startCluster } from 'kvorum';
 import { memberCommand } from '../../src/cli/member.js';
-import type { Supervised } from '../../src/host/cluster/supervised.js';
+import type { MemberSupervisor } from '../../src/host/cluster/supervisor.js';
 import { assertIntact, damage, newDirectory, previousFiles, stoppedCluster } from '../host/cluster/damage.js';
 import { leaderOf, startTestCluster, until } from '../support/cluster.js';
 import { runVerb } from '../support/verb.js';
@@ -78,7 +78,7 @@ test("replace --endpoints needs root, and also works at the replaced member's ow
 test('the remedy for a lost quorum keeps the entries that are only in the log of the last member', async t => {
   const dataDir = newDirectory();
   const cluster = await startTestCluster(t, { dataDir, electionTimeoutMs: 10_000, keepProcessAlive: true });
-  const survivor = leaderOf(cluster) as Supervised;
+  const survivor = leaderOf(cluster) as MemberSupervisor;
   const others = cluster.members.filter(each => each !== survivor);
   await cluster.client().put('k', 'committed');
   await Promise.all(others.map(each => each.pause()));

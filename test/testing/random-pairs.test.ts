@@ -19,7 +19,7 @@ import {
 } from 'kvorum';
 import { type Hook, useCluster } from 'kvorum/testing';
 import { Prng } from '../../src/base/prng.js';
-import type { Supervised } from '../../src/host/cluster/supervised.js';
+import type { MemberSupervisor } from '../../src/host/cluster/supervisor.js';
 import { LinkFaultCells } from '../../src/transport/faults.js';
 import { seeds } from '../support/seeds.js';
 import { type Context, OPERATIONS } from './operations.js';
@@ -51,7 +51,7 @@ async function setup({ client }: { readonly client: EtcdClient }): Promise<void>
 async function observe(cluster: Cluster): Promise<unknown> {
   const client = cluster.client();
   const { kvs, revision } = await client.getAll({ prefix: '' });
-  const members = (cluster.members as readonly Supervised[]).map(({ name, running, paused, handle }) => ({
+  const members = (cluster.members as readonly MemberSupervisor[]).map(({ name, running, paused, handle }) => ({
     name,
     running,
     paused,

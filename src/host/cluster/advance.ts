@@ -1,9 +1,9 @@
 /**
- * Advances the clock of leases, tokens and auto-compaction, from the expiry of one lease to the next. The leader makes
- * each step (member/calls/lab.ts); the host tells it which leases the clients of the other members keep alive.
+ * Advances the clock of leases, tokens and auto-compaction, from the expiry of one lease to the next. The leader runs
+ * each step (member/calls/lab.ts); the host sends it the leases that the clients of the other members keep alive.
  *
- * Invariant: whether a lease is kept alive depends on everything that its client did before the call, even if that was
- * still on a socket.
+ * Invariant: whether a lease is kept alive depends on everything that its client sent before the call, even if that was
+ * still in a socket buffer.
  */
 import { nextRound, sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
@@ -12,11 +12,11 @@ import type { HostAuth } from '../auth/host-auth.js';
 import { invalidOption } from '../start-error.js';
 import { checkOptionsArgument } from './arguments.js';
 import type { LabRequests, LabResponse } from './lab-requests.js';
-import type { Supervised } from './supervised.js';
+import type { MemberSupervisor } from './supervisor.js';
 
 /** Options of {@link Cluster.advance}. */
 export interface AdvanceOptions {
-  /** How much time passes: above 0, and at most a hundred years. */
+  /** The time to advance by, in seconds: above 0, and at most a hundred years. */
   readonly seconds: number;
 }
 
@@ -41,10 +41,10 @@ const RECONNECT_MS = 200;
 export class ClusterClock {
   readonly offset = new ClockOffset();
   readonly #requests: LabRequests;
-  readonly #members: readonly Supervised[];
+  readonly #members: readonly MemberSupervisor[];
   readonly #tokens: HostAuth['tokens'];
 
-  constructor(requests: LabRequests, members: readonly Supervised[], { tokens }: HostAuth) {
+  constructor(requests: LabRequests, members: readonly MemberSupervisor[], { tokens }: HostAuth) {
     this.#requests = requests;
     this.#members = members;
     this.#tokens = tokens;
@@ -69,7 +69,7 @@ export class ClusterClock {
   async #advanceTo(untilMs: number): Promise<AdvanceResult> {
     const expired: bigint[] = [];
     const keptAlive = new Set<bigint>();
-    let settledFor: Supervised | undefined;
+    let settledFor: MemberSupervisor | undefined;
     while (this.offset.ms < untilMs) {
       const step = await this.#requests.withLeader(async leader => {
         if (leader !== settledFor) await this.#settleClients(leader);
@@ -88,7 +88,7 @@ export class ClusterClock {
   }
 
   /** Waits until the keep-alive streams at the members are those that the clients intend to have. */
-  async #settleClients(leader: Supervised): Promise<void> {
+  async #settleClients(leader: MemberSupervisor): Promise<void> {
     const connected = this.#requests.topology.connectedTo(leader);
     for (const member of this.#members) if (!connected.includes(member)) member.handle.port.failOverStreams();
     const interruptedMs = Math.max(...this.#members.map(({ handle }) => handle.port.interruptedMs));
@@ -101,13 +101,13 @@ export class ClusterClock {
     await Promise.race([roundTrips, sleep(realClock, ROUND_TRIP_MS_MAX, { ref: false })]);
   }
 
-  async #step(leader: Supervised, untilMs: number): Promise<LabResponse> {
+  async #step(leader: MemberSupervisor, untilMs: number): Promise<LabResponse> {
     const requests = this.#requests;
     const followers = requests.topology.connectedTo(leader).filter(member => member !== leader);
     // A follower in a delayed sync would not respond for up to a minute.
-    const listHeld = (member: Supervised): Promise<LabResponse> =>
+    const listKeptAlive = (member: MemberSupervisor): Promise<LabResponse> =>
       member.handle.diskFaults.withoutDelay(requests.send(member, { list_held: true }));
-    const lists = await Promise.all(followers.map(listHeld));
+    const lists = await Promise.all(followers.map(listKeptAlive));
     return await requests.send(leader, { pass: { until_ms: untilMs, held: lists.flatMap(({ held }) => held) } });
   }
 }

@@ -1,4 +1,4 @@
-/** Checks the arguments of the cluster's methods where the compiler did not. Every check throws StartError. */
+/** Validates the arguments of the cluster's methods at run time. Every check throws StartError. */
 import { didYouMean } from '../../base/nearest.js';
 import { checkOptionTypes, describeValue, isOptionsObject, type OptionTypes } from '../option-types.js';
 import { invalidOption, StartError } from '../start-error.js';

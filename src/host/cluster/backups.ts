@@ -3,9 +3,9 @@
  *
  *     kvorum-<cluster id>-20261121T233301.123Z.db
  *
- * The first backup is due when the newest existing file is an interval old. Restarts thus neither skip a backup nor
- * cause extra ones. A failed backup is tried again soon. A file appears when it is complete, on disk, read again and
- * checked; older ones are removed only after that. Only regular files of this cluster with such names are touched.
+ * The first backup is due when the newest existing file is one interval old. Restarts thus neither skip a backup nor
+ * cause extra ones. A failed backup is retried soon. A file appears when it is complete, synced, read back and
+ * verified; older ones are removed only after that. Only regular files of this cluster with such names are touched.
  */
 import { accessSync, constants, readdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -20,7 +20,7 @@ import type { BackupSettings } from '../resolve-options.js';
 import { StartError } from '../start-error.js';
 
 /** The delay after a failed backup, unless the interval is shorter. */
-const retryMs = 60_000;
+const RETRY_MS = 60_000;
 
 /** Creates the directory. Throws StartError if that fails or the directory is not writable. */
 export function prepareBackups({ directory }: BackupSettings): void {
@@ -55,13 +55,13 @@ export class Backups {
     this.#logger = logger;
     this.#counts = backupCountsOf(clusterId);
     // Removes files that a killed process has left unfinished.
-    for (const name of this.#names('.part')) rmSync(join(this.#settings.directory, name), { force: true });
+    for (const name of this.#listFiles('.part')) rmSync(join(this.#settings.directory, name), { force: true });
     this.#running = this.#run();
   }
 
   /** Stops the schedule and cancels a backup that is being written. */
   async stop(): Promise<void> {
-    this.#stopping.abort(new Error('the cluster closes'));
+    this.#stopping.abort(new Error('the cluster is closing'));
     await this.#running;
   }
 
@@ -69,15 +69,15 @@ export class Backups {
     const { signal } = this.#stopping;
     const { intervalMs } = this.#settings;
     // The wall clock only matters for the first backup. If it was set back, that is delayed by an interval at most.
-    const ageMs = realClock.wallMs() - timeOf(this.#names('.db').at(-1) ?? '', this.#prefix);
+    const ageMs = realClock.wallMs() - parseBackupTime(this.#listFiles('.db').at(-1) ?? '', this.#prefix);
     let dueMs = realClock.nowMs() + Math.min(Math.max(0, intervalMs - ageMs), intervalMs);
     while (!signal.aborted) {
-      const pauseMs = dueMs - realClock.nowMs();
-      if (pauseMs > 0) {
-        await sleep(realClock, pauseMs, { signal, ref: false }).catch(() => {});
+      const delayMs = dueMs - realClock.nowMs();
+      if (delayMs > 0) {
+        await sleep(realClock, delayMs, { signal, ref: false }).catch(() => {});
         continue;
       }
-      dueMs = realClock.nowMs() + ((await this.#backUp()) ? intervalMs : Math.min(intervalMs, retryMs));
+      dueMs = realClock.nowMs() + ((await this.#backUp()) ? intervalMs : Math.min(intervalMs, RETRY_MS));
     }
   }
 
@@ -103,25 +103,25 @@ export class Backups {
   }
 
   #prune(): void {
-    const names = this.#names('.db');
+    const names = this.#listFiles('.db');
     for (const name of names.slice(0, Math.max(0, names.length - this.#settings.retention))) {
       rmSync(join(this.#settings.directory, name), { force: true });
       this.#logger.info({ path: join(this.#settings.directory, name) }, 'old backup removed');
     }
   }
 
-  /** This cluster's files with this ending, oldest first. */
-  #names(ending: string): string[] {
+  /** Lists this cluster's files with this suffix, oldest first. */
+  #listFiles(suffix: string): string[] {
     return readdirSync(this.#settings.directory, { withFileTypes: true })
       .filter(entry => entry.isFile())
       .map(entry => entry.name)
-      .filter(name => name.endsWith(ending) && timeOf(name, this.#prefix) > 0)
+      .filter(name => name.endsWith(suffix) && parseBackupTime(name, this.#prefix) > 0)
       .sort();
   }
 }
 
-/** The start time of a backup; 0 if the file is not one of this cluster. */
-function timeOf(name: string, prefix: string): number {
+/** Parses the start time of a backup from its file name; 0 if the file does not belong to this cluster. */
+function parseBackupTime(name: string, prefix: string): number {
   const pattern = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{3})Z\.db(?:(?:\.kvorum-[0-9a-f]{12})?\.part)?$/;
   const match = name.startsWith(prefix) ? pattern.exec(name.slice(prefix.length)) : null;
   if (match === null) return 0;

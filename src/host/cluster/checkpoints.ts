@@ -1,15 +1,15 @@
 /**
  * Creates, restores and releases checkpoints. Each is a log entry that every member applies (member/lab/checkpoints.ts).
  *
- * A request is retried if the leader fails before it responds. Its number tells the members that it is the same one.
+ * A request is retried if the leader fails before it responds. The members deduplicate it by its number.
  */
 import { Method } from '../../wire/methods.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { callMember, SERVER_CONTEXT } from '../member/call.js';
 import { StartError } from '../start-error.js';
 import type { LabRequest, LabRequests, LabResponse } from './lab-requests.js';
-import type { Roster } from './roster.js';
-import type { Supervised } from './supervised.js';
+import type { MembershipManager } from './membership.js';
+import type { MemberSupervisor } from './supervisor.js';
 
 /** A saved state of the cluster: keys with their revisions, leases, users and roles, alarms, members. */
 export interface Checkpoint {
@@ -22,10 +22,14 @@ export interface Checkpoint {
    *
    * @throws {@link StartError} with `KVORUM_CHECKPOINT_RELEASED`, with `KVORUM_MEMBERSHIP_CHANGED` if a member was
    * removed or promoted since, or with `KVORUM_NO_LEADER`.
+   * @example
+   * const checkpoint = await cluster.checkpoint();
+   * await cluster.client().put('greeting', 'hello');
+   * await checkpoint.restore(); // the key is gone
    */
   restore(): Promise<void>;
   /**
-   * Drops the checkpoint. Until then, compactions free no space.
+   * Releases the checkpoint. Until then, compactions free no space.
    *
    * @throws {@link StartError} with `KVORUM_NO_LEADER`.
    */
@@ -34,14 +38,14 @@ export interface Checkpoint {
 
 export class Checkpoints {
   readonly #requests: LabRequests;
-  readonly #roster: Roster;
+  readonly #membership: MembershipManager;
   readonly #tokens: HostAuth['tokens'];
   readonly #session: bigint;
   #number = 0;
 
-  constructor(requests: LabRequests, roster: Roster, { tokens }: HostAuth, session: bigint) {
+  constructor(requests: LabRequests, membership: MembershipManager, { tokens }: HostAuth, session: bigint) {
     this.#requests = requests;
-    this.#roster = roster;
+    this.#membership = membership;
     this.#tokens = tokens;
     this.#session = session;
   }
@@ -51,7 +55,7 @@ export class Checkpoints {
     return requests.enqueue(async () => {
       const { revision } = await this.#propose({ keep: true });
       const number = this.#number;
-      const memberIds = this.#roster.members.map(({ id }) => id);
+      const memberIds = this.#membership.members.map(({ id }) => id);
       const tokenOffsetMs = this.#tokens?.clockOffsetMs ?? 0;
       return {
         revision: Number(revision),
@@ -67,8 +71,8 @@ export class Checkpoints {
     if (this.#tokens !== undefined) this.#tokens.clockOffsetMs = tokenOffsetMs;
     // The file keeps its size, so a nearly full store would reject writes at once.
     await this.#requests.catchUp(isFull ? defragment : undefined);
-    const added = this.#roster.members.filter(({ id, removed }) => !removed && !memberIds.includes(id));
-    for (const { id } of added) await this.#roster.remove(id);
+    const added = this.#membership.members.filter(({ id, removed }) => !removed && !memberIds.includes(id));
+    for (const { id } of added) await this.#membership.remove(id);
   }
 
   async #propose(action: LabRequest): Promise<LabResponse> {
@@ -83,6 +87,6 @@ export class Checkpoints {
   }
 }
 
-function defragment({ handle }: Supervised): Promise<Uint8Array> {
+function defragment({ handle }: MemberSupervisor): Promise<Uint8Array> {
   return callMember(handle.port, Method.Defragment, new Uint8Array(), {}, SERVER_CONTEXT);
 }

@@ -1,15 +1,15 @@
 /**
- * The cluster: founds or opens the data directory, starts a thread for each member, supervises them, opens their
+ * The cluster: bootstraps or opens the data directory, starts a thread for each member, supervises them, opens their
  * endpoints, and stops everything.
  *
  *     start:  threads load | lock directory -> bind endpoints -> open members in parallel -> one campaigns -> ready
- *     close:  endpoints send GOAWAY -> members commit and end -> lock released
+ *     close:  endpoints send GOAWAY -> members commit and stop -> lock released
  *
  * `startCluster` of the library, the command and the lab use this class. Each of the other files here has one part of
- * it: the members of this host (roster.ts), one running member (supervised.ts), the rings between members (mesh.ts),
+ * it: the members of this host (membership.ts), one running member (supervisor.ts), the rings between members (mesh.ts),
  * faults on them (partitions.ts), the leader and its quorum (topology.ts), checkpoints.ts, advance.ts and backups.ts.
  *
- * Endpoints are bound before anything is written, so that a port in use leaves no half-founded cluster behind.
+ * Endpoints are bound before anything is written, so that a port in use leaves no half-created cluster behind.
  */
 import { type InspectOptions, inspect } from 'node:util';
 import type { Logger } from 'pino';
@@ -49,33 +49,39 @@ import { V8Tuning } from '../v8-tuning.js';
 import { type AdvanceOptions, type AdvanceResult, ClusterClock } from './advance.js';
 import { checkNoArgument, checkOptionsArgument, checkTimeout, findMember, invalidArgument } from './arguments.js';
 import { Backups, prepareBackups } from './backups.js';
-import { type Founding, foundOrReopen, movedWarning, placesOf, tlsFor } from './bootstrap.js';
+import {
+  type BootstrapResult,
+  bootstrapOrReopen,
+  openEndpointTls,
+  portsInUseWarning,
+  resolveMemberAddresses,
+} from './bootstrap.js';
 import { type Checkpoint, Checkpoints } from './checkpoints.js';
 import { DamageReport } from './damage-report.js';
 import { forkedOptions, forkStores } from './fork.js';
 import { prepareInitialData, withRestoredMemberCount } from './initial-data.js';
 import { initialDescription } from './initial-description.js';
 import { LabRequests } from './lab-requests.js';
+import { type AddMemberOptions, MembershipManager } from './membership.js';
 import { Mesh } from './mesh.js';
 import { Partitions } from './partitions.js';
 import { Replacer } from './replacer.js';
 import { ResourceScope } from './resource-scope.js';
-import { type AddMemberOptions, Roster } from './roster.js';
 import { startMembers } from './start-members.js';
 import {
+  CLOSE_GRACE_MS,
   type ClusterMember,
-  closeGraceMs,
   type MemberRef,
-  Supervised,
+  MemberSupervisor,
   type SupervisorCallbacks,
-} from './supervised.js';
+} from './supervisor.js';
 import { Topology } from './topology.js';
 
 export type { LinkFaults } from '../../transport/link-faults.js';
 export type { Advanced, AdvanceOptions, AdvanceResult } from './advance.js';
 export type { Checkpoint } from './checkpoints.js';
-export type { AddMemberOptions } from './roster.js';
-export type { ClusterMember, DiskFaults, MemberRef } from './supervised.js';
+export type { AddMemberOptions } from './membership.js';
+export type { ClusterMember, DiskFaults, MemberRef } from './supervisor.js';
 
 /** @deprecated Use {@link LinkFaults} with {@link Cluster.setLinkFaults}. */
 export type Faults = PermilleFaults;
@@ -90,7 +96,7 @@ export interface WaitForLeaderOptions {
    * @default 10 s, or four election timeouts if that is longer
    */
   readonly timeoutMs?: number;
-  /** Ends the wait, which then rejects with the signal's reason. */
+  /** Aborts the wait, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
   /**
    * Waits for a leader of a later term.
@@ -112,15 +118,16 @@ export class Cluster {
   readonly members: readonly ClusterMember[];
   /** The directory of the cluster's data. */
   readonly dataDir: string;
-  /** What a client needs if kvorum has made the certificates (`tls: true`, --auto-tls): as PEM, and as files. */
+  /** The client credentials, as PEM and as files, if kvorum has generated the certificates (`tls: true`). */
   readonly tls: ClientCredentials | undefined;
+  /** The cluster's pino logger. */
   readonly logger: Logger;
   readonly #options: ClusterOptions;
   readonly #resolved: ResolvedOptions;
   readonly #auth: HostAuth;
   readonly #directory: DataDirectory;
-  readonly #roster: Roster;
-  readonly #supervised: readonly Supervised[];
+  readonly #membership: MembershipManager;
+  readonly #supervisors: readonly MemberSupervisor[];
   readonly #damage: DamageReport;
   readonly #partitions: Partitions;
   readonly #doorbell: Doorbell;
@@ -137,65 +144,68 @@ export class Cluster {
   #closing: Promise<void> | undefined;
   #draining: Promise<void> = Promise.resolve();
 
-  private constructor({ directory, options, resolved, auth, founding, tls, log, threads, closed }: ClusterParts) {
+  private constructor({ directory, options, resolved, auth, bootstrap, tls, log, threads, closed }: ClusterParts) {
     this.#closed = closed;
     this.#auth = auth;
     const { logger } = log;
     const hostDoorbell = createDoorbell();
     const mesh = new Mesh();
-    const seat = (identity: MemberIdentity, endpoint: Endpoint): Supervised => {
+    const createMember = (identity: MemberIdentity, endpoint: Endpoint): MemberSupervisor => {
       const clockOffset = this.#clock.offset.buffer;
-      const seating = { directory, resolved, founding, mesh, hostDoorbell, clockOffset, logger, roster, threads };
-      return seatMember({ ...seating, damage: this.#damage, replacer: this.#replacer }, identity, endpoint);
+      const context = { directory, resolved, bootstrap, mesh, hostDoorbell, clockOffset, logger, membership, threads };
+      return createSupervisor({ ...context, damage: this.#damage, replacer: this.#replacer }, identity, endpoint);
     };
-    const roster = new Roster(
-      { directory, resolved, auth, mesh, logger, tls, client: this.#clientWith(SERVER_CONTEXT), seat },
-      founding.description,
+    const membership = new MembershipManager(
+      { directory, resolved, auth, mesh, logger, tls, client: this.#clientWith(SERVER_CONTEXT), createMember },
+      bootstrap.description,
     );
     this.#options = options;
     this.#resolved = resolved;
     this.#directory = directory;
-    this.#roster = roster;
-    this.#supervised = roster.members;
-    this.#damage = new DamageReport(roster, directory);
+    this.#membership = membership;
+    this.#supervisors = membership.members;
+    this.#damage = new DamageReport(membership, directory);
     this.#mesh = mesh;
-    this.#partitions = new Partitions(mesh, roster.members);
+    this.#partitions = new Partitions(mesh, membership.members);
     this.#doorbell = new Doorbell(hostDoorbell);
     this.logger = logger;
     this.#log = log;
     this.tls = tls?.credentials;
     this.dataDir = directory.path;
-    this.members = roster.members;
+    this.members = membership.members;
     const { electionTimeoutMs } = resolved.settings;
-    this.#topology = new Topology(mesh, roster, electionTimeoutMs, () => this.closed);
+    this.#topology = new Topology(mesh, membership, electionTimeoutMs, () => this.closed);
     this.#labRequests = new LabRequests(this.#topology, electionTimeoutMs, this.#confirmApplied.bind(this));
-    this.#checkpoints = new Checkpoints(this.#labRequests, roster, auth, founding.session);
-    this.#clock = new ClusterClock(this.#labRequests, roster.members, auth);
+    this.#checkpoints = new Checkpoints(this.#labRequests, membership, auth, bootstrap.session);
+    this.#clock = new ClusterClock(this.#labRequests, membership.members, auth);
     const { durable } = resolved.settings;
     this.#replacer = new Replacer({
-      roster,
+      membership,
       requests: this.#labRequests,
       damage: this.#damage,
       directory,
       durable,
       logger,
     });
-    for (const { identity, endpoint } of founding.seats) seat(identity, endpoint);
+    for (const { identity, endpoint } of bootstrap.members) createMember(identity, endpoint);
   }
 
   /**
-   * Starts a cluster and waits until it has a leader. Throws StartError with a line that tells what to change.
-   * `threads` may be loading already. The cluster takes them over.
+   * Starts a cluster and waits until it has a leader. Applications call {@link startCluster}.
+   *
+   * @param options - The cluster's options.
+   * @param threads - Threads that may already be loading. The cluster takes ownership of them.
+   * @throws {@link StartError} if the cluster cannot start. The message says how to fix the problem.
    */
   static start(options: ClusterOptions = {}, threads = new MemberThreads(options)): Promise<Cluster> {
     return awaited(Cluster.#start(options, threads));
   }
 
   static async #start(options: ClusterOptions, threads: MemberThreads, parent?: ForkParent): Promise<Cluster> {
-    const { resolved, log } = await settingsOf(options, threads, parent?.log);
+    const { resolved, log } = await resolveSettings(options, threads, parent?.log);
     const { logger } = log;
-    const later = resolved.founders.filter(({ startsLater }) => startsLater === true);
-    threads.load(resolved.members - later.length);
+    const deferred = resolved.founders.filter(({ startsLater }) => startsLater === true);
+    threads.load(resolved.members - deferred.length);
     const ephemeral = resolved.dataDir === undefined;
     const path = resolved.dataDir ?? temporaryPath();
     const endpoints: Endpoint[] = [];
@@ -214,25 +224,25 @@ export class Cluster {
       await parent?.fill(directory);
       const repaired = directory.repair(initialDescription(resolved));
       if (repaired !== undefined) logger.warn(repaired);
-      const places = placesOf(resolved, directory.describe());
-      const addresses = places.map(({ address }) => address);
-      const tls = await tlsFor(resolved, addresses, directory, logger);
+      const memberAddresses = resolveMemberAddresses(resolved, directory.describe());
+      const addresses = memberAddresses.map(({ address }) => address);
+      const tls = await openEndpointTls(resolved, addresses, directory, logger);
       for (const warning of unusedTlsWarnings(options, resolved)) logger.warn(warning);
       const { settings, http } = resolved;
-      for (const { address, metrics, further } of places) {
+      for (const { address, metrics, further } of memberAddresses) {
         endpoints.push(await Endpoint.bind(address, settings, http, auth, tls, metrics, further));
       }
-      const moved = movedWarning(addresses, endpoints);
+      const moved = portsInUseWarning(addresses, endpoints);
       if (moved !== undefined) logger.warn(moved);
-      const founding = foundOrReopen(directory, resolved, endpoints);
-      const cluster = new Cluster({ directory, options, resolved, auth, founding, tls, log, threads, closed });
-      const starting = cluster.#supervised.filter(member => !later.some(({ name }) => name === member.name));
+      const bootstrap = bootstrapOrReopen(directory, resolved, endpoints);
+      const cluster = new Cluster({ directory, options, resolved, auth, bootstrap, tls, log, threads, closed });
+      const starting = cluster.#supervisors.filter(member => !deferred.some(({ name }) => name === member.name));
       await cluster.#boot(starting);
       await threads.abandon();
-      if (later.length === 0) cluster.#roster.founded();
+      if (deferred.length === 0) cluster.#membership.markBootstrapped();
       cluster.#replacer.watchRequests();
       if (cluster.insecureListenerWarning !== undefined) logger.warn(cluster.insecureListenerWarning);
-      if (resolved.backup !== undefined) cluster.#backUp(resolved.backup, founding.description.clusterId);
+      if (resolved.backup !== undefined) cluster.#startBackups(resolved.backup, bootstrap.description.clusterId);
       if (options.keepProcessAlive === true) cluster.#keepProcessAlive();
       return cluster;
     } catch (error) {
@@ -265,7 +275,7 @@ export class Cluster {
 
   /** A warning about members that other machines reach without TLS; undefined if there are none. */
   get insecureListenerWarning(): string | undefined {
-    return exposureWarning(this.#supervised.filter(member => member.isExposed).map(({ endpoint }) => endpoint));
+    return exposureWarning(this.#supervisors.filter(member => member.isExposed).map(({ endpoint }) => endpoint));
   }
 
   /** @deprecated Use {@link Cluster.insecureListenerWarning}. */
@@ -298,12 +308,13 @@ export class Cluster {
     const { not, timeoutMs = this.#topology.timeoutMs, signal, afterTerm = 0 } = options;
     checkTimeout(timeoutMs);
     // A previous leader may have been removed since.
-    const excluded = not instanceof Supervised && not.removed ? not : not === undefined ? undefined : this.member(not);
-    const isWanted = (leader: Supervised): boolean => leader !== excluded && leader.term > afterTerm;
+    const excluded =
+      not instanceof MemberSupervisor && not.removed ? not : not === undefined ? undefined : this.member(not);
+    const isWanted = (leader: MemberSupervisor): boolean => leader !== excluded && leader.term > afterTerm;
     const leader = await this.#topology.waitForLeader(realClock.nowMs() + timeoutMs, isWanted, signal);
     if (leader !== undefined) return leader;
     const wanted = excluded === undefined ? 'no leader' : `no leader other than ${excluded.name}`;
-    const roles = this.#supervised.map(({ name, role }) => `${name} ${role}`).join(', ');
+    const roles = this.#supervisors.map(({ name, role }) => `${name} ${role}`).join(', ');
     throw new StartError('KVORUM_NO_LEADER', `${wanted} had a quorum within ${timeoutMs} ms (${roles})`);
   }
 
@@ -311,12 +322,13 @@ export class Cluster {
    * Returns a member by its name or hexadecimal id.
    *
    * @param member - The name or the id, or the member itself.
+   * @returns The member.
    * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`.
    * @example
    * await cluster.member('m2').kill();
    */
   member(member: MemberRef): ClusterMember {
-    return findMember(this.#supervised, member);
+    return findMember(this.#supervisors, member);
   }
 
   /**
@@ -327,17 +339,17 @@ export class Cluster {
    * @throws {@link StartError} with `KVORUM_MEMBER_EXISTS`, or {@link EtcdError} if the cluster rejects the change.
    */
   addMember(options: AddMemberOptions = {}): Promise<ClusterMember> {
-    return awaited(this.#roster.add(options));
+    return awaited(this.#membership.add(options));
   }
 
   /**
-   * Removes a member permanently: its thread ends and its data are deleted.
+   * Removes a member permanently: its thread exits and its data are deleted.
    *
    * @param member - The member, its name or its hexadecimal id.
    * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`, or {@link EtcdError} if the cluster rejects the change.
    */
   removeMember(member: MemberRef): Promise<void> {
-    return awaited(this.#roster.remove(member));
+    return awaited(this.#membership.remove(member));
   }
 
   /**
@@ -354,7 +366,7 @@ export class Cluster {
    * }
    */
   async replaceMember(member: MemberRef): Promise<ClusterMember> {
-    const found = findMember(this.#supervised, member);
+    const found = findMember(this.#supervisors, member);
     await this.#replacer.replace(found);
     return found;
   }
@@ -365,7 +377,7 @@ export class Cluster {
    * @internal
    */
   replaceIfRequested(member: MemberRef): Promise<void> {
-    return this.#replacer.serveRequest(findMember(this.#supervised, member));
+    return this.#replacer.serveRequest(findMember(this.#supervisors, member));
   }
 
   /**
@@ -375,7 +387,7 @@ export class Cluster {
    * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`, or {@link EtcdError} if the cluster rejects the change.
    */
   promoteMember(member: MemberRef): Promise<void> {
-    return awaited(this.#roster.promote(member));
+    return awaited(this.#membership.promote(member));
   }
 
   /**
@@ -390,11 +402,13 @@ export class Cluster {
   }
 
   /**
-   * Cuts the members of each group off from all members outside of it. Members in no group form one together, so
-   * `partition([leader])` isolates the leader. A partition replaces the one before. Clients still reach every member.
+   * Partitions the network between the groups. Members that are not listed form one more group, so
+   * `partition([leader])` isolates the leader. It replaces the previous partition. Clients still reach every member.
    *
    * @param groups - Arrays of members or their names. A single member is a group of one.
    * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`, or `KVORUM_INVALID_ARGUMENT` if a member is in two groups.
+   * @example
+   * cluster.partition(['m1'], ['m2', 'm3']);
    */
   partition(...groups: readonly (MemberRef | readonly MemberRef[])[]): void {
     this.#partitions.partition(groups);
@@ -405,7 +419,7 @@ export class Cluster {
    *
    * @param from - The sender, or its name.
    * @param to - The receiver, or its name.
-   * @param faults - Loss, delay, duplication, reordering, or `cut`. `{}` ends all faults of the link.
+   * @param faults - Loss, delay, duplication, reordering, or `cut`. `{}` clears the link's faults.
    * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER` or `KVORUM_INVALID_OPTION`.
    * @example
    * cluster.setLinkFaults('m1', 'm2', { dropRate: 0.1, minDelayMs: 20, maxDelayMs: 80 });
@@ -419,7 +433,7 @@ export class Cluster {
     this.#partitions.setLinkFaults(from, to, faults, DISTURB_SYNTAX);
   }
 
-  /** Ends all faults of the network between members. Messages that are being delayed are delivered at once. */
+  /** Clears the partition and all link faults. Messages that are being delayed are delivered immediately. */
   heal(): void;
   heal(...ignored: unknown[]): void {
     checkNoArgument('heal()', ignored, 'it heals every link, and setLinkFaults(from, to, {}) heals one');
@@ -452,7 +466,7 @@ export class Cluster {
     checkNoArgument('fork()', ignored, 'for other options, pass a snapshot to startCluster({ fromSnapshot })');
     if (this.closed) throw new ClosedError();
     const scope = this.#openScope;
-    const fill = (directory: DataDirectory) => forkStores(this.#labRequests, this.#roster, directory);
+    const fill = (directory: DataDirectory) => forkStores(this.#labRequests, this.#membership, directory);
     const options = forkedOptions(this.#options, this.#resolved);
     const fork = await awaited(Cluster.#start(options, new MemberThreads(options), { log: this.#log, fill }));
     scope?.add(() => fork.close());
@@ -475,20 +489,21 @@ export class Cluster {
   }
 
   /**
-   * Creates a client that reaches the members without sockets. It ends with the cluster, or with its own `close`. With
-   * auth on it has all permissions, because the program that runs the cluster is its administrator.
+   * Creates a client that reaches the members without sockets. It is closed with the cluster, or by its `close`. With
+   * auth enabled it has all permissions, because the program that runs the cluster is its administrator.
    *
    * @param options - A member to pin the client to.
+   * @returns The client.
    * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`.
    * @example
    * const minority = cluster.client({ member: 'm3' });
    */
   client(options: ClusterClientOptions = {}): EtcdClient {
     const example = "client({ member: 'm2' })";
-    if (options instanceof Supervised) throw invalidArgument(`expected options, as in ${example}, not a member`);
+    if (options instanceof MemberSupervisor) throw invalidArgument(`expected options, as in ${example}, not a member`);
     checkOptionsArgument(example, options, { member: ['object', 'string'] });
     // `{ member: cluster.leader() }` during an election must not give an unpinned client.
-    const pinned = 'member' in options ? findMember(this.#supervised, options.member).handle.port : undefined;
+    const pinned = 'member' in options ? findMember(this.#supervisors, options.member).handle.port : undefined;
     const client = this.#clientWith(SERVER_CONTEXT, pinned);
     this.#openScope?.add(() => client.close());
     return client;
@@ -509,7 +524,7 @@ export class Cluster {
   }
 
   /**
-   * A client with the permissions of the user who has this token; without a token, those of an anonymous client.
+   * Returns a client with the permissions of the token's user; without a token, those of an anonymous client.
    *
    * @internal
    */
@@ -523,29 +538,30 @@ export class Cluster {
   }
 
   /**
-   * A hash of the data of each running member, by the member's name. In a healthy cluster all are equal.
+   * Returns a hash of each running member's data, by member name. In a healthy cluster all are equal.
    *
    * @internal
    */
   async hashes(): Promise<ReadonlyMap<string, number>> {
     const { revision } = await this.#clientWith(SERVER_CONTEXT).getAll('\0', { countOnly: true });
-    const asked = this.#supervised.filter(({ running, paused }) => running && !paused);
-    const hashes = asked.map(async ({ name, handle }) => {
+    const active = this.#supervisors.filter(({ running, paused }) => running && !paused);
+    const hashes = active.map(async ({ name, handle }) => {
       await this.#confirmApplied(handle.port);
       const request = encode('etcdserverpb.HashKVRequest', { revision });
-      const answer = await this.#memberClient(handle.port).channel.unary(Method.HashKv, request);
-      const { hash } = decode('etcdserverpb.HashKVResponse', answer);
+      const response = await this.#memberClient(handle.port).channel.unary(Method.HashKv, request);
+      const { hash } = decode('etcdserverpb.HashKVResponse', response);
       return [name, hash] as const;
     });
     return new Map(await Promise.all(hashes));
   }
 
   /**
-   * Writes a snapshot of everything acknowledged so far to a file that etcd can restore. The file appears complete and
-   * checked, or not at all.
+   * Writes a snapshot of everything acknowledged so far to a file that etcd can restore. The file is verified, and
+   * appears atomically.
    *
    * @param path - The file to write. An existing file is replaced only if it is empty or an intact snapshot.
    * @param options - A signal that cancels the snapshot.
+   * @returns The size of the file, its number of records, and its revision.
    * @throws {@link StartError} with `KVORUM_FILE_EXISTS` or `KVORUM_SNAPSHOT_FAILED`, or {@link EtcdError} without a
    * quorum.
    */
@@ -576,17 +592,23 @@ export class Cluster {
     await this.#memberClient(port).channel.unary(Method.MemberList, request, options);
   }
 
-  /** A client of this one member, with all permissions. It repeats a read that a change of the leader has failed. */
+  /** Returns a client that is pinned to one member and has all permissions. It retries reads after a leader change. */
   #memberClient(port: MemberPort): EtcdClient {
     return this.#clientWith(SERVER_CONTEXT, port);
   }
 
-  /** Stops everything. Further calls return the same promise as the first. */
+  /**
+   * Gracefully stops all members, closes their endpoints and unlocks the data directory. A temporary directory is
+   * removed.
+   *
+   * @returns A promise that resolves when the cluster is closed. Every call returns the same one.
+   */
   close(): Promise<void> {
     this.#closing ??= awaited(this.#close());
     return this.#closing;
   }
 
+  /** Calls {@link Cluster.close}, for `await using`. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
@@ -597,12 +619,12 @@ export class Cluster {
     return `Cluster ${inspect(summary, { ...options, depth: 2 })}`;
   }
 
-  async #boot(members: readonly Supervised[]): Promise<void> {
+  async #boot(members: readonly MemberSupervisor[]): Promise<void> {
     this.#draining = this.#drainLoop();
     try {
-      await startMembers(members, this.#damage, this.#topology, this.#roster);
+      await startMembers(members, this.#damage, this.#topology, this.#membership);
     } catch (error) {
-      await this.#roster.close();
+      await this.#membership.close();
       await this.#stopMembers();
       throw error instanceof StartError ? error : new StartError('KVORUM_START_FAILED', (error as Error).message);
     }
@@ -614,22 +636,22 @@ export class Cluster {
    */
   async #drainLoop(): Promise<void> {
     const tuning = new V8Tuning(() => this.#ringBytes());
-    while (this.#closing === undefined || this.#supervised.some(member => member.handle.running)) {
+    while (this.#closing === undefined || this.#supervisors.some(member => member.handle.running)) {
       keepNodeTicksRunning();
       let more = false;
-      for (const { handle } of this.#supervised) {
+      for (const { handle } of this.#supervisors) {
         more = handle.port.drain() || more;
         handle.port.flush();
       }
       const nowMs = realClock.nowMs();
       tuning.round(nowMs);
       // With a doorbell that rings all the time there is no sleep, so the event loop gets a round for the sockets.
-      await ((more ? undefined : this.#doorbell.wait(idleWaitMs, nowMs)) ?? nextRound(realClock));
+      await ((more ? undefined : this.#doorbell.wait(IDLE_WAIT_MS, nowMs)) ?? nextRound(realClock));
     }
   }
 
   #ringBytes(): number {
-    const counts = this.#supervised.map(({ handle }) => handle.port.ringBytes);
+    const counts = this.#supervisors.map(({ handle }) => handle.port.ringBytes);
     return counts.reduce((sum, { toMember, fromMember }) => sum + toMember + fromMember, 0);
   }
 
@@ -646,7 +668,7 @@ export class Cluster {
     };
   }
 
-  #backUp(settings: BackupSettings, clusterId: string): void {
+  #startBackups(settings: BackupSettings, clusterId: string): void {
     const save = (path: string, signal: AbortSignal) => this.#snapshot(path, { signal });
     this.#backups = new Backups(settings, clusterId, save, this.logger);
   }
@@ -654,8 +676,8 @@ export class Cluster {
   async #close(): Promise<void> {
     this.#replacer.close();
     await this.#backups?.stop();
-    await this.#roster.close();
-    await Promise.all(this.#supervised.map(member => member.endpointClose(closeGraceMs)));
+    await this.#membership.close();
+    await Promise.all(this.#supervisors.map(member => member.closeEndpoint(CLOSE_GRACE_MS)));
     await this.#stopMembers();
     this.#directory.close();
     this.#closed();
@@ -665,7 +687,7 @@ export class Cluster {
 
   async #stopMembers(): Promise<void> {
     this.#closing ??= Promise.resolve();
-    await Promise.all(this.#supervised.map(member => member.retire()));
+    await Promise.all(this.#supervisors.map(member => member.shutDown()));
     this.#doorbell.wake();
     await this.#draining;
     this.#doorbell.close();
@@ -674,9 +696,9 @@ export class Cluster {
 }
 
 /** The longest sleep of the drain loop if nothing rings. */
-const idleWaitMs = 500;
+const IDLE_WAIT_MS = 500;
 
-/** What a fork takes from the cluster that it copies. */
+/** The parts of the original cluster that a fork uses. */
 interface ForkParent {
   /** The fork logs to the same outputs, whose paths may no longer exist. */
   readonly log: Log;
@@ -688,44 +710,44 @@ interface ClusterParts {
   readonly options: ClusterOptions;
   readonly resolved: ResolvedOptions;
   readonly auth: HostAuth;
-  readonly founding: Founding;
+  readonly bootstrap: BootstrapResult;
   readonly tls: OpenTls | undefined;
   readonly log: Log;
   readonly threads: MemberThreads;
-  /** To be called when the data directory is closed. */
+  /** Must be called when the data directory is closed. */
   readonly closed: () => void;
 }
 
-interface Seating {
+interface MemberContext {
   readonly directory: DataDirectory;
   readonly resolved: ResolvedOptions;
-  readonly founding: Founding;
+  readonly bootstrap: BootstrapResult;
   readonly mesh: Mesh;
   readonly hostDoorbell: DoorbellBuffer;
   readonly clockOffset: SharedArrayBuffer;
   readonly logger: Logger;
-  readonly roster: Roster;
+  readonly membership: MembershipManager;
   readonly damage: DamageReport;
   readonly replacer: Replacer;
   readonly threads: MemberThreads;
 }
 
-/** Creates a member with its place in the mesh. Its thread is started later. */
-function seatMember(seating: Seating, identity: MemberIdentity, endpoint: Endpoint): Supervised {
-  const { directory, resolved, founding, mesh, hostDoorbell, clockOffset, logger, roster, threads } = seating;
-  const { description } = founding;
-  const isFounding = founding.identities.some(({ id }) => id === identity.id);
-  const known = roster.description.added?.find(({ id }) => id === identity.id.toString(16));
+/** Creates a member and adds it to the mesh. Its thread is started later. */
+function createSupervisor(context: MemberContext, identity: MemberIdentity, endpoint: Endpoint): MemberSupervisor {
+  const { directory, resolved, bootstrap, mesh, hostDoorbell, clockOffset, logger, membership, threads } = context;
+  const { description } = bootstrap;
+  const isInitial = bootstrap.identities.some(({ id }) => id === identity.id);
+  const known = membership.description.added?.find(({ id }) => id === identity.id.toString(16));
   const position = mesh.join(identity.id);
-  const recipe = {
+  const bootConfig = {
     position,
-    session: founding.session,
-    clusterId: founding.clusterId,
+    session: bootstrap.session,
+    clusterId: bootstrap.clusterId,
     identity,
-    founding: isFounding ? founding.identities : [],
+    founding: isInitial ? bootstrap.identities : [],
     directory: directory.memberDirectory(identity.name),
     settings: resolved.settings,
-    mayFound: !(isFounding ? description.complete : known?.complete === true),
+    mayFound: !(isInitial ? description.complete : known?.complete === true),
     doorbell: mesh.doorbell(position),
     hostDoorbell,
     clockOffset,
@@ -733,26 +755,26 @@ function seatMember(seating: Seating, identity: MemberIdentity, endpoint: Endpoi
   };
   const callbacks: SupervisorCallbacks = {
     gone: () => {
-      for (const { handle } of roster.members) if (handle.position !== position) handle.port.peerGone(position);
+      for (const { handle } of membership.members) if (handle.position !== position) handle.port.peerGone(position);
     },
-    members: (appliedIndex: number, list: Uint8Array) => roster.heard(identity.id, appliedIndex, list),
-    describeDamage: () => seating.damage.errorFor(member).message,
+    members: (appliedIndex: number, list: Uint8Array) => membership.onMemberTable(identity.id, appliedIndex, list),
+    describeDamage: () => context.damage.errorFor(member).message,
     replaceMember: (name: string) => {
-      const target = findMember(roster.members, name);
-      if (target !== member) return seating.replacer.replace(target);
+      const target = findMember(membership.members, name);
+      if (target !== member) return context.replacer.replace(target);
       // The member's endpoint would close before the response.
       throw new EtcdError(GrpcCode.FailedPrecondition, `member ${name} cannot replace itself; call another member`);
     },
   };
-  const createHandle = (all: HandleCallbacks) => new MemberHandle(recipe, threads, all);
-  const member: Supervised = new Supervised(identity, endpoint, logger, callbacks, createHandle);
-  for (const { handle } of roster.members) handle.connect(mesh.between(handle.position, position));
-  roster.members.push(member);
+  const createHandle = (all: HandleCallbacks) => new MemberHandle(bootConfig, threads, all);
+  const member: MemberSupervisor = new MemberSupervisor(identity, endpoint, logger, callbacks, createHandle);
+  for (const { handle } of membership.members) handle.connect(mesh.between(handle.position, position));
+  membership.members.push(member);
   return member;
 }
 
-/** The checked options. If they are wrong, `threads` are ended before the error is thrown. */
-async function settingsOf(options: ClusterOptions, threads: MemberThreads, shared: Log | undefined) {
+/** Validates the options and opens the log. If that fails, `threads` are released before the error is thrown. */
+async function resolveSettings(options: ClusterOptions, threads: MemberThreads, shared: Log | undefined) {
   try {
     const resolved = resolveOptions(withRestoredMemberCount(options));
     return { resolved, log: shared?.share() ?? openLog(resolved.log) };

@@ -7,11 +7,11 @@ import type { DataDirectory } from '../data/directory.js';
 import type { ResolvedOptions } from '../resolve-options.js';
 import { StartError } from '../start-error.js';
 import type { LabRequests, LabResponse } from './lab-requests.js';
-import type { Roster } from './roster.js';
-import type { Supervised } from './supervised.js';
+import type { MembershipManager } from './membership.js';
+import type { MemberSupervisor } from './supervisor.js';
 
 /** Options that only apply to the original cluster. */
-const own: ReadonlySet<string> = new Set([
+const NOT_INHERITED: ReadonlySet<string> = new Set([
   'members',
   'founders',
   'dataDir',
@@ -30,17 +30,17 @@ const own: ReadonlySet<string> = new Set([
   'listenMetricsUrls',
 ] satisfies (keyof ClusterOptions)[]);
 
-/** `options` and `resolved` are those of the original cluster. */
+/** Derives a fork's options from the `options` and `resolved` options of the original cluster. */
 export function forkedOptions(options: ClusterOptions, resolved: ResolvedOptions): ClusterOptions {
   const isSecure = resolved.secureAdded;
-  const shared = Object.entries(options).filter(([name]) => !own.has(name) && (name !== 'tls' || isSecure));
+  const shared = Object.entries(options).filter(([name]) => !NOT_INHERITED.has(name) && (name !== 'tls' || isSecure));
   const listenClientUrls = [`${isSecure ? 'https' : 'http'}://127.0.0.1:0`];
   const founders = options.founders?.map(({ name, peerUrls }) => ({ name, peerUrls, listenClientUrls }));
   const members = founders === undefined ? { members: resolved.members } : { founders };
   return { ...Object.fromEntries(shared), ...members };
 }
 
-/** Describes the present members. Those that were added since the founding take a free port again. */
+/** Describes the current members. Those that were added after the bootstrap get a free port again. */
 function forkedDescription<Description extends Omit<ClusterDescription, 'formatVersion'>>(
   description: Description,
 ): Description {
@@ -52,11 +52,15 @@ function forkedDescription<Description extends Omit<ClusterDescription, 'formatV
   return { ...description, ...(added === undefined ? {} : { added }), complete: true };
 }
 
-/** Fills the fork's directory: has a member create all stores, with everything that was acknowledged until now. */
-export function forkStores(requests: LabRequests, roster: Roster, directory: DataDirectory): Promise<void> {
-  const copy = (leader: Supervised): Promise<LabResponse> => {
-    directory.record(forkedDescription(roster.description));
-    const members = roster.members
+/** Fills the fork's directory: one member creates all stores, with every write that was acknowledged until now. */
+export function forkStores(
+  requests: LabRequests,
+  membership: MembershipManager,
+  directory: DataDirectory,
+): Promise<void> {
+  const copy = (leader: MemberSupervisor): Promise<LabResponse> => {
+    directory.record(forkedDescription(membership.description));
+    const members = membership.members
       .filter(({ removed }) => !removed)
       .map(({ id, name }) => ({ id: BigInt(`0x${id}`), directory: directory.memberDirectory(name) }));
     return requests.send(requests.topology.copySource(leader), { fork: { members } }, {});

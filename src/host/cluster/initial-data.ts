@@ -32,7 +32,7 @@ export async function prepareInitialData(
   logger: Logger,
 ): Promise<(() => void) | undefined> {
   if (fromSnapshot !== undefined && from !== undefined) {
-    throw invalidOption('a cluster begins from a snapshot file or from a server; drop one of fromSnapshot and from');
+    throw invalidOption('a cluster starts from a snapshot file or from a server; drop one of fromSnapshot and from');
   }
   if (fromSnapshot !== undefined) return await restore(fromSnapshot, resolved, dataDir);
   const restored = pendingEtcdRestore(dataDir);
@@ -77,12 +77,14 @@ export function clusterWithAllMembers(
   }
   const unplaced = restored.members.filter(member => !founders.some(({ name }) => name === member.name));
   const usedUrls = restored.members.flatMap(({ peerUrls }) => peerUrls);
-  const members = founders.map((founder): EtcdMember => {
-    const member = restored.members.find(({ name }) => name === founder.name) ?? unplaced.shift();
+  const members = founders.map((configured): EtcdMember => {
+    const member = restored.members.find(({ name }) => name === configured.name) ?? unplaced.shift();
     if (member !== undefined) return member;
-    const peerUrls = founder.peerUrls.some(url => usedUrls.includes(url)) ? [freePeerUrl(usedUrls)] : founder.peerUrls;
+    const peerUrls = configured.peerUrls.some(url => usedUrls.includes(url))
+      ? [freePeerUrl(usedUrls)]
+      : configured.peerUrls;
     usedUrls.push(...peerUrls);
-    return { id: idToHex(initialMemberId(peerUrls, token)), name: founder.name, peerUrls };
+    return { id: idToHex(initialMemberId(peerUrls, token)), name: configured.name, peerUrls };
   });
   return { clusterId: restored.clusterId, token, members };
 }
@@ -92,12 +94,12 @@ async function restore(file: RestoreOptions['file'], resolved: ResolvedOptions, 
   const { discardRestoredCluster } = await import('../data/staging.js');
   const members = resolved.founders.map(({ name, peerUrls }) => ({ name, peerUrls }));
   const { durable, quotaBackendBytes } = resolved.settings;
-  const hasExisted = existsSync(dataDir);
+  const existed = existsSync(dataDir);
   await restoreSnapshot({ file, dataDir, members, token: resolved.token, durable, quotaBackendBytes });
   return () => {
     try {
       discardRestoredCluster(dataDir);
-      if (!hasExisted) rmdirSync(dataDir);
+      if (!existed) rmdirSync(dataDir);
     } catch {
       // Another process uses the directory, or it is gone. The error of the start is the one to report.
     }

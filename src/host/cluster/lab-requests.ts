@@ -14,7 +14,7 @@ import type { MemberPort } from '../member/port.js';
 import { awaited } from '../process.js';
 import { StartError } from '../start-error.js';
 import { SerialQueue } from './serial-queue.js';
-import type { Supervised } from './supervised.js';
+import type { MemberSupervisor } from './supervisor.js';
 import type { Topology } from './topology.js';
 
 export type LabRequest = MessageInput<'kvorumpb.LabRequest'>;
@@ -43,7 +43,7 @@ export class LabRequests {
   }
 
   /** Runs `attempt` with the leader, and again after an EtcdError. Rejects with StartError at the timeout. */
-  async withLeader<Result>(attempt: (leader: Supervised) => Promise<Result>): Promise<Result> {
+  async withLeader<Result>(attempt: (leader: MemberSupervisor) => Promise<Result>): Promise<Result> {
     const deadlineMs = realClock.nowMs() + this.topology.timeoutMs;
     let cause: EtcdError | undefined;
     while (realClock.nowMs() < deadlineMs) {
@@ -63,10 +63,16 @@ export class LabRequests {
   }
 
   /** Sends one request to `member`. The default timeout allows for a slow disk, and for a retry at another leader. */
-  async send(member: Supervised, request: LabRequest, options?: CallOptions): Promise<LabResponse> {
+  async send(member: MemberSupervisor, request: LabRequest, options?: CallOptions): Promise<LabResponse> {
     const { port, diskFaults } = member.handle;
     const timeout = options ?? { timeoutMs: 2 * (this.#electionTimeoutMs + diskFaults.delayMs) };
-    const response = await callMember(port, Method.Lab, encode('kvorumpb.LabRequest', request), timeout, SERVER_CONTEXT);
+    const response = await callMember(
+      port,
+      Method.Lab,
+      encode('kvorumpb.LabRequest', request),
+      timeout,
+      SERVER_CONTEXT,
+    );
     return decode('kvorumpb.LabResponse', response);
   }
 
@@ -74,10 +80,10 @@ export class LabRequests {
    * Waits until the members that keep up with the leader have applied everything that is committed, and runs `next` for
    * each. The others catch up when their faults end.
    */
-  async catchUp(next?: (member: Supervised) => Promise<unknown>): Promise<void> {
+  async catchUp(next?: (member: MemberSupervisor) => Promise<unknown>): Promise<void> {
     const { topology } = this;
     const leader = await this.withLeader(async found => found);
-    const works = topology.keepingUpWith(leader).map(async member => {
+    const catchUps = topology.keepingUpWith(leader).map(async member => {
       try {
         await this.#confirmApplied(member.handle.port, { timeoutMs: topology.timeoutMs });
         await next?.(member);
@@ -88,6 +94,6 @@ export class LabRequests {
         throw new StartError('KVORUM_MEMBER_UNRESPONSIVE', message, { cause });
       }
     });
-    await Promise.all(works);
+    await Promise.all(catchUps);
   }
 }

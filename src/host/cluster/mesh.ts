@@ -4,8 +4,8 @@
  *     join(position, id) ──> links to all members ──> connect(...) to each of them; the new one gets its peers at boot
  *     leave(position)    ──> drops its links                ──> disconnect(position) to the others
  *
- * A position is never used again, so that a late message about a removed member cannot mean another one. The links of a
- * pair outlive both threads, and so do their faults. Each start of a member attaches to them with a higher incarnation.
+ * A position is never reused, so that a delayed message about a removed member cannot refer to another one. The links
+ * of a pair outlive both threads, and so do their faults. Each start of a member attaches with a higher incarnation.
  */
 import { assert } from '../../base/assert.js';
 import type { PeerConnection } from '../../transport/control.js';
@@ -15,7 +15,7 @@ import { createLink, type LinkBuffers, RING_BYTES_MIN } from '../../transport/la
 import { releaseLink, takeLink } from '../member/pool.js';
 
 /** The size of each ring between two members: two full appends of the largest request. */
-const peerRingBytes = 8 * 1024 * 1024;
+const PEER_RING_BYTES = 8 * 1024 * 1024;
 
 interface Node {
   readonly id: bigint;
@@ -36,11 +36,11 @@ export class Mesh {
     this.#nextPosition += 1;
     const node: Node = { id, doorbell: createDoorbell(), to: new Map() };
     for (const [other, { to }] of this.#nodes) {
-      node.to.set(other, takeLink(peerRingBytes));
-      to.set(position, takeLink(peerRingBytes));
+      node.to.set(other, takeLink(PEER_RING_BYTES));
+      to.set(position, takeLink(PEER_RING_BYTES));
     }
     this.#nodes.set(position, node);
-    this.#cut(position);
+    this.#applyPartition(position);
     return position;
   }
 
@@ -50,8 +50,8 @@ export class Mesh {
   }
 
   /**
-   * Called when all threads have ended: the links may be reused by another mesh. If one is still requested, it is a
-   * new, unused one.
+   * Returns the links to the pool after all threads have exited. They are replaced by small unused ones, in case a
+   * link is still requested.
    */
   close(): void {
     for (const { to } of this.#nodes.values()) {
@@ -66,12 +66,12 @@ export class Mesh {
     return this.#node(position).doorbell;
   }
 
-  /** The links from the member at `position` to all other members. */
+  /** Returns the links from the member at `position` to all other members. */
   peersOf(position: number): PeerConnection[] {
     return [...this.#nodes.keys()].filter(other => other !== position).map(other => this.between(position, other));
   }
 
-  /** The link from the member at `position` to the one at `other`. */
+  /** Returns the link from the member at `position` to the one at `other`. */
   between(position: number, other: number): PeerConnection {
     const [node, peer] = [this.#node(position), this.#node(other)];
     const toPeer = node.to.get(other);
@@ -85,7 +85,7 @@ export class Mesh {
    */
   partition(groups: readonly (readonly number[])[]): void {
     this.#groups = new Map(groups.flatMap((group, at) => group.map(position => [position, at])));
-    this.#cut();
+    this.#applyPartition();
   }
 
   /** Returns the faults of the two links between two members. */
@@ -95,7 +95,7 @@ export class Mesh {
     return [fromPeer, toPeer].map(link => new LinkFaultCells(link).get());
   }
 
-  /** Ends partitions and all other faults. */
+  /** Clears partitions and all other faults. */
   heal(): void {
     this.#groups.clear();
     for (const [from, { to }] of this.#nodes) for (const other of to.keys()) this.setFaults(from, other, {});
@@ -113,7 +113,7 @@ export class Mesh {
   }
 
   /** Applies the partition to all links, or only to those of the member at `only`. */
-  #cut(only?: number): void {
+  #applyPartition(only?: number): void {
     for (const [position, { to }] of this.#nodes) {
       for (const [other, link] of to) {
         if (only !== undefined && position !== only && other !== only) continue;

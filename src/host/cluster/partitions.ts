@@ -4,7 +4,7 @@
  *     partition([a])            a | all the others
  *     partition([a], [b, c])    a | b c | all the others
  *     setLinkFaults(a, b, ...)  messages from a to b, not those from b to a
- *     heal                      ends all faults
+ *     heal                      clears all faults
  *
  * A partition cuts Raft messages and forwarded requests. Clients still reach every member.
  */
@@ -13,13 +13,13 @@ import type { OptionTypes } from '../option-types.js';
 import { invalidOption } from '../start-error.js';
 import { checkOptionsArgument, findMember, invalidArgument } from './arguments.js';
 import type { Mesh } from './mesh.js';
-import type { MemberRef, Supervised } from './supervised.js';
+import type { MemberRef, MemberSupervisor } from './supervisor.js';
 
 export class Partitions {
   readonly #mesh: Mesh;
-  readonly #members: readonly Supervised[];
+  readonly #members: readonly MemberSupervisor[];
 
-  constructor(mesh: Mesh, members: readonly Supervised[]) {
+  constructor(mesh: Mesh, members: readonly MemberSupervisor[]) {
     this.#mesh = mesh;
     this.#members = members;
   }

@@ -1,7 +1,7 @@
 /**
  * Rebuilds a member of a running cluster from the others. The member keeps its id, so the membership does not change.
  *
- *     stop the member ──> commit a no-op entry ──> another member copies its state ──> exchange the directory ──> start
+ *     stop the member ──> commit a no-op entry ──> another member copies its state ──> replace the directory ──> start
  *
  * Raft forbids a member to forget what it has acknowledged and how it has voted. The copy forgets neither:
  *   - The no-op entry is created after the member has stopped, and the copy has applied it. So the copy has every entry
@@ -19,15 +19,15 @@ import { ReplaceRequest, type ReplaceResult } from '../data/replace-request.js';
 import { StartError } from '../start-error.js';
 import type { DamageReport } from './damage-report.js';
 import type { LabRequests } from './lab-requests.js';
-import type { Roster } from './roster.js';
-import type { Supervised } from './supervised.js';
+import type { MembershipManager } from './membership.js';
+import type { MemberSupervisor } from './supervisor.js';
 
 /** How often the data directory is checked for requests. File events are not reliable on mounted volumes. */
 const POLL_MS = 500;
 
 /** The parts of the cluster that a replacement needs. */
 export interface ReplacerContext {
-  readonly roster: Roster;
+  readonly membership: MembershipManager;
   readonly requests: LabRequests;
   readonly damage: DamageReport;
   readonly directory: DataDirectory;
@@ -38,7 +38,7 @@ export interface ReplacerContext {
 export class Replacer {
   readonly #context: ReplacerContext;
   /** The last request from the data directory for each member. */
-  readonly #requested = new WeakMap<Supervised, Promise<void>>();
+  readonly #requested = new WeakMap<MemberSupervisor, Promise<void>>();
   #poll: Timer | undefined;
   #isClosed = false;
 
@@ -47,7 +47,7 @@ export class Replacer {
   }
 
   /** Rebuilds and starts `member`. Returns the path of its previous files. Rejects with StartError or ClosedError. */
-  replace(member: Supervised): Promise<string | undefined> {
+  replace(member: MemberSupervisor): Promise<string | undefined> {
     return this.#context.requests.enqueue(async () => {
       this.#check(member);
       return await member.restartAfter(() => this.#rebuild(member));
@@ -57,14 +57,14 @@ export class Replacer {
   /** Serves requests in the data directory until `close`. */
   watchRequests(): void {
     const poll = (): void => {
-      for (const member of this.#context.roster.members) void this.serveRequest(member);
+      for (const member of this.#context.membership.members) void this.serveRequest(member);
       this.#poll?.refresh();
     };
     this.#poll = realClock.setTimeout(poll, POLL_MS).unref();
   }
 
   /** Serves the request for `member` in the data directory, if there is one. Never rejects. */
-  async serveRequest(member: Supervised): Promise<void> {
+  async serveRequest(member: MemberSupervisor): Promise<void> {
     const request = new ReplaceRequest(this.#context.directory.memberDirectory(member.name));
     if (!member.isAbsent && request.isPending) this.#requested.set(member, this.#serve(member, request));
     await this.#requested.get(member);
@@ -75,7 +75,7 @@ export class Replacer {
     this.#poll?.close();
   }
 
-  async #serve(member: Supervised, request: ReplaceRequest): Promise<void> {
+  async #serve(member: MemberSupervisor, request: ReplaceRequest): Promise<void> {
     const logFailure = ({ message }: Error): void => {
       if (!this.#isClosed) this.#context.logger.error({ member: member.name }, message);
     };
@@ -94,8 +94,8 @@ export class Replacer {
     }
   }
 
-  #check(member: Supervised): void {
-    const { roster, damage } = this.#context;
+  #check(member: MemberSupervisor): void {
+    const { membership, damage } = this.#context;
     const { name } = member;
     if (this.#isClosed) throw new ClosedError();
     if (member.removed) throw new StartError('KVORUM_MEMBER_REMOVED', `member ${name} was removed from the cluster`);
@@ -104,7 +104,7 @@ export class Replacer {
       throw new StartError('KVORUM_MEMBER_NOT_RUNNING', `the process of member ${name} is not running; ${remedy}`);
     }
     if (damage.isQuorumLost) throw damage.noQuorumError();
-    const { voterIds, members } = roster;
+    const { voterIds, members } = membership;
     const others = members.filter(other => other !== member && voterIds.includes(other.id));
     if (others.filter(({ running, paused }) => running && !paused).length > voterIds.length / 2) return;
     const roles = members.map(other => `${other.name} ${other.role}`).join(', ');
@@ -114,7 +114,7 @@ export class Replacer {
     );
   }
 
-  async #rebuild(member: Supervised): Promise<string | undefined> {
+  async #rebuild(member: MemberSupervisor): Promise<string | undefined> {
     const { requests, directory, durable, logger } = this.#context;
     const path = directory.memberDirectory(member.name);
     try {
@@ -130,11 +130,11 @@ export class Replacer {
   }
 
   /** Creates the member's new files. Returns the member that has copied them. */
-  async #copy(leader: Supervised, member: Supervised, path: string): Promise<Supervised> {
-    const { requests, roster } = this.#context;
+  async #copy(leader: MemberSupervisor, member: MemberSupervisor, path: string): Promise<MemberSupervisor> {
+    const { requests, membership } = this.#context;
     // No checkpoint has the number 0, so this entry changes nothing.
     await requests.send(leader, { release: 0 });
-    const term = Math.max(...roster.members.map(other => other.term));
+    const term = Math.max(...membership.members.map(other => other.term));
     const members = [{ id: BigInt(`0x${member.id}`), directory: clearStaging(path) }];
     const source = requests.topology.copySource(leader);
     const { refusal } = await requests.send(source, { fork: { members, rebuilt_term: BigInt(term) } }, {});

@@ -27,6 +27,6 @@ async function run(dispose: () => unknown): Promise<void> {
   try {
     await dispose();
   } catch {
-    // The cluster is closed or has no quorum. The fixture finds that out when it restores the cluster.
+    // The cluster is closed or has no quorum. The fixture detects that when it restores the cluster.
   }
 }

@@ -5,8 +5,8 @@ import type { MemberReport } from '../../transport/control.js';
 import { nameOf } from '../config/option-names.js';
 import { StartError } from '../start-error.js';
 import type { DamageReport } from './damage-report.js';
-import type { Roster } from './roster.js';
-import type { Supervised } from './supervised.js';
+import type { MembershipManager } from './membership.js';
+import type { MemberSupervisor } from './supervisor.js';
 import type { Topology } from './topology.js';
 
 /** How long a start waits for a leader and for the published attributes of every member. */
@@ -18,15 +18,15 @@ const MEMBER_TABLE_TIMEOUT_MS = 2_000;
 
 /** Starts `starting`, which are all members except those whose process joins later. Rejects with StartError. */
 export async function startMembers(
-  starting: readonly Supervised[],
+  starting: readonly MemberSupervisor[],
   damage: DamageReport,
   topology: Topology,
-  roster: Roster,
+  membership: MembershipManager,
 ): Promise<void> {
   const deferredLogs = starting.map(member => member.deferDamageLog());
-  await openMembers(starting, Math.floor(roster.members.length / 2) + 1);
-  await waitUntilReady(starting, damage, topology, roster);
-  await roster.reconciled;
+  await openMembers(starting, Math.floor(membership.members.length / 2) + 1);
+  await waitUntilReady(starting, damage, topology, membership);
+  await membership.reconciled;
   for (const log of deferredLogs) log();
 }
 
@@ -34,17 +34,17 @@ export async function startMembers(
  * Starts the members and lets one of them campaign. In a new cluster all logs are equal, so it is the member that
  * completes a majority, while the others still start. Otherwise it is the one with the best log, once all have started.
  */
-async function openMembers(members: readonly Supervised[], majority: number): Promise<void> {
-  let founded = 0;
-  const open = async (member: Supervised) => {
+async function openMembers(members: readonly MemberSupervisor[], majority: number): Promise<void> {
+  let bootstrapped = 0;
+  const open = async (member: MemberSupervisor) => {
     const report = await member.boot();
     if (report === undefined) return [];
-    if (report.founded) founded += 1;
-    if (report.founded && founded === majority) member.handle.campaign();
+    if (report.founded) bootstrapped += 1;
+    if (report.founded && bootstrapped === majority) member.handle.campaign();
     return [{ member, report }];
   };
   const opened = (await Promise.all(members.map(open))).flat();
-  if (founded >= majority) return;
+  if (bootstrapped >= majority) return;
   opened.sort((a, b) => compareCandidates(b.report, a.report))[0]?.member.handle.campaign();
 }
 
@@ -53,19 +53,19 @@ function compareCandidates(a: MemberReport, b: MemberReport): number {
 }
 
 async function waitUntilReady(
-  starting: readonly Supervised[],
+  starting: readonly MemberSupervisor[],
   damage: DamageReport,
   topology: Topology,
-  roster: Roster,
+  membership: MembershipManager,
 ): Promise<void> {
   const startMs = realClock.nowMs();
-  const hasAbsent = roster.members.some(member => !starting.includes(member) && member.handle.starts === 0);
-  const majority = Math.floor(roster.members.length / 2) + 1;
+  const hasAbsent = membership.members.some(member => !starting.includes(member) && member.handle.starts === 0);
+  const majority = Math.floor(membership.members.length / 2) + 1;
   const waiting = new Set(starting);
   for (;;) {
     const elapsedMs = realClock.nowMs() - startMs;
     const intact = starting.filter(member => member.damage === undefined);
-    const knowsVoters = roster.voterIds.length > 0 || intact.length === 0 || elapsedMs >= MEMBER_TABLE_TIMEOUT_MS;
+    const knowsVoters = membership.voterIds.length > 0 || intact.length === 0 || elapsedMs >= MEMBER_TABLE_TIMEOUT_MS;
     if (knowsVoters && damage.isQuorumLost) throw damage.noQuorumError();
     // The quorum needs a member that can only join once this start has returned.
     if (hasAbsent && intact.length < majority && !damage.isQuorumLost) return;
@@ -77,18 +77,18 @@ async function waitUntilReady(
       if (hasAbsent) return;
       throw damage.noQuorumError();
     }
-    if (elapsedMs >= READY_TIMEOUT_MS) throw noLeader();
+    if (elapsedMs >= READY_TIMEOUT_MS) throw noLeaderError();
     const poll = new AbortController();
     // A member that was removed just before the last stop learns of it now, and is not waited for.
     const ready = pending.map(member =>
-      Promise.race([member.handle.ready, member.retired]).then(() => waiting.delete(member)),
+      Promise.race([member.handle.ready, member.whenRemoved]).then(() => waiting.delete(member)),
     );
     await Promise.race([...ready, sleep(realClock, POLL_MS, { signal: poll.signal })]);
     poll.abort();
   }
 }
 
-function noLeader(): StartError {
+function noLeaderError(): StartError {
   const message = `no leader after ${READY_TIMEOUT_MS / 1000} s; run with ${nameOf('logLevel')} debug to see why`;
   return new StartError('KVORUM_NO_LEADER', message);
 }

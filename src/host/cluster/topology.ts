@@ -1,16 +1,16 @@
 /**
- * Which member leads and which members it reaches, as the host sees it.
+ * The host's view of which member leads and which members it reaches.
  *
  * A leader that was just partitioned still believes that it leads for up to an election timeout. The host knows the
- * faults of all links, so it can tell at once that such a leader has no quorum.
+ * faults of all links, so it detects immediately that such a leader has no quorum.
  */
 import { ClosedError } from '../../client/client.js';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { Cell, Role } from '../../transport/control.js';
+import type { MembershipManager } from './membership.js';
 import type { Mesh } from './mesh.js';
-import type { Roster } from './roster.js';
-import type { Supervised } from './supervised.js';
+import type { MemberSupervisor } from './supervisor.js';
 
 /** How often the members' status cells are read during a wait. */
 const POLL_MS = 5;
@@ -19,14 +19,14 @@ const LOSSY_PERMILLE = 300;
 
 export class Topology {
   readonly #mesh: Mesh;
-  readonly #roster: Roster;
+  readonly #membership: MembershipManager;
   readonly #electionTimeoutMs: number;
   readonly #isClosed: () => boolean;
 
-  constructor(mesh: Mesh, roster: Roster, electionTimeoutMs: number, isClosed: () => boolean) {
+  constructor(mesh: Mesh, membership: MembershipManager, electionTimeoutMs: number, isClosed: () => boolean) {
     this.#isClosed = isClosed;
     this.#mesh = mesh;
-    this.#roster = roster;
+    this.#membership = membership;
     this.#electionTimeoutMs = electionTimeoutMs;
   }
 
@@ -35,34 +35,36 @@ export class Topology {
     return Math.max(10_000, 4 * this.#electionTimeoutMs);
   }
 
-  /** Of the active members that believe they lead, the one with the highest term. */
-  leader(): Supervised | undefined {
-    let leader: Supervised | undefined;
-    for (const member of this.#roster.members) {
+  /** Returns the active member with the highest term among those that believe they lead. */
+  leader(): MemberSupervisor | undefined {
+    let leader: MemberSupervisor | undefined;
+    for (const member of this.#membership.members) {
       if (!isActive(member) || member.handle.cells.get(Cell.role) !== Role.leader) continue;
       if (leader === undefined || member.term > leader.term) leader = member;
     }
     return leader;
   }
 
-  /** The leader. Without one, another member, which is active if any is. */
-  preferredMember(): Supervised {
-    const { members } = this.#roster;
-    return this.leader() ?? members.find(member => isActive(member) && !member.removed) ?? (members[0] as Supervised);
+  /** Returns the leader. Without one, returns another member, which is active if any is. */
+  preferredMember(): MemberSupervisor {
+    const { members } = this.#membership;
+    return (
+      this.leader() ?? members.find(member => isActive(member) && !member.removed) ?? (members[0] as MemberSupervisor)
+    );
   }
 
-  /** The leader, if it is connected to a majority of the voters. */
-  #leaderWithQuorum(): Supervised | undefined {
+  /** Returns the leader if it is connected to a majority of the voters. */
+  #leaderWithQuorum(): MemberSupervisor | undefined {
     const leader = this.leader();
     if (leader === undefined || leader.removed) return undefined;
-    const { voterIds } = this.#roster;
+    const { voterIds } = this.#membership;
     const connected = this.connectedTo(leader).filter(({ id }) => voterIds.includes(id));
     return connected.length > voterIds.length / 2 ? leader : undefined;
   }
 
-  /** The active members that exchange messages with `leader`, including the leader. */
-  connectedTo(leader: Supervised): Supervised[] {
-    return this.#roster.members.filter(
+  /** Returns the active members that exchange messages with `leader`, including the leader. */
+  connectedTo(leader: MemberSupervisor): MemberSupervisor[] {
+    return this.#membership.members.filter(
       member =>
         isActive(member) &&
         !member.removed &&
@@ -70,8 +72,8 @@ export class Topology {
     );
   }
 
-  /** The connected members that no injected fault keeps far behind `leader`. They are worth waiting for. */
-  keepingUpWith(leader: Supervised): Supervised[] {
+  /** Returns the connected members that no injected fault keeps far behind `leader`. They are worth waiting for. */
+  keepingUpWith(leader: MemberSupervisor): MemberSupervisor[] {
     const slowMs = this.#electionTimeoutMs / 2;
     return this.connectedTo(leader).filter(member => {
       const { delayMs, isFull } = member.handle.diskFaults;
@@ -81,8 +83,10 @@ export class Topology {
     });
   }
 
-  /** The member that is to copy its state. It makes no turn meanwhile, which the cluster tolerates best in a follower. */
-  copySource(leader: Supervised): Supervised {
+  /**
+   * Chooses the member that copies its state. The copy blocks its loop, which the cluster tolerates best in a follower.
+   */
+  copySource(leader: MemberSupervisor): MemberSupervisor {
     return this.keepingUpWith(leader).find(member => member !== leader) ?? leader;
   }
 
@@ -93,9 +97,9 @@ export class Topology {
    */
   async waitForLeader(
     deadlineMs: number,
-    isWanted: (leader: Supervised) => boolean = () => true,
+    isWanted: (leader: MemberSupervisor) => boolean = () => true,
     signal?: AbortSignal,
-  ): Promise<Supervised | undefined> {
+  ): Promise<MemberSupervisor | undefined> {
     for (;;) {
       if (this.#isClosed()) throw new ClosedError();
       const leader = this.#leaderWithQuorum();
@@ -105,16 +109,16 @@ export class Topology {
     }
   }
 
-  #isFollowed(leader: Supervised): boolean {
+  #isFollowed(leader: MemberSupervisor): boolean {
     const { position } = leader.handle;
     return this.keepingUpWith(leader).every(({ handle }) => handle.cells.get(Cell.leaderPosition) === position);
   }
 
-  #faultsBetween(one: Supervised, other: Supervised) {
+  #faultsBetween(one: MemberSupervisor, other: MemberSupervisor) {
     return this.#mesh.faultsBetween(one.handle.position, other.handle.position);
   }
 }
 
-function isActive({ running, paused }: Supervised): boolean {
+function isActive({ running, paused }: MemberSupervisor): boolean {
   return running && !paused;
 }

@@ -20,9 +20,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { Cluster } from '../cluster/cluster.js';
-import type { Supervised } from '../cluster/supervised.js';
+import type { MemberSupervisor } from '../cluster/supervisor.js';
 import type { Founder } from '../config/options.js';
-import { peekDescription, memberFolderName, writeDescription } from '../data/description.js';
+import { memberFolderName, peekDescription, writeDescription } from '../data/description.js';
 import type { MemberRecord } from '../logger.js';
 import { StartError } from '../start-error.js';
 import { Channel, type FromHost, type JoinRequest, type Sockets, type ToHost } from './channel.js';
@@ -139,7 +139,7 @@ class MembersHost {
             'restore each from the same snapshot',
         );
       }
-      const member = cluster.members.find(each => each.name === name) as Supervised | undefined;
+      const member = cluster.members.find(each => each.name === name) as MemberSupervisor | undefined;
       if (member === undefined)
         throw new StartError('KVORUM_MEMBER_REMOVED', `member ${name} was removed from the cluster`);
       if (session.isLeaving) return;
@@ -155,7 +155,7 @@ class MembersHost {
       this.#started.add(name);
       this.#writeDescriptions();
       channel.send({ started: { id: member.id, sockets: this.#socketsOf(request, name) } });
-      void member.retired.then(() => {
+      void member.whenRemoved.then(() => {
         channel.send('removed');
         this.#writeDescriptions();
       });
@@ -170,7 +170,7 @@ class MembersHost {
     if (name === undefined || session === undefined || session.isLeaving) return;
     session.isLeaving = true;
     const cluster = await this.#cluster?.catch(() => undefined);
-    const member = cluster?.members.find(each => each.name === name) as Supervised | undefined;
+    const member = cluster?.members.find(each => each.name === name) as MemberSupervisor | undefined;
     if (member !== undefined) member.isAbsent = true;
     await (isGraceful ? member?.stop() : member?.kill())?.catch(() => undefined);
     if (cluster !== undefined) this.#writeDescriptions();
@@ -219,7 +219,9 @@ class MembersHost {
         const request = requests.find(each => each.name === name);
         const { plain, secure, metrics } = this.#socketsOf(requests[0] as JoinRequest, name);
         return {
-          name, peerUrls, startsLater: request === undefined,
+          name,
+          peerUrls,
+          startsLater: request === undefined,
           listenClientUrls: [`unix://${plain}`, ...(isSecure ? [`unixs://${secure}`] : [])],
           listenMetricsUrls: [`unix://${metrics}`],
           ...(request && { advertiseClientUrls: request.clientUrls }),
@@ -230,7 +232,7 @@ class MembersHost {
       logOutputs: [hostLogPath(this.#directory)],
       keepProcessAlive: true,
     });
-    for (const member of cluster.members as Supervised[]) member.isAbsent = !this.#sessions.has(member.name);
+    for (const member of cluster.members as MemberSupervisor[]) member.isAbsent = !this.#sessions.has(member.name);
     return cluster;
   }
 

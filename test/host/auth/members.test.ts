@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { EtcdError } from '../../../src/client/channel.js';
-import type { Supervised } from '../../../src/host/cluster/supervised.js';
+import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
 import { type CallContext, callMember, SERVER_CONTEXT } from '../../../src/host/member/call.js';
 import type { MemberPort, StreamWaiter } from '../../../src/host/member/port.js';
 import type { Cluster, ClusterOptions } from '../../../src/index.js';
@@ -51,7 +51,7 @@ class Fixture {
   }
 
   get ports(): MemberPort[] {
-    return this.cluster.members.map(member => (member as Supervised).handle.port);
+    return this.cluster.members.map(member => (member as MemberSupervisor).handle.port);
   }
 
   /** Calls member `at` and returns the response or the error text. */

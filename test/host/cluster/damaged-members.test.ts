@@ -14,7 +14,7 @@ import {
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
-import type { Supervised } from '../../../src/host/cluster/supervised.js';
+import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
 import { Cell } from '../../../src/transport/control.js';
 import { followerOf, leaderOf, startTestCluster, until } from '../../support/cluster.js';
 import { assertIntact, damage, newDirectory, previousFiles, stoppedCluster } from './damage.js';
@@ -112,7 +112,7 @@ test('replacing the leader keeps checkpoints and forks working, also in one thre
 test('a replaced member has the entries that it acknowledged, and has used its vote', async t => {
   const cluster = await startTestCluster(t, { electionTimeoutMs: 500 });
   const leader = leaderOf(cluster);
-  const [replaced, other] = cluster.members.filter(member => member !== leader) as [Supervised, Supervised];
+  const [replaced, other] = cluster.members.filter(member => member !== leader) as [MemberSupervisor, MemberSupervisor];
   await other.stop();
   await cluster.client().put('k', 'v');
   await assert.rejects(cluster.replaceMember(replaced), { code: 'KVORUM_NO_LEADER' });
@@ -151,7 +151,7 @@ test("a member's folder that is a symbolic link is rebuilt at the link's target"
 test('automatic restarts end when a member finds damage', async t => {
   const options = { dataDir: await stoppedCluster(), electionTimeoutMs: 10_000 };
   const cluster = await startTestCluster(t, options);
-  const member = followerOf(cluster) as Supervised;
+  const member = followerOf(cluster) as MemberSupervisor;
   // The member dies of its disk, and the automatic restart finds the damage.
   writeFileSync(join(options.dataDir, member.name, 'stamp'), '');
   member.disk({ failNextSync: true });

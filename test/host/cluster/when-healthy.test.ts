@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EtcdError } from '../../../src/client/client.js';
-import { whenHealthy } from '../../../src/host/cluster/when-healthy.js';
+import { retryUntilHealthy } from '../../../src/host/cluster/when-healthy.js';
 import { GrpcCode } from '../../../src/wire/errors.js';
 
 const unhealthy = new EtcdError(GrpcCode.Unavailable, 'etcdserver: unhealthy cluster');
@@ -9,7 +9,7 @@ const late = new EtcdError(GrpcCode.DeadlineExceeded, 'context deadline exceeded
 
 /** A change that fails with each of `errors` in turn, and is then accepted. */
 function attempts(errors: Error[], deadlineMs = Number.POSITIVE_INFINITY): Promise<string> {
-  return whenHealthy(deadlineMs, new AbortController().signal, async () => {
+  return retryUntilHealthy(deadlineMs, new AbortController().signal, async () => {
     if (errors.length > 0) throw errors.shift();
     return 'accepted';
   });

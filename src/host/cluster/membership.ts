@@ -5,7 +5,7 @@
  * change, and the host starts and stops threads accordingly.
  *
  *     listed, no thread here ──> endpoint ──> cluster.json ──> links ──> thread with an empty store, which catches up
- *     thread, not listed     ──> cluster.json ──> a second later: endpoint and thread end, links and data are removed
+ *     thread, not listed     ──> cluster.json ──> a second later: endpoint and thread stop, links and data are removed
  *
  * In etcd, a member added by `etcdctl member add` waits until an operator starts its process. Here there is no process
  * to start, so the member gets a thread and a free port at once, unless `startAddedMembers` is false. `add` does both
@@ -35,20 +35,40 @@ import type { OpenTls } from '../tls/open.js';
 import { checkOptionsArgument, checkTimeout, findMember } from './arguments.js';
 import type { Mesh } from './mesh.js';
 import { SerialQueue } from './serial-queue.js';
-import type { MemberRef, Supervised } from './supervised.js';
-import { whenHealthy } from './when-healthy.js';
+import type { MemberRef, MemberSupervisor } from './supervisor.js';
+import { retryUntilHealthy } from './when-healthy.js';
 
-/** Options of a new member. */
+/** Options of {@link Cluster.addMember}. */
 export interface AddMemberOptions {
-  /** The default is the next of m1, m2, … that was never used. */
+  /**
+   * The member's name: 1 to 64 letters, digits, dots, dashes or underscores.
+   *
+   * @default the next of m1, m2, … that was never used
+   */
   readonly name?: string;
-  /** The member gets all data but does not vote until it is promoted. */
+  /**
+   * Adds a learner, which receives all data but does not vote until it is promoted.
+   *
+   * @default false
+   */
   readonly learner?: boolean;
-  /** The client port on 127.0.0.1; by default a free one. */
+  /**
+   * The client port on 127.0.0.1.
+   *
+   * @default 0, which selects a free port
+   */
   readonly port?: number;
-  /** They determine the member's id; nothing listens there. By default one that no other member has. */
+  /**
+   * The peer URLs, which determine the member's id. kvorum does not listen on them.
+   *
+   * @default a URL that no other member has
+   */
   readonly peerUrls?: readonly string[];
-  /** How long to wait for a healthy cluster, and for the member to be ready; by default 30 s. */
+  /**
+   * Maximum wait in milliseconds for a healthy cluster and for the member to be ready.
+   *
+   * @default 30000
+   */
   readonly timeoutMs?: number;
 }
 
@@ -60,8 +80,8 @@ const ADD_MEMBER_TYPES: OptionTypes<AddMemberOptions> = {
   timeoutMs: 'number',
 };
 
-/** What the roster needs of the cluster. */
-export interface RosterContext {
+/** The parts of the cluster that membership changes need. */
+export interface MembershipContext {
   readonly directory: DataDirectory;
   readonly resolved: ResolvedOptions;
   readonly auth: HostAuth;
@@ -69,14 +89,14 @@ export interface RosterContext {
   readonly logger: Logger;
   readonly tls: OpenTls | undefined;
   readonly client: EtcdClient;
-  /** Creates the member for an identity and an open endpoint, with its place in the mesh, but without a thread. */
-  readonly seat: (identity: MemberIdentity, endpoint: Endpoint) => Supervised;
+  /** Creates the member for an identity and an open endpoint, and adds it to the mesh. Does not start its thread. */
+  readonly createMember: (identity: MemberIdentity, endpoint: Endpoint) => MemberSupervisor;
 }
 
-/** How long a removed member continues, as etcd's process does, so that its clients hear of the removal. */
-const removedStopMs = 1_000;
+/** How long a removed member keeps running, as etcd's process does, so that its clients are notified of the removal. */
+const REMOVED_STOP_DELAY_MS = 1_000;
 
-const addTimeoutMs = 30_000;
+const CHANGE_TIMEOUT_MS = 30_000;
 
 const MEMBER_NAME = /^[\w.-]{1,64}$/;
 
@@ -84,8 +104,8 @@ interface Reservation {
   readonly peerUrls: readonly string[];
   readonly name: string;
   readonly endpoint: Endpoint;
-  readonly started: Deferred<Supervised>;
-  /** The endpoint belongs to a member now. */
+  readonly started: Deferred<MemberSupervisor>;
+  /** Whether a member has taken over the endpoint. */
   taken: boolean;
 }
 
@@ -95,10 +115,10 @@ interface Deferred<T> {
   readonly reject: (error: unknown) => void;
 }
 
-export class Roster {
+export class MembershipManager {
   /** In the order in which they were added. The cluster's `members` is this array. */
-  readonly members: Supervised[] = [];
-  readonly #context: RosterContext;
+  readonly members: MemberSupervisor[] = [];
+  readonly #context: MembershipContext;
   readonly #closed = new AbortController();
   #description: Omit<ClusterDescription, 'formatVersion'>;
   #listed: readonly Member[] = [];
@@ -107,10 +127,10 @@ export class Roster {
   readonly #additions = new SerialQueue();
   #reservation: Reservation | undefined;
 
-  constructor(context: RosterContext, description: Omit<ClusterDescription, 'formatVersion'>) {
+  constructor(context: MembershipContext, description: Omit<ClusterDescription, 'formatVersion'>) {
     this.#context = context;
     this.#description = description;
-    // The first log entries add the founding members. Until they are applied, a member table is incomplete.
+    // The first log entries add the initial members. Until they are applied, a member table is incomplete.
     this.#membersIndex = description.membersIndex ?? description.members.length;
   }
 
@@ -124,8 +144,8 @@ export class Roster {
     return this.#listed.filter(({ isLearner }) => !isLearner).map(({ id }) => id.toString(16));
   }
 
-  /** Every member has created its store. */
-  founded(): void {
+  /** Records that every member has created its store. */
+  markBootstrapped(): void {
     const { complete, added } = this.#description;
     if (complete && (added ?? []).every(member => member.complete)) return;
     const completed = added && { added: added.map(member => ({ ...member, complete: true })) };
@@ -138,10 +158,10 @@ export class Roster {
   }
 
   /**
-   * The member `from` has sent its member table. If it is not in its own table, the table is ignored: it comes from
-   * that member's disk, and other members may not have it yet.
+   * Handles the member table that member `from` has sent. If that member is not in its own table, the table is ignored:
+   * it comes from that member's disk, and other members may not have it yet.
    */
-  heard(from: bigint, appliedIndex: number, list: Uint8Array): void {
+  onMemberTable(from: bigint, appliedIndex: number, list: Uint8Array): void {
     if (appliedIndex < this.#membersIndex) return;
     const { members } = decode('etcdserverpb.MemberListResponse', Buffer.from(list));
     if (!members.some(({ ID }) => ID === from)) return;
@@ -160,44 +180,44 @@ export class Roster {
    * Adds a member to the cluster and starts it. Resolves when it is ready. Rejects with EtcdError or StartError.
    * Members are added one at a time, because etcd's checks for the next one need the last one to run.
    */
-  async add(options: AddMemberOptions = {}): Promise<Supervised> {
+  async add(options: AddMemberOptions = {}): Promise<MemberSupervisor> {
     checkOptionsArgument("addMember({ name: 'm4' })", options, ADD_MEMBER_TYPES);
     return await this.#additions.run(() => this.#add(options));
   }
 
-  /** Removes a member from the cluster. Resolves when its thread has ended. Rejects with EtcdError or StartError. */
-  async remove(member: MemberRef, timeoutMs = addTimeoutMs): Promise<void> {
+  /** Removes a member from the cluster. Resolves when its thread has exited. Rejects with EtcdError or StartError. */
+  async remove(member: MemberRef, timeoutMs = CHANGE_TIMEOUT_MS): Promise<void> {
     const deadlineMs = realClock.nowMs() + timeoutMs;
-    const id = this.#idOf(member);
-    const seated = this.members.find(other => other.id === id.toString(16));
-    await whenHealthy(deadlineMs, this.#closed.signal, restMs =>
-      this.#context.client.memberRemove(id, { timeoutMs: restMs }),
+    const id = this.#resolveId(member);
+    const local = this.members.find(other => other.id === id.toString(16));
+    await retryUntilHealthy(deadlineMs, this.#closed.signal, remainingMs =>
+      this.#context.client.memberRemove(id, { timeoutMs: remainingMs }),
     );
-    await Promise.race([seated?.retired, this.#late(deadlineMs)]);
+    await Promise.race([local?.whenRemoved, this.#waitForDeadline(deadlineMs)]);
   }
 
-  /** Promotes a learner to a voter, after waiting a while until it is in sync. Rejects with EtcdError or StartError. */
-  async promote(member: MemberRef, timeoutMs = addTimeoutMs): Promise<void> {
+  /** Promotes a learner to a voter, and retries until it is in sync. Rejects with EtcdError or StartError. */
+  async promote(member: MemberRef, timeoutMs = CHANGE_TIMEOUT_MS): Promise<void> {
     const deadlineMs = realClock.nowMs() + timeoutMs;
-    const id = this.#idOf(member);
-    await whenHealthy(deadlineMs, this.#closed.signal, restMs =>
-      this.#context.client.memberPromote(id, { timeoutMs: restMs }),
+    const id = this.#resolveId(member);
+    await retryUntilHealthy(deadlineMs, this.#closed.signal, remainingMs =>
+      this.#context.client.memberPromote(id, { timeoutMs: remainingMs }),
     );
   }
 
-  /** From now on starts and removes no member. Resolves when nothing is under way. */
+  /** Stops starting and removing members. Resolves when no change is in progress. */
   async close(): Promise<void> {
     this.#closed.abort(new ClosedError());
     await this.#work;
-    await Promise.all(this.members.filter(member => member.removed).map(member => member.retired));
+    await Promise.all(this.members.filter(member => member.removed).map(member => member.whenRemoved));
   }
 
   async #add({
     learner = false,
     port = 0,
-    timeoutMs = addTimeoutMs,
+    timeoutMs = CHANGE_TIMEOUT_MS,
     ...options
-  }: AddMemberOptions): Promise<Supervised> {
+  }: AddMemberOptions): Promise<MemberSupervisor> {
     checkTimeout(timeoutMs);
     if (!Number.isInteger(port) || port < 0 || port > 65_535) {
       throw invalidOption(`port must be an integer from 0 (any free port) to 65535, not ${port}`);
@@ -209,22 +229,22 @@ export class Roster {
     const deadlineMs = realClock.nowMs() + timeoutMs;
     const name = options.name ?? this.#freeName();
     if (!this.#isFree(name))
-      throw new StartError('KVORUM_MEMBER_EXISTS', `a member or directory ${name} exists already; choose another name`);
-    const given = options.peerUrls ?? [freePeerUrl(this.#usedPeerUrls())];
-    // In the form in which the members list them. They refuse invalid URLs.
-    const peerUrls = canonicalPeerUrls(given) ?? given;
+      throw new StartError('KVORUM_MEMBER_EXISTS', `a member or directory ${name} already exists; choose another name`);
+    const requestedUrls = options.peerUrls ?? [freePeerUrl(this.#usedPeerUrls())];
+    // Normalized as the members list them. The members reject invalid URLs.
+    const peerUrls = canonicalPeerUrls(requestedUrls) ?? requestedUrls;
     const endpoint = await this.#bind({ host: '127.0.0.1', port, secure: this.#context.resolved.secureAdded });
     const reservation: Reservation = { peerUrls, name, endpoint, started: deferred(), taken: false };
     this.#reservation = reservation;
     try {
-      await whenHealthy(deadlineMs, this.#closed.signal, callMs =>
-        this.#context.client.memberAdd(peerUrls, { learner, timeoutMs: callMs }),
+      await retryUntilHealthy(deadlineMs, this.#closed.signal, remainingMs =>
+        this.#context.client.memberAdd(peerUrls, { learner, timeoutMs: remainingMs }),
       );
-      const late = this.#late(deadlineMs);
-      const member = await Promise.race([reservation.started.promise, late]);
+      const deadline = this.#waitForDeadline(deadlineMs);
+      const member = await Promise.race([reservation.started.promise, deadline]);
       if (member === undefined)
         throw new StartError('KVORUM_MEMBER_UNRESPONSIVE', `${name} was added, but has not started; see the log`);
-      await Promise.race([member.handle.ready, member.retired, late]);
+      await Promise.race([member.handle.ready, member.whenRemoved, deadline]);
       return member;
     } finally {
       this.#reservation = undefined;
@@ -236,24 +256,25 @@ export class Roster {
     if (this.#closed.signal.aborted) return;
     for (const member of this.members) {
       const listed = this.#listed.some(({ id }) => id.toString(16) === member.id);
-      if (!listed && !member.removed) this.#retire(member).catch(error => this.#report(error, member.id));
+      if (!listed && !member.removed)
+        this.#removeLocalMember(member).catch(error => this.#logFailure(error, member.id));
     }
     for (const listed of this.#listed) {
       const known = [...this.members, ...this.#description.members];
       if (known.some(({ id }) => id === listed.id.toString(16))) continue;
-      const isReserved = sameTexts(this.#reservation?.peerUrls ?? [], listed.peerUrls);
+      const isReserved = areEqual(this.#reservation?.peerUrls ?? [], listed.peerUrls);
       const reservation = isReserved ? this.#reservation : undefined;
       if (reservation === undefined && !this.#context.resolved.startAddedMembers) continue;
       try {
         await this.#start(listed, reservation);
       } catch (error) {
         reservation?.started.reject(error);
-        this.#report(error, listed.id.toString(16));
+        this.#logFailure(error, listed.id.toString(16));
       }
     }
   }
 
-  #report(error: unknown, id: string): void {
+  #logFailure(error: unknown, id: string): void {
     this.#context.logger.error({ err: error, 'remote-peer-id': id }, 'failed to follow a membership change');
   }
 
@@ -269,7 +290,7 @@ export class Roster {
     const others = (this.#description.added ?? []).filter(other => other.id !== id);
     this.#record({ ...this.#description, added: [...others, entry], membersIndex: this.#membersIndex });
     const identity = { id: listed.id, name, peerUrls: listed.peerUrls, clientUrls: [endpoint.url] };
-    const member = this.#context.seat(identity, endpoint);
+    const member = this.#context.createMember(identity, endpoint);
     this.#context.logger.info(
       { member: name, 'local-member-id': id, endpoint: endpoint.url },
       'starting an added member',
@@ -282,7 +303,7 @@ export class Roster {
     reservation?.started.resolve(member);
   }
 
-  async #retire(member: Supervised): Promise<void> {
+  async #removeLocalMember(member: MemberSupervisor): Promise<void> {
     const { directory, logger, mesh } = this.#context;
     const { id, name } = member;
     member.removed = true;
@@ -290,32 +311,32 @@ export class Roster {
       { member: name, 'local-member-id': id },
       'the member has been permanently removed from the cluster; stopping it',
     );
-    const wasFounding = this.#description.members.some(other => other.id === id);
+    const wasInitial = this.#description.members.some(other => other.id === id);
     this.#record({
       ...this.#description,
-      removed: [...(this.#description.removed ?? []), ...(wasFounding ? [id] : [])],
+      removed: [...(this.#description.removed ?? []), ...(wasInitial ? [id] : [])],
       added: (this.#description.added ?? []).filter(other => other.id !== id),
       membersIndex: this.#membersIndex,
     });
-    await sleep(realClock, removedStopMs, { signal: this.#closed.signal }).catch(() => undefined);
-    await member.endpointClose(0);
-    await member.retire();
+    await sleep(realClock, REMOVED_STOP_DELAY_MS, { signal: this.#closed.signal }).catch(() => undefined);
+    await member.closeEndpoint(0);
+    await member.shutDown();
     this.members.splice(this.members.indexOf(member), 1);
     const { position } = member.handle;
     mesh.leave(position);
     for (const { handle } of this.members) handle.disconnect(position);
     directory.removeMemberDirectory(name);
-    member.hasRetired();
+    member.markRemoved();
   }
 
   /** Resolves at the deadline, or when the cluster is closed. */
-  #late(deadlineMs: number): Promise<undefined> {
+  #waitForDeadline(deadlineMs: number): Promise<undefined> {
     const options = { ref: false, signal: this.#closed.signal };
     return sleep(realClock, deadlineMs - realClock.nowMs(), options).catch(() => undefined);
   }
 
-  /** A member that was added but has no thread here can be named by its id. */
-  #idOf(member: MemberRef): bigint {
+  /** Returns a member's id. A member that was added but has no thread here can be named by its id. */
+  #resolveId(member: MemberRef): bigint {
     const listed = this.#listed.find(({ id }) => id.toString(16) === member);
     return listed?.id ?? BigInt(`0x${findMember(this.members, member).id}`);
   }
@@ -348,8 +369,8 @@ export class Roster {
   }
 
   /**
-   * Names are directories. If a removed member's directory is still there because the host was killed, its name is not
-   * reused.
+   * Whether `name` is unused. Names are directories: if a removed member's directory is still there because the host
+   * was killed, its name is not reused.
    */
   #isFree(name: string): boolean {
     const { members, added = [] } = this.#description;
@@ -359,18 +380,18 @@ export class Roster {
   }
 }
 
-function sameTexts(left: readonly string[], right: readonly string[]): boolean {
+function areEqual(left: readonly string[], right: readonly string[]): boolean {
   return left.length === right.length && left.every((text, at) => text === right[at]);
 }
 
 function deferred<T>(): Deferred<T> {
   let resolve: (value: T) => void = () => undefined;
   let reject: (error: unknown) => void = () => undefined;
-  const promise = new Promise<T>((fulfil, fail) => {
-    resolve = fulfil;
+  const promise = new Promise<T>((fulfill, fail) => {
+    resolve = fulfill;
     reject = fail;
   });
-  // The owner may be waiting for something else when this fails, which must not end the process.
+  // The owner may be awaiting something else when this rejects, which must not crash the process.
   promise.catch(() => undefined);
   return { promise, resolve, reject };
 }

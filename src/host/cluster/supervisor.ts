@@ -1,9 +1,9 @@
 /**
- * One member of the host with its thread and endpoint. It is kept running until the user, the cluster or its removal
- * stops it.
+ * Supervises one member with its thread and endpoint, and keeps it running until the user stops it, the cluster closes
+ * or the member is removed.
  *
  *     boot / start ──> up ──stop, kill, close──> down
- *                       \ ──thread dies──> endpoint closed, a growing delay, up again
+ *                       \ ──thread dies──> endpoint closed, exponential backoff, up again
  *                       \ ──files are damaged──> endpoint closed, down until the next start
  *
  * Starts and stops may be requested at any moment, also during a restart. They run one at a time, in their order, and
@@ -31,20 +31,20 @@ import { invalidOption, StartError } from '../start-error.js';
 import { checkNoArgument, checkOptionsArgument } from './arguments.js';
 import { SerialQueue } from './serial-queue.js';
 
-/** The delays before a member that keeps dying is restarted. They double from the first to the last. */
-const restartPauseMs = { first: 100, last: 5_000 } as const;
+/** The backoff before a member that keeps dying is restarted. It doubles from `first` to `last`. */
+const RESTART_BACKOFF_MS = { first: 100, last: 5_000 } as const;
 
-/** The longest delay that can be set for syncs of the disk. */
-const delayMsMax = 60_000;
+/** The longest delay that can be injected into an fsync. */
+const DISK_DELAY_MS_MAX = 60_000;
 
-/** How long `member.start()` waits until the member knows a leader. */
-const startedReadyMs = 2_000;
+/** Maximum time that `member.start()` waits for the member to know a leader. */
+const START_READY_TIMEOUT_MS = 2_000;
 
-/** After running this long, a member starts again with the shortest delay. */
-const forgivenAfterMs = 60_000;
+/** After a member has run this long, its backoff is reset. */
+const BACKOFF_RESET_MS = 60_000;
 
-/** How long open calls may continue when the cluster closes. Closing takes less than 5 s in total. */
-export const closeGraceMs = 1_500;
+/** Grace period for in-flight calls when the cluster closes. Closing takes less than 5 s in total. */
+export const CLOSE_GRACE_MS = 1_500;
 
 export type { DiskFaults } from '../../transport/disk-faults.js';
 
@@ -65,7 +65,11 @@ export interface ClusterMember {
   readonly running: boolean;
   /** The damage to the member's files that keeps it down, with the file's path; undefined if none was found. */
   readonly damage: string | undefined;
-  /** Stops the member gracefully: its store is committed and its endpoint closed. It stays down until `start`. */
+  /**
+   * Stops the member gracefully: its store is committed and its endpoint closed. It stays down until `start`.
+   *
+   * @returns A promise that resolves when the member has stopped.
+   */
   stop(): Promise<void>;
   /**
    * Starts a stopped, killed or failed member on the same endpoint, and waits up to 2 s until it knows a leader. It may
@@ -75,7 +79,15 @@ export interface ClusterMember {
    * `KVORUM_ADDRESS_IN_USE` or `KVORUM_START_FAILED`.
    */
   start(): Promise<void>;
-  /** Ends the member at once, as kill -9 would end its process. It stays down until `start`. */
+  /**
+   * Stops the member immediately, as `kill -9` would stop its process. It stays down until `start`.
+   *
+   * @returns A promise that resolves when the member has stopped.
+   * @example
+   * const leader = await cluster.waitForLeader();
+   * await leader.kill();
+   * await cluster.waitForLeader({ not: leader });
+   */
   kill(): Promise<void>;
   /** Whether the member is paused. */
   readonly paused: boolean;
@@ -90,17 +102,20 @@ export interface ClusterMember {
   /** Resumes a paused member. */
   resume(): void;
   /**
-   * Sets the faults of the member's disk. They replace the previous ones and outlive restarts. `{}` ends them, including
-   * a delay in progress. A full disk takes effect within a tenth of a second.
+   * Injects faults into the member's disk. They replace the previous ones and persist across restarts. A full disk
+   * takes effect within 100 ms.
    *
+   * @param faults - The faults. `{}` clears them, including a delay in progress.
    * @throws {@link StartError} with `KVORUM_INVALID_OPTION` or `KVORUM_INVALID_ARGUMENT`.
+   * @example
+   * cluster.member('m1').disk({ delayMs: 200 });
    */
   disk(faults: Partial<DiskFaults>): void;
 }
 
 const DISK_FAULT_TYPES: OptionTypes<DiskFaults> = { delayMs: 'number', failNextSync: 'boolean', full: 'boolean' };
 
-/** By the value of Cell.role. */
+/** Indexed by the value of Cell.role. */
 const ROLE_NAMES = ['follower', 'pre-candidate', 'candidate', 'leader'];
 
 /** The cluster's callbacks for one member. */
@@ -111,12 +126,12 @@ export interface SupervisorCallbacks extends Pick<HandleCallbacks, 'gone' | 'mem
   readonly replaceMember: ReplaceMember;
 }
 
-export class Supervised implements ClusterMember {
+export class MemberSupervisor implements ClusterMember {
   readonly name: string;
   readonly id: string;
   readonly handle: MemberHandle;
-  /** Resolves when the member was removed from the cluster and its thread has ended. */
-  readonly retired: Promise<void>;
+  /** Resolves when the member was removed from the cluster and its thread has exited. */
+  readonly whenRemoved: Promise<void>;
   /** The member was removed from the cluster, or is being removed. */
   removed = false;
   /** The member belongs to a `kvorum-etcd` process that is not running. */
@@ -126,7 +141,7 @@ export class Supervised implements ClusterMember {
   readonly #endpoint: Endpoint;
   readonly #logger: Logger;
   /** Whether the last request was for the member to be up. */
-  #wanted = false;
+  #shouldRun = false;
   #isClosed = false;
   /** The starts and stops that were requested. */
   readonly #transitions = new SerialQueue();
@@ -134,7 +149,7 @@ export class Supervised implements ClusterMember {
   #logsDamage = true;
   #deaths = 0;
   #upSinceMs = 0;
-  #hasRetired: () => void = () => undefined;
+  #resolveRemoved: () => void = () => undefined;
 
   constructor(
     identity: MemberIdentity,
@@ -153,8 +168,8 @@ export class Supervised implements ClusterMember {
       died: error => void (isDamagedFilesError(error) ? this.#stayDown(error) : this.#restart(error)),
       log: payload => logMemberRecord(this.#logger, payload),
     });
-    this.retired = new Promise(resolve => {
-      this.#hasRetired = resolve;
+    this.whenRemoved = new Promise(resolve => {
+      this.#resolveRemoved = resolve;
     });
     endpoint.serve(this.handle, replaceMember);
   }
@@ -171,7 +186,7 @@ export class Supervised implements ClusterMember {
     return this.#endpoint.isExposed;
   }
 
-  /** Answers etcd's JSON API for this member, on any of its ports. */
+  /** Serves etcd's JSON API for this member, on any of its ports. */
   get gateway(): GatewayContext {
     return this.#endpoint.gateway;
   }
@@ -208,7 +223,7 @@ export class Supervised implements ClusterMember {
 
   /** The first start, when the endpoint is already open. Resolves with undefined if the member's files are damaged. */
   boot(): Promise<MemberReport | undefined> {
-    this.#wanted = true;
+    this.#shouldRun = true;
     return this.#transitions.run(() => this.#startThread());
   }
 
@@ -223,21 +238,25 @@ export class Supervised implements ClusterMember {
     if (this.#isClosed) {
       throw new StartError('KVORUM_CLUSTER_CLOSED', `cannot start member ${this.name}: its cluster is closed`);
     }
-    this.#wanted = true;
+    this.#shouldRun = true;
     this.#deaths = 0;
-    await this.#transitions.run(() => this.#up());
+    await this.#transitions.run(() => this.#ensureRunning());
     // A member usually learns of the leader within a heartbeat. Without a quorum there is none to wait for.
     if (this.running && !this.paused) {
-      await Promise.race([this.handle.ready, this.handle.exited, sleep(realClock, startedReadyMs, { ref: false })]);
+      await Promise.race([
+        this.handle.ready,
+        this.handle.exited,
+        sleep(realClock, START_READY_TIMEOUT_MS, { ref: false }),
+      ]);
     }
     this.#rejectIfDamaged();
   }
 
   stop(): Promise<void> {
-    this.#wanted = false;
+    this.#shouldRun = false;
     const stopped = this.#transitions.run(async () => {
       this.handle.port.endStreams();
-      await this.#endpoint.suspend(closeGraceMs);
+      await this.#endpoint.suspend(CLOSE_GRACE_MS);
       await this.handle.stop(true);
     });
     // An earlier start may be in a delayed sync.
@@ -252,20 +271,20 @@ export class Supervised implements ClusterMember {
     const wasRunning = this.running;
     const stopped = this.stop();
     // A stop or kill from now on cancels the start.
-    this.#wanted = true;
+    this.#shouldRun = true;
     const done = this.#transitions.run(() => stopped.then(work));
     const result = await done.catch(async error => {
-      if (wasRunning && this.#wanted) await this.#start().catch(() => undefined);
+      if (wasRunning && this.#shouldRun) await this.#start().catch(() => undefined);
       throw error;
     });
     this.damage = undefined;
-    if (this.#wanted) await this.#start();
+    if (this.#shouldRun) await this.#start();
     return result;
   }
 
   kill(): Promise<void> {
-    this.#wanted = false;
-    // Not queued, so that it cuts a start or a graceful stop short.
+    this.#shouldRun = false;
+    // Not queued, so that it interrupts a start or a graceful stop.
     void this.handle.crash();
     const killed = this.#transitions.run(() => Promise.all([this.handle.crash(), this.#endpoint.suspend(0)]));
     return awaited(killed.then(() => undefined));
@@ -280,7 +299,7 @@ export class Supervised implements ClusterMember {
     if (!this.running) {
       throw new StartError(
         'KVORUM_MEMBER_NOT_RUNNING',
-        `member ${this.name} is not running; start it before it is paused`,
+        `member ${this.name} is not running; start it before pausing it`,
       );
     }
     this.#endpoint.freeze();
@@ -300,8 +319,8 @@ export class Supervised implements ClusterMember {
   disk(faults: Partial<DiskFaults>): void {
     checkOptionsArgument('disk({ full: true }), or disk({}) to end all faults', faults ?? null, DISK_FAULT_TYPES);
     const { delayMs = 0, failNextSync = false, full = false } = faults;
-    if (!Number.isInteger(delayMs) || delayMs < 0 || delayMs > delayMsMax) {
-      throw invalidOption(`delayMs must be an integer from 0 to ${delayMsMax}, not ${delayMs}`);
+    if (!Number.isInteger(delayMs) || delayMs < 0 || delayMs > DISK_DELAY_MS_MAX) {
+      throw invalidOption(`delayMs must be an integer from 0 to ${DISK_DELAY_MS_MAX}, not ${delayMs}`);
     }
     this.handle.diskFaults.set({ delayMs, failNextSync, full });
     this.#logger.info({ delayMs, failNextSync, full }, 'set disk faults');
@@ -312,21 +331,21 @@ export class Supervised implements ClusterMember {
     return this.#endpoint.roundTrip();
   }
 
-  async endpointClose(graceMs: number): Promise<void> {
-    this.#wanted = false;
+  async closeEndpoint(graceMs: number): Promise<void> {
+    this.#shouldRun = false;
     this.#isClosed = true;
     this.handle.port.endStreams();
     await this.#endpoint.close(graceMs);
   }
 
-  async retire(): Promise<void> {
-    this.#wanted = false;
+  async shutDown(): Promise<void> {
+    this.#shouldRun = false;
     this.#isClosed = true;
     await Promise.all([this.handle.stop(false), this.#transitions.run(() => this.handle.stop(false))]);
   }
 
-  hasRetired(): void {
-    this.#hasRetired();
+  markRemoved(): void {
+    this.#resolveRemoved();
   }
 
   /** The member as `console.log` and test runners print it. */
@@ -360,7 +379,7 @@ export class Supervised implements ClusterMember {
     }
   }
 
-  /** The running member has found damage. A restart would find it again. */
+  /** Keeps the member down after it has detected damage while running. A restart would detect it again. */
   async #stayDown(error: Error): Promise<void> {
     this.#setDamage(error);
     await this.#transitions.run(() => this.#endpoint.suspend(0));
@@ -376,35 +395,35 @@ export class Supervised implements ClusterMember {
     if (this.damage !== undefined) this.#logger.error(this.#describeDamage());
   }
 
-  /** Starts the thread and opens the endpoint, as far as that is still wanted and not done. */
-  async #up(): Promise<void> {
+  /** Starts the thread and opens the endpoint, unless that is already done or no longer wanted. */
+  async #ensureRunning(): Promise<void> {
     try {
-      if (this.#wanted && this.handle.state === 'down') await this.#startThread();
+      if (this.#shouldRun && this.handle.state === 'down') await this.#startThread();
     } catch (cause) {
-      // A kill may have ended the start.
-      if (!this.#wanted) return;
+      // A kill may have interrupted the start.
+      if (!this.#shouldRun) return;
       const message = `member ${this.name} cannot start: ${(cause as Error).message}`;
       throw new StartError('KVORUM_START_FAILED', message, { cause });
     }
-    if (!this.#wanted || !this.running) return;
+    if (!this.#shouldRun || !this.running) return;
     await this.#endpoint.reopen();
     if (this.paused) this.#endpoint.freeze();
-    // The endpoint may have been closed for good while it was being opened.
+    // The endpoint may have been closed permanently while it was being opened.
     if (this.#isClosed) await this.#endpoint.close(0);
   }
 
-  /** The thread has died. Starts it again, after a delay that grows while it keeps dying. */
+  /** Restarts a member whose thread has died, with exponential backoff. */
   async #restart(error: Error): Promise<void> {
-    if (realClock.nowMs() - this.#upSinceMs > forgivenAfterMs) this.#deaths = 0;
+    if (realClock.nowMs() - this.#upSinceMs > BACKOFF_RESET_MS) this.#deaths = 0;
     for (;;) {
-      const pauseMs = Math.min(restartPauseMs.first * 2 ** this.#deaths, restartPauseMs.last);
+      const backoffMs = Math.min(RESTART_BACKOFF_MS.first * 2 ** this.#deaths, RESTART_BACKOFF_MS.last);
       this.#deaths += 1;
-      this.#logger.error({ err: error, deaths: this.#deaths, pause: `${pauseMs}ms` }, 'member died; restarting it');
+      this.#logger.error({ err: error, deaths: this.#deaths, pause: `${backoffMs}ms` }, 'member died; restarting it');
       await this.#transitions.run(() => this.#endpoint.suspend(0));
-      await sleep(realClock, pauseMs, { ref: false });
+      await sleep(realClock, backoffMs, { ref: false });
       if (this.removed) return;
       try {
-        return await this.#transitions.run(() => this.#up());
+        return await this.#transitions.run(() => this.#ensureRunning());
       } catch (failure) {
         error = failure as Error;
       }
