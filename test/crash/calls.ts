@@ -1,13 +1,13 @@
 /**
- * The few etcd calls of the crash tests, over the raw gRPC client of test/support.
+ * The etcd RPCs that the crash tests use, on top of the raw gRPC client in test/support.
  *
- * The codec is this file's own: small, fast enough for thousands of writes a second beside the server under test, and
- * independent of the product's. Integers are numbers: nothing here exceeds 2^53. Every call rejects with CallFailed
- * when the server answers with a status, and with a connection error when it does not answer.
+ * This file has its own small codec, which is independent of kvorum's and fast enough for thousands of writes per
+ * second. Integers are numbers, because no value that is used exceeds 2^53. A call rejects with CallFailed if the
+ * server responds with an error status, and with a connection error if it does not respond.
  */
 import type { GrpcClient } from '../support/grpc-client.js';
 
-export interface Pair {
+export interface KeyValuePair {
   readonly key: string;
   readonly value: Buffer;
   readonly createRevision: number;
@@ -22,13 +22,13 @@ export interface RangeOptions {
   readonly minModRevision?: number;
 }
 
-export interface RangeAnswer {
+export interface RangeResponse {
   readonly revision: number;
-  readonly pairs: readonly Pair[];
+  readonly pairs: readonly KeyValuePair[];
   readonly more: boolean;
 }
 
-/** The server answered with a gRPC status other than OK. */
+/** The server responded with a gRPC status other than OK. */
 export class CallFailed extends Error {
   readonly status: number;
 
@@ -38,17 +38,17 @@ export class CallFailed extends Error {
   }
 }
 
-const readDeadlineMs = 10_000;
-/** Shorter than a server waits for a proposal that a lost leader took with it: the outcome is unknown either way. */
-const writeDeadlineMs = 2_000;
+const READ_DEADLINE_MS = 10_000;
+/** Shorter than the server's timeout for a proposal lost in a leader change. The outcome is unknown either way. */
+const WRITE_DEADLINE_MS = 2_000;
 
 /** A linearizable Range of one key, or of [key, rangeEnd). */
-export async function range(client: GrpcClient, key: string, options: RangeOptions = {}): Promise<RangeAnswer> {
+export async function range(client: GrpcClient, key: string, options: RangeOptions = {}): Promise<RangeResponse> {
   const request = new Writer().text(1, key);
   if (options.rangeEnd !== undefined) request.text(2, options.rangeEnd);
   request.integer(3, options.limit ?? 0).integer(4, options.revision ?? 0);
   request.integer(10, options.minModRevision ?? 0);
-  return decodeRange(await unary(client, '/etcdserverpb.KV/Range', request, readDeadlineMs));
+  return decodeRange(await unary(client, '/etcdserverpb.KV/Range', request, READ_DEADLINE_MS));
 }
 
 /** Returns the revision of the write. */
@@ -56,15 +56,15 @@ export async function put(client: GrpcClient, key: string, value: Buffer): Promi
   return headerRevision(await unary(client, '/etcdserverpb.KV/Put', new Writer().text(1, key).bytes(2, value)));
 }
 
-/** Returns the revision after the call, and whether the key was there. */
+/** Deletes a key. Returns the revision after the call, and whether the key existed. */
 export async function remove(client: GrpcClient, key: string): Promise<{ revision: number; removed: boolean }> {
-  const answer = await unary(client, '/etcdserverpb.KV/DeleteRange', new Writer().text(1, key));
+  const response = await unary(client, '/etcdserverpb.KV/DeleteRange', new Writer().text(1, key));
   let removed = false;
-  readFields(answer, (field, reader, wireType) => {
+  readFields(response, (field, reader, wireType) => {
     if (field === 2) removed = reader.integer() > 0;
     else reader.skip(wireType);
   });
-  return { revision: headerRevision(answer), removed };
+  return { revision: headerRevision(response), removed };
 }
 
 /** Puts if the key's mod_revision is `expected` (0: absent), else reads the key. */
@@ -73,15 +73,15 @@ export async function compareAndPut(
   key: string,
   expected: number,
   value: Buffer,
-): Promise<{ revision: number; succeeded: boolean; current: Pair | undefined }> {
+): Promise<{ revision: number; succeeded: boolean; current: KeyValuePair | undefined }> {
   const compare = new Writer().integer(2, 2).text(3, key).integerAlways(6, expected); // EQUAL, MOD
   const success = new Writer().message(2, new Writer().text(1, key).bytes(2, value));
   const failure = new Writer().message(1, new Writer().text(1, key));
   const request = new Writer().message(1, compare).message(2, success).message(3, failure);
-  const answer = await unary(client, '/etcdserverpb.KV/Txn', request);
+  const response = await unary(client, '/etcdserverpb.KV/Txn', request);
   let succeeded = false;
-  let current: Pair | undefined;
-  readFields(answer, (field, reader, wireType) => {
+  let current: KeyValuePair | undefined;
+  readFields(response, (field, reader, wireType) => {
     if (field === 2) succeeded = reader.integer() !== 0;
     else if (field === 3) {
       readFields(reader.bytes(), (inner, operation, innerType) => {
@@ -90,29 +90,29 @@ export async function compareAndPut(
       });
     } else reader.skip(wireType);
   });
-  return { revision: headerRevision(answer), succeeded, current };
+  return { revision: headerRevision(response), succeeded, current };
 }
 
 export async function compact(client: GrpcClient, revision: number): Promise<void> {
   await unary(client, '/etcdserverpb.KV/Compact', new Writer().integer(1, revision));
 }
 
-/** Writes the answering member's state anew. */
+/** Defragments the member that `client` is connected to. */
 export async function defragment(client: GrpcClient): Promise<void> {
-  await unary(client, '/etcdserverpb.Maintenance/Defragment', new Writer(), readDeadlineMs);
+  await unary(client, '/etcdserverpb.Maintenance/Defragment', new Writer(), READ_DEADLINE_MS);
 }
 
-/** The hash of the answering member's keys as of `revision`. */
+/** Returns the member's HashKV at `revision`. */
 export async function hashKv(client: GrpcClient, revision: number): Promise<{ hash: number; compactRevision: number }> {
-  const answer = await unary(
+  const response = await unary(
     client,
     '/etcdserverpb.Maintenance/HashKV',
     new Writer().integer(1, revision),
-    readDeadlineMs,
+    READ_DEADLINE_MS,
   );
   let hash = 0;
   let compactRevision = 0;
-  readFields(answer, (field, reader, wireType) => {
+  readFields(response, (field, reader, wireType) => {
     if (field === 2) hash = reader.integer();
     else if (field === 3) compactRevision = reader.integer();
     else reader.skip(wireType);
@@ -120,7 +120,12 @@ export async function hashKv(client: GrpcClient, revision: number): Promise<{ ha
   return { hash, compactRevision };
 }
 
-async function unary(client: GrpcClient, path: string, request: Writer, deadlineMs = writeDeadlineMs): Promise<Buffer> {
+async function unary(
+  client: GrpcClient,
+  path: string,
+  request: Writer,
+  deadlineMs = WRITE_DEADLINE_MS,
+): Promise<Buffer> {
   const result = await client.unary(path, request.finish(), { deadlineMs });
   const [message] = result.messages;
   if (result.grpcStatus !== 0 || message === undefined) {
@@ -129,18 +134,18 @@ async function unary(client: GrpcClient, path: string, request: Writer, deadline
   return message;
 }
 
-function decodeRange(answer: Buffer): RangeAnswer {
-  const pairs: Pair[] = [];
+function decodeRange(response: Buffer): RangeResponse {
+  const pairs: KeyValuePair[] = [];
   let more = false;
-  readFields(answer, (field, reader, wireType) => {
+  readFields(response, (field, reader, wireType) => {
     if (field === 2) pairs.push(decodePair(reader.bytes()));
     else if (field === 3) more = reader.integer() !== 0;
     else reader.skip(wireType);
   });
-  return { revision: headerRevision(answer), pairs, more };
+  return { revision: headerRevision(response), pairs, more };
 }
 
-function decodePair(bytes: Buffer): Pair {
+function decodePair(bytes: Buffer): KeyValuePair {
   let key = '';
   let value: Buffer = Buffer.alloc(0);
   const numbers = [0, 0, 0, 0, 0];
@@ -153,9 +158,9 @@ function decodePair(bytes: Buffer): Pair {
   return { key, value, createRevision: numbers[2]!, modRevision: numbers[3]!, version: numbers[4]! };
 }
 
-function headerRevision(answer: Buffer): number {
+function headerRevision(response: Buffer): number {
   let revision = 0;
-  readFields(answer, (field, reader, wireType) => {
+  readFields(response, (field, reader, wireType) => {
     if (field !== 1) return reader.skip(wireType);
     readFields(reader.bytes(), (inner, header, innerType) => {
       if (inner === 3) revision = header.integer();
@@ -165,7 +170,7 @@ function headerRevision(answer: Buffer): number {
   return revision;
 }
 
-/** Protobuf fields, appended; defaults are left out as protobuf does, except by `integerAlways` (oneof members). */
+/** Protobuf encoder. Omits default values, except in `integerAlways`, which is for oneof fields. */
 class Writer {
   readonly #parts: Buffer[] = [];
 
@@ -227,13 +232,13 @@ class Reader {
     return this.#position >= this.#bytes.length;
   }
 
-  /** Values above 2^53 (ids) come out inexact: only skipped fields hold such. */
+  /** Reads a varint. Values above 2^53 (IDs) lose precision, but they only occur in skipped fields. */
   integer(): number {
     let value = 0;
     let scale = 1;
     for (;;) {
       const byte = this.#bytes[this.#position++];
-      if (byte === undefined) throw new Error('message ends inside a number');
+      if (byte === undefined) throw new Error('message is truncated inside a varint');
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) return value;
       scale *= 0x80;
@@ -244,7 +249,7 @@ class Reader {
     const length = this.integer();
     const start = this.#position;
     this.#position += length;
-    if (this.#position > this.#bytes.length) throw new Error('message ends inside a field');
+    if (this.#position > this.#bytes.length) throw new Error('message is truncated inside a field');
     return this.#bytes.subarray(start, this.#position);
   }
 

@@ -1,13 +1,13 @@
 /**
- * Cycles of load and crash on one server: the loop of all crash tests.
+ * The main loop of the crash tests: cycles of load and crash on one server.
  *
  *   new directory ─► [ start ─► ready ─► verify ─► load ─► crash ] × n ─► start ─► ready ─► verify ─► terminate
  *                      └───────────── crash at any point ───────────┘
  *
- * `verify` judges all former lives of the directory by the ledger. A crash is a kill -9 of the host process or, on the
- * faulty disk, a power cut; it comes during the load, or at a random moment before: in the first milliseconds of a new
- * directory, during recovery, during the checks themselves. Everything follows from one seed, except the timing of
- * the machine. A failing run keeps its directory, the ledger and the server's output, and names them in its error.
+ * `verify` checks the results of all previous runs against the ledger. A crash is a kill -9 of the host process or, on
+ * the faulty disk, a power cut. It happens under load or at a random earlier point: while the directory is created,
+ * during recovery, or during verification. Everything except timing is derived from one seed. A failing run keeps its
+ * directory, the ledger and the server's output, and reports their location in its error.
  */
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
@@ -16,25 +16,25 @@ import { join } from 'node:path';
 import { Prng } from '../../src/base/prng.js';
 import type { GrpcClient } from '../support/grpc-client.js';
 import { patienceMs } from '../support/patience.js';
-import { type DiskEvent, exitHarnessFailed, exitPowerCut } from './faulty-disk.js';
+import { type DiskEvent, EXIT_HARNESS_FAILED, EXIT_POWER_CUT } from './faulty-disk.js';
 import { Ledger } from './ledger.js';
-import { defaultLoad, LedgerClient, type LoadOptions } from './ledger-client.js';
-import { type Exit, ServerDied, ServerLife, type ServerPlan } from './server-life.js';
+import { DEFAULT_LOAD, LedgerClient, type LoadOptions } from './ledger-client.js';
+import { type Exit, ServerDied, type ServerPlan, ServerRun } from './server-run.js';
 import { LedgerViolation, verify } from './verify.js';
 
 export interface CycleOptions {
   readonly plan: (root: string) => Promise<ServerPlan>;
   readonly crash: 'kill' | 'power-cut';
   readonly cycles: number;
-  /** Crashes that one data directory lives through before a new one is made. */
+  /** Number of crashes after which a new data directory is created. */
   readonly cyclesPerDirectory: number;
   readonly seed: number;
   readonly load?: LoadOptions;
-  /** `start`: before or soon after the server is ready; `load`: after some writes; default: either. */
+  /** When to crash. `start`: before or soon after the server is ready. `load`: after some writes. Default: either. */
   readonly moments?: 'start' | 'load';
-  /** The disk's syncs make nothing durable: the run must fail. */
+  /** Makes fsync a no-op that reports success. The run is then expected to fail. */
   readonly lying?: boolean;
-  /** Told after each cycle. */
+  /** Called after each cycle. */
   readonly progress?: (totals: CycleTotals) => void;
 }
 
@@ -43,11 +43,11 @@ export interface CycleTotals {
   /** Crashes that came before the server was ready. */
   crashesBeforeReady: number;
   acknowledged: number;
-  /** Writes without an answer, and those of them that were in the store afterwards. */
+  /** Number of writes without a response. `resolved` counts those that were later found in the store. */
   unknown: number;
   resolved: number;
   reads: number;
-  /** Changes that were not durable at the power cuts, and what became of them. */
+  /** Number of changes that were not durable at a power cut. The following fields count their outcomes. */
   pending: number;
   kept: number;
   torn: number;
@@ -55,49 +55,58 @@ export interface CycleTotals {
   namesLost: number;
 }
 
-const warningsShown = 10;
-const warningCharacters = 400;
+const WARNINGS_SHOWN = 10;
+const WARNING_CHARACTERS = 400;
 
-/** A broken promise, or a server that did not come back; `cause` says which. `root` holds what was kept. */
+/** A ledger violation or a failed restart; `cause` says which. `root` contains the files kept for debugging. */
 export class CycleFailed extends Error {
   override readonly name = 'CycleFailed';
   readonly root: string;
 
-  /** `output` is the server's: what it warned of is told as well. */
+  /** The last warnings in `output`, the server's log, are appended to the message. */
   constructor(where: string, root: string, cause: unknown, output: string) {
     const warnings = output.split('\n').filter(line => /"level":"(warn|error|fatal)"/.test(line));
-    const told = warnings.slice(-warningsShown).map(line => `\n${line.slice(0, warningCharacters)}`);
-    super(`${where}, kept in ${root}: ${String(cause)}${told.join('')}`, { cause });
+    const recentWarnings = warnings.slice(-WARNINGS_SHOWN).map(line => `\n${line.slice(0, WARNING_CHARACTERS)}`);
+    super(`${where}, kept in ${root}: ${String(cause)}${recentWarnings.join('')}`, { cause });
     this.root = root;
   }
 }
 
-/** The load goes on until so many writes are acknowledged, and a random moment longer. */
-const loadWritesBounds = [10, 100, 1_000] as const;
-const loadExtraMsMax = 20;
-const loadMsMax = 500;
-/** Before that time counts, however slow the machine is. */
-const firstWrites = 5;
-const runsMax = 20;
-const earlyMsMax = 500;
-/** A connection breaks before the exit of its process is seen. */
-const exitNoticeMs = 1_000;
-/** Changes and syncs after which an exactly placed cut comes: small numbers meet the making of a new directory. */
-const cutAtBounds = [150, 500, 3_000] as const;
-/** Microseconds of one sync: a disk with a cache of its own, a good one, one that somebody else keeps busy. */
-const syncSpeeds = [
+/** The load runs until a random number of writes below one of these bounds is acknowledged, plus a random delay. */
+const LOAD_WRITES_BOUNDS = [10, 100, 1_000] as const;
+const LOAD_EXTRA_MS_MAX = 20;
+const LOAD_MS_MAX = 500;
+/** Writes that must be acknowledged before the load's time limit starts, so that slow machines also make progress. */
+const FIRST_WRITES = 5;
+const RUNS_MAX = 20;
+const EARLY_MS_MAX = 500;
+/** How long to wait for the process to exit. A broken connection is noticed before the exit is. */
+const EXIT_NOTICE_MS = 1_000;
+/** Bounds for the index of the change or sync at which power is cut. Small values hit the creation of the directory. */
+const CUT_AT_BOUNDS = [150, 500, 3_000] as const;
+/** Ranges of fsync latency in microseconds: a disk with a write cache, a fast disk, and a busy disk. */
+const SYNC_SPEEDS = [
   [0, 50],
   [50, 400],
   [500, 20_000],
 ] as const;
-/** The only file that servers may map for writing: its contents mean nothing after a restart. */
-const mappedAllowed = /\/lock\.mdb$/;
+/** The only file that a server may map writable. Its contents are irrelevant after a restart. */
+const MAPPED_ALLOWED = /\/lock\.mdb$/;
 
-/** Runs the cycles; throws on the first broken promise, with the seed and the path of what was kept. */
+/** Runs the cycles. Throws CycleFailed, with the seed and the path of the kept files, on the first violation. */
 export async function runCycles(options: CycleOptions): Promise<CycleTotals> {
   const totals: CycleTotals = {
-    ...{ cycles: 0, crashesBeforeReady: 0, acknowledged: 0, unknown: 0, resolved: 0, reads: 0 },
-    ...{ pending: 0, kept: 0, torn: 0, lost: 0, namesLost: 0 },
+    cycles: 0,
+    crashesBeforeReady: 0,
+    acknowledged: 0,
+    unknown: 0,
+    resolved: 0,
+    reads: 0,
+    pending: 0,
+    kept: 0,
+    torn: 0,
+    lost: 0,
+    namesLost: 0,
   };
   while (totals.cycles < options.cycles) {
     const crashes = Math.min(options.cyclesPerDirectory, options.cycles - totals.cycles);
@@ -106,7 +115,7 @@ export async function runCycles(options: CycleOptions): Promise<CycleTotals> {
   return totals;
 }
 
-/** Runs the cycles, and as many again until the totals show that they tried something. */
+/** Repeats `runCycles` with new seeds until `enough` accepts the totals. */
 export async function runCyclesUntil(
   options: CycleOptions,
   enough: (totals: CycleTotals) => boolean,
@@ -114,11 +123,11 @@ export async function runCyclesUntil(
   for (let run = 0; ; run++) {
     const totals = await runCycles({ ...options, seed: options.seed + run * options.cycles });
     if (enough(totals)) return totals;
-    if (run === runsMax) throw new Error(`${runsMax} runs tried nothing: ${JSON.stringify(totals)}`);
+    if (run === RUNS_MAX) throw new Error(`insufficient coverage after ${RUNS_MAX} runs: ${JSON.stringify(totals)}`);
   }
 }
 
-/** Runs cycles that must fail, removes what was kept and returns the first line of what was found. */
+/** Runs cycles that are expected to fail, removes the kept files and returns the first line of the failure. */
 export async function runUntilCaught(options: CycleOptions): Promise<string> {
   try {
     await runCycles(options);
@@ -127,16 +136,16 @@ export async function runUntilCaught(options: CycleOptions): Promise<string> {
     await rm(error.root, { recursive: true });
     return String(error.cause).split('\n', 1)[0]!;
   }
-  throw new Error(`nothing was caught in ${options.cycles} cycles, seed ${options.seed}`);
+  throw new Error(`no violation detected in ${options.cycles} cycles, seed ${options.seed}`);
 }
 
-/** When the crash of one cycle comes. */
+/** The point in a cycle at which the server crashes. */
 type CrashMoment =
   | { readonly kind: 'early'; readonly ms: number }
   | { readonly kind: 'load'; readonly writes: number; readonly ms: number }
   | { readonly kind: 'change'; readonly cutAt: number };
 
-/** One data directory and all the lives of the server on it. */
+/** Runs the server repeatedly on one data directory. */
 class Directory {
   readonly #options: CycleOptions;
   readonly #totals: CycleTotals;
@@ -163,7 +172,7 @@ class Directory {
         this.#totals.cycles++;
         this.#options.progress?.(this.#totals);
       }
-      await this.#lastLife(plan);
+      await this.#verifyAfterLastCrash(plan);
     } catch (error) {
       this.#ledger.dump(join(this.#root, 'ledger.jsonl'));
       writeFileSync(join(this.#root, 'server-output.txt'), this.#output);
@@ -181,12 +190,12 @@ class Directory {
     const { moments } = this.#options;
     const isEarly = moments === undefined ? choice < (isNew ? 50 : 15) : moments === 'start';
     if (this.#options.crash === 'power-cut' && moments !== 'load' && prng.nextBelow(2) === 0) {
-      const bound = isEarly ? cutAtBounds[0] : cutAtBounds[1 + prng.nextBelow(2)]!;
+      const bound = isEarly ? CUT_AT_BOUNDS[0] : CUT_AT_BOUNDS[1 + prng.nextBelow(2)]!;
       return { kind: 'change', cutAt: 1 + prng.nextBelow(bound) };
     }
-    if (isEarly) return { kind: 'early', ms: prng.nextBelow(earlyMsMax) };
-    const bound = loadWritesBounds[prng.nextBelow(loadWritesBounds.length)]!;
-    return { kind: 'load', writes: prng.nextBelow(bound), ms: prng.nextBelow(loadExtraMsMax) };
+    if (isEarly) return { kind: 'early', ms: prng.nextBelow(EARLY_MS_MAX) };
+    const bound = LOAD_WRITES_BOUNDS[prng.nextBelow(LOAD_WRITES_BOUNDS.length)]!;
+    return { kind: 'load', writes: prng.nextBelow(bound), ms: prng.nextBelow(LOAD_EXTRA_MS_MAX) };
   }
 
   async #cycle(plan: ServerPlan, moment: CrashMoment): Promise<void> {
@@ -199,7 +208,7 @@ class Directory {
       await this.#verify(clients);
       await this.#loadUntilCrash(server, moment, crash);
     } catch (error) {
-      // Whatever the crash interrupted is repeated in the next life; what was broken before it is an error.
+      // Work that the crash interrupted is repeated in the next run. A failure before the crash is an error.
       const isCrash = await this.#hasCrashed(server, early);
       if (error instanceof LedgerViolation) throw error;
       if (!isCrash) throw error;
@@ -208,24 +217,24 @@ class Directory {
       clearTimeout(early);
       const exit = await crash();
       this.#output = server.output;
-      this.#judge(server, exit);
+      this.#check(server, exit);
     }
   }
 
-  /** Whether the planned crash has come, or is about to: a broken connection may be seen before the exit is. */
-  async #hasCrashed(server: ServerLife, early: NodeJS.Timeout | undefined): Promise<boolean> {
+  /** Returns whether the planned crash has happened. Waits briefly, because a connection breaks before the exit. */
+  async #hasCrashed(server: ServerRun, early: NodeJS.Timeout | undefined): Promise<boolean> {
     const isPlanned = early !== undefined || this.#options.crash === 'power-cut';
     if (!isPlanned) return false;
-    const late = new Promise<undefined>(resolve => setTimeout(() => resolve(undefined), exitNoticeMs).unref());
+    const late = new Promise<undefined>(resolve => setTimeout(() => resolve(undefined), EXIT_NOTICE_MS).unref());
     return (await Promise.race([server.exited, late])) !== undefined;
   }
 
-  async #start(plan: ServerPlan, cutAt?: number): Promise<ServerLife> {
-    if (this.#options.crash === 'kill') return ServerLife.start(plan);
+  async #start(plan: ServerPlan, cutAt?: number): Promise<ServerRun> {
+    if (this.#options.crash === 'kill') return ServerRun.start(plan);
     const seed = this.#prng.nextUint32();
-    const syncUs = syncSpeeds[this.#prng.nextBelow(syncSpeeds.length)]!;
+    const syncUs = SYNC_SPEEDS[this.#prng.nextBelow(SYNC_SPEEDS.length)]!;
     const faults = { seed, syncUs, lying: this.#options.lying === true, ...(cutAt === undefined ? {} : { cutAt }) };
-    return ServerLife.startOnFaultyDisk(plan, faults, this.#report);
+    return ServerRun.startOnFaultyDisk(plan, faults, this.#report);
   }
 
   async #verify(clients: readonly GrpcClient[]): Promise<void> {
@@ -237,13 +246,13 @@ class Directory {
     }
   }
 
-  async #loadUntilCrash(server: ServerLife, moment: CrashMoment, crash: () => Promise<Exit>): Promise<void> {
-    const { load = defaultLoad } = this.#options;
+  async #loadUntilCrash(server: ServerRun, moment: CrashMoment, crash: () => Promise<Exit>): Promise<void> {
+    const { load = DEFAULT_LOAD } = this.#options;
     const client = new LedgerClient(this.#ledger, server.plan.endpoints, this.#prng, load);
     const running = client.run();
     const { writes, ms } = moment.kind === 'load' ? moment : { writes: Number.POSITIVE_INFINITY, ms: 0 };
-    await Promise.race([client.progress(Math.min(writes, firstWrites), patienceMs), server.exited]);
-    await Promise.race([client.progress(writes, loadMsMax), server.exited]);
+    await Promise.race([client.progress(Math.min(writes, FIRST_WRITES), patienceMs), server.exited]);
+    await Promise.race([client.progress(writes, LOAD_MS_MAX), server.exited]);
     await Promise.race([new Promise(resolve => setTimeout(resolve, ms)), server.exited]);
     await crash();
     client.stop();
@@ -251,22 +260,24 @@ class Directory {
     this.#totals.unknown += this.#ledger.unknown.size;
   }
 
-  #judge(server: ServerLife, exit: Exit): void {
+  #check(server: ServerRun, exit: Exit): void {
     if (this.#options.crash === 'kill') {
-      if (exit.signal !== 'SIGKILL') throw new ServerDied(`ended by itself, code ${exit.code}:\n${server.lastWords}`);
+      if (exit.signal !== 'SIGKILL')
+        throw new ServerDied(`exited unexpectedly, code ${exit.code}:\n${server.outputTail}`);
       return;
     }
-    if (exit.signal === 'SIGUSR2') return; // The power went before the disk was up: nothing has happened.
+    if (exit.signal === 'SIGUSR2') return; // Power was cut before faulty-disk had started the server.
     const events = server.diskEvents.slice(this.#eventsSeen);
     this.#eventsSeen += events.length;
     for (const event of events) this.#count(event);
-    if (exit.code === exitHarnessFailed) throw new Error(`faulty-disk failed:\n${server.lastWords}`);
-    if (exit.code !== exitPowerCut) throw new ServerDied(`ended by itself, code ${exit.code}:\n${server.lastWords}`);
+    if (exit.code === EXIT_HARNESS_FAILED) throw new Error(`faulty-disk failed:\n${server.outputTail}`);
+    if (exit.code !== EXIT_POWER_CUT)
+      throw new ServerDied(`exited unexpectedly, code ${exit.code}:\n${server.outputTail}`);
   }
 
   #count(event: DiskEvent): void {
-    if (event.event === 'mapped-writable' && !mappedAllowed.test(event.path)) {
-      throw new Error(`${event.path} is mapped for writing: the faulty disk cannot see its changes`);
+    if (event.event === 'mapped-writable' && !MAPPED_ALLOWED.test(event.path)) {
+      throw new Error(`${event.path} is mapped writable, so faulty-disk cannot track its changes`);
     }
     if (event.event !== 'cut') return;
     this.#totals.pending += event.pending;
@@ -276,9 +287,9 @@ class Directory {
     this.#totals.namesLost += event.namesLost;
   }
 
-  /** A last start on the machine's own disk: nothing may be missing, and the server ends when it is asked to. */
-  async #lastLife(plan: ServerPlan): Promise<void> {
-    const server = ServerLife.start(plan);
+  /** Starts the server once more on the real disk, verifies the data and stops it gracefully. */
+  async #verifyAfterLastCrash(plan: ServerPlan): Promise<void> {
+    const server = ServerRun.start(plan);
     try {
       await this.#verify(await server.ready());
     } finally {

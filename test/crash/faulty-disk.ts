@@ -1,8 +1,8 @@
 /**
- * Builds faulty-disk (the C program beside this file, see faulty-disk/disk.h) and speaks its command line.
+ * Builds faulty-disk, a C program (see faulty-disk/disk.h), and constructs its command line.
  *
- * It is compiled once for each state of its sources, into node_modules/.cache; a test process that finds it there
- * compiles nothing. Linux only: it needs seccomp user notification and gcc.
+ * The binary is cached in node_modules/.cache under a hash of its sources. It requires Linux with seccomp user
+ * notification, and gcc.
  */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -17,28 +17,28 @@ import { packageRoot } from '../support/package-root.js';
 
 export interface DiskFaults {
   readonly seed: number;
-  /** The power goes at this change or sync, counted from 1. */
+  /** Cuts the power at this change or sync, counted from 1. */
   readonly cutAt?: number;
-  /** This sync (of paths that contain `failMatch`) fails with EIO. */
+  /** Fails this sync with EIO. Only syncs of paths that contain `failMatch` are counted. */
   readonly failSyncAt?: number;
   readonly failForever?: boolean;
   readonly failMatch?: string;
-  /** A sync takes this long, in microseconds. */
+  /** Range of the sync latency, in microseconds. */
   readonly syncUs?: readonly [number, number];
-  /** Syncs make nothing durable: the disk that the tests must catch. */
+  /** Syncs succeed but make nothing durable. The tests must detect such a disk. */
   readonly lying?: boolean;
 }
 
-/** What faulty-disk reports, one object an event. */
+/** An event in the report of faulty-disk. */
 export type DiskEvent =
   | { readonly event: 'mapped-writable'; readonly path: string }
   | { readonly event: 'sync-failed'; readonly sync: number; readonly path: string }
-  /** An open file whose sync had failed was synced again: a success then proves nothing. */
+  /** An open file was synced again after a failed sync. The success of such a sync proves nothing. */
   | { readonly event: 'sync-after-failure'; readonly path: string }
   | { readonly event: 'harness-failed'; readonly what: string }
   | {
       readonly event: 'cut';
-      /** Changes that were not durable, and what became of them. */
+      /** Number of changes that were not durable. The following fields count their outcomes. */
       readonly pending: number;
       readonly kept: number;
       readonly torn: number;
@@ -48,8 +48,8 @@ export type DiskEvent =
     };
 
 /** Exit codes of faulty-disk itself. */
-export const exitPowerCut = 75;
-export const exitHarnessFailed = 97;
+export const EXIT_POWER_CUT = 75;
+export const EXIT_HARNESS_FAILED = 97;
 
 const run = promisify(execFile);
 const sources = join(packageRoot, 'test', 'crash', 'faulty-disk');
@@ -57,15 +57,15 @@ const cache = join(packageRoot, 'node_modules', '.cache', 'faulty-disk');
 
 let built: Promise<string> | undefined;
 
-/** The path of the compiled program. Rejects with the compiler's words when it cannot be built. */
+/** Returns the path of the compiled program. Rejects with the compiler's output if the build fails. */
 export function buildFaultyDisk(): Promise<string> {
   built ??= build();
   return built;
 }
 
 /**
- * Whether the faulty disk works on this machine: Linux, gcc, and a kernel that lets a process answer another's calls.
- * Where it does not, that is a failure under CI and a loud skip elsewhere, as with any missing peer.
+ * Returns whether faulty-disk works on this machine, which takes Linux, gcc and seccomp user notification. If it does
+ * not, the test fails in CI and is skipped with a warning elsewhere, as for any missing peer.
  */
 export async function requireFaultyDisk(test: TestContext): Promise<boolean> {
   const directory = await mkdtemp(join(tmpdir(), 'kvorum-disk-'));
@@ -90,11 +90,11 @@ async function build(): Promise<string> {
   const fresh = `${program}.${process.pid}`;
   const units = files.filter(file => file.endsWith('.c'));
   await run('gcc', ['-std=gnu11', '-O2', '-Wall', '-Wextra', '-Werror', '-pthread', '-o', fresh, ...units]);
-  await rename(fresh, program); // Another test process may have built it meanwhile: the same bytes.
+  await rename(fresh, program); // Another test process may have built an identical binary concurrently.
   return program;
 }
 
-/** The arguments that run `command` on a disk with these faults. */
+/** Returns the arguments that run `command` on a disk with the given faults. */
 export function faultyDiskArguments(
   directory: string,
   report: string,
@@ -103,7 +103,12 @@ export function faultyDiskArguments(
 ): string[] {
   const { seed, cutAt, failSyncAt, failForever, failMatch, syncUs, lying } = faults;
   return [
-    ...['--directory', directory, '--report', report, '--seed', String(seed)],
+    '--directory',
+    directory,
+    '--report',
+    report,
+    '--seed',
+    String(seed),
     ...(cutAt === undefined ? [] : ['--cut-at', String(cutAt)]),
     ...(failSyncAt === undefined ? [] : ['--fail-sync-at', String(failSyncAt)]),
     ...(failForever === true ? ['--fail-forever'] : []),

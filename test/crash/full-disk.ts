@@ -1,6 +1,6 @@
 /**
- * What long-full-disk.test.ts runs on a small disk of its own: full-disk.js start|serve|load DIRECTORY. It says `done`
- * at its end; what goes wrong before is an assertion, or the death of the process.
+ * Scenarios that long-full-disk.test.ts runs on a small dedicated disk: `full-disk.js SCENARIO DIRECTORY`. Prints
+ * `done` on success. A failure is an assertion error or a crash of the process.
  */
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs';
@@ -9,20 +9,20 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type Cluster, EtcdError, StartError, startCluster } from 'kvorum';
 import { decodeStamp, encodeStamp, FORMAT_VERSION, STAMP_FILE, type Stamp } from '../../src/base/format.js';
 
-const noSpace = 'etcdserver: mvcc: database space exceeded';
+const NO_SPACE = 'etcdserver: mvcc: database space exceeded';
 const [scenario, disk] = process.argv.slice(2) as [string, string];
 const data = join(disk, 'data');
 
-/** A file that takes what the disk has left. */
+/** A file that occupies the disk's free space. */
 class Filler {
   readonly #handle = fs.openSync(join(disk, 'filler'), 'w');
 
-  /** Leaves `kibibytes`, about. */
+  /** Fills the disk, leaving about `kibibytes` free. */
   fill(kibibytes = 0): void {
-    for (let piece = 1 << 20; piece >= 4096; piece >>= 1) {
-      const bytes = Buffer.alloc(piece, 1);
+    for (let chunkBytes = 1 << 20; chunkBytes >= 4096; chunkBytes >>= 1) {
+      const bytes = Buffer.alloc(chunkBytes, 1);
       try {
-        while (fs.writeSync(this.#handle, bytes) === piece);
+        while (fs.writeSync(this.#handle, bytes) === chunkBytes);
       } catch (error) {
         assert.equal((error as NodeJS.ErrnoException).code, 'ENOSPC');
       }
@@ -36,7 +36,7 @@ class Filler {
   }
 }
 
-/** Puts until the disk has room again; how long that takes is the disk's affair. */
+/** Retries a put until the disk has free space again. */
 async function putWhenPossible(cluster: Cluster, key: string, value: string): Promise<void> {
   for (;;) {
     try {
@@ -54,7 +54,7 @@ function textOf(found: { readonly value: string } | undefined): string | undefin
 }
 
 const scenarios: Record<string, () => Promise<void>> = {
-  /** However little is left, a start succeeds or names the cause and the mend in one line. */
+  /** With any amount of free space, a start either succeeds or reports the cause and the remedy in one line. */
   start: async () => {
     const filler = new Filler();
     for (const [kibibytes, ...starts] of [
@@ -78,14 +78,14 @@ const scenarios: Record<string, () => Promise<void>> = {
       }
       fs.rmSync(data, { recursive: true, force: true });
       filler.release();
-      assert.deepEqual(fs.readdirSync(disk), ['filler'], `${kibibytes} KiB left: nothing stays of a start`);
+      assert.deepEqual(fs.readdirSync(disk), ['filler'], `${kibibytes} KiB left: a start must leave no files behind`);
     }
     const cluster = await startCluster({ dataDir: data });
     await cluster.client().put('a', 'b');
     await cluster.close();
   },
 
-  /** On a full disk writes are refused and reads answered; it goes on when there is room, and nothing is lost. */
+  /** On a full disk, writes are rejected and reads succeed. Writes resume when space is freed, and no data is lost. */
   serve: async () => {
     const filler = new Filler();
     const large = 'x'.repeat(100_000);
@@ -95,21 +95,21 @@ const scenarios: Record<string, () => Promise<void>> = {
     let taken = 10;
     await assert.rejects(async () => {
       for (; ; taken += 1) await cluster.client().put(`key${taken}`, large);
-    }, new EtcdError(8, noSpace));
-    await assert.rejects(cluster.client().lease({ ttlSeconds: 60 }), new EtcdError(8, noSpace));
+    }, new EtcdError(8, NO_SPACE));
+    await assert.rejects(cluster.client().lease({ ttlSeconds: 60 }), new EtcdError(8, NO_SPACE));
     assert.equal((await cluster.client().getAll({ prefix: 'key' }, { countOnly: true })).count, taken);
     await cluster.client().delete('key0');
     assert.equal(await cluster.client().get('key0'), undefined);
-    await assert.rejects(cluster.addMember(), new EtcdError(8, noSpace));
-    // Deletions need no new pages for long, but a place in the log.
+    await assert.rejects(cluster.addMember(), new EtcdError(8, NO_SPACE));
+    // Deletions need no new pages in the long run, but they do need space in the log.
     await assert.rejects(async () => {
       for (;;) await cluster.client().delete('x'.repeat(1_500));
-    }, new EtcdError(8, noSpace));
+    }, new EtcdError(8, NO_SPACE));
     assert.ok(cluster.members.every(({ running }) => running));
     assert.equal((await cluster.client().getAll({ prefix: 'key' }, { countOnly: true })).count, taken - 1);
     filler.release();
     await putWhenPossible(cluster, 'key0', 'again');
-    // A process that ends and one that starts while nothing can be written.
+    // Stop and start while nothing can be written.
     filler.fill();
     await cluster.close();
     await startCluster({ dataDir: data }).then(
@@ -124,7 +124,7 @@ const scenarios: Record<string, () => Promise<void>> = {
     await cluster.close();
   },
 
-  /** Room for small writes only: whoever looks at the log or at Status learns of it, once, and when it is over. */
+  /** With space for small writes only, the log and Status report the condition once, and again when it clears. */
   nearly: async () => {
     const filler = new Filler();
     const logFile = join(disk, 'log');
@@ -134,7 +134,7 @@ const scenarios: Record<string, () => Promise<void>> = {
       fs.readFileSync(logFile, 'utf8').match(/rejecting writes: no space left on disk|accepting writes/g) ?? [];
     const errors = async (): Promise<readonly string[]> => (await client.status()).errors;
     filler.fill(5_000);
-    await assert.rejects(client.put('large', 'x'.repeat(400_000)), new EtcdError(8, noSpace));
+    await assert.rejects(client.put('large', 'x'.repeat(400_000)), new EtcdError(8, NO_SPACE));
     await client.put('small', 'x');
     assert.match(
       (await errors()).join(),
@@ -148,13 +148,13 @@ const scenarios: Record<string, () => Promise<void>> = {
     await cluster.close();
   },
 
-  /** Large values by the dozen, until there is no room for one more: none that was taken stops a member. */
+  /** Concurrent large puts fill the disk. No accepted put crashes a member. */
   large: async () => {
     const logFile = join(disk, 'log');
     const cluster = await startCluster({ dataDir: data, logLevel: 'error', logOutputs: [logFile] });
     const taken: string[] = [];
     const write = async (writer: number): Promise<void> => {
-      for (let n = 0, isRefused = false; !isRefused; n += 1) {
+      for (let n = 0, isRejected = false; !isRejected; n += 1) {
         const key = `${writer}/${n}`;
         await cluster
           .client()
@@ -162,9 +162,9 @@ const scenarios: Record<string, () => Promise<void>> = {
           .then(
             () => taken.push(key),
             (error: unknown) => {
-              // On a slow disk some wait too long for their turn.
+              // On a slow disk, some puts time out.
               assert.ok(error instanceof EtcdError, `${error}`);
-              isRefused = error.message === noSpace;
+              isRejected = error.message === NO_SPACE;
             },
           );
       }
@@ -176,7 +176,7 @@ const scenarios: Record<string, () => Promise<void>> = {
     await cluster.close();
   },
 
-  /** Files of an older format that the disk cannot hold twice stay as they are. */
+  /** Files in an older format are left unchanged if the disk has no space for the migrated copy. */
   migrate: async () => {
     const filler = new Filler();
     let cluster = await startCluster({ dataDir: data });
@@ -211,16 +211,16 @@ const scenarios: Record<string, () => Promise<void>> = {
     await cluster.close();
   },
 
-  /** A disk that is used up and set free again and again, at any moment of many writes. */
+  /** The disk is filled and freed repeatedly under write load. */
   load: async () => {
     const filler = new Filler();
     let cluster = await startCluster({ dataDir: data, logLevel: 'error' });
     const acknowledged = new Map<string, string>();
-    let going = true;
+    let isRunning = true;
     let written = (_bytes: number): void => {};
     const writers = Array.from({ length: 12 }, async (_, writer) => {
       const value = 'x'.repeat(writer * 4_000);
-      for (let n = 0; going; n += 1) {
+      for (let n = 0; isRunning; n += 1) {
         const [key, text] = [`${writer}/${n % 20}`, `${n} ${value}`];
         await putWhenPossible(cluster, key, text);
         acknowledged.set(key, text);
@@ -228,7 +228,7 @@ const scenarios: Record<string, () => Promise<void>> = {
       }
     });
     for (let round = 0; round < 8; round += 1) {
-      // By bytes, not by time: on a fast machine the writers would use the disk up for good.
+      // Wait for bytes, not for time: on a fast machine the writers would fill the disk permanently.
       let leftBytes = 200_000 + 100_000 * (round % 3);
       await new Promise<void>(resolve => {
         written = bytes => {
@@ -240,7 +240,7 @@ const scenarios: Record<string, () => Promise<void>> = {
       await delay(300);
       filler.release();
     }
-    going = false;
+    isRunning = false;
     await Promise.all(writers);
     assert.ok(acknowledged.size > 12);
     await cluster.close();

@@ -1,33 +1,32 @@
 /**
- * Load: writers and readers that call all endpoints at once and enter into the ledger what they are told.
+ * Load generator: writers and readers call all endpoints concurrently and record the responses in the ledger.
  *
  *   writers   two in three puts are of a new key; the rest overwrite a few shared keys by compare-and-put, delete a key
- *             written before, and now and then compact or, where asked for, defragment
+ *             written before, and occasionally compact or, if enabled, defragment
  *   readers   linearizable Range of a shared key, or of a key just written
  *
- * A call that ends in any error has an unknown outcome, whatever the error says. Connections are made anew for as long
- * as the load runs, so that it goes on through the restart of one member. `stop` ends the load: no call is begun after
- * it, and `run` resolves when all calls have ended.
+ * A call that fails with any error has an unknown outcome. Broken connections are reopened, so the load continues
+ * across the restart of a member. After `stop`, no new call starts, and `run` resolves once all calls have settled.
  */
 import type { Prng } from '../../src/base/prng.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import { CallFailed, compact, compareAndPut, defragment, put, range, remove } from './calls.js';
-import { type Ledger, sharedPrefix, uniquePrefix, valueFor } from './ledger.js';
+import { type Ledger, SHARED_PREFIX, UNIQUE_PREFIX, valueFor } from './ledger.js';
 
 export interface LoadOptions {
   readonly writers: number;
   readonly readers: number;
   readonly sharedKeys: number;
   readonly compactions: boolean;
-  /** One of so many writes is a defragmentation of the member instead; none without it. */
+  /** On average, one in this many writes is replaced by a defragmentation. Default: none. */
   readonly defragmentEvery?: number;
 }
 
-export const defaultLoad: LoadOptions = { writers: 24, readers: 6, sharedKeys: 8, compactions: true };
+export const DEFAULT_LOAD: LoadOptions = { writers: 24, readers: 6, sharedKeys: 8, compactions: true };
 
-/** Between attempts of one writer at a server that refuses. */
-const retryMs = 10;
-const compactEvery = 400;
+/** Delay before a writer retries after a failure. */
+const RETRY_MS = 10;
+const COMPACT_EVERY = 400;
 
 export class LedgerClient {
   readonly #ledger: Ledger;
@@ -38,20 +37,20 @@ export class LedgerClient {
   readonly #stopped: Promise<void>;
   #stop!: () => void;
   #isStopped = false;
-  /** Shared key -> the mod_revision that the last answer carried. */
+  /** The latest known mod_revision of each shared key. */
   readonly #sharedRevision = new Map<string, number>();
   readonly #deletable: string[] = [];
   #waiting: { readonly size: number; readonly resolve: () => void }[] = [];
   #lastKey = '';
-  /** Completed calls, by the endpoint that answered. */
-  readonly answered: number[];
+  /** Number of completed calls per endpoint. */
+  readonly completedCalls: number[];
 
-  constructor(ledger: Ledger, endpoints: readonly string[], prng: Prng, options: LoadOptions = defaultLoad) {
+  constructor(ledger: Ledger, endpoints: readonly string[], prng: Prng, options: LoadOptions = DEFAULT_LOAD) {
     this.#ledger = ledger;
     this.#endpoints = endpoints;
     this.#prng = prng;
     this.#options = options;
-    this.answered = endpoints.map(() => 0);
+    this.completedCalls = endpoints.map(() => 0);
     this.#stopped = new Promise(resolve => {
       this.#stop = resolve;
     });
@@ -67,14 +66,14 @@ export class LedgerClient {
     for (const client of this.#clients) client?.close();
   }
 
-  /** Ends the load. `abrupt` also breaks the connections, as when the machine of the clients is gone as well. */
+  /** Stops the load. `abrupt` also closes the connections, as if the clients' machine had failed too. */
   stop(abrupt = false): void {
     this.#isStopped = true;
     this.#stop();
     if (abrupt) for (const client of this.#clients) client?.close();
   }
 
-  /** Resolves with true when `writes` more writes than now are acknowledged, with false after `msMax` or `stop`. */
+  /** Resolves to true when `writes` more writes are acknowledged, or to false after `msMax` or `stop`. */
   async progress(writes: number, msMax: number): Promise<boolean> {
     const size = this.#ledger.history.size + writes;
     let timer: NodeJS.Timeout | undefined;
@@ -102,12 +101,12 @@ export class LedgerClient {
       try {
         if (client !== undefined) {
           await call(client);
-          this.answered[slot]!++;
+          this.completedCalls[slot]!++;
           if (this.#waiting.length > 0) this.#wake();
           continue;
         }
       } catch (error) {
-        // The write stays unknown. A status says that the connection is good.
+        // The outcome stays unknown. A gRPC status means that the connection is still usable.
         if (!(error instanceof CallFailed)) this.#drop(slot, client);
       }
       await this.#pause();
@@ -122,7 +121,7 @@ export class LedgerClient {
   async #pause(): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
     const elapsed = new Promise<void>(resolve => {
-      timer = setTimeout(resolve, retryMs);
+      timer = setTimeout(resolve, RETRY_MS);
     });
     await Promise.race([this.#stopped, elapsed]);
     clearTimeout(timer);
@@ -143,32 +142,36 @@ export class LedgerClient {
     const choice = this.#prng.nextBelow(100);
     if (choice < 25) return this.#overwrite(client);
     if (choice < 33 && this.#deletable.length > 0) return this.#delete(client);
-    if (this.#options.compactions && this.#prng.nextBelow(compactEvery) === 0) return this.#compact(client);
+    if (this.#options.compactions && this.#prng.nextBelow(COMPACT_EVERY) === 0) return this.#compact(client);
     const ledger = this.#ledger;
-    const write = ledger.begin('put', `${uniquePrefix}${this.#prng.nextUint32()}/${ledger.history.size}`, this.#size());
+    const write = ledger.begin(
+      'put',
+      `${UNIQUE_PREFIX}${this.#prng.nextUint32()}/${ledger.history.size}`,
+      this.#size(),
+    );
     ledger.acknowledged(write, await put(client, write.key, valueFor(write)));
     this.#lastKey = write.key;
     if (this.#deletable.length < 100) this.#deletable.push(write.key);
   }
 
   async #overwrite(client: GrpcClient): Promise<void> {
-    const key = `${sharedPrefix}${this.#prng.nextBelow(this.#options.sharedKeys)}`;
+    const key = `${SHARED_PREFIX}${this.#prng.nextBelow(this.#options.sharedKeys)}`;
     const write = this.#ledger.begin('put', key, this.#size());
     const expected = this.#sharedRevision.get(key) ?? 0;
-    const answer = await compareAndPut(client, key, expected, valueFor(write));
-    if (answer.succeeded) {
-      this.#ledger.acknowledged(write, answer.revision);
-      this.#learn(key, answer.revision);
+    const response = await compareAndPut(client, key, expected, valueFor(write));
+    if (response.succeeded) {
+      this.#ledger.acknowledged(write, response.revision);
+      this.#learn(key, response.revision);
       return;
     }
     this.#ledger.withoutEffect(write);
-    const { current, revision } = answer;
+    const { current, revision } = response;
     const modRevision = current?.modRevision ?? 0;
     this.#ledger.read({ key, floor: write.floor, revision, modRevision, value: current?.value });
     this.#learn(key, modRevision);
   }
 
-  /** Answers may overtake each other: the newest revision wins, 0 only when nothing was known. */
+  /** Keeps the highest revision, because responses may arrive out of order. */
   #learn(key: string, modRevision: number): void {
     if (modRevision > (this.#sharedRevision.get(key) ?? 0)) this.#sharedRevision.set(key, modRevision);
   }
@@ -183,7 +186,7 @@ export class LedgerClient {
   }
 
   async #compact(client: GrpcClient): Promise<void> {
-    // Only what was accounted for: the next check asks for everything newer by revision.
+    // Compact only verified revisions: the next verification reads all newer ones by revision.
     const revision = this.#ledger.verifiedRevision;
     if (revision <= Math.max(this.#ledger.compactRevision, 1)) return;
     this.#ledger.compactRevision = revision;
@@ -192,14 +195,14 @@ export class LedgerClient {
 
   async #read(client: GrpcClient): Promise<void> {
     const isShared = this.#lastKey === '' || this.#prng.nextBelow(2) === 0;
-    const key = isShared ? `${sharedPrefix}${this.#prng.nextBelow(this.#options.sharedKeys)}` : this.#lastKey;
+    const key = isShared ? `${SHARED_PREFIX}${this.#prng.nextBelow(this.#options.sharedKeys)}` : this.#lastKey;
     const floor = this.#ledger.seenRevision;
     const { revision, pairs } = await range(client, key);
     const [pair] = pairs;
     this.#ledger.read({ key, floor, revision, modRevision: pair?.modRevision ?? 0, value: pair?.value });
   }
 
-  /** Mostly small; some span pages, so that a write can be torn in its middle. */
+  /** Returns a value size: mostly small, but some span pages so that a write can be torn. */
   #size(): number {
     const choice = this.#prng.nextBelow(100);
     if (choice < 80) return 16 + this.#prng.nextBelow(300);

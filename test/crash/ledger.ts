@@ -1,14 +1,14 @@
 /**
- * What the clients know: every write that was acknowledged, every write whose fate is unknown, everything a read
- * returned. The server is judged against this and nothing else.
+ * The clients' view of the store: every acknowledged write, every write with an unknown outcome, and every read result.
+ * The server is checked against this record only.
  *
  *   write called ──► acknowledged at revision r          must be there from now on, at r, exactly once
- *               └──► unknown (error, no answer) ──► found at revision r      from then on as if acknowledged
- *                                              └──► not found after restart  must stay absent for ever
+ *               └──► unknown (error, timeout) ────► found at revision r      from then on as if acknowledged
+ *                                              └──► not found after restart  must stay absent forever
  *
- * Every write has a value of its own, so that one value found in the store names the one write that made it. Each
- * effective write takes exactly one revision, so the revisions of all known writes are gapless: a revision that is
- * nobody's, or two writes at one revision, is an error of the server.
+ * Every write has a unique value, so a value in the store identifies its write. Each effective write takes exactly one
+ * revision, so the revisions of all known writes have no gaps. A revision without a write, or with two writes, is a
+ * server bug.
  *
  * Invariants: `history` holds each revision once; the versions of a key are ascending.
  */
@@ -20,7 +20,7 @@ export interface Write {
   readonly key: string;
   /** Bytes of the value of a put. */
   readonly size: number;
-  /** The newest revision known to be acknowledged when the write was called: its own must be above. */
+  /** The highest revision seen when the write was issued. The write's revision must be greater. */
   readonly floor: number;
 }
 
@@ -38,22 +38,22 @@ export interface Read {
   readonly value: Buffer | undefined;
 }
 
-/** Keys below these prefixes: written once (and perhaps deleted), or overwritten by compare-and-put. */
-export const uniquePrefix = 'unique/';
-export const sharedPrefix = 'shared/';
+/** Key prefixes. Unique keys are written once and may be deleted. Shared keys are overwritten by compare-and-put. */
+export const UNIQUE_PREFIX = 'unique/';
+export const SHARED_PREFIX = 'shared/';
 
-const firstRevision = 1;
+const FIRST_REVISION = 1;
 
 export class Ledger {
   readonly history = new Map<number, Write>();
   readonly unknown = new Set<Write>();
   readonly violations: string[] = [];
   reads: Read[] = [];
-  /** The newest revision that any answer carried. */
-  seenRevision = firstRevision;
-  /** All revisions up to here were accounted for. */
-  verifiedRevision = firstRevision;
-  /** Nothing below can be asked for: the highest revision at which a compaction was tried. */
+  /** The highest revision in any response. */
+  seenRevision = FIRST_REVISION;
+  /** All revisions up to this one have been verified. */
+  verifiedRevision = FIRST_REVISION;
+  /** The highest revision at which a compaction was attempted. Older revisions cannot be read. */
   compactRevision = 0;
   readCount = 0;
   #nextId = 1;
@@ -61,7 +61,7 @@ export class Ledger {
   /** Acknowledged since the last check. */
   fresh: Version[] = [];
 
-  /** A write that is about to be called. */
+  /** Registers a write that is about to be issued. */
   begin(kind: Write['kind'], key: string, size: number): Write {
     const write = { id: this.#nextId++, kind, key, size, floor: this.seenRevision };
     this.unknown.add(write);
@@ -70,19 +70,19 @@ export class Ledger {
 
   acknowledged(write: Write, revision: number): void {
     if (revision <= write.floor) {
-      this.violations.push(`${describe(write)} got revision ${revision}, but ${write.floor} was answered before it`);
+      this.violations.push(`${describe(write)} got revision ${revision}, but ${write.floor} had been seen`);
     }
     this.found(write, revision);
     this.saw(revision);
     this.fresh.push({ revision, write });
   }
 
-  /** The write had no effect, for certain: its compare did not hold, or there was nothing to delete. */
+  /** Records that the write certainly had no effect: its compare failed, or there was nothing to delete. */
   withoutEffect(write: Write): void {
     this.unknown.delete(write);
   }
 
-  /** The write is in the store at `revision`. */
+  /** Records that the write is in the store at `revision`. */
   found(write: Write, revision: number): void {
     this.unknown.delete(write);
     const other = this.history.get(revision);
@@ -100,9 +100,7 @@ export class Ledger {
 
   read(read: Read): void {
     if (read.revision < read.floor) {
-      this.violations.push(
-        `stale read of ${read.key}: header revision ${read.revision}, answered before ${read.floor}`,
-      );
+      this.violations.push(`stale read of ${read.key}: header revision ${read.revision}, already seen ${read.floor}`);
     }
     this.saw(read.revision);
     this.readCount++;
@@ -127,7 +125,7 @@ export class Ledger {
     return this.versionsOf(key).findLast(version => version.revision <= revision);
   }
 
-  /** Writes everything to a file, one JSON object a line, for the person who looks at a failure. */
+  /** Writes the ledger to a file as JSON Lines, for debugging. */
   dump(path: string): void {
     const lines = [
       ...[...this.history].sort(([a], [b]) => a - b).map(([revision, write]) => ({ revision, ...write })),
@@ -139,14 +137,14 @@ export class Ledger {
   }
 }
 
-/** The value of a put: its id, then a filling that differs from write to write. */
+/** Returns the value of a put: its ID, followed by padding that is unique to the write. */
 export function valueFor(write: Write): Buffer {
   const value = Buffer.alloc(write.size, `${write.id}.`);
   value.write(`${write.id}:`);
   return value;
 }
 
-/** The id of the write that made a value, whatever its rest; NaN when it is not one of ours. */
+/** Returns the write ID at the start of a value, or NaN if there is none. */
 export function idOf(value: Buffer): number {
   const text = value.toString('latin1', 0, 20);
   return text.includes(':') ? Number(text.slice(0, text.indexOf(':'))) : Number.NaN;

@@ -1,9 +1,9 @@
 /**
- * A raft log alone on a disk, driven by chance until the power goes: the program of random-log-cuts.test.ts.
+ * Applies random operations to a Raft log until the power is cut. Run by random-log-cuts.test.ts.
  *
  *   node log-writer.js DIRECTORY SEED
  *
- * Before each operation it prints what it is about to do, after it that it is done: two lines of JSON.
+ * Prints one JSON line before each operation, which describes it, and one after it has completed.
  */
 import { writeSync } from 'node:fs';
 import { crc32c } from '../../src/base/crc32c.js';
@@ -13,26 +13,26 @@ import { type ConfState, type Entry, EntryType, type HardState } from '../../src
 import { lmdbDisk } from '../../src/member/store/lmdb-disk.js';
 import { FORMAT_VERSION, type Stamp } from '../../src/member/store/stamp.js';
 
-/** One append: entries [from, to] of `term` replace what is there from `from` on; none when `to` < `from`. */
+/** An append: entries [from, to] of `term` replace the log from `from` on. It has no entries if `to` < `from`. */
 export interface Operation {
   readonly from: number;
   readonly to: number;
   readonly term: number;
   readonly commit: number;
-  /** Entries up to here may be forgotten afterwards. */
+  /** The log is then compacted up to this index. */
   readonly compactTo: number;
 }
 
 export const stamp: Stamp = { clusterId: 0xc1n, memberId: 0xa1n, formatVersion: FORMAT_VERSION };
 const confState: ConfState = { voters: [0xa1n], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
 /** Small, so that the files are reused many times in a second. */
-const walFileBytes = 64 << 10;
+const WAL_FILE_BYTES = 64 << 10;
 
 export function openLog(directory: string): RaftLog {
-  return RaftLog.open({ disk: lmdbDisk, directory, stamp, walFileBytes });
+  return RaftLog.open({ disk: lmdbDisk, directory, stamp, walFileBytes: WAL_FILE_BYTES });
 }
 
-/** The one entry that can stand at this index with this term. */
+/** Returns the entry for an index and term, deterministically. */
 export function entryOf(index: number, term: number): Entry {
   const prng = new Prng(index * 1_000 + term);
   const choice = prng.nextBelow(100);
@@ -65,7 +65,7 @@ function perform(log: RaftLog, { from, to, term, commit, compactTo }: Operation)
   if (compactTo > 0) log.compact(compactTo);
 }
 
-function say(line: object): void {
+function print(line: object): void {
   writeSync(1, `${JSON.stringify(line)}\n`);
 }
 
@@ -73,13 +73,13 @@ function main(directory: string, seed: number): void {
   const prng = new Prng(seed);
   const log = openLog(directory);
   if (!log.bootstrapped) log.bootstrap([entryOf(1, 1)], hardStateOf(1, 1), confState);
-  say({ opened: true });
+  print({ opened: true });
   for (let nowMs = 0; ; nowMs += prng.nextBelow(300)) {
     const operation = nextOperation(prng, log);
-    say(operation);
+    print(operation);
     perform(log, operation);
-    say({ done: true });
-    // A clock of its own: every few operations the log is told that it was quiet for a second.
+    print({ done: true });
+    // On this simulated clock, the log appears idle for a second every few operations.
     log.flushIfDue(nowMs);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * faulty-disk itself: what a power cut keeps, what it may lose, what a failed sync does. Each test runs a few lines of
- * JavaScript on the faulty disk; they end by cutting the power themselves.
+ * Tests of faulty-disk itself: what a power cut keeps or may lose, and the effect of a failed sync. Each test runs a
+ * short script on the faulty disk, and the script ends by cutting the power.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -13,13 +13,13 @@ import {
   buildFaultyDisk,
   type DiskEvent,
   type DiskFaults,
-  exitPowerCut,
+  EXIT_POWER_CUT,
   faultyDiskArguments,
   readDiskEvents,
   requireFaultyDisk,
 } from './faulty-disk.js';
 
-const prelude = `
+const PRELUDE = `
   import * as fs from 'node:fs';
   const cut = () => { process.kill(process.ppid, 'SIGUSR2'); setInterval(() => {}, 1000); };
   const sector = text => Buffer.alloc(512, text);
@@ -33,10 +33,10 @@ interface Outcome {
   readonly read: (name: string) => string;
 }
 
-/** Runs the script once for each seed, in a new directory, and looks at what is left. */
+/** Runs the script once per seed in a new directory, and passes the outcome to `check`. */
 async function onFaultyDisk(
   script: string,
-  look: (outcome: Outcome) => void,
+  check: (outcome: Outcome) => void,
   faults: Partial<DiskFaults> = {},
   seeds = 12,
 ): Promise<void> {
@@ -47,15 +47,17 @@ async function onFaultyDisk(
       const directory = join(root, `disk-${seed}`);
       const report = join(root, `report-${seed}`);
       await mkdir(directory);
-      const command = [process.execPath, '--input-type=module', '-e', prelude + script];
+      const command = [process.execPath, '--input-type=module', '-e', PRELUDE + script];
       const args = faultyDiskArguments(directory, report, { seed, syncUs: [0, 0], ...faults }, command);
       const { code, output } = await new Promise<{ code: number; output: string }>(resolve => {
         execFile(program, args, { cwd: directory }, (error, stdout, stderr) => {
           resolve({ code: typeof error?.code === 'number' ? error.code : 0, output: stdout + stderr });
         });
       });
-      look({
-        ...{ code, output, events: readDiskEvents(report) },
+      check({
+        code,
+        output,
+        events: readDiskEvents(report),
         has: name => existsSync(join(directory, name)),
         read: name => readFileSync(join(directory, name), 'latin1'),
       });
@@ -69,13 +71,13 @@ async function onFaultyDisk(
   }
 }
 
-/** The distinct results that the seeds led to. */
+/** Collects the distinct results of the seeds. */
 function collect(): { add: (result: string) => void; results: Set<string> } {
   const results = new Set<string>();
   return { add: result => results.add(result), results };
 }
 
-test('synced writes stay, the others are lost, kept or torn at sectors', async t => {
+test('faulty-disk keeps synced writes, and loses, keeps or tears the others at sector boundaries', async t => {
   if (!(await requireFaultyDisk(t))) return;
   const seen = collect();
   await onFaultyDisk(
@@ -85,7 +87,7 @@ test('synced writes stay, the others are lost, kept or torn at sectors', async t
      fs.writevSync(fd, [sector('c'), sector('d')], 2048);
      cut();`,
     ({ code, read, output }) => {
-      assert.equal(code, exitPowerCut, output);
+      assert.equal(code, EXIT_POWER_CUT, output);
       const text = read('file');
       const sectors = Array.from({ length: text.length / 512 }, (_, i) => text.slice(i * 512, (i + 1) * 512));
       for (const sector of sectors) assert.equal(sector, sector[0]?.repeat(512));
@@ -96,7 +98,7 @@ test('synced writes stay, the others are lost, kept or torn at sectors', async t
     {},
     16,
   );
-  assert(/\baaaa0*\b/.test([...seen.results].join(' ')), 'nothing was lost whole');
+  assert(/\baaaa0*\b/.test([...seen.results].join(' ')), 'no write was lost completely');
   assert(seen.results.has('abbacd'), [...seen.results].join(' '));
   assert(
     [...seen.results].some(shape => /^a(ab|ba)a/.test(shape)),
@@ -104,7 +106,7 @@ test('synced writes stay, the others are lost, kept or torn at sectors', async t
   );
 });
 
-test('writes through O_DSYNC stay, whatever became of older ones', async t => {
+test('faulty-disk keeps O_DSYNC writes even if older writes are lost', async t => {
   if (!(await requireFaultyDisk(t))) return;
   const seen = collect();
   await onFaultyDisk(
@@ -115,7 +117,7 @@ test('writes through O_DSYNC stay, whatever became of older ones', async t => {
      fs.writeSync(sync, sector('c'), 0, 512, 512);
      cut();`,
     ({ code, read, output }) => {
-      assert.equal(code, exitPowerCut, output);
+      assert.equal(code, EXIT_POWER_CUT, output);
       const text = read('file');
       const shape = `${text[0]}${text[512]}${text[1024]}`;
       assert.match(shape, /^[ab]c[ab]$/);
@@ -125,7 +127,7 @@ test('writes through O_DSYNC stay, whatever became of older ones', async t => {
   assert(seen.results.has('aca') && seen.results.size > 1, [...seen.results].join(' '));
 });
 
-test('sizes: unsynced growth and truncation may be lost, appends go to the end', async t => {
+test('faulty-disk appends at the end of a file and may lose an unsynced truncation', async t => {
   if (!(await requireFaultyDisk(t))) return;
   const seen = collect();
   await onFaultyDisk(
@@ -140,7 +142,7 @@ test('sizes: unsynced growth and truncation may be lost, appends go to the end',
   assert.deepEqual([...seen.results].sort(), ['onet', 'onetwo']);
 });
 
-test('names: a prefix of the operations survives, at least to the last synced one', async t => {
+test('faulty-disk keeps a prefix of the directory operations that includes the last synced one', async t => {
   if (!(await requireFaultyDisk(t))) return;
   const seen = collect();
   await onFaultyDisk(
@@ -152,7 +154,7 @@ test('names: a prefix of the operations survives, at least to the last synced on
      fs.unlinkSync('sub/file'); fs.rmdirSync('sub');
      cut();`,
     ({ code, has, read, output }) => {
-      assert.equal(code, exitPowerCut, output);
+      assert.equal(code, EXIT_POWER_CUT, output);
       const renamed = !has('new');
       assert.equal(read('old'), renamed ? 'new' : 'old');
       if (!renamed) assert.equal(read('new'), 'new');
@@ -179,7 +181,7 @@ test('names: a prefix of the operations survives, at least to the last synced on
   );
 });
 
-test('a failed sync loses its writes for good, and a later sync of the open file is reported', async t => {
+test('faulty-disk loses the writes of a failed sync and reports a later sync of the same file', async t => {
   if (!(await requireFaultyDisk(t))) return;
   await onFaultyDisk(
     `const fd = fs.openSync('file', 'w'); fs.writeSync(fd, 'first'); fs.fsyncSync(fd);
@@ -200,7 +202,7 @@ test('a failed sync loses its writes for good, and a later sync of the open file
   );
 });
 
-test('a lying disk keeps nothing, a cut at a change comes exactly there', async t => {
+test('faulty-disk may lose synced data with --lying, and cuts the power exactly at --cut-at', async t => {
   if (!(await requireFaultyDisk(t))) return;
   const seen = collect();
   const script = `const fd = fs.openSync('file', 'w');

@@ -1,6 +1,6 @@
 /**
- * R24 (etcd #16596: a power cut in the first half second, and the server never started again): the power goes at every
- * few changes of a first start, what was not synced is lost or torn, and the next start founds the member all the same.
+ * Regression test for etcd #16596, where a power cut in the first half second left a server unable to start. The power
+ * is cut at every few changes of a first start, and the next start must still bootstrap the member.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -11,14 +11,14 @@ import { test } from 'node:test';
 import { EntryType } from '../../src/member/raft/types.js';
 import { temporaryDirectory } from '../member/log/support.js';
 import { newSeed } from '../support/seeds.js';
-import { buildFaultyDisk, exitPowerCut, faultyDiskArguments, requireFaultyDisk } from './faulty-disk.js';
+import { buildFaultyDisk, EXIT_POWER_CUT, faultyDiskArguments, requireFaultyDisk } from './faulty-disk.js';
 import { start } from './first-start.js';
 
 const program = join(import.meta.dirname, 'first-start.js');
-/** So that a run takes seconds; the first cut is drawn, so that runs meet all of them. */
-const changesBetweenCuts = 2;
+/** Keeps the test short. The first cut is random, so repeated runs cover every change. */
+const CHANGES_BETWEEN_CUTS = 2;
 
-/** Whether the power went before the start was over. */
+/** Returns whether the power was cut before the start completed. */
 async function cutFirstStart(root: string, seed: number, cutAt: number): Promise<boolean> {
   const disk = join(root, 'disk');
   await mkdir(disk, { recursive: true });
@@ -30,11 +30,11 @@ async function cutFirstStart(root: string, seed: number, cutAt: number): Promise
     errors += chunk.toString();
   });
   const [code] = await once(child, 'close');
-  assert.ok(code === exitPowerCut || code === 0, `${code} ${errors}`);
-  return code === exitPowerCut;
+  assert.ok(code === EXIT_POWER_CUT || code === 0, `${code} ${errors}`);
+  return code === EXIT_POWER_CUT;
 }
 
-/** Starts and has an entry committed. The number of entries in the log. */
+/** Starts the member and commits one entry. Returns the applied index. */
 async function startAndAppend(path: string): Promise<number> {
   const { directory, member } = start(path);
   const { raft, log, state } = member;
@@ -58,16 +58,16 @@ async function startAndAppend(path: string): Promise<number> {
   return applied;
 }
 
-test('R24: a power cut at any change of a first start leaves a directory that starts (etcd #16596)', async t => {
+test('a member starts after a power cut at any change of its first start (etcd #16596)', async t => {
   if (!(await requireFaultyDisk(t))) return;
   const seed = newSeed(t);
   const root = await temporaryDirectory(t);
   let cuts = 0;
-  for (let cutAt = 1 + (seed % changesBetweenCuts); ; cutAt += changesBetweenCuts) {
+  for (let cutAt = 1 + (seed % CHANGES_BETWEEN_CUTS); ; cutAt += CHANGES_BETWEEN_CUTS) {
     const own = join(root, `${cutAt}`);
     const isCut = await cutFirstStart(own, seed + cutAt, cutAt);
     try {
-      // The founding entry, an election and an entry; then two more.
+      // The bootstrap entry, an election and a proposal; then another election and proposal.
       assert.deepEqual(
         [await startAndAppend(join(own, 'disk/data')), await startAndAppend(join(own, 'disk/data'))],
         [3, 5],

@@ -1,8 +1,7 @@
 /**
- * A sync fails with EIO once, at a random point under load (fault F13). What it should have written will never become
- * durable, and a second sync of the same file would succeed all the same ("fsyncgate"). So the member that met the
- * error must not go on: it starts anew from what is on disk, the cluster heals, and a power cut afterwards shows that
- * nothing acknowledged rested on the lost pages.
+ * One fsync fails with EIO at a random point under load. Its data never becomes durable, although a second fsync of the
+ * same file would succeed ("fsyncgate"). The affected member must therefore restart from what is on disk. A subsequent
+ * power cut shows that no acknowledged write depended on the lost pages.
  */
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
@@ -14,15 +13,15 @@ import { Prng } from '../../src/base/prng.js';
 import { patienceMs } from '../support/patience.js';
 import { type DiskEvent, requireFaultyDisk } from './faulty-disk.js';
 import { Ledger } from './ledger.js';
-import { defaultLoad, LedgerClient } from './ledger-client.js';
-import { planKvorum, ServerLife, type ServerPlan } from './server-life.js';
+import { DEFAULT_LOAD, LedgerClient } from './ledger-client.js';
+import { planKvorum, type ServerPlan, ServerRun } from './server-run.js';
 import { verify } from './verify.js';
 
-/** Syncs after which the error comes: a start of three members takes some sixty, the load's begin after that. */
-const failSyncBounds = { min: 90, max: 250 } as const;
-const loadAfterErrorMs = 500;
+/** Range of the index of the failing sync. Starting three members takes about 60 syncs, and the load follows. */
+const FAIL_SYNC_BOUNDS = { min: 90, max: 250 } as const;
+const LOAD_AFTER_ERROR_MS = 500;
 
-async function judge(ledger: Ledger, server: ServerLife): Promise<void> {
+async function check(ledger: Ledger, server: ServerRun): Promise<void> {
   const clients = await server.ready();
   try {
     await verify(ledger, clients);
@@ -35,13 +34,13 @@ function hasFailed(events: readonly DiskEvent[]): boolean {
   return events.some(({ event }) => event === 'sync-failed');
 }
 
-/** Load until the error has come and some time after it. */
-async function loadThroughError(ledger: Ledger, server: ServerLife, prng: Prng): Promise<void> {
-  const load = new LedgerClient(ledger, server.plan.endpoints, prng, defaultLoad);
+/** Runs the load until shortly after the sync has failed. */
+async function loadThroughError(ledger: Ledger, server: ServerRun, prng: Prng): Promise<void> {
+  const load = new LedgerClient(ledger, server.plan.endpoints, prng, DEFAULT_LOAD);
   const running = load.run();
   const giveUpAt = performance.now() + patienceMs;
   while (!hasFailed(server.diskEvents) && performance.now() < giveUpAt) await pause(20);
-  await Promise.race([pause(loadAfterErrorMs), server.exited]);
+  await Promise.race([pause(LOAD_AFTER_ERROR_MS), server.exited]);
   load.stop();
   await running;
 }
@@ -50,26 +49,31 @@ function pause(ms: number): Promise<void> {
   return new Promise(resolve => setTimeout(resolve, ms));
 }
 
-async function errorLife(plan: ServerPlan, ledger: Ledger, prng: Prng, report: string): Promise<readonly DiskEvent[]> {
-  const { min, max } = failSyncBounds;
+async function runWithSyncError(
+  plan: ServerPlan,
+  ledger: Ledger,
+  prng: Prng,
+  report: string,
+): Promise<readonly DiskEvent[]> {
+  const { min, max } = FAIL_SYNC_BOUNDS;
   const faults = { seed: prng.nextUint32(), failSyncAt: min + prng.nextBelow(max - min) };
-  const server = await ServerLife.startOnFaultyDisk(plan, faults, report);
+  const server = await ServerRun.startOnFaultyDisk(plan, faults, report);
   let exited = false;
   void server.exited.then(() => {
     exited = true;
   });
   try {
-    await judge(ledger, server);
+    await check(ledger, server);
     await loadThroughError(ledger, server, prng);
-    // A server may also end as a whole; then the next life judges.
-    if (!exited) await judge(ledger, server);
+    // The whole server may exit. In that case the next run verifies the data.
+    if (!exited) await check(ledger, server);
   } finally {
     await server.cutPower();
   }
   return server.diskEvents;
 }
 
-async function run(t: TestContext, members: number, lives: number): Promise<void> {
+async function run(t: TestContext, members: number, runs: number): Promise<void> {
   if (!(await requireFaultyDisk(t))) return;
   const seed = randomInt(2 ** 31);
   t.diagnostic(`seed ${seed}`);
@@ -79,15 +83,15 @@ async function run(t: TestContext, members: number, lives: number): Promise<void
   await mkdir(plan.directory);
   const ledger = new Ledger();
   try {
-    for (let life = 0; life < lives; life++) {
-      const events = await errorLife(plan, ledger, prng, join(root, `events-${life}.jsonl`));
-      assert(hasFailed(events), 'no sync failed: the test tested nothing');
+    for (let round = 0; round < runs; round++) {
+      const events = await runWithSyncError(plan, ledger, prng, join(root, `events-${round}.jsonl`));
+      assert(hasFailed(events), 'no sync failed, so the test proves nothing');
       const retried = events.filter(({ event }) => event === 'sync-after-failure');
       assert.deepEqual(retried, [], 'a file was synced again after its sync had failed');
     }
-    const last = ServerLife.start(plan);
+    const last = ServerRun.start(plan);
     try {
-      await judge(ledger, last);
+      await check(ledger, last);
     } finally {
       await last.terminate();
     }
@@ -99,5 +103,5 @@ async function run(t: TestContext, members: number, lives: number): Promise<void
   await rm(root, { recursive: true });
 }
 
-test('a failed sync of one of three members loses nothing', t => run(t, 3, 3));
-test('a failed sync of the only member loses nothing', t => run(t, 1, 3));
+test('a failed fsync on one of three members loses no acknowledged write', t => run(t, 3, 3));
+test('a failed fsync on the only member loses no acknowledged write', t => run(t, 1, 3));

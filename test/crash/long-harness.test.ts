@@ -1,6 +1,6 @@
 /**
- * The crash harness against a server that is known to be right, and against disks and servers that are known to be
- * wrong: it must accept the first and catch the others, or none of the other crash tests means anything.
+ * Validates the crash harness: it must accept a server that is known to be correct, and detect disks and servers that
+ * are known to lose data. Otherwise the other crash tests prove nothing.
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
@@ -8,13 +8,13 @@ import { requireEtcd } from '../support/etcd.js';
 import { newSeed } from '../support/seeds.js';
 import { type CycleOptions, runCycles, runUntilCaught } from './cycles.js';
 import { requireFaultyDisk } from './faulty-disk.js';
-import { compactOften, planEtcd, planKvorum } from './server-life.js';
+import { COMPACT_OFTEN, planEtcd, planKvorum } from './server-run.js';
 
 function optionsFor(t: TestContext, program: string, flags: readonly string[] = []): CycleOptions {
   const seed = newSeed(t);
   return {
     plan: root => planEtcd(root, program, flags),
-    // Cut while it makes its directory, etcd 3.4 may never become ready again.
+    // etcd 3.4 may never become ready again if the power is cut while it creates its directory.
     moments: 'load',
     crash: 'power-cut',
     cycles: 8,
@@ -23,7 +23,7 @@ function optionsFor(t: TestContext, program: string, flags: readonly string[] = 
   };
 }
 
-test('etcd loses nothing in power cuts', async t => {
+test('the crash harness accepts etcd under power cuts', async t => {
   const etcd = await requireEtcd(t, '3.4');
   if (etcd === undefined || !(await requireFaultyDisk(t))) return;
   const totals = await runCycles(optionsFor(t, etcd.server));
@@ -31,24 +31,27 @@ test('etcd loses nothing in power cuts', async t => {
   assert(totals.acknowledged > 0 && totals.pending + totals.namesLost > 0, JSON.stringify(totals));
 });
 
-test('a disk that lies about its syncs is caught', async t => {
+test('the crash harness detects etcd on a disk that ignores fsync', async t => {
   const etcd = await requireEtcd(t, '3.4');
   if (etcd === undefined || !(await requireFaultyDisk(t))) return;
   t.diagnostic(await runUntilCaught({ ...optionsFor(t, etcd.server), lying: true, cycles: 25 }));
 });
 
-test('a server that does not sync is caught', async t => {
+test('the crash harness detects etcd with --unsafe-no-fsync', async t => {
   const etcd = await requireEtcd(t, '3.5');
   if (etcd === undefined || !(await requireFaultyDisk(t))) return;
   t.diagnostic(await runUntilCaught({ ...optionsFor(t, etcd.server, ['--unsafe-no-fsync']), cycles: 25 }));
 });
 
-test('kvorum on a disk that lies about its syncs is caught', async t => {
+test('the crash harness detects kvorum on a disk that ignores fsync', async t => {
   if (!(await requireFaultyDisk(t))) return;
-  const plan = (root: string) => planKvorum(root, 3, compactOften);
+  const plan = (root: string) => planKvorum(root, 3, COMPACT_OFTEN);
   t.diagnostic(
     await runUntilCaught({
-      ...{ plan, crash: 'power-cut', cycles: 25, cyclesPerDirectory: 25 },
+      plan,
+      crash: 'power-cut',
+      cycles: 25,
+      cyclesPerDirectory: 25,
       seed: newSeed(t),
       lying: true,
     }),

@@ -1,23 +1,24 @@
 /**
- * Single members of a running cluster end, in order or at once, and come back, while clients write and read at all
- * three endpoints: the others go on, nothing acknowledged is lost, and the member that was away ends with the same
- * keys as the others, by log or, when the log is gone, by snapshot.
+ * Members are stopped or killed and then restarted while clients use all three endpoints. The other members keep
+ * serving, no acknowledged write is lost, and the restarted member catches up from the log or, if the log was
+ * compacted, from a snapshot.
  */
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Cluster, ClusterMember } from 'kvorum';
-import { followerOf, leaderOf, progress, underLoad } from './under-load.js';
+import { followerOf, leaderOf } from '../support/cluster.js';
+import { progress, underLoad } from './under-load.js';
 
-/** The newest `state-<n>` directory of a member. */
+/** Returns the highest `n` among a member's `state-<n>` directories. */
 function stateGeneration(cluster: Cluster, member: ClusterMember): number {
   const names = readdirSync(join(cluster.dataDir, member.name));
   return Math.max(...names.filter(name => name.startsWith('state-')).map(name => Number(name.slice('state-'.length))));
 }
 
 for (const end of ['kill', 'stop'] as const) {
-  test(`${end} a follower under load: writes go on, it catches up by log`, t =>
+  test(`writes continue after ${end}() of a follower, and it catches up from the log`, t =>
     underLoad(t, {}, async ({ cluster, load }) => {
       const member = followerOf(cluster);
       await member[end]();
@@ -26,7 +27,7 @@ for (const end of ['kill', 'stop'] as const) {
       await progress(load, 100);
     }));
 
-  test(`${end} the leader under load: another leads, it catches up by log`, t =>
+  test(`a new leader is elected after ${end}() of the leader, and the old one catches up from the log`, t =>
     underLoad(t, {}, async ({ cluster, load }) => {
       const member = leaderOf(cluster);
       await member[end]();
@@ -37,7 +38,7 @@ for (const end of ['kill', 'stop'] as const) {
     }));
 }
 
-test('a member whose log is gone catches up by snapshot', t =>
+test('a follower catches up from a snapshot after the log was compacted', t =>
   underLoad(t, { snapshotCount: 100, snapshotCatchUpEntries: 10 }, async ({ cluster, load }) => {
     const member = followerOf(cluster);
     await member.kill();
@@ -45,11 +46,11 @@ test('a member whose log is gone catches up by snapshot', t =>
     await progress(load, 1_500);
     await member.start();
     await progress(load, 100);
-    // Each snapshot that a member takes over is a new generation of its state.
+    // Each installed snapshot creates a new generation of the state.
     assert(stateGeneration(cluster, member) > before, 'no snapshot was installed');
   }));
 
-test('members end and come back, again and again', t =>
+test('no acknowledged write is lost when random members restart repeatedly', t =>
   underLoad(t, { snapshotCount: 200, snapshotCatchUpEntries: 20 }, async ({ cluster, load, prng }) => {
     for (let round = 0; round < 10; round++) {
       const member = cluster.members[prng.nextBelow(cluster.members.length)]!;
@@ -60,7 +61,7 @@ test('members end and come back, again and again', t =>
     }
   }));
 
-test('all members end at once and lose nothing', t =>
+test('no acknowledged write is lost when all members are killed at once', t =>
   underLoad(t, {}, async ({ cluster, load }) => {
     for (let round = 0; round < 2; round++) {
       await Promise.all(cluster.members.map(member => member.kill()));

@@ -1,6 +1,6 @@
 /**
- * kill -9 of the whole host between any two steps of an addition and of a removal: the next start is clean, every listed
- * member gets a thread that catches up, a removed one stays away, and nothing acknowledged is lost.
+ * kill -9 of the host at random points while a member is added or removed. The next start succeeds, every listed member
+ * gets a thread and catches up, a removed member stays removed, and no acknowledged write is lost.
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
@@ -11,13 +11,13 @@ import { connect } from '../../src/client/connect.js';
 import { patienceMs } from '../support/patience.js';
 import { newSeed } from '../support/seeds.js';
 import { ownDirectory } from '../support/server-process.js';
-import { planKvorum, ServerLife, type ServerPlan } from './server-life.js';
+import { planKvorum, type ServerPlan, ServerRun } from './server-run.js';
 
-const cycles = 3;
-const killWithinMs = 250;
+const CYCLES = 3;
+const KILL_WITHIN_MS = 250;
 
 for (const members of [1, 3]) {
-  test(`the host is killed while a member comes and while it goes, members: ${members}`, async t => {
+  test(`the host recovers from kill -9 while a member is added or removed, members: ${members}`, async t => {
     const directory = await ownDirectory('kvorum-members-');
     const flags = ['--strict-reconfig-check=false', '--snapshot-count', '20', '--snapshot-catchup-entries', '5'];
     const plan = await planKvorum(directory.path, members, flags);
@@ -34,14 +34,14 @@ for (const members of [1, 3]) {
 
 async function run(t: TestContext, host: Host, members: number): Promise<void> {
   let started = 0;
-  for (let cycle = 0; cycle < cycles; cycle++) {
+  for (let cycle = 0; cycle < CYCLES; cycle++) {
     const client = await host.client();
     await client.put(`key/${cycle}`, 'acknowledged');
     const { id } = await client.memberAdd([`http://127.0.0.1:${cycle + 1}`]);
     if (await host.killSoon(/starting an added member/)) started += 1;
 
     const second = await host.client();
-    // Started at last, whenever the kill came: it has told its name.
+    // Regardless of when the kill happened, the new member eventually starts and publishes its name.
     await eventually(second, async () => (await second.memberList()).every(({ name }) => name !== ''));
     assert.equal((await second.memberList()).length, members + 1);
     await second.put(`second/${cycle}`, 'acknowledged');
@@ -50,50 +50,50 @@ async function run(t: TestContext, host: Host, members: number): Promise<void> {
 
     const third = await host.client();
     const ids = (await third.memberList()).map(member => member.id);
-    assert.deepEqual([ids.length, ids.includes(id)], [members, false], 'a removed member stays away');
+    assert.deepEqual([ids.length, ids.includes(id)], [members, false], 'a removed member must stay removed');
     assert.equal((await third.getAll({ prefix: 'key/' })).kvs.length, cycle + 1);
     assert.equal((await third.getAll({ prefix: 'second/' })).kvs.length, cycle + 1);
     await assert.rejects(third.memberPromote(id), /member not found/);
   }
-  t.diagnostic(`${started} of ${cycles} additions had begun to start their thread`);
+  t.diagnostic(`${started} of ${CYCLES} additions had begun to start their thread`);
 }
 
 /** One server, killed and started again on its data. */
 class Host {
   readonly #plan: ServerPlan;
   readonly #prng: Prng;
-  #life: ServerLife;
+  #server: ServerRun;
   #client: EtcdClient | undefined;
 
   constructor(plan: ServerPlan, prng: Prng) {
     this.#plan = plan;
     this.#prng = prng;
-    this.#life = ServerLife.start(plan);
+    this.#server = ServerRun.start(plan);
   }
 
-  /** A client, once every founding member answers a linearizable read. */
+  /** Returns a client once every initial member serves a linearizable read. */
   async client(): Promise<EtcdClient> {
     if (this.#client === undefined) {
-      for (const ready of await this.#life.ready()) ready.close();
+      for (const ready of await this.#server.ready()) ready.close();
       this.#client = connect({ endpoints: [...this.#plan.endpoints] });
     }
     return this.#client;
   }
 
-  /** Kills the host within a moment and starts it again; whether it had come to log `line`. */
+  /** Kills the host after a short random delay and restarts it. Returns whether it had logged `line`. */
   async killSoon(line: RegExp): Promise<boolean> {
-    await delay(this.#prng.nextBelow(killWithinMs));
+    await delay(this.#prng.nextBelow(KILL_WITHIN_MS));
     this.#client?.close();
     this.#client = undefined;
-    await this.#life.kill();
-    const logged = line.test(this.#life.output);
-    this.#life = ServerLife.start(this.#plan);
+    await this.#server.kill();
+    const logged = line.test(this.#server.output);
+    this.#server = ServerRun.start(this.#plan);
     return logged;
   }
 
   async end(): Promise<void> {
     this.#client?.close();
-    await this.#life.kill();
+    await this.#server.kill();
   }
 }
 

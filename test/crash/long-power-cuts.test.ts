@@ -1,18 +1,18 @@
 /**
- * Power cuts at random moments (fault F5): the process dies and what it had not synced is lost, in part or whole, torn
- * at sectors, names of files included. A server that answered before its sync (etcd #14370), that cannot open a log
- * with a torn tail (#14098, #15069) or a directory that was cut while it was made (#16596) fails here.
+ * Power cuts at random points: the process dies, and unsynced writes and directory operations are lost or torn at
+ * sector boundaries. This detects a server that responds before its fsync (etcd #14370), cannot open a log with a torn
+ * tail (#14098, #15069), or cannot open a partly created directory (#16596).
  */
 import { type TestContext, test } from 'node:test';
 import { newSeed } from '../support/seeds.js';
 import { type CycleOptions, runCyclesUntil } from './cycles.js';
 import { requireFaultyDisk } from './faulty-disk.js';
-import { compactOften, planKvorum } from './server-life.js';
+import { COMPACT_OFTEN, planKvorum } from './server-run.js';
 
 function options(t: TestContext, members: number, cycles: number, cyclesPerDirectory: number): CycleOptions {
   const seed = newSeed(t);
   return {
-    plan: root => planKvorum(root, members, compactOften),
+    plan: root => planKvorum(root, members, COMPACT_OFTEN),
     crash: 'power-cut',
     cycles,
     cyclesPerDirectory,
@@ -20,7 +20,7 @@ function options(t: TestContext, members: number, cycles: number, cyclesPerDirec
   };
 }
 
-/** Goes on until something was lost: the cuts were no mere kills. */
+/** Repeats the cycles until unsynced data was lost, which shows that the cuts were more than kills. */
 async function cutPower(t: TestContext, cycleOptions: CycleOptions): Promise<void> {
   const atStart = cycleOptions.moments === 'start';
   const totals = await runCyclesUntil(
@@ -30,14 +30,14 @@ async function cutPower(t: TestContext, cycleOptions: CycleOptions): Promise<voi
   t.diagnostic(JSON.stringify(totals));
 }
 
-test('three members lose nothing acknowledged', async t => {
+test('three members lose no acknowledged write in power cuts', async t => {
   if (await requireFaultyDisk(t)) await cutPower(t, options(t, 3, 12, 6));
 });
 
-test('one member alone loses nothing acknowledged', async t => {
+test('a single member loses no acknowledged write in power cuts', async t => {
   if (await requireFaultyDisk(t)) await cutPower(t, options(t, 1, 6, 6));
 });
 
-test('R24: a new data directory survives cuts while it is made (etcd #16596)', async t => {
+test('a data directory survives power cuts while it is created (etcd #16596)', async t => {
   if (await requireFaultyDisk(t)) await cutPower(t, { ...options(t, 3, 5, 1), moments: 'start' });
 });

@@ -10,7 +10,7 @@ import { type ClusterOptions, startCluster } from 'kvorum';
 import { treeOf, writeEtcdRestore } from '../support/etcd-restore.js';
 import { requireMounts } from '../support/peers.js';
 import { ownDirectory } from '../support/server-process.js';
-import { kvorumCommand } from './server-life.js';
+import { kvorumCommand } from './server-run.js';
 
 const { path: root } = await ownDirectory('kvorum-in-place-');
 const snapshot = join(root, 'snapshot.db');
@@ -65,7 +65,7 @@ for (const [name, args, retry] of [
   ['--from', ['--port', '0', '--from', from], { from }],
   ['snapshot restore', ['snapshot', 'restore', snapshot], { fromSnapshot: snapshot }],
 ] as const) {
-  test(`${name} that is killed at any step leaves a whole cluster or none, and can be repeated`, async () => {
+  test(`${name} that is killed at any step leaves a complete cluster or none, and can be repeated`, async () => {
     let interrupted = 0;
     for (let call = 1, isKilled = true; isKilled; call++) {
       const dataDir = join(root, `${name}-${call}`);

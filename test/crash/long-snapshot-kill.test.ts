@@ -1,7 +1,7 @@
 /**
- * kill -9 at every step of a restore and of a scheduled backup: nobody ever finds a half cluster or a half file.
+ * kill -9 at every step of a restore and of a scheduled backup never leaves a partial cluster or a partial file.
  *
- * A step is seen by what it leaves on the disk; the process is killed as soon as that is there.
+ * Each step is recognized by the files that it creates, and the process is killed as soon as they appear.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -16,11 +16,11 @@ import { memberName, peerUrl } from '../../src/host/resolve-options.js';
 import { checkSnapshot } from '../../src/snapshot/check.js';
 import { SnapshotFile } from '../../src/snapshot/file.js';
 import { ownDirectory } from '../support/server-process.js';
-import { kvorumCommand, planKvorum, ServerLife } from './server-life.js';
+import { kvorumCommand, planKvorum, ServerRun } from './server-run.js';
 
-const keys = 600;
-const valueBytes = 10_000;
-const revision = keys + 1;
+const KEYS = 600;
+const VALUE_BYTES = 10_000;
+const REVISION = KEYS + 1;
 
 const root = await ownDirectory('kvorum-kill-');
 const file = join(root.path, 'whole.db');
@@ -28,13 +28,13 @@ const file = join(root.path, 'whole.db');
 before(async () => {
   const cluster = await startCluster({ members: 1, logLevel: 'silent' });
   const client = cluster.client();
-  const puts = Array.from({ length: keys }, (_, at) => client.put(`k${at}`, 'x'.repeat(valueBytes)));
+  const puts = Array.from({ length: KEYS }, (_, at) => client.put(`k${at}`, 'x'.repeat(VALUE_BYTES)));
   await Promise.all(puts);
-  assert.equal((await cluster.snapshot(file)).revision, revision);
+  assert.equal((await cluster.snapshot(file)).revision, REVISION);
   await cluster.close();
 });
 
-function isWhole(path: string): boolean {
+function isIntact(path: string): boolean {
   const opened = SnapshotFile.open(path);
   try {
     return checkSnapshot(opened).problems.length === 0 && opened.verifyDigest();
@@ -43,24 +43,24 @@ function isWhole(path: string): boolean {
   }
 }
 
-/** Names in a directory; none when it is not there. */
+/** Lists a directory. Returns an empty array if it does not exist. */
 function list(directory: string): string[] {
   return existsSync(directory) ? readdirSync(directory) : [];
 }
 
 const members = [0, 1, 2].map(at => ({ name: memberName(at), peerUrls: [peerUrl(at)] }));
 
-/** What is on the disk, seen from DIR, when a step has begun; in the order of the steps. */
+/** For each step of a restore into `dir`, in order, a predicate that holds once the step has begun. */
 const steps: Record<string, (dir: string) => boolean> = {
-  'the process has begun': () => true,
+  'the process has started': () => true,
   'its directory is locked': dir => existsSync(`${dir}.restoring/lock`),
-  'the first log is there': dir => existsSync(`${dir}.restoring/m1/log/data.mdb`),
+  'the first log exists': dir => existsSync(`${dir}.restoring/m1/log/data.mdb`),
   'the first state is being written': dir => list(`${dir}.restoring/m1`).some(name => name.startsWith('state-')),
-  'the second log is there': dir => existsSync(`${dir}.restoring/m2/stamp`),
+  'the second log exists': dir => existsSync(`${dir}.restoring/m2/stamp`),
   'the second state is being copied': dir => list(`${dir}.restoring/m2`).some(name => name.startsWith('state-')),
   'the third state is being copied': dir => list(`${dir}.restoring/m3`).some(name => name.startsWith('state-')),
-  'the cluster is being described': dir => list(`${dir}.restoring`).some(name => name.startsWith('cluster.json')),
-  'the directory has its name': dir => existsSync(dir),
+  'the cluster file is being written': dir => list(`${dir}.restoring`).some(name => name.startsWith('cluster.json')),
+  'the directory has been renamed': dir => existsSync(dir),
 };
 
 function restore(dir: string) {
@@ -72,12 +72,12 @@ function restore(dir: string) {
 async function checkRestored(dataDir: string): Promise<void> {
   const cluster = await startCluster({ dataDir, logLevel: 'silent' });
   const { count, revision: found } = await cluster.client().getAll({ prefix: 'k' }, { countOnly: true });
-  assert.deepEqual([count, found], [keys, revision]);
-  assert.equal((await cluster.client().put('after', 'that')).revision, revision + 1);
+  assert.deepEqual([count, found], [KEYS, REVISION]);
+  assert.equal((await cluster.client().put('after', 'that')).revision, REVISION + 1);
   await cluster.close();
 }
 
-test('a restore that is killed at any step leaves no cluster or a whole one, and can be done again', async t => {
+test('a restore that is killed at any step leaves a complete cluster or none, and can be repeated', async t => {
   t.after(root.remove);
   let killedEarly = 0;
   for (const [step, isReached] of Object.entries(steps)) {
@@ -100,7 +100,7 @@ test('a restore that is killed at any step leaves no cluster or a whole one, and
   assert.ok(killedEarly >= 5, `only ${killedEarly} restores were killed before they were done`);
 });
 
-test('a server that is killed while it writes a backup leaves whole files only, and loses nothing', async t => {
+test('a server that is killed during a backup leaves only complete backup files and loses no write', async t => {
   const own = await ownDirectory('kvorum-backup-kill-');
   t.after(own.remove);
   const backups = join(own.path, 'backups');
@@ -108,26 +108,26 @@ test('a server that is killed while it writes a backup leaves whole files only, 
   const plan = await planKvorum(own.path, 3, flags);
   const parts = () => list(backups).filter(name => name.endsWith('.part'));
   let written = 0;
-  let halves = 0;
-  for (let life = 0; life < 4; life += 1) {
-    const server = ServerLife.start(plan);
+  let partialFiles = 0;
+  for (let round = 0; round < 4; round += 1) {
+    const server = ServerRun.start(plan);
     for (const ready of await server.ready()) ready.close();
     using client = connect({ endpoints: plan.endpoints });
-    assert.equal((await client.getAll({ prefix: 'k' }, { countOnly: true })).count, written, server.lastWords);
-    const batch = Array.from({ length: 300 }, (_, at) => client.put(`k${written + at}`, 'x'.repeat(valueBytes)));
+    assert.equal((await client.getAll({ prefix: 'k' }, { countOnly: true })).count, written, server.outputTail);
+    const batch = Array.from({ length: 300 }, (_, at) => client.put(`k${written + at}`, 'x'.repeat(VALUE_BYTES)));
     written += (await Promise.all(batch)).length;
-    // In odd lives as soon as a file has begun, in even ones as soon as one is done.
+    // In odd rounds, kill as soon as a backup has started. In even rounds, as soon as one has completed.
     const known = list(backups).filter(name => name.endsWith('.db')).length;
     const isDone = () => list(backups).filter(name => name.endsWith('.db')).length > known;
-    const isReached = life % 2 === 1 ? () => parts().length > 0 : () => isDone() || known >= 3;
+    const isReached = round % 2 === 1 ? () => parts().length > 0 : () => isDone() || known >= 3;
     while (!isReached()) await nextRound();
     await server.kill();
-    halves += parts().length;
+    partialFiles += parts().length;
     for (const name of list(backups).filter(entry => entry.endsWith('.db')))
-      assert.ok(isWhole(join(backups, name)), name);
+      assert.ok(isIntact(join(backups, name)), name);
   }
-  assert.ok(halves > 0, 'no backup was killed halfway');
-  const server = ServerLife.start(plan);
+  assert.ok(partialFiles > 0, 'no backup was killed halfway');
+  const server = ServerRun.start(plan);
   for (const ready of await server.ready()) ready.close();
   while (parts().length > 0) await nextRound();
   await server.terminate();

@@ -1,7 +1,7 @@
 /**
- * The raft log alone, its real files and its real LMDB, through power cuts: after each the log holds exactly what was
- * acknowledged, with or without the one operation that was under way. Much faster than a whole server, so a suite can
- * afford many cuts at exact places, the first of them while the directory is made.
+ * Power cuts of the Raft log alone, with real files and real LMDB. After each cut the log contains exactly the
+ * acknowledged operations, with or without the one in flight. This is much faster than a whole server, so it can cover
+ * many exact cut points, including the creation of the directory.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -14,14 +14,14 @@ import { test } from 'node:test';
 import { Prng } from '../../src/base/prng.js';
 import type { RaftLog } from '../../src/member/log/raft-log.js';
 import { fewOrMany, newSeed } from '../support/seeds.js';
-import { buildFaultyDisk, exitPowerCut, faultyDiskArguments, requireFaultyDisk } from './faulty-disk.js';
+import { buildFaultyDisk, EXIT_POWER_CUT, faultyDiskArguments, requireFaultyDisk } from './faulty-disk.js';
 import { entryOf, hardStateOf, type Operation, openLog } from './log-writer.js';
 
 const directories = fewOrMany(1, 4);
-const cutsPerDirectory = 8;
+const CUTS_PER_DIRECTORY = 8;
 const writer = join(import.meta.dirname, 'log-writer.js');
 
-/** What the log must hold: the term of each entry, the hard state. */
+/** The expected contents of the log: the term of each entry, and the hard state. */
 class Model {
   readonly terms = new Map<number, number>();
   last = 0;
@@ -49,9 +49,9 @@ class Model {
   }
 }
 
-const bootstrap: Operation = { from: 1, to: 1, term: 1, commit: 1, compactTo: 0 };
+const BOOTSTRAP: Operation = { from: 1, to: 1, term: 1, commit: 1, compactTo: 0 };
 
-/** Why the log is not what the model says; undefined when it is. */
+/** Describes how the log differs from the model. Returns undefined if they match. */
 function difference(log: RaftLog, model: Model): string | undefined {
   const { hardState } = log.initialState();
   const expected = hardStateOf(model.term, model.commit);
@@ -70,8 +70,8 @@ function difference(log: RaftLog, model: Model): string | undefined {
   return undefined;
 }
 
-/** One life of the writer, until the power goes. Returns the model without and with the operation under way. */
-async function live(directory: string, report: string, model: Model, seed: number, cutAt: number) {
+/** Runs the writer until the power is cut. Returns the model without and with the in-flight operation. */
+async function runUntilPowerCut(directory: string, report: string, model: Model, seed: number, cutAt: number) {
   const program = await buildFaultyDisk();
   const command = [process.execPath, writer, directory, String(seed)];
   const args = faultyDiskArguments(directory, report, { seed, cutAt, syncUs: [0, 100] }, command);
@@ -81,38 +81,38 @@ async function live(directory: string, report: string, model: Model, seed: numbe
     errors += chunk.toString();
   });
   const closed = once(child, 'close');
-  let underWay: Operation | undefined = model.last === 0 ? bootstrap : undefined;
+  let inFlight: Operation | undefined = model.last === 0 ? BOOTSTRAP : undefined;
   for await (const line of createInterface({ input: child.stdout })) {
-    const said = JSON.parse(line) as Operation & { readonly opened?: true; readonly done?: true };
-    if (said.opened === undefined && said.done === undefined) {
-      underWay = said;
-    } else if (underWay !== undefined) {
-      model.apply(underWay);
-      underWay = undefined;
+    const message = JSON.parse(line) as Operation & { readonly opened?: true; readonly done?: true };
+    if (message.opened === undefined && message.done === undefined) {
+      inFlight = message;
+    } else if (inFlight !== undefined) {
+      model.apply(inFlight);
+      inFlight = undefined;
     }
   }
   await closed;
-  assert.equal(child.exitCode, exitPowerCut, errors);
-  if (underWay === undefined) return { without: model, withIt: model };
-  const withIt = model.copy();
-  withIt.apply(underWay);
-  return { without: model, withIt };
+  assert.equal(child.exitCode, EXIT_POWER_CUT, errors);
+  if (inFlight === undefined) return { without: model, withInFlight: model };
+  const withInFlight = model.copy();
+  withInFlight.apply(inFlight);
+  return { without: model, withInFlight };
 }
 
-/** Opens the log in this process and says which of the two models it holds. */
-async function judge(directory: string, without: Model, withIt: Model): Promise<Model> {
+/** Opens the log in this process and returns the model that it matches. */
+async function check(directory: string, without: Model, withInFlight: Model): Promise<Model> {
   const log = openLog(directory);
   try {
     if (without.last === 0 && !log.bootstrapped) return without;
-    const reasons = [difference(log, without), difference(log, withIt)];
+    const reasons = [difference(log, without), difference(log, withInFlight)];
     assert(reasons.includes(undefined), `the log holds neither state: ${reasons.join('; ')}`);
-    return reasons[0] === undefined ? without : withIt;
+    return reasons[0] === undefined ? without : withInFlight;
   } finally {
     await log.close();
   }
 }
 
-test(`a raft log holds what it acknowledged after ${directories * cutsPerDirectory} power cuts`, async t => {
+test(`the Raft log keeps all acknowledged entries across ${directories * CUTS_PER_DIRECTORY} power cuts`, async t => {
   if (!(await requireFaultyDisk(t))) return;
   const seed = newSeed(t);
   const prng = new Prng(seed);
@@ -122,12 +122,18 @@ test(`a raft log holds what it acknowledged after ${directories * cutsPerDirecto
     const directory = join(root, 'log');
     await mkdir(directory);
     let model = new Model();
-    for (let cut = 0; cut < cutsPerDirectory; cut++) {
-      // The first cuts fall into the making of the directory and the first records.
+    for (let cut = 0; cut < CUTS_PER_DIRECTORY; cut++) {
+      // The first cut hits the creation of the directory or the first records.
       const cutAt = 1 + prng.nextBelow(cut === 0 ? 60 : 1_000);
       try {
-        const { without, withIt } = await live(directory, join(root, 'report'), model, prng.nextUint32(), cutAt);
-        model = (await judge(directory, without, withIt)).copy();
+        const { without, withInFlight } = await runUntilPowerCut(
+          directory,
+          join(root, 'report'),
+          model,
+          prng.nextUint32(),
+          cutAt,
+        );
+        model = (await check(directory, without, withInFlight)).copy();
       } catch (error) {
         throw new Error(`seed ${seed}, cut ${cut} at ${cutAt}, kept in ${root}: ${error}`, { cause: error });
       }

@@ -1,16 +1,16 @@
 /**
- * Thousands of crash cycles by hand:
+ * Runs many crash cycles from the command line:
  *
  *   node dist/test/crash/run-cycles.js --cycles 5000 [--power-cut] [--members 1|3] [--seed N] [--lying]
  *                                      [--cycles-per-directory N] [--server kvorum|etcd-3.4|etcd-3.5] [-- server flags]
  *
- * Prints the seed first, totals now and then, and ends with code 1 at the first broken promise.
+ * Prints the seed and periodic totals. Exits with code 1 on the first violation.
  */
 import { randomInt } from 'node:crypto';
 import { parseArgs } from 'node:util';
 import { type EtcdVersion, findEtcd } from '../support/etcd.js';
 import { type CycleTotals, runCycles } from './cycles.js';
-import { planEtcd, planKvorum, type ServerPlan } from './server-life.js';
+import { planEtcd, planKvorum, type ServerPlan } from './server-run.js';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -34,7 +34,7 @@ async function plan(root: string): Promise<ServerPlan> {
 }
 
 const startedAt = performance.now();
-const printEvery = 25;
+const PRINT_EVERY = 25;
 
 function print(totals: CycleTotals): void {
   const seconds = (performance.now() - startedAt) / 1_000;
@@ -51,7 +51,7 @@ try {
     seed: Number(values.seed),
     lying: values.lying,
     progress: current => {
-      if (current.cycles % printEvery === 0) print(current);
+      if (current.cycles % PRINT_EVERY === 0) print(current);
     },
   });
   print(totals);

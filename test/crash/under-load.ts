@@ -1,12 +1,12 @@
 /**
- * A cluster in this process under load, for scripts that take its members down and bring them back.
+ * An in-process cluster under load, for scripts that stop and restart its members.
  *
- * When the script is over, every member that is there then is checked against what clients were told.
+ * After the script, every remaining member is checked against the responses that the clients received.
  */
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import type { TestContext } from 'node:test';
-import { type Cluster, type ClusterMember, type ClusterOptions, startCluster } from 'kvorum';
+import { type Cluster, type ClusterOptions, startCluster } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import { patienceMs } from '../support/patience.js';
@@ -14,19 +14,19 @@ import { Ledger } from './ledger.js';
 import { LedgerClient } from './ledger-client.js';
 import { verify } from './verify.js';
 
-export interface Scene {
+export interface LoadContext {
   readonly cluster: Cluster;
   readonly load: LedgerClient;
   readonly prng: Prng;
-  /** Where the load goes, `host:port` each; an address that is replaced is called from then on. */
+  /** The `host:port` targets of the load. Replace an element to redirect the load. */
   readonly endpoints: string[];
 }
 
-/** Plays `script` on a new cluster under load, then ends the load and checks every member against the ledger. */
+/** Runs `script` on a new cluster under load, then stops the load and checks every member against the ledger. */
 export async function underLoad(
   t: TestContext,
   options: ClusterOptions,
-  script: (scene: Scene) => Promise<void>,
+  script: (scene: LoadContext) => Promise<void>,
 ): Promise<void> {
   const seed = randomInt(2 ** 31);
   t.diagnostic(`seed ${seed}`);
@@ -47,30 +47,17 @@ export async function underLoad(
   const clients = await Promise.all(addressesOf(cluster).map(endpoint => GrpcClient.connect(endpoint)));
   try {
     const { resolved } = await verify(ledger, clients);
-    t.diagnostic(`${ledger.history.size} writes, ${unknown} without an answer, ${resolved} of them happened`);
+    t.diagnostic(`${ledger.history.size} writes, ${unknown} without a response, ${resolved} of those applied`);
   } finally {
     for (const client of clients) client.close();
   }
 }
 
 export async function progress(load: LedgerClient, writes: number): Promise<void> {
-  assert(await load.progress(writes, patienceMs), `not ${writes} writes in ${patienceMs} ms`);
+  assert(await load.progress(writes, patienceMs), `fewer than ${writes} writes in ${patienceMs} ms`);
 }
 
 /** The client address of each member, `host:port`. */
 export function addressesOf(cluster: Cluster): string[] {
   return cluster.endpoints.map(url => url.replace('http://', ''));
-}
-
-export function leaderOf(cluster: Cluster): ClusterMember {
-  const leader = cluster.leader();
-  assert(leader !== undefined, 'the cluster has a leader');
-  return leader;
-}
-
-export function followerOf(cluster: Cluster): ClusterMember {
-  const leader = leaderOf(cluster);
-  const follower = cluster.members.find(member => member !== leader);
-  assert(follower !== undefined, 'the cluster has a follower');
-  return follower;
 }

@@ -1,30 +1,30 @@
 /**
- * After a restart: is everything there that must be, and nothing else?
+ * Verifies after a restart that the store contains exactly what the ledger expects:
  *
- *   1. The revision is not below any that an answer ever carried.
+ *   1. The revision is not below that of any previous response.
  *   2. Every revision since the last check is exactly one write: an acknowledged one, or an unknown one that is found
  *      in the store. Unknown writes that are not found must never appear.
  *   3. The keys are exactly those the ledger expects, with value, create_revision, mod_revision and version.
- *   4. Every read returned what was current at its revision, in the history as it now stands.
- *   5. Writes acknowledged since the last check, read at their revision: there, with their value.
+ *   4. Every read returned what was current at its revision, according to the final history.
+ *   5. Writes acknowledged since the last check have the expected value when read at their revision.
  *   6. HashKV at the current revision is the same on all members.
  *
  * All failures found are collected; `verify` throws one LedgerViolation that lists them.
  */
 import type { GrpcClient } from '../support/grpc-client.js';
-import { CallFailed, hashKv, type Pair, range } from './calls.js';
+import { CallFailed, hashKv, type KeyValuePair, range } from './calls.js';
 import {
   describe,
   idOf,
   type Ledger,
-  sharedPrefix,
-  uniquePrefix,
+  SHARED_PREFIX,
+  UNIQUE_PREFIX,
   type Version,
   valueFor,
   type Write,
 } from './ledger.js';
 
-/** The server broke a promise; the message lists how. */
+/** The server violated a guarantee. The message lists the violations. */
 export class LedgerViolation extends Error {
   override readonly name = 'LedgerViolation';
 }
@@ -35,20 +35,20 @@ export interface VerifyResult {
   readonly resolved: number;
 }
 
-const everyKeyEnd = '\0';
-const pageKeys = 5_000;
-const pointReadsMax = 400;
-const callsAtOnce = 32;
-const hashAttemptsMax = 400;
-const hashRetryMs = 25;
-const shownMax = 20;
+const EVERY_KEY_END = '\0';
+const PAGE_KEYS = 5_000;
+const POINT_READS_MAX = 400;
+const CALLS_AT_ONCE = 32;
+const HASH_ATTEMPTS_MAX = 400;
+const HASH_RETRY_MS = 25;
+const SHOWN_MAX = 20;
 
 /** Checks the store behind `clients` (one for each member) against the ledger. */
 export async function verify(ledger: Ledger, clients: readonly GrpcClient[]): Promise<VerifyResult> {
   const check = new Check(ledger, clients);
   const result = await check.run();
   if (ledger.violations.length > 0) {
-    const shown = ledger.violations.slice(0, shownMax);
+    const shown = ledger.violations.slice(0, SHOWN_MAX);
     const rest = ledger.violations.length - shown.length;
     throw new LedgerViolation([...shown, ...(rest > 0 ? [`and ${rest} more`] : [])].join('\n'));
   }
@@ -68,9 +68,9 @@ class Check {
     const ledger = this.#ledger;
     const { revision, pairs } = await this.#everything();
     if (revision < ledger.seenRevision) {
-      this.#violation(`the store is at revision ${revision}, but ${ledger.seenRevision} was answered before`);
+      this.#violation(`the store is at revision ${revision}, but ${ledger.seenRevision} had been seen`);
     }
-    ledger.saw(revision); // This was a read as well: what it showed must stay.
+    ledger.saw(revision); // This verification is a read too, so what it returned must persist.
     const unknownBefore = ledger.unknown.size;
     this.#findUniquePuts(pairs);
     for (let missing = ledger.verifiedRevision + 1; missing <= revision; missing++) {
@@ -80,7 +80,7 @@ class Check {
     ledger.unknown.clear();
     this.#compareKeys(pairs);
     this.#checkReads();
-    // Revisions that the store does not have cannot be asked for.
+    // Revisions that the store lacks cannot be read.
     if (revision >= ledger.seenRevision) {
       await this.#pointReads();
       await this.#compareHashes(revision);
@@ -93,13 +93,13 @@ class Check {
     this.#ledger.violations.push(text);
   }
 
-  /** All pairs, at one revision. */
-  async #everything(): Promise<{ revision: number; pairs: Map<string, Pair> }> {
-    const pairs = new Map<string, Pair>();
+  /** Reads all key-value pairs at one revision. */
+  async #everything(): Promise<{ revision: number; pairs: Map<string, KeyValuePair> }> {
+    const pairs = new Map<string, KeyValuePair>();
     let revision = 0;
-    let from = everyKeyEnd;
+    let from = EVERY_KEY_END;
     for (let more = true; more; ) {
-      const page = await range(this.#clients[0]!, from, { rangeEnd: everyKeyEnd, revision, limit: pageKeys });
+      const page = await range(this.#clients[0]!, from, { rangeEnd: EVERY_KEY_END, revision, limit: PAGE_KEYS });
       for (const pair of page.pairs) pairs.set(pair.key, pair);
       if (revision === 0) revision = page.revision;
       more = page.more;
@@ -108,20 +108,20 @@ class Check {
     return { revision, pairs };
   }
 
-  #findUniquePuts(pairs: Map<string, Pair>): void {
+  #findUniquePuts(pairs: Map<string, KeyValuePair>): void {
     for (const write of [...this.#ledger.unknown]) {
-      if (write.kind !== 'put' || !write.key.startsWith(uniquePrefix)) continue;
+      if (write.kind !== 'put' || !write.key.startsWith(UNIQUE_PREFIX)) continue;
       const pair = pairs.get(write.key);
       if (pair !== undefined) this.#ledger.found(write, pair.modRevision);
     }
   }
 
-  /** A revision that no acknowledged write and no unique put took: an unknown overwrite or delete, or an error. */
-  async #explain(revision: number, pairs: Map<string, Pair>): Promise<void> {
+  /** Attributes a revision without a known write to an unknown overwrite or delete, or reports a violation. */
+  async #explain(revision: number, pairs: Map<string, KeyValuePair>): Promise<void> {
     const client = this.#clients[0]!;
-    const rangeEnd = `${sharedPrefix}\xff`;
-    const answer = await range(client, sharedPrefix, { rangeEnd, revision, minModRevision: revision });
-    const [pair] = answer.pairs;
+    const rangeEnd = `${SHARED_PREFIX}\xff`;
+    const response = await range(client, SHARED_PREFIX, { rangeEnd, revision, minModRevision: revision });
+    const [pair] = response.pairs;
     const id = pair === undefined ? Number.NaN : idOf(pair.value);
     const write = [...this.#ledger.unknown].find(candidate => candidate.id === id);
     if (write !== undefined) return this.#ledger.found(write, revision);
@@ -131,10 +131,10 @@ class Check {
       const after = await range(client, candidate.key, { revision });
       if (before.pairs.length === 1 && after.pairs.length === 0) return this.#ledger.found(candidate, revision);
     }
-    this.#violation(`revision ${revision} is nobody's write`);
+    this.#violation(`revision ${revision} belongs to no known write`);
   }
 
-  #compareKeys(pairs: Map<string, Pair>): void {
+  #compareKeys(pairs: Map<string, KeyValuePair>): void {
     const ledger = this.#ledger;
     for (const key of ledger.keys()) {
       const expected = expectedPair(ledger.versionsOf(key));
@@ -150,7 +150,7 @@ class Check {
     }
   }
 
-  #comparePair(expected: ExpectedPair, found: Pair | undefined, when: string): void {
+  #comparePair(expected: ExpectedPair, found: KeyValuePair | undefined, when: string): void {
     const { write } = expected;
     if (found === undefined) {
       this.#violation(`lost: ${describe(write)}, acknowledged at ${expected.modRevision} (read ${when})`);
@@ -185,13 +185,13 @@ class Check {
     this.#ledger.reads = [];
   }
 
-  /** Reads writes of the last load at their revisions: overwritten and deleted ones are no longer in the bulk. */
+  /** Reads recent writes at their revisions, because the full range read misses overwritten and deleted ones. */
   async #pointReads(): Promise<void> {
     const ledger = this.#ledger;
     const fresh = ledger.fresh.filter(({ revision }) => revision > ledger.verifiedRevision);
-    const step = Math.max(1, Math.floor(fresh.length / pointReadsMax));
+    const step = Math.max(1, Math.floor(fresh.length / POINT_READS_MAX));
     const chosen = fresh.filter(
-      ({ write }, i) => i % step === 0 || write.kind === 'delete' || write.key.startsWith(sharedPrefix),
+      ({ write }, i) => i % step === 0 || write.kind === 'delete' || write.key.startsWith(SHARED_PREFIX),
     );
     await inParallel(chosen, async ({ revision, write }, i) => {
       const client = this.#clients[i % this.#clients.length]!;
@@ -205,8 +205,8 @@ class Check {
   }
 
   async #compareHashes(revision: number): Promise<void> {
-    const answers = await Promise.all(this.#clients.map(client => hashWhenCaughtUp(client, revision)));
-    const texts = answers.map(({ hash, compactRevision }) => `${hash} (compacted at ${compactRevision})`);
+    const responses = await Promise.all(this.#clients.map(client => hashWhenCaughtUp(client, revision)));
+    const texts = responses.map(({ hash, compactRevision }) => `${hash} (compacted at ${compactRevision})`);
     if (new Set(texts).size > 1) this.#violation(`HashKV at ${revision} differs: ${texts.join(', ')}`);
   }
 }
@@ -218,7 +218,7 @@ interface ExpectedPair {
   readonly version: number;
 }
 
-/** What a key with these versions holds after the last of them. */
+/** Returns the expected state of a key after the given versions. */
 function expectedPair(versions: readonly Version[]): ExpectedPair | undefined {
   const last = versions.at(-1);
   if (last === undefined || last.write.kind === 'delete') return undefined;
@@ -231,14 +231,14 @@ function expectedPair(versions: readonly Version[]): ExpectedPair | undefined {
   };
 }
 
-/** A member that is behind answers OutOfRange (future revision); it is asked again until it has caught up. */
+/** Retries HashKV while a lagging member responds with OutOfRange (future revision). */
 async function hashWhenCaughtUp(client: GrpcClient, revision: number) {
   for (let attempt = 1; ; attempt++) {
     try {
       return await hashKv(client, revision);
     } catch (error) {
-      if (!(error instanceof CallFailed) || attempt === hashAttemptsMax) throw error;
-      await new Promise(resolve => setTimeout(resolve, hashRetryMs));
+      if (!(error instanceof CallFailed) || attempt === HASH_ATTEMPTS_MAX) throw error;
+      await new Promise(resolve => setTimeout(resolve, HASH_RETRY_MS));
     }
   }
 }
@@ -251,5 +251,5 @@ async function inParallel<T>(items: readonly T[], call: (item: T, index: number)
       await call(items[index]!, index);
     }
   };
-  await Promise.all(Array.from({ length: callsAtOnce }, work));
+  await Promise.all(Array.from({ length: CALLS_AT_ONCE }, work));
 }

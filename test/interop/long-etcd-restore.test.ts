@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { connect, GrpcCode } from 'kvorum';
-import { kvorumCommand } from '../crash/server-life.js';
+import { kvorumCommand } from '../crash/server-run.js';
 import { type EtcdVersion, freePorts, requireEtcd } from '../support/etcd.js';
 import { treeOf } from '../support/etcd-restore.js';
 import { kvorumEtcd, runToEnd, startEtcdCommand } from '../support/kvorum-etcd.js';

@@ -1,10 +1,10 @@
 /*
- * The server's file system calls. Each is read from the notification and the server's memory, carried out here on the
- * server's own open file description (pidfd_getfd) or by resolved path, recorded, and answered. Calls that do not
- * concern the watched directory continue in the kernel as if nobody had looked.
+ * Handles the server's file system calls. Each call is read from the notification and the server's memory, executed
+ * here on the server's open file description (pidfd_getfd) or by resolved path, and recorded before the response is
+ * sent. Calls outside the watched directory continue in the kernel unchanged.
  *
- * Several threads serve calls so that a slow sync delays only the thread that asked for it. One lock covers a change
- * and its record; a sync waits without the lock, then covers exactly the changes recorded before it began.
+ * Several threads serve calls, so that a slow sync delays only the calling thread. One lock covers a change and its
+ * record. A sync waits without the lock, and then covers exactly the changes recorded before it began.
  */
 #define _GNU_SOURCE
 #include "disk.h"
@@ -25,9 +25,9 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-/* What to answer: a result (>= 0), an error (-errno), or one of these. */
+/* A handler returns a result (>= 0), an error (-errno), or one of these. */
 #define CONTINUE INT64_MIN
-#define NO_ANSWER (INT64_MIN + 1) /* answered already, or the server is being killed */
+#define NO_RESPONSE (INT64_MIN + 1) /* the response is already sent, or the server is being killed */
 
 static const struct settings *settings;
 static pid_t server;
@@ -37,7 +37,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct random sync_random;
 static uint64_t events;
 static uint64_t syncs;
-static int plug_pulled;
+static int power_is_cut;
 static int stopped;
 
 void calls_start(const struct settings *given, pid_t pid, int fd) {
@@ -49,33 +49,33 @@ void calls_start(const struct settings *given, pid_t pid, int fd) {
   if (server_pidfd < 0) harness_failed("cannot open the server's pidfd", strerror(errno));
 }
 
-static void pull_plug_locked(void) {
-  if (plug_pulled || stopped) return;
-  plug_pulled = 1;
+static void cut_power_locked(void) {
+  if (power_is_cut || stopped) return;
+  power_is_cut = 1;
   kill(server, SIGKILL);
 }
 
-void calls_pull_plug(void) {
+void calls_cut_power(void) {
   pthread_mutex_lock(&lock);
-  pull_plug_locked();
+  cut_power_locked();
   pthread_mutex_unlock(&lock);
 }
 
 int calls_stop(struct random *random, struct cut_report *report) {
   pthread_mutex_lock(&lock);
   stopped = 1;
-  if (plug_pulled) {
+  if (power_is_cut) {
     contents_cut(random, report);
     names_cut(random, report);
   }
   pthread_mutex_unlock(&lock);
-  return plug_pulled;
+  return power_is_cut;
 }
 
-/* Counts a change or sync; 0 when it is the one at which the power goes. */
+/* Counts a change or sync. Returns 0 if the power is cut at this one. */
 static int power_stays(void) {
   if (++events != settings->cut_at) return 1;
-  pull_plug_locked();
+  cut_power_locked();
   return 0;
 }
 
@@ -105,7 +105,7 @@ static int read_path(uint64_t address, char path[PATH_MAX]) {
   return -ENAMETOOLONG;
 }
 
-/* Where a descriptor of the server points; empty when it is not a path (socket, pipe). */
+/* Resolves a file descriptor of the server to a path. Empty if it has none (socket, pipe). */
 static void descriptor_path(int fd, char path[PATH_MAX]) {
   char link[64];
   if (fd == AT_FDCWD) snprintf(link, sizeof link, "/proc/%d/cwd", server);
@@ -125,7 +125,7 @@ static int is_deleted(const char *path) {
   return length >= sizeof mark - 1 && strcmp(path + length - (sizeof mark - 1), mark) == 0;
 }
 
-/* The path an *at call names, with its directory resolved. 0 when it lies below the watched directory. */
+/* Resolves the path argument of an *at call. Returns 0 if it is inside the watched directory. */
 static int resolve(int directory, uint64_t address, char resolved[PATH_MAX]) {
   char given[PATH_MAX];
   char joined[2 * PATH_MAX];
@@ -146,7 +146,7 @@ static int resolve(int directory, uint64_t address, char resolved[PATH_MAX]) {
   return is_watched(resolved) ? 0 : -1;
 }
 
-/* The server's open file, shared, when it is a file or directory under watch; else -1. */
+/* Duplicates the server's descriptor if it refers to a watched file or directory. Otherwise returns -1. */
 static int take_descriptor(int fd, char path[PATH_MAX], struct stat *stat) {
   descriptor_path(fd, path);
   if (!is_watched(path) || is_deleted(path)) return -1;
@@ -162,12 +162,12 @@ static int take_descriptor(int fd, char path[PATH_MAX], struct stat *stat) {
 enum verdict { SUCCEEDS, FAILS };
 
 /*
- * An open file whose sync has failed once is marked for as long as it stays open, with the signal number of
- * asynchronous I/O that nobody uses. A sync that succeeds on it afterwards proves nothing: whoever asks is reported.
+ * After a failed sync, the open file is marked through its otherwise unused F_SETSIG signal number until it is closed.
+ * A later successful sync of that file proves nothing, so any such sync is reported.
  */
 #define FAILED_MARK 40
 
-static enum verdict judge_sync(int fd, const char *path) {
+static enum verdict decide_sync(int fd, const char *path) {
   if (fcntl(fd, F_GETSIG) == FAILED_MARK) report_event("{\"event\":\"sync-after-failure\",\"path\":\"%s\"}", path);
   if (settings->fail_sync_at == 0) return SUCCEEDS;
   if (settings->fail_match != NULL && strstr(path, settings->fail_match) == NULL) return SUCCEEDS;
@@ -186,12 +186,12 @@ static void wait_for_device(void) {
   pthread_mutex_lock(&lock);
 }
 
-/* With the lock held: a wait for the device. 0, -EIO, or NO_ANSWER when the power went meanwhile. */
+/* Simulates the device's latency. Call with the lock held. Returns 0, -EIO, or NO_RESPONSE after a power cut. */
 static int64_t flush(int fd, const char *path) {
-  if (!power_stays()) return NO_ANSWER;
-  enum verdict verdict = judge_sync(fd, path);
+  if (!power_stays()) return NO_RESPONSE;
+  enum verdict verdict = decide_sync(fd, path);
   wait_for_device();
-  if (plug_pulled) return NO_ANSWER;
+  if (power_is_cut) return NO_RESPONSE;
   return verdict == FAILS ? -EIO : 0;
 }
 
@@ -208,7 +208,7 @@ static int64_t sync_taken(int fd, const struct stat *stat, const char *path) {
   return 0;
 }
 
-/* The newest change was made through a descriptor that promises durable writes: it alone is flushed. */
+/* Flushes only the latest change, which was made through an O_SYNC or O_DSYNC descriptor. */
 static int64_t sync_change(int fd, const char *path) {
   uint64_t position = change_last();
   int64_t result = flush(fd, path);
@@ -241,17 +241,17 @@ static int64_t call_sync_all(void) {
 
 /* ---- contents ---- */
 
-/* Ends a change under the lock: its own sync, the cut, the answer. */
+/* Completes a change with the lock held: cuts the power if due, syncs if required, and returns the result. */
 static int64_t finish_change(int64_t result, int is_sync, int fd, const char *path) {
-  if (result >= 0 && !power_stays()) result = NO_ANSWER;
+  if (result >= 0 && !power_stays()) result = NO_RESPONSE;
   if (result >= 0 && is_sync) {
     int64_t synced = sync_change(fd, path);
     if (synced != 0) result = synced;
   }
-  return plug_pulled ? NO_ANSWER : result;
+  return power_is_cut ? NO_RESPONSE : result;
 }
 
-/* `vector`: address is an array of `count` iovecs; else one run of `count` bytes. */
+/* Copies data from the server. `address` points to `count` iovecs if `vector` is set, otherwise to `count` bytes. */
 static uint8_t *gather(uint64_t address, uint64_t count, int vector, size_t *length) {
   struct iovec runs[IOV_MAX];
   if (!vector) {
@@ -342,10 +342,10 @@ static int64_t hand_over(const struct seccomp_notif *call, int fd, int flags) {
   };
   if (ioctl(listener, SECCOMP_IOCTL_NOTIF_ADDFD, &add) < 0 && errno != ENOENT && errno != ESRCH && errno != EINPROGRESS)
     return -errno;
-  return NO_ANSWER;
+  return NO_RESPONSE;
 }
 
-/* An open that may create or empty a file. */
+/* Handles an open that may create or truncate a file. */
 static int64_t call_open(const struct seccomp_notif *call, int directory, uint64_t address, int flags, mode_t mode) {
   char path[PATH_MAX];
   struct stat stat;
@@ -369,8 +369,8 @@ static int64_t call_open(const struct seccomp_notif *call, int directory, uint64
 }
 
 static int64_t finish_name(int result) {
-  int64_t answer = result == 0 && !power_stays() ? NO_ANSWER : result;
-  if (plug_pulled) answer = NO_ANSWER;
+  int64_t answer = result == 0 && !power_stays() ? NO_RESPONSE : result;
+  if (power_is_cut) answer = NO_RESPONSE;
   pthread_mutex_unlock(&lock);
   return answer;
 }
@@ -395,7 +395,7 @@ static int64_t call_rename(int from_dir, uint64_t from, int to_dir, uint64_t to,
   int from_watched = resolve(from_dir, from, from_path) == 0;
   int to_watched = resolve(to_dir, to, to_path) == 0;
   if (!from_watched && !to_watched) return CONTINUE;
-  /* Moves across the border and exchanges are refused: they could not be undone. */
+  /* Exchanges and moves into or out of the watched directory are rejected, because they cannot be undone. */
   if (!from_watched || !to_watched || (flags & ~RENAME_NOREPLACE) != 0) return -EXDEV;
   pthread_mutex_lock(&lock);
   return finish_name(names_rename(from_path, to_path, flags));
@@ -410,7 +410,7 @@ static int64_t call_link(int from_dir, uint64_t from, int to_dir, uint64_t to) {
   return finish_name(names_link(from_path, to_path));
 }
 
-/* ---- what would pass unseen ---- */
+/* ---- calls that would bypass the recording ---- */
 
 static int64_t call_map(int number) {
   char path[PATH_MAX];
@@ -419,15 +419,15 @@ static int64_t call_map(int number) {
   return CONTINUE;
 }
 
-/* Copies inside the kernel: refused, so that the caller falls back to reads and writes. */
-static int64_t refuse_if_watched(int number, int error) {
+/* Rejects in-kernel copies, so that the caller falls back to reads and writes. */
+static int64_t reject_if_watched(int number, int error) {
   char path[PATH_MAX];
   descriptor_path(number, path);
   return is_watched(path) ? -error : CONTINUE;
 }
 
 static int64_t call_control(int number, uint64_t request) {
-  return request == FICLONE || request == FICLONERANGE ? refuse_if_watched(number, EOPNOTSUPP) : CONTINUE;
+  return request == FICLONE || request == FICLONERANGE ? reject_if_watched(number, EOPNOTSUPP) : CONTINUE;
 }
 
 static int64_t dispatch(const struct seccomp_notif *call) {
@@ -452,11 +452,11 @@ static int64_t dispatch(const struct seccomp_notif *call) {
     case SYS_renameat: return call_rename((int)a[0], a[1], (int)a[2], a[3], 0);
     case SYS_linkat: return call_link((int)a[0], a[1], (int)a[2], a[3]);
     case SYS_mmap: return call_map((int)a[4]);
-    case SYS_copy_file_range: return refuse_if_watched((int)a[2], ENOSYS);
-    case SYS_sendfile: return refuse_if_watched((int)a[0], EINVAL);
-    case SYS_splice: return refuse_if_watched((int)a[2], EINVAL);
+    case SYS_copy_file_range: return reject_if_watched((int)a[2], ENOSYS);
+    case SYS_sendfile: return reject_if_watched((int)a[0], EINVAL);
+    case SYS_splice: return reject_if_watched((int)a[2], EINVAL);
     case SYS_ioctl: return call_control((int)a[0], a[1]);
-#ifdef SYS_open /* the older calls that 64-bit ARM never had */
+#ifdef SYS_open /* legacy calls that arm64 does not have */
     case SYS_open: return call_open(call, AT_FDCWD, a[0], (int)a[1], (mode_t)a[2]);
     case SYS_creat: return call_open(call, AT_FDCWD, a[0], O_CREAT | O_WRONLY | O_TRUNC, (mode_t)a[1]);
     case SYS_mkdir: return call_make_directory(AT_FDCWD, a[0], (mode_t)a[1]);
@@ -465,7 +465,7 @@ static int64_t dispatch(const struct seccomp_notif *call) {
     case SYS_rename: return call_rename(AT_FDCWD, a[0], AT_FDCWD, a[1], 0);
     case SYS_link: return call_link(AT_FDCWD, a[0], AT_FDCWD, a[1]);
 #endif
-    default: return -ENOSYS; /* openat2, io_uring_setup: callers know how to do without */
+    default: return -ENOSYS; /* openat2, io_uring_setup: callers have fallbacks */
   }
 }
 
@@ -473,20 +473,20 @@ void *calls_serve(void *unused) {
   (void)unused;
   for (;;) {
     struct seccomp_notif call;
-    struct seccomp_notif_resp answer;
+    struct seccomp_notif_resp response;
     memset(&call, 0, sizeof call);
-    memset(&answer, 0, sizeof answer);
+    memset(&response, 0, sizeof response);
     if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &call) != 0) {
       if (errno == EINTR || errno == ENOENT) continue; /* ENOENT: the caller died meanwhile */
       return NULL;
     }
     int64_t result = dispatch(&call);
-    if (result == NO_ANSWER) continue;
-    answer.id = call.id;
-    if (result == CONTINUE) answer.flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE;
-    else if (result < 0) answer.error = (int32_t)result;
-    else answer.val = result;
-    if (ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &answer) != 0 && errno != ENOENT && errno != EINPROGRESS)
-      harness_failed("cannot answer a call", strerror(errno));
+    if (result == NO_RESPONSE) continue;
+    response.id = call.id;
+    if (result == CONTINUE) response.flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE;
+    else if (result < 0) response.error = (int32_t)result;
+    else response.val = result;
+    if (ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &response) != 0 && errno != ENOENT && errno != EINPROGRESS)
+      harness_failed("cannot respond to a call", strerror(errno));
   }
 }

@@ -1,11 +1,11 @@
 /*
- * Contents of files: every change since the last durable one is kept with the bytes it replaced and the bytes it
- * brought. A power cut first undoes all kept changes, newest first, which restores the durable file exactly, then
- * replays, oldest first, the durable ones whole and of the others what the dice say.
+ * File contents. Every change since the last durable one is recorded with its old and new bytes. A power cut first
+ * undoes all recorded changes, newest first, which restores the durable file exactly. It then replays, oldest first,
+ * the durable changes in full and a random part of the others.
  *
- * Invariants: a file's list is ordered by time; its first change is not durable (a durable prefix needs no undo and is
- * dropped at once); a durable change behind one that is not stays in the list, because undoing the older one may
- * touch the same bytes.
+ * Invariants: a file's list is ordered by time. Its first change is not durable, because a durable prefix needs no undo
+ * and is dropped immediately. A durable change that follows a non-durable one stays in the list, because undoing the
+ * older change may touch the same bytes.
  */
 #define _GNU_SOURCE
 #include "disk.h"
@@ -30,8 +30,8 @@ struct change {
   enum fate fate;
   off_t size_before;
   off_t size_after;
-  off_t offset;         /* of both byte runs */
-  size_t old_length;    /* bytes that were there, at most up to size_before */
+  off_t offset;         /* of both the old and the new bytes */
+  size_t old_length;    /* number of overwritten bytes, limited by size_before */
   size_t new_length;    /* 0: only the size changed */
   uint8_t bytes[];      /* old, then new */
 };
@@ -88,7 +88,7 @@ static void grow_to(int fd, off_t size) {
   if (stat.st_size < size) set_size(fd, size);
 }
 
-/* A change of `length` bytes at `offset`, with the old bytes read; to be filled in and linked by the caller. */
+/* Allocates a change of `length` bytes at `offset` and reads the old bytes. The caller completes and links it. */
 static struct change *change_prepare(struct file *file, off_t size, off_t offset, size_t length, size_t new_length) {
   size_t old_length = offset >= size ? 0 : (size_t)(size - offset);
   if (old_length > length) old_length = length;
@@ -236,7 +236,7 @@ static void replay_whole(struct file *file, const struct change *change) {
   else if (change->size_after > change->size_before) grow_to(file->fd, change->size_after);
 }
 
-/* Sectors of the file (not of the write) survive one by one, as a disk writes them. */
+/* Replays a torn write: each sector, aligned to the file and not to the write, survives independently. */
 static void replay_torn(struct file *file, const struct change *change, struct random *random) {
   const uint8_t *data = change->bytes + change->old_length;
   size_t start = 0;
@@ -249,7 +249,7 @@ static void replay_torn(struct file *file, const struct change *change, struct r
   }
 }
 
-/* One style a cut: chances in 100 that a pending change is kept whole, and else that it is torn. */
+/* Chosen once per cut: the percent chance that a pending change is kept whole and, if it is not, that it is torn. */
 struct style {
   unsigned kept;
   unsigned torn;

@@ -1,7 +1,7 @@
 /*
- * Directory entries: operations in the order in which they happened. A power cut keeps a prefix that reaches at least
- * to the newest durable operation and undoes the rest, newest first. Files that an operation would destroy (removed,
- * replaced by a rename) are kept alive by a second link in a directory beside the watched one.
+ * Directory operations, in chronological order. A power cut keeps a prefix that includes at least the latest durable
+ * operation and undoes the rest, newest first. A file that is removed or replaced by a rename is preserved by a hard
+ * link in a directory next to the watched one.
  */
 #define _GNU_SOURCE
 #include "disk.h"
@@ -22,7 +22,7 @@ struct operation {
   enum kind kind;
   ino_t inode;
   mode_t mode;     /* of a removed directory */
-  char *path;      /* the entry made or removed; of a rename the old name */
+  char *path;      /* the created or removed entry; for a rename, the old name */
   char *new_path;  /* of a rename */
   char *aside;     /* link to the file removed or replaced */
 };
@@ -133,7 +133,7 @@ void names_synced_file(ino_t inode, uint64_t through) {
   }
 }
 
-/* Every step may find that there is nothing to undo: a socket's name, or a directory that others still fill. */
+/* A step may have nothing to undo, for example for a socket or for a directory that is not empty. */
 static void undo(const struct operation *operation) {
   switch (operation->kind) {
     case CREATED:
@@ -148,11 +148,11 @@ static void undo(const struct operation *operation) {
     case RENAMED:
       if (rename(operation->new_path, operation->path) != 0) harness_failed("cannot undo a rename", operation->path);
       if (operation->aside != NULL && link(operation->aside, operation->new_path) != 0)
-        harness_failed("cannot bring back a replaced file", operation->new_path);
+        harness_failed("cannot restore a replaced file", operation->new_path);
       break;
     case UNLINKED:
       if (operation->aside != NULL && link(operation->aside, operation->path) != 0)
-        harness_failed("cannot bring back a removed file", operation->path);
+        harness_failed("cannot restore a removed file", operation->path);
       break;
   }
 }
@@ -161,7 +161,7 @@ void names_cut(struct random *random, struct cut_report *report) {
   for (struct operation *operation = newest; operation != NULL; operation = operation->previous)
     if (operation->position > durable_through) report->names_pending++;
   report->names_lost = random_below(random, report->names_pending + 1);
-  /* Losing all or nothing of the tail is where the interesting states are. */
+  /* Losing the whole tail produces the most interesting states, so make it more likely. */
   if (random_below(random, 3) == 0) report->names_lost = report->names_pending;
   const struct operation *operation = newest;
   for (uint64_t lost = 0; lost < report->names_lost; lost++) {

@@ -1,13 +1,13 @@
 /*
  * faulty-disk --directory DIR [options] -- COMMAND...
  *
- *   --seed N             all chances derive from it (default 1)
+ *   --seed N             seed of all random choices (default 1)
  *   --report FILE        one JSON line for each event: mapped-writable, sync-failed, sync-after-failure, cut
- *   --cut-at N           the power goes at the N-th change or sync in DIR
+ *   --cut-at N           cut the power at the N-th change or sync in DIR
  *   --fail-sync-at N     the N-th sync fails with EIO; what it should have written will never become durable
- *   --fail-forever       so does every later one
+ *   --fail-forever       every later sync fails too
  *   --fail-match TEXT    only syncs of paths that contain TEXT count and fail
- *   --sync-us MIN:MAX    a sync takes this long (default 50:400)
+ *   --sync-us MIN:MAX    sync latency in microseconds (default 50:400)
  *   --lying              syncs succeed, but nothing becomes durable
  *
  * SIGUSR2 cuts the power now, SIGUSR1 kills the server as kill -9 does (the page cache survives), SIGTERM and SIGINT
@@ -66,7 +66,7 @@ uint64_t random_below(struct random *random, uint64_t bound) {
 void harness_failed(const char *what, const char *detail) {
   fprintf(stderr, "faulty-disk: %s%s%s\n", what, detail == NULL ? "" : ": ", detail == NULL ? "" : detail);
   report_event("{\"event\":\"harness-failed\",\"what\":\"%s\"}", what);
-  _exit(EXIT_HARNESS); /* the server dies with us */
+  _exit(EXIT_HARNESS); /* PR_SET_PDEATHSIG kills the server too */
 }
 
 void *allocate(size_t size) {
@@ -95,7 +95,7 @@ void report_event(const char *format, ...) {
 #define ALLOW BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)
 #define LOAD(offset) BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offset)
 #define SEEN(name) BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_##name, 0, 1), NOTIFY
-/* Seen only when argument n has one of the bits. */
+/* Notifies only if argument n has one of the bits set. */
 #define SEEN_WITH(name, n, bits) \
   BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_##name, 0, 4), LOAD(ARGUMENT_LOW(n)), \
       BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, bits, 0, 1), NOTIFY, ALLOW
@@ -125,7 +125,7 @@ static int install_filter(void) {
   struct sock_fprog program = {sizeof filter / sizeof filter[0], filter};
   if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0) return -1;
   unsigned flags = SECCOMP_FILTER_FLAG_NEW_LISTENER;
-#ifdef SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV /* else a signal to the server repeats its call: harmless, but slow */
+#ifdef SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV /* without it, a signal restarts the call: harmless, but slow */
   unsigned more_flags = flags | SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV;
   int fd = (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, more_flags, &program);
   if (fd >= 0 || errno != EINVAL) return fd;
@@ -192,19 +192,19 @@ static pid_t start_server(char **command, int *listener) {
 
 /* ---- options ---- */
 
-static uint64_t number_of(const char *text) {
+static uint64_t parse_number(const char *text) {
   char *end;
   uint64_t value = strtoull(text, &end, 10);
   if (*text == 0 || *end != 0) harness_failed("not a number", text);
   return value;
 }
 
-static void range_of(char *text, uint64_t *low, uint64_t *high) {
+static void parse_range(char *text, uint64_t *low, uint64_t *high) {
   char *colon = strchr(text, ':');
   if (colon == NULL) harness_failed("not MIN:MAX", text);
   *colon = 0;
-  *low = number_of(text);
-  *high = number_of(colon + 1);
+  *low = parse_number(text);
+  *high = parse_number(colon + 1);
   if (*low > *high) harness_failed("MIN above MAX", text);
 }
 
@@ -220,13 +220,13 @@ static void parse(int count, char **arguments, struct settings *settings) {
   while ((option = getopt_long(count, arguments, "+", options, NULL)) != -1) {
     switch (option) {
       case 'd': settings->directory = realpath(optarg, NULL); break;
-      case 's': settings->seed = number_of(optarg); break;
+      case 's': settings->seed = parse_number(optarg); break;
       case 'r': report_fd = open(optarg, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644); break;
-      case 'c': settings->cut_at = number_of(optarg); break;
-      case 'f': settings->fail_sync_at = number_of(optarg); break;
+      case 'c': settings->cut_at = parse_number(optarg); break;
+      case 'f': settings->fail_sync_at = parse_number(optarg); break;
       case 'F': settings->fail_forever = 1; break;
       case 'm': settings->fail_match = optarg; break;
-      case 'u': range_of(optarg, &settings->sync_us_min, &settings->sync_us_max); break;
+      case 'u': parse_range(optarg, &settings->sync_us_min, &settings->sync_us_max); break;
       case 'l': settings->lying = 1; break;
       default: harness_failed("unknown option", NULL);
     }
@@ -250,15 +250,15 @@ static void remove_aside_directory(const char *aside) {
   rmdir(aside);
 }
 
-/* Waits for signals and the server's end; returns its wait status. */
-static int watch_over(pid_t server, const sigset_t *signals) {
+/* Handles signals until the server exits, and returns its wait status. */
+static int supervise(pid_t server, const sigset_t *signals) {
   for (;;) {
     int status;
     pid_t ended = waitpid(server, &status, WNOHANG);
     if (ended == server) return status;
     if (ended < 0) harness_failed("waitpid", strerror(errno));
     switch (sigwaitinfo(signals, NULL)) {
-      case SIGUSR2: calls_pull_plug(); break;
+      case SIGUSR2: calls_cut_power(); break;
       case SIGUSR1: kill(server, SIGKILL); break;
       case SIGTERM: case SIGINT: kill(server, SIGTERM); break;
       default: break; /* SIGCHLD */
@@ -289,7 +289,7 @@ int main(int count, char **arguments) {
     pthread_t thread;
     if (pthread_create(&thread, NULL, calls_serve, NULL) != 0) harness_failed("cannot start a thread", NULL);
   }
-  int status = watch_over(server, &signals);
+  int status = supervise(server, &signals);
 
   struct cut_report report = {0};
   int was_cut = calls_stop(&random, &report);

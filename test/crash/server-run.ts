@@ -1,10 +1,10 @@
 /**
- * One life of a server under test: a process of its own, started on a data directory, ready or dead, killed.
+ * One run of a server under test, in a child process, from its start on a data directory to its exit.
  *
- *   start ──► ready (a linearizable Range was answered) ──► kill / cutPower / terminate ──► exited
- *        └──► exited (before it was ready: a power cut during start, or a server that refuses)
+ *   start ──► ready (a linearizable Range has succeeded) ──► kill / cutPower / terminate ──► exited
+ *        └──► exited (before it was ready: a power cut during start, or a failed start)
  *
- * The server is a command line, so real etcd and kvorum are judged by the same tests.
+ * The server is given as a command line, so the same tests apply to etcd and kvorum.
  */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ import {
   readDiskEvents,
 } from './faulty-disk.js';
 
-/** What is run: everything that stays the same from life to life. */
+/** The parameters of a server that stay the same across restarts. */
 export interface ServerPlan {
   readonly name: string;
   readonly command: readonly string[];
@@ -31,38 +31,61 @@ export interface ServerPlan {
   readonly directory: string;
 }
 
-/** The compiled command of this package beside the compiled tests. */
+/** Path of the compiled kvorum command. */
 export const kvorumCommand = join(import.meta.dirname, '..', '..', 'lib', 'src', 'cli', 'main.js');
 
-/** The log is compacted every few hundred entries, so that crashes meet compactions. */
-export const compactOften = ['--snapshot-count', '300', '--snapshot-catchup-entries', '50'] as const;
+/** Flags that compact the log every few hundred entries, so that crashes hit compactions. */
+export const COMPACT_OFTEN = ['--snapshot-count', '300', '--snapshot-catchup-entries', '50'] as const;
 
-/** kvorum with these members in `<root>/disk`; the ports stay the same over restarts. */
+/** Returns a plan for kvorum with its data in `<root>/disk`. The ports stay the same across restarts. */
 export async function planKvorum(root: string, members: number, flags: readonly string[] = []): Promise<ServerPlan> {
   const endpoints = (await freePorts(members)).map(port => `127.0.0.1:${port}`);
   const directory = join(root, 'disk');
   const urls = endpoints.map(endpoint => `http://${endpoint}`).join(',');
   const command = [
-    ...[process.execPath, kvorumCommand, '--data-dir', join(directory, 'data')],
-    ...['--listen-client-urls', urls, ...flags],
+    process.execPath,
+    kvorumCommand,
+    '--data-dir',
+    join(directory, 'data'),
+    '--listen-client-urls',
+    urls,
+    ...flags,
   ];
   return { name: `kvorum with ${members} member${members === 1 ? '' : 's'}`, command, endpoints, directory };
 }
 
-/** One etcd member; `program` is the path of the server. */
+/** Returns a plan for one etcd member. `program` is the path of the etcd binary. */
 export async function planEtcd(root: string, program: string, flags: readonly string[] = []): Promise<ServerPlan> {
   const [client, peer] = (await freePorts(2)).map(port => `127.0.0.1:${port}`);
   const directory = join(root, 'disk');
   const command = [
-    ...[program, '--name', 'n1', '--data-dir', join(directory, 'data'), '--logger', 'zap'],
-    ...['--listen-client-urls', `http://${client}`, '--advertise-client-urls', `http://${client}`],
-    ...['--listen-peer-urls', `http://${peer}`, '--initial-advertise-peer-urls', `http://${peer}`],
-    ...['--initial-cluster', `n1=http://${peer}`, '--heartbeat-interval', '10', '--election-timeout', '100', ...flags],
+    program,
+    '--name',
+    'n1',
+    '--data-dir',
+    join(directory, 'data'),
+    '--logger',
+    'zap',
+    '--listen-client-urls',
+    `http://${client}`,
+    '--advertise-client-urls',
+    `http://${client}`,
+    '--listen-peer-urls',
+    `http://${peer}`,
+    '--initial-advertise-peer-urls',
+    `http://${peer}`,
+    '--initial-cluster',
+    `n1=http://${peer}`,
+    '--heartbeat-interval',
+    '10',
+    '--election-timeout',
+    '100',
+    ...flags,
   ];
   return { name: 'etcd', command, endpoints: [client!], directory };
 }
 
-/** The server ended although nobody had asked for it, or was not ready in time. */
+/** The server exited unexpectedly or was not ready in time. */
 export class ServerDied extends Error {
   override readonly name = 'ServerDied';
 }
@@ -72,21 +95,21 @@ export interface Exit {
   readonly signal: NodeJS.Signals | null;
 }
 
-const readyRetryMs = 10;
-const outputKeptCharacters = 200_000;
-const shownLines = 6;
-const shownColumns = 500;
+const READY_RETRY_MS = 10;
+const OUTPUT_KEPT_CHARACTERS = 200_000;
+const SHOWN_LINES = 6;
+const SHOWN_COLUMNS = 500;
 
-const living = new Set<ChildProcessByStdio<null, Readable, Readable>>();
+const children = new Set<ChildProcessByStdio<null, Readable, Readable>>();
 process.once('exit', () => {
-  for (const child of living) child.kill('SIGKILL');
+  for (const child of children) child.kill('SIGKILL');
 });
 
-export class ServerLife {
+export class ServerRun {
   readonly plan: ServerPlan;
-  /** Settles when the process is gone; never rejects. */
+  /** Resolves when the process has exited. */
   readonly exited: Promise<Exit>;
-  /** The faulty disk's event file; undefined on the machine's own disk. */
+  /** The event file of faulty-disk. Undefined on the real disk. */
   readonly #report: string | undefined;
   readonly #child: ChildProcessByStdio<null, Readable, Readable>;
   #output = '';
@@ -96,32 +119,32 @@ export class ServerLife {
     this.plan = plan;
     this.#report = report;
     this.#child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], env: environmentWithout('ETCD_') });
-    living.add(this.#child);
+    children.add(this.#child);
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
       stream.on('data', (chunk: Buffer) => {
-        this.#output = (this.#output + chunk.toString()).slice(-outputKeptCharacters);
+        this.#output = (this.#output + chunk.toString()).slice(-OUTPUT_KEPT_CHARACTERS);
       });
     }
     this.exited = new Promise((resolve, reject) => {
       this.#child.once('error', reject);
       this.#child.once('close', (code, signal) => {
         this.#hasExited = true;
-        living.delete(this.#child);
+        children.delete(this.#child);
         resolve({ code, signal });
       });
     });
   }
 
-  /** Starts the server on the machine's disk. */
-  static start(plan: ServerPlan): ServerLife {
+  /** Starts the server on the real disk. */
+  static start(plan: ServerPlan): ServerRun {
     const [program, ...args] = plan.command;
-    return new ServerLife(plan, program!, args, undefined);
+    return new ServerRun(plan, program!, args, undefined);
   }
 
   /** Starts the server on a faulty disk; `report` is a file that its events are appended to. */
-  static async startOnFaultyDisk(plan: ServerPlan, faults: DiskFaults, report: string): Promise<ServerLife> {
+  static async startOnFaultyDisk(plan: ServerPlan, faults: DiskFaults, report: string): Promise<ServerRun> {
     const args = faultyDiskArguments(plan.directory, report, faults, plan.command);
-    return new ServerLife(plan, await buildFaultyDisk(), args, report);
+    return new ServerRun(plan, await buildFaultyDisk(), args, report);
   }
 
   /** The last output of the server. */
@@ -129,17 +152,17 @@ export class ServerLife {
     return this.#output;
   }
 
-  /** The end of it, for messages. */
-  get lastWords(): string {
-    const lines = this.#output.trimEnd().split('\n').slice(-shownLines);
-    return lines.map(line => (line.length > shownColumns ? `${line.slice(0, shownColumns)}…` : line)).join('\n');
+  /** The last few lines of the output, for error messages. */
+  get outputTail(): string {
+    const lines = this.#output.trimEnd().split('\n').slice(-SHOWN_LINES);
+    return lines.map(line => (line.length > SHOWN_COLUMNS ? `${line.slice(0, SHOWN_COLUMNS)}…` : line)).join('\n');
   }
 
   get diskEvents(): readonly DiskEvent[] {
     return this.#report === undefined ? [] : readDiskEvents(this.#report);
   }
 
-  /** Resolves with a client for each endpoint once each answers a linearizable Range; throws ServerDied. */
+  /** Returns a client for each endpoint once all serve a linearizable Range. Throws ServerDied otherwise. */
   async ready(): Promise<GrpcClient[]> {
     const giveUpAt = performance.now() + patienceMs;
     const clients: GrpcClient[] = [];
@@ -151,19 +174,19 @@ export class ServerLife {
         const isLate = performance.now() > giveUpAt;
         if (this.#hasExited || isLate) {
           for (const other of clients) other.close();
-          const how = isLate ? `is not ready after ${patienceMs} ms` : 'ended before it was ready';
-          throw new ServerDied(`${this.plan.name} ${how}; its last words:\n${this.lastWords}`);
+          const how = isLate ? `is not ready after ${patienceMs} ms` : 'exited before it was ready';
+          throw new ServerDied(`${this.plan.name} ${how}; last output:\n${this.outputTail}`);
         }
-        await Promise.race([this.exited, new Promise(resolve => setTimeout(resolve, readyRetryMs))]);
+        await Promise.race([this.exited, new Promise(resolve => setTimeout(resolve, READY_RETRY_MS))]);
       }
       clients.push(client);
     }
     return clients;
   }
 
-  /** kill -9: the page cache survives. Without effect when it is gone already. */
+  /** Sends kill -9, which preserves the page cache. Does nothing if the process has already exited. */
   kill(): Promise<Exit> {
-    // faulty-disk must outlive the server to clean up behind it.
+    // faulty-disk must outlive the server to clean up.
     this.#child.kill(this.#report === undefined ? 'SIGKILL' : 'SIGUSR1');
     return this.exited;
   }
@@ -174,7 +197,7 @@ export class ServerLife {
     return this.exited;
   }
 
-  /** SIGTERM: the server may end as it likes. */
+  /** Sends SIGTERM for a graceful shutdown. */
   terminate(): Promise<Exit> {
     this.#child.kill('SIGTERM');
     return this.exited;
