@@ -1,21 +1,21 @@
 /**
- * What an attack costs the client beside it: its p99 while the attack goes on, over its p99 in the quiet before, and over
- * its p99 beside a process that attacks nobody.
+ * Measures how an abusive client affects a well-behaved one: its p99 during an attack, relative to its p99 on an idle
+ * server and to its p99 next to a process that only burns CPU.
  *
  *   node dist/bench/abuse.js --rounds 3 --seconds 1 --only reset
  *
- *   --rounds N      how often quiet, busy and attack take turns; all rounds of an attack count together   (default 3)
- *   --seconds N     measured time of each                                                                 (default 1)
+ *   --rounds N      rounds of the quiet, busy and attack phases; samples are pooled   (default 3)
+ *   --seconds N     duration of each phase                                            (default 1)
  *   --only REGEXP   attacks whose name matches
- *   --nice N        how far the attacker's process stands back                                            (default 19)
+ *   --nice N        nice value of the attacking process                               (default 19)
  *
- * The attack is carried out again and again, one at a time, by a process of its own; the good client makes its calls one
- * after the other on four loops. Attackers have machines of their own: here they share the processors with the server
- * and the good client, so they stand back. What that alone costs is measured in each round: `busy` is a process that only
- * burns a processor, as far back. How often the attack was carried out in a second stands beside it, so that one sees
- * what came of it. Among the names are neighbours too: one that puts as fast as it can, one that reads large values and
- * takes every one, and one that the server never hears of: it sends megabytes to itself over loopback, which keeps the
- * kernel busy that all share.
+ * A separate process repeats the attack sequentially, while the well-behaved client runs four loops of sequential
+ * calls. A real attacker has a separate machine. Here it shares the CPUs with the server and the client, so it runs at
+ * low priority. The `busy` phase measures the cost of that sharing alone, with a process that only burns CPU at the
+ * same priority. The output includes the attacks completed per second.
+ *
+ * There are also three harmless neighbors: one puts as fast as it can, one reads large values, and one never contacts
+ * the server but sends megabytes to itself over loopback, which loads the shared kernel.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -29,26 +29,26 @@ import { AbuseFixture, GoodClient, largeKey } from '../test/host/abuse/fixture.j
 import { GrpcClient } from '../test/support/grpc-client.js';
 import { encodeMessage } from '../test/support/messages.js';
 
-interface Doing {
+interface Workload {
   readonly name: string;
   run(endpoint: string, tlsEndpoint: string, hasty: boolean): Promise<unknown>;
 }
 
-const put = encodeMessage('PutRequest', { key: Buffer.from('neighbour'), value: Buffer.alloc(200) });
+const put = encodeMessage('PutRequest', { key: Buffer.from('neighbor'), value: Buffer.alloc(200) });
 const large = encodeMessage('RangeRequest', { key: largeKey });
 
-/** What another process leaves behind is not measured. */
-const settleMs = 200;
+/** Pause after killing the other process, so that its cleanup is not measured. */
+const SETTLE_MS = 200;
 
-const busy: Doing = { name: 'busy', run: async () => burn() };
+const busy: Workload = { name: 'busy', run: async () => burn() };
 
-/** What those do who attack nobody. */
-const neighbours: readonly Doing[] = [
-  { name: 'neighbour: puts, 100 at a time', run: endpoint => callAlways(endpoint, 100, 'Put', put) },
-  { name: 'neighbour: sends megabytes to itself', run: () => sendToItself() },
-  { name: 'neighbour: reads large values', run: endpoint => callAlways(endpoint, 4, 'Range', large) },
+/** Workloads that are not attacks. */
+const neighbors: readonly Workload[] = [
+  { name: 'neighbor: puts, 100 at a time', run: endpoint => callForever(endpoint, 100, 'Put', put) },
+  { name: 'neighbor: sends megabytes to itself', run: () => sendToItself() },
+  { name: 'neighbor: reads large values', run: endpoint => callForever(endpoint, 4, 'Range', large) },
 ];
-const all: readonly Doing[] = [...neighbours, ...QUICK_ATTACKS, ...SLOW_ATTACKS];
+const all: readonly Workload[] = [...neighbors, ...QUICK_ATTACKS, ...SLOW_ATTACKS];
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
@@ -61,16 +61,16 @@ async function main(): Promise<void> {
       endpoints: { type: 'string', default: '' },
     },
   });
-  if (values.attack !== undefined) return carryOut(values.attack, values.endpoints.split(','));
+  if (values.attack !== undefined) return repeatWorkload(values.attack, values.endpoints.split(','));
   const names = all.map(({ name }) => name).filter(name => new RegExp(values.only).test(name));
   const seconds = Number(values.seconds);
   const fixture = await AbuseFixture.start();
-  let heard = new Histogram();
-  const good = await GoodClient.start(fixture.endpoint, latencyMs => heard.record(latencyMs));
+  let latencies = new Histogram();
+  const good = await GoodClient.start(fixture.endpoint, latencyMs => latencies.record(latencyMs));
   const measure = async (into: Histogram): Promise<void> => {
-    heard = into;
+    latencies = into;
     await delay(seconds * 1_000);
-    heard = new Histogram();
+    latencies = new Histogram();
   };
   await measure(new Histogram());
   process.stdout.write('p99 ms: quiet   busy   attack   : quiet   : busy   calls   failed   rounds/s   attack\n');
@@ -80,11 +80,11 @@ async function main(): Promise<void> {
     let attacks = 0;
     for (let round = 0; round < Number(values.rounds); round++) {
       await measure(seen.quiet);
-      for (const [doing, into] of [
+      for (const [workload, into] of [
         [busy.name, seen.busy],
         [name, seen.attack],
       ] as const) {
-        const other = await startOther(doing, values.nice, [fixture.endpoint, fixture.tlsEndpoint]);
+        const other = await startOther(workload, values.nice, [fixture.endpoint, fixture.tlsEndpoint]);
         let done = 0;
         other.stdout?.on('data', (dots: Buffer) => {
           done += dots.length;
@@ -93,7 +93,7 @@ async function main(): Promise<void> {
         if (into === seen.attack) attacks += done;
         other.kill('SIGKILL');
         await once(other, 'close');
-        await delay(settleMs);
+        await delay(SETTLE_MS);
       }
     }
     const p99 = { quiet: 0, busy: 0, attack: 0 };
@@ -116,7 +116,7 @@ async function main(): Promise<void> {
   await fixture.end();
 }
 
-/** Starts the process that does this; resolves when it begins. A dot on stdout says that it has done it once more. */
+/** Starts a workload in a child process and resolves once it runs. The child prints a dot per iteration. */
 async function startOther(name: string, nice: string, endpoints: readonly string[]): Promise<ChildProcess> {
   const program = fileURLToPath(import.meta.url);
   const command = [process.execPath, program, '--attack', name, '--endpoints', endpoints.join(',')];
@@ -125,14 +125,14 @@ async function startOther(name: string, nice: string, endpoints: readonly string
   return other;
 }
 
-/** One attack after the other, until killed. */
-async function carryOut(name: string, [endpoint = '', tlsEndpoint = '']: readonly string[]): Promise<void> {
-  const doing = [busy, ...all].find(one => one.name === name);
+/** Repeats a workload until the process is killed. */
+async function repeatWorkload(name: string, [endpoint = '', tlsEndpoint = '']: readonly string[]): Promise<void> {
+  const workload = [busy, ...all].find(one => one.name === name);
   process.stdout.write('begins\n');
-  for (; doing !== undefined; process.stdout.write('.')) await doing.run(endpoint, tlsEndpoint, true);
+  for (; workload !== undefined; process.stdout.write('.')) await workload.run(endpoint, tlsEndpoint, true);
 }
 
-/** What is sent is read and forgotten, as much as the kernel takes. */
+/** Sends data to itself over loopback as fast as the kernel allows, and discards it. */
 async function sendToItself(): Promise<never> {
   const server = createServer(socket => socket.resume());
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -145,8 +145,8 @@ function burn(): never {
   for (;;);
 }
 
-/** So many calls at a time, each followed by the next, for ever. */
-async function callAlways(endpoint: string, loops: number, method: string, message: Uint8Array): Promise<void> {
+/** Keeps `loops` calls in flight forever. */
+async function callForever(endpoint: string, loops: number, method: string, message: Uint8Array): Promise<void> {
   const client = await GrpcClient.connect(endpoint);
   const loop = async (): Promise<void> => {
     for (;;) await client.unary(`/etcdserverpb.KV/${method}`, message);

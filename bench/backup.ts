@@ -1,10 +1,10 @@
 /**
- * What does a backup cost, beside etcd 3.5 on the same data? One member each, durable, one after the other:
- *   - save: `etcdctl snapshot save` against either; the second one counts, a pool of threads is warm then;
+ * Compares the cost of a backup with etcd 3.5 on the same data. Each side has one durable member. It measures:
+ *   - save: `etcdctl snapshot save` against each side; the second run counts, when the thread pool is warm;
  *   - restore: each side's own command, process start included; kvorum also into three members, all at once;
- *   - puts of one client before and during a save: median and greatest.
+ *   - puts of one client before and during a save: median and maximum latency.
  *
- * Run: node dist/bench/backup.js [records] [bytes a value] [directory]
+ * Run: node dist/bench/backup.js [records] [bytes per value] [directory]
  *
  * 300,000 records of 3,000 bytes make about a gigabyte.
  */
@@ -23,8 +23,8 @@ const run = promisify(execFile);
 const records = Number(process.argv[2] ?? '30000');
 const value = 'v'.repeat(Number(process.argv[3] ?? '3000'));
 const command = fileURLToPath(new URL('../src/cli/main.js', import.meta.url));
-const outstanding = 200;
-const quietMs = 2_000;
+const OUTSTANDING = 200;
+const QUIET_MS = 2_000;
 
 const directory = await ownDirectory('kvorum-bench-', process.argv[4]);
 const binaries = await findEtcd('3.5');
@@ -38,7 +38,7 @@ for (const family of ['kvorum', 'etcd-3.5'] as const) {
   const client = connect({ endpoints: endpoint });
   await fill(client);
   const { dbSizeBytes } = await client.status();
-  const before = await putsDuring(client, new Promise(resolve => setTimeout(resolve, quietMs)));
+  const before = await putsDuring(client, new Promise(resolve => setTimeout(resolve, QUIET_MS)));
   await save(endpoint, file);
   const during = await putsDuring(client, save(endpoint, file));
   const megabytes = statSync(file).size / 1e6;
@@ -64,8 +64,8 @@ for (const family of ['kvorum', 'etcd-3.5'] as const) {
 await directory.remove();
 
 async function fill(client: EtcdClient): Promise<void> {
-  for (let at = 0; at < records; at += outstanding) {
-    await Promise.all(Array.from({ length: outstanding }, (_, more) => client.put(`key-${at + more}`, value)));
+  for (let at = 0; at < records; at += OUTSTANDING) {
+    await Promise.all(Array.from({ length: OUTSTANDING }, (_, more) => client.put(`key-${at + more}`, value)));
   }
 }
 

@@ -1,11 +1,11 @@
 /**
- * How many functions a cluster calls for each put when one at a time is under way. Code that V8 has not optimised yet
- * pays for every call, so this is what a new cluster and a single client feel; and other work on the machine
- * changes the figure by a quarter at most, where times change by a factor: a slower cluster has more ticks to each put.
+ * Counts the function calls per put with one put in flight. Code that V8 has not optimized yet pays for every call, so
+ * this count determines the latency of a new cluster and of a single client. It is also more stable than timings on a
+ * busy machine: it varies by at most 25%, because a slower cluster has more ticks per put.
  *
- *   node dist/bench/calls.js [puts] [functions to name]
+ *   node dist/bench/calls.js [puts] [functions to list]
  *
- * V8 counts the calls of a cluster (NODE_V8_COVERAGE) that gets a few puts, and of one that gets so many more.
+ * The result is the difference between the V8 call counts (NODE_V8_COVERAGE) of a short run and a longer run.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,25 +21,25 @@ interface Coverage {
   }[];
 }
 
-/** Calls by function. */
+/** Call counts by function name. */
 type Calls = Map<string, number>;
 
-const firstPuts = 300;
-const keySpace = 100_000;
+const FIRST_PUTS = 300;
+const KEY_SPACE = 100_000;
 const [puts = 1_000, named = 15] = process.argv.slice(2).map(Number);
 
-const few = await callsOf(firstPuts);
-const many = await callsOf(firstPuts + puts);
+const few = await callsOf(FIRST_PUTS);
+const many = await callsOf(FIRST_PUTS + puts);
 for (const [thread, calls] of many) {
   const before = few.get(thread);
   const perPut = [...calls].map(([name, count]) => [name, (count - (before?.get(name) ?? 0)) / puts] as const);
   const all = perPut.reduce((sum, [, count]) => sum + count, 0);
-  console.log(`${thread}: ${all.toFixed(0)} calls a put`);
+  console.log(`${thread}: ${all.toFixed(0)} function calls per put`);
   const most = perPut.toSorted(([, left], [, right]) => right - left).slice(0, named);
   for (const [name, count] of most) console.log(`${count.toFixed(1).padStart(8)} ${name}`);
 }
 
-/** What a new cluster has called when it has stopped after so many puts: all members together, and the main thread. */
+/** Runs `requests` puts on a new cluster and returns the call counts of the main thread and of all members together. */
 async function callsOf(requests: number): Promise<Map<string, Calls>> {
   const directory = mkdtempSync(join(tmpdir(), 'kvorum-calls-'));
   process.env.NODE_V8_COVERAGE = directory;
@@ -48,7 +48,7 @@ async function callsOf(requests: number): Promise<Map<string, Calls>> {
       const templates = [requestTemplate('put', { keyBytes: 16, valueBytes: 256 })];
       const load = {
         templates,
-        nextKey: createKeyGenerator('random', keySpace),
+        nextKey: createKeyGenerator('random', KEY_SPACE),
         outstanding: 1,
         seconds: 0,
         warmup: 0,

@@ -1,10 +1,10 @@
 /**
- * What does a member's catching up cost? Puts go on while a follower is killed, stays away and comes back; told are the
- * longest turns and the largest log writes of the one that comes back and of the leader that feeds it.
+ * Measures the cost of a follower's catch-up. Puts continue while a follower is killed, stays down and restarts. Prints
+ * the longest turns and the largest log writes of the follower and of the leader.
  *
- * Run: node dist/bench/catch-up.js [puts outstanding] [seconds away] [rounds]
+ * Run: node dist/bench/catch-up.js [puts outstanding] [seconds down] [rounds]
  *
- * The log is kept whole, so that everything missed comes as entries.
+ * The log is never compacted, so the follower catches up from entries and not from a snapshot.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -15,9 +15,9 @@ import { keyOf } from '../src/load/request-templates.js';
 import { type Exposition, scrape } from '../test/support/exposition.js';
 
 const [outstanding = 1_000, secondsAway = 3, rounds = 3] = process.argv.slice(2, 5).map(Number);
-const keySpace = 100_000;
+const KEY_SPACE = 100_000;
 
-/** The upper bound of the highest bucket that was hit between two scrapes; Infinity above the last. */
+/** Returns the upper bound of the highest bucket hit between two scrapes, which may be Infinity. */
 function largest(family: string, after: Exposition, before?: Exposition): number {
   const series = [...(after.families.get(family)?.series ?? [])].filter(([name]) => name.includes('_bucket'));
   let [below, highest] = [0, 0];
@@ -34,7 +34,7 @@ function applied(exposition: Exposition): number {
   return exposition.value('etcd_server_proposals_applied_total');
 }
 
-/** What a member's turns came to at the most, in words. */
+/** Describes a member's longest turn and largest log write. */
 function turns(after: Exposition, before?: Exposition): string {
   const ms = largest('kvorum_turn_duration_seconds', after, before) * 1_000;
   return `turns up to ${ms.toFixed(0)} ms, writes up to ${largest('kvorum_turn_entries', after, before)} entries`;
@@ -45,20 +45,20 @@ async function round(cluster: Cluster, puts: () => number): Promise<void> {
   const follower = cluster.members.find(member => member !== leader) as ClusterMember;
   await follower.kill();
   await delay(secondsAway * 1_000);
-  const fed = await scrape(leader.endpoint);
+  const leaderBefore = await scrape(leader.endpoint);
   const [fromMs, fromPuts] = [performance.now(), puts()];
   await follower.start();
-  let [mine, theirs] = [await scrape(follower.endpoint), await scrape(leader.endpoint)];
-  const missing = applied(theirs) - applied(mine);
-  while (applied(mine) < applied(theirs) - 4 * outstanding) {
+  let [followerMetrics, leaderMetrics] = [await scrape(follower.endpoint), await scrape(leader.endpoint)];
+  const missing = applied(leaderMetrics) - applied(followerMetrics);
+  while (applied(followerMetrics) < applied(leaderMetrics) - 4 * outstanding) {
     await delay(20);
-    [mine, theirs] = [await scrape(follower.endpoint), await scrape(leader.endpoint)];
+    [followerMetrics, leaderMetrics] = [await scrape(follower.endpoint), await scrape(leader.endpoint)];
   }
   const seconds = (performance.now() - fromMs) / 1_000;
   const rate = Math.round((puts() - fromPuts) / seconds);
-  console.log(`${missing} entries behind after its start, caught up in ${seconds.toFixed(2)} s beside ${rate} puts/s`);
-  console.log(`  it          ${turns(mine)}`);
-  console.log(`  its leader  ${turns(theirs, fed)}`);
+  console.log(`${missing} entries behind after its start, caught up in ${seconds.toFixed(2)} s at ${rate} puts/s`);
+  console.log(`  follower    ${turns(followerMetrics)}`);
+  console.log(`  leader      ${turns(leaderMetrics, leaderBefore)}`);
 }
 
 const directory = await mkdtemp(join(tmpdir(), 'kvorum-catch-up-'));
@@ -67,7 +67,7 @@ const client = cluster.client();
 const value = Buffer.alloc(256, 'kvorum');
 let [running, done] = [true, 0];
 const loops = Array.from({ length: outstanding }, async (_, at) => {
-  for (let key = at; running; key = (key + 7919) % keySpace) {
+  for (let key = at; running; key = (key + 7919) % KEY_SPACE) {
     await client.put(keyOf(key), value).catch(() => undefined);
     done += 1;
   }

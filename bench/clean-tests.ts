@@ -1,11 +1,12 @@
 /**
- * What a clean start costs each test: a checkpoint that is restored, beside a new cluster and beside deleting everything.
+ * Compares three ways to give each test a clean state: restoring a checkpoint, deleting everything, and starting a new
+ * cluster.
  *
  *     node dist/bench/clean-tests.js [tests] [keys]                                              default: 1000 1000
  *
- * Every test writes 20 keys, a lease and a role. The new clusters are a twentieth of the tests. Prints for each way: median
- * and slowest tenth of the clean-up, median of test and clean-up together, processor time a test, and resident memory and
- * descriptors at the beginning and end.
+ * Every test writes 20 keys, a lease and a role. The new-cluster method runs a twentieth of the tests. For each method,
+ * prints the median and p90 of the cleanup, the median of test plus cleanup, the CPU time per test, and the RSS and
+ * open file descriptors before and after.
  */
 import { readdirSync } from 'node:fs';
 import { type Cluster, startCluster } from 'kvorum';
@@ -13,10 +14,10 @@ import { median } from './samples.js';
 
 const tests = Number(process.argv[2] ?? 1_000);
 const keys = Number(process.argv[3] ?? 1_000);
-const options = { logLevel: 'silent', bcryptCost: 4 } as const;
+const OPTIONS = { logLevel: 'silent', bcryptCost: 4 } as const;
 
-async function furnished(): Promise<Cluster> {
-  const cluster = await startCluster(options);
+async function startSeededCluster(): Promise<Cluster> {
+  const cluster = await startCluster(OPTIONS);
   const client = cluster.client();
   for (let from = 0; from < keys; from += 500) {
     const count = Math.min(500, keys - from);
@@ -67,12 +68,12 @@ async function measure(name: string, count: number, test: () => Promise<void>, c
   const { user, system } = process.cpuUsage(cpu);
   const slow = cleanMs.toSorted((a, b) => b - a)[Math.floor(count / 10)] ?? Number.NaN;
   const cpuMs = ((user + system) / 1_000 / count).toFixed(1);
-  const cleanUp = `clean-up ${median(cleanMs).toFixed(1)} ms, slowest tenth ${slow.toFixed(1)} ms`;
-  const whole = `with the test ${median(allMs).toFixed(1)} ms, processor ${cpuMs} ms`;
+  const cleanUp = `cleanup ${median(cleanMs).toFixed(1)} ms, p90 ${slow.toFixed(1)} ms`;
+  const whole = `with the test ${median(allMs).toFixed(1)} ms, CPU ${cpuMs} ms`;
   process.stdout.write(`${name}: ${count} tests; ${cleanUp}; ${whole}; ${before} -> ${sizes()}\n`);
 }
 
-const cluster = await furnished();
+const cluster = await startSeededCluster();
 const checkpoint = await cluster.checkpoint();
 await measure(
   'restore',
@@ -88,14 +89,14 @@ await measure(
   () => deleteAll(cluster),
 );
 await cluster.close();
-let own = await startCluster(options);
+let own = await startCluster(OPTIONS);
 await measure(
   'new cluster',
   Math.ceil(tests / 20),
   () => dirty(own),
   async () => {
     await own.close();
-    own = await startCluster(options);
+    own = await startCluster(OPTIONS);
   },
 );
 await own.close();

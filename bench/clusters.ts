@@ -1,11 +1,11 @@
 /**
- * Whether a process that starts and closes one cluster after the other ends where it began, and how long each takes.
+ * Checks a process that starts and closes many clusters for leaks, and times each start.
  *
  *     node dist/bench/clusters.js [clusters]                                                             default: 200
  *
- * Clusters of three and five members in turns; each is written to, loses a member to a kill, is written to again and
- * closed. Prints, after every tenth: what start and first put took (median of the ten), processor time a cluster, resident
- * memory, threads, descriptors and temporary directories.
+ * Alternates between three and five members. Each cluster gets writes, loses a member to a kill, gets another write and
+ * is closed. After every ten clusters, prints the median time to the first put, the CPU time per cluster, the RSS, and
+ * the number of threads, file descriptors and temporary directories.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -30,7 +30,7 @@ async function useCluster(members: number): Promise<number> {
   return tookMs;
 }
 
-function figures(): string {
+function describeResources(): string {
   const threads = /^Threads:\s*(\d+)/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1];
   const residentMb = Math.round(process.memoryUsage.rss() / 1e6);
   const [descriptors, directories] = [readdirSync('/proc/self/fd').length, readdirSync(directory).length];
@@ -46,7 +46,9 @@ try {
     const { user, system } = process.cpuUsage(cpu);
     const medianMs = Math.round(tookMs.sort((a, b) => a - b)[5] as number);
     const cpuMs = Math.round((user + system) / 1_000 / tookMs.length);
-    process.stdout.write(`${count}: ${medianMs} ms to the first put, ${cpuMs} ms of processor time; ${figures()}\n`);
+    process.stdout.write(
+      `${count}: ${medianMs} ms to the first put, ${cpuMs} ms of CPU time; ${describeResources()}\n`,
+    );
     cpu = process.cpuUsage();
     tookMs = [];
   }

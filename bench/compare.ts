@@ -1,31 +1,31 @@
 /**
- * kvorum beside a real etcd, in pairs: three members each, durable data on the same disk, one after the other.
+ * Compares kvorum with etcd in alternating runs, each with three members and durable data on the same disk.
  *
  *   npm run bench -- --pairs 5 --seconds 5
  *   npm run bench -- watch lease memory --pairs 3 --sides kvorum,etcd-3.4
  *
- *   groups             calls (the default), tls, watch, lease, memory: each starts a cluster of its own
+ *   groups             calls (the default), tls, watch, lease, memory: each starts a separate cluster
  *   --pairs N          how often each side is started and measured, alternating          (default 5)
  *   --seconds N        measured time of each scenario                                    (default 5)
- *   --warmup N         seconds before it that do not count                               (default 1)
+ *   --warmup N         warm-up time in seconds                                           (default 1)
  *   --value-bytes N    size of the values                                                (default 256)
  *   --only REGEXP      scenarios whose name matches; in-process ones are in-process-N
  *   --sides A,B        kvorum, etcd-3.4, etcd-3.5; ratios are to the last               (default kvorum,etcd-3.5)
- *   --directory DIR    where the data directories go: name a directory of the disk you mean (default: temporary)
- *   --json FILE        write everything measured there
+ *   --directory DIR    parent of the data directories, on the disk to measure            (default temporary)
+ *   --json FILE        write all measurements to this file
  *
- * Prints medians over the pairs, and the median and range of the pairs' own ratios: a machine that slows down slows
- * both runs of a pair. Start-up is from starting the process (in-process: the call) to the first acknowledged put.
- * What the scenarios of watch, lease and memory are is said in stream-scenarios.ts and memory.ts.
+ * Prints the medians over all pairs, and the median and range of the per-pair ratios, which are robust against a
+ * machine whose speed drifts. Start-up is the time from spawning the process (in-process: from the call) to the first
+ * acknowledged put. stream-scenarios.ts and memory.ts describe the watch, lease and memory scenarios.
  *
- * Where does kvorum's time go in a fan-out? Run it by itself under the profiler, then the load, then end it:
+ * To profile a watch fan-out, run kvorum under the profiler and start the load:
  *
  *   node --cpu-prof --cpu-prof-dir=profile dist/src/cli/main.js --ephemeral \
  *     --listen-client-urls http://127.0.0.1:2379,http://127.0.0.1:22379,http://127.0.0.1:32379
  *   node dist/bench/load/watch.js --endpoints 127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379 \
  *     --watchers 10000 --outstanding 5 --seconds 10 --pids $(pgrep -f cli/main.js)
  *
- * and Ctrl-C: one .cpuprofile per thread, for the browser's developer tools.
+ * Then press Ctrl-C. This writes one .cpuprofile per thread, which browser developer tools can open.
  */
 import { execFile } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
@@ -53,16 +53,16 @@ interface Settings extends RunSettings {
   readonly json: string | undefined;
 }
 
-/** What is to be measured: the groups without the scenarios that were not asked for. */
+/** The groups to measure, reduced to the selected scenarios. */
 interface Selection {
   readonly groups: readonly Group[];
   readonly memory: readonly MemoryScenario[];
 }
 
 const rateGroups: readonly Group[] = [calls, tls, watch, lease];
-const memoryGroup = 'memory';
-const startUp = 'start-up';
-const startUpInProcess = 'start-up-in-process';
+const MEMORY_GROUP = 'memory';
+const START_UP = 'start-up';
+const START_UP_IN_PROCESS = 'start-up-in-process';
 const run = promisify(execFile);
 
 async function main(): Promise<void> {
@@ -98,12 +98,13 @@ function readSettings(): Settings {
   const families: readonly Family[] = ['kvorum', 'etcd-3.4', 'etcd-3.5'];
   const sides = values.sides.split(',').map(name => {
     const family = families.find(candidate => candidate === name);
-    if (family === undefined) throw new Error(`--sides: ${name} is none of ${families.join(', ')}`);
+    if (family === undefined) throw new Error(`--sides must be one of ${families.join(', ')}, got ${name}`);
     return family;
   });
   const groups = positionals.length === 0 ? [calls.name] : positionals;
-  const known = [...rateGroups.map(({ name }) => name), memoryGroup];
-  for (const name of groups) if (!known.includes(name)) throw new Error(`${name} is none of ${known.join(', ')}`);
+  const known = [...rateGroups.map(({ name }) => name), MEMORY_GROUP];
+  for (const name of groups)
+    if (!known.includes(name)) throw new Error(`unknown group ${name}; expected ${known.join(', ')}`);
   return {
     groups,
     pairs: Number(values.pairs),
@@ -118,28 +119,28 @@ function readSettings(): Settings {
 }
 
 async function select(settings: Settings): Promise<Selection> {
-  const asked = settings.groups.includes(memoryGroup) ? memoryScenarios : [];
+  const asked = settings.groups.includes(MEMORY_GROUP) ? memoryScenarios : [];
   const memory = asked.filter(({ name }) => settings.only.test(name));
   const wanted = rateGroups.filter(({ name }) => settings.groups.includes(name));
   const withH2load = await hasH2load();
   const groups = wanted.map(group => {
     const scenarios = group.scenarios.filter(({ name }) => settings.only.test(name));
     const possible = scenarios.filter(({ needsH2load }) => withH2load || !needsH2load);
-    if (possible.length < scenarios.length) report('*** h2load is not installed: its scenarios are left out ***');
+    if (possible.length < scenarios.length) report('*** h2load is not installed; skipping its scenarios ***');
     return { ...group, scenarios: possible };
   });
-  // Without a scenario the calls still tell how long a start takes; the others tell nothing.
+  // Keep the calls group even without scenarios, because it measures the start-up time.
   return { groups: groups.filter(({ name, scenarios }) => name === calls.name || scenarios.length > 0), memory };
 }
 
-/** Starts one side on an empty directory for each group and measures all that was selected. */
+/** Measures all selected scenarios on one side, with a new cluster for each group. */
 async function measureSide(side: Family, selected: Selection, settings: Settings): Promise<Round> {
   const rates = new Map<string, Measurement>();
   const memory = new Map<string, MemoryMeasurement>();
   for (const group of selected.groups) {
     const flags = group.secure === true ? await tlsFlags() : undefined;
     await withCluster(side, settings, flags, async (running, startMs) => {
-      if (group.name === calls.name) rates.set(startUp, startUpTook(startMs));
+      if (group.name === calls.name) rates.set(START_UP, startUpTook(startMs));
       if (group.scenarios.length > 0) await group.prepare(running.endpoints, settings);
       for (const { name, measure } of group.scenarios) {
         const measurement = await measure(running);
@@ -161,7 +162,7 @@ async function measureSide(side: Family, selected: Selection, settings: Settings
   return { rates, memory };
 }
 
-/** Starts one side on an empty directory, lets it be used, stops it. */
+/** Starts one side on an empty directory, calls `use` and stops it. */
 async function withCluster(
   side: Family,
   settings: Settings,
@@ -181,7 +182,7 @@ async function withCluster(
   }
 }
 
-/** One certificate for whatever side serves. */
+/** Returns the TLS flags, with the same certificate for every side. */
 async function tlsFlags(): Promise<string[]> {
   const { server } = (await certificates()).of;
   return ['--cert-file', server.certFile, '--key-file', server.keyFile];
@@ -195,7 +196,7 @@ async function firstWrite(endpoint: string): Promise<void> {
   if (grpcStatus !== 0) throw new Error(`the first put failed: ${grpcStatus} ${grpcMessage}`);
 }
 
-/** The endpoints with the leader's first. */
+/** Returns the endpoints with the leader's first. */
 async function leaderFirst(endpoints: readonly string[]): Promise<string[]> {
   const leads = await Promise.all(
     endpoints.map(async endpoint => {
@@ -207,22 +208,30 @@ async function leaderFirst(endpoints: readonly string[]): Promise<string[]> {
     }),
   );
   const leader = leads.indexOf(true);
-  if (leader < 0) throw new Error('no member says that it leads');
+  if (leader < 0) throw new Error('no member is the leader');
   return [endpoints[leader]!, ...endpoints.filter((_, i) => i !== leader)];
 }
 
-/** Puts through the library's own client: there is nothing like it to compare with on the other side. */
+/** Measures puts through the in-process client, for which etcd has no counterpart. */
 async function inProcess(settings: Settings): Promise<Map<string, Measurement>> {
   const outstanding = [1, 100, 1000].filter(count => settings.only.test(`in-process-${count}`));
   const round = new Map<string, Measurement>();
   if (outstanding.length === 0) return round;
   const { stdout } = await run(process.execPath, [
-    ...[fileURLToPath(new URL('./load/in-process.js', import.meta.url)), '--outstanding', outstanding.join(',')],
-    ...['--directory', settings.directory, '--seconds', String(settings.seconds)],
-    ...['--warmup', String(settings.warmup), '--value-bytes', String(settings.valueBytes)],
+    fileURLToPath(new URL('./load/in-process.js', import.meta.url)),
+    '--outstanding',
+    outstanding.join(','),
+    '--directory',
+    settings.directory,
+    '--seconds',
+    String(settings.seconds),
+    '--warmup',
+    String(settings.warmup),
+    '--value-bytes',
+    String(settings.valueBytes),
   ]);
   const result = JSON.parse(stdout) as InProcessResult;
-  round.set(startUpInProcess, startUpTook(result.firstWriteMs));
+  round.set(START_UP_IN_PROCESS, startUpTook(result.firstWriteMs));
   for (const { outstanding: count, perSecond, latencyMs, cpuMicros } of result.puts) {
     const { p50, p99 } = latencyMs;
     round.set(`in-process-${count}`, { perSecond, p50, p99, serverMicros: cpuMicros, clientCpus: undefined });
@@ -230,7 +239,7 @@ async function inProcess(settings: Settings): Promise<Map<string, Measurement>> 
   return round;
 }
 
-/** A start as a measurement: so many a second, so long each. */
+/** Converts a start-up time into a measurement. */
 function startUpTook(ms: number): Measurement {
   return { perSecond: 1000 / ms, p50: ms, p99: ms, serverMicros: undefined, clientCpus: undefined };
 }
@@ -245,7 +254,7 @@ function json(rounds: Rounds, settings: Settings): string {
   return `${JSON.stringify({ environment, measured: Object.fromEntries(measured) }, undefined, 2)}\n`;
 }
 
-/** Progress goes to stderr: stdout is the table. */
+/** Prints progress to stderr, because stdout is reserved for the table. */
 function report(text: string): void {
   process.stderr.write(`${text}\n`);
 }

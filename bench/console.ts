@@ -1,12 +1,13 @@
 /**
- * What does an open console cost the server, and how soon does it stand?
+ * Measures the server-side cost of an open console, and the page's load time.
  *
- *     node dist/bench/console.js [pairs, default 100] [seconds a phase, 2] [keys, 100000] [loads, 7]
+ *     node dist/bench/console.js [pairs, default 100] [seconds per phase, 2] [keys, 100000] [loads, 7]
  *
- * Costs: 1,000 puts a second all the time; phases in which a real browser shows the cluster, and phases in which the page
- * is hidden and so has ended its stream, in turn. What counts is the median of the pairs' ratios of the server's CPU time
- * for a put; the browser's own is not the server's. Phases are short because the machine's mood changes slowly.
- * First view: from the address to the headline and the logs, in a cluster that is full of keys.
+ * Cost: under a constant 1,000 puts/s, phases in which a real browser shows the console alternate with phases in which
+ * the page is hidden and has closed its stream. The result is the median per-pair ratio of the server's CPU time per
+ * put, which excludes the browser. Phases are short, so that drift in the machine's speed affects both alike.
+ *
+ * Load time: from navigation until the members' logs are displayed, in a cluster with many keys.
  */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -20,7 +21,7 @@ import { launchBrowser } from '../test/support/browser.js';
 import { median } from './samples.js';
 
 const [pairs = 100, seconds = 2, keys = 100_000, loads = 7] = process.argv.slice(2, 6).map(Number);
-const putsPerSecond = 1_000;
+const PUTS_PER_SECOND = 1_000;
 
 const command = fileURLToPath(new URL('../lib/src/cli/main.js', import.meta.url));
 const server = spawn(process.execPath, [command, 'start', '--ephemeral', '--lab', '--log-level', 'error'], {
@@ -46,14 +47,14 @@ try {
     templates: [requestTemplate('put', { valueBytes: 256 })],
     nextKey: () => Math.floor(Math.random() * keys),
     outstanding: 64,
-    rate: putsPerSecond,
+    rate: PUTS_PER_SECOND,
     seconds: (pairs * 2 + 2) * (seconds + 1),
     warmup: 2,
   });
   load.catch(() => {});
   const [ratios, opened, hidden]: [number[], number[], number[]] = [[], [], []];
   for (let pair = 1; pair <= pairs; pair += 1) {
-    // Whoever comes second has the warmer machine: they take turns.
+    // Alternate the order, because the second phase runs on a warmer machine.
     const early = pair % 2 === 0 ? await phase(false) : undefined;
     const open = await phase(true);
     const closed = early ?? (await phase(false));
@@ -62,14 +63,14 @@ try {
     hidden.push(closed);
   }
   const [a, b] = [median(hidden), median(opened)].map(micros => micros.toFixed(1));
-  console.log(`CPU time of the server for a put: hidden ${a} us, open ${b} us`);
+  console.log(`server CPU time per put: hidden ${a} us, open ${b} us`);
   console.log(`ratio, median of ${pairs} pairs: ${median(ratios).toFixed(3)}`);
 } finally {
   await browser.close();
   server.kill('SIGTERM');
 }
 
-/** Microseconds of the server's CPU time for a put while the page is in sight or not. */
+/** Returns the server's CPU microseconds per put while the page is visible or hidden. */
 async function phase(isShown: boolean): Promise<number> {
   await page.evaluate(`
     Object.defineProperty(document, 'hidden', { configurable: true, value: ${!isShown} });

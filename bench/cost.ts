@@ -1,11 +1,12 @@
 /**
- * What does one write cost, stage by stage? The budget of the design, as measured on this machine.
+ * Measures the CPU cost of a write, stage by stage, and compares it with the design's budget.
  *
  *     node dist/bench/cost.js [writes per batch, default 1000] [rounds, default 30]
  *
- * Every stage runs the members' own code on one thread with full batches of 256-byte puts, three members' worth where
- * three members do it; microseconds of this process's CPU a write, median of the rounds. The first stage runs the real
- * listener in a process of its own under the load generator and divides its CPU time by the calls it answered.
+ * Each stage runs the members' code on one thread with full batches of 256-byte puts, three times where all three
+ * members do the work. The result is the median over the rounds of this process's CPU microseconds per write. The
+ * HTTP/2 stage runs the real listener in a child process under the load generator, and divides its CPU time by the
+ * calls served.
  */
 import { execFile, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -42,14 +43,14 @@ import { encode } from '../src/wire/schema.js';
 
 const batch = Number(process.argv[2] ?? 1_000);
 const rounds = Number(process.argv[3] ?? 30);
-const members = 3;
+const MEMBERS = 3;
 const reply = Buffer.alloc(30, 1);
 
 function putRequest(at: number): Uint8Array {
   return encode('etcdserverpb.PutRequest', { key: Buffer.from(`key-${at}`), value: Buffer.alloc(256, 'v') });
 }
 
-/** CPU microseconds of this process a write: the median of `rounds` calls of `work`, each one batch. */
+/** Returns the median CPU microseconds per write over `rounds` calls of `work`, each with one batch. */
 function measure<Input>(work: (input: Input) => void, prepare: (round: number) => Input): number {
   for (let round = 0; round < 5; round++) work(prepare(round));
   const costs: number[] = [];
@@ -63,7 +64,7 @@ function measure<Input>(work: (input: Input) => void, prepare: (round: number) =
   return costs.sort((a, b) => a - b)[costs.length >> 1] as number;
 }
 
-/** Request into a ring and out of it, pending table, reply back the same way. */
+/** Measures a request's trip through a ring and the pending table, and its reply's trip back. */
 function ringCost(): number {
   const request = putRequest(1);
   const bell = new Doorbell(createDoorbell());
@@ -83,16 +84,16 @@ function ringCost(): number {
   }, nothing);
 }
 
-/** A log in memory: what the core costs without a disk. */
+/** An in-memory log, to measure the Raft core without disk I/O. */
 class MemoryLog implements LogStorage {
   readonly #confState: ConfState;
   #entries: Entry[] = [];
   #first = 1;
   #term = 0;
 
-  constructor(founding: { entries: readonly Entry[]; confState: ConfState }) {
-    this.#entries = [...founding.entries];
-    this.#confState = founding.confState;
+  constructor(bootstrap: { entries: readonly Entry[]; confState: ConfState }) {
+    this.#entries = [...bootstrap.entries];
+    this.#confState = bootstrap.confState;
   }
 
   append(entries: readonly Entry[]): void {
@@ -104,7 +105,7 @@ class MemoryLog implements LogStorage {
   }
 
   initialState(): { hardState: HardState; confState: ConfState } {
-    return { hardState: { term: 1, vote: 0n, commit: members }, confState: this.#confState };
+    return { hardState: { term: 1, vote: 0n, commit: MEMBERS }, confState: this.#confState };
   }
   firstIndex(): number {
     return this.#first;
@@ -126,11 +127,11 @@ class MemoryLog implements LogStorage {
   }
 }
 
-/** Leader and two followers, messages through the codec, no disk. */
+/** Measures a leader and two followers, including the message codec but no disk I/O. */
 function raftCost(): number {
   const ids = [1n, 2n, 3n];
-  const founding = bootstrapLog(ids.map(id => ({ id, name: `m${id}`, peerUrls: [`http://m${id}:1`] })));
-  const logs = ids.map(() => new MemoryLog(founding));
+  const bootstrap = bootstrapLog(ids.map(id => ({ id, name: `m${id}`, peerUrls: [`http://m${id}:1`] })));
+  const logs = ids.map(() => new MemoryLog(bootstrap));
   const rafts = ids.map(
     (id, at) =>
       new Raft({
@@ -144,7 +145,7 @@ function raftCost(): number {
         committedBytesMax: 4 << 20,
         inflightMessagesMax: 512,
         uncommittedBytesMax: 64 << 20,
-        appliedIndex: members,
+        appliedIndex: MEMBERS,
         prng: new Prng(Number(id)),
       }),
   );
@@ -182,14 +183,14 @@ function entriesOf(round: number): Uint8Array[] {
   );
 }
 
-/** Three logs, one durable append of the batch each, and their moves to LMDB. */
+/** Measures one durable append of the batch to each of three logs, including the moves to LMDB. */
 async function logCost(directory: string): Promise<number> {
-  const founding = bootstrapLog([{ id: 1n, name: 'm1', peerUrls: ['http://m1:1'] }]);
+  const bootstrap = bootstrapLog([{ id: 1n, name: 'm1', peerUrls: ['http://m1:1'] }]);
   const stamp = { clusterId: 1n, memberId: 1n, formatVersion: FORMAT_VERSION };
-  const logs = Array.from({ length: members }, (_, at) =>
+  const logs = Array.from({ length: MEMBERS }, (_, at) =>
     RaftLog.open({ disk: lmdbDisk, directory: join(directory, `log${at}`), stamp }),
   );
-  for (const log of logs) log.bootstrap(founding.entries, founding.hardState, founding.confState);
+  for (const log of logs) log.bootstrap(bootstrap.entries, bootstrap.hardState, bootstrap.confState);
   const data = entriesOf(0);
   const cost = measure(() => {
     for (const log of logs) {
@@ -203,10 +204,10 @@ async function logCost(directory: string): Promise<number> {
   return cost;
 }
 
-/** Three states: decode, index, record, reply on one of them, and their commits. */
+/** Measures decoding, indexing, storing and committing on three state stores, and the reply on one. */
 async function applyCost(directory: string): Promise<number> {
   const stamp = { clusterId: 1n, memberId: 1n, formatVersion: FORMAT_VERSION };
-  const stores = Array.from({ length: members }, (_, at) =>
+  const stores = Array.from({ length: MEMBERS }, (_, at) =>
     StateStore.open({
       disk: lmdbDisk,
       directory: join(directory, `state${at}`),
@@ -243,11 +244,11 @@ async function applyCost(directory: string): Promise<number> {
   return cost;
 }
 
-/** The main thread's part alone: a listener that answers every call at once, in a process of its own. */
+/** Measures the main thread's share with a listener in a child process that replies to every call immediately. */
 async function httpCost(): Promise<number> {
   const child = fork(fileURLToPath(import.meta.url), ['serve']);
   const [{ port }] = (await once(child, 'message')) as [{ port: number }];
-  const ask = async (): Promise<{ cpuMicros: number; calls: number }> => {
+  const readUsage = async (): Promise<{ cpuMicros: number; calls: number }> => {
     child.send('usage');
     return ((await once(child, 'message')) as [{ cpuMicros: number; calls: number }])[0];
   };
@@ -255,12 +256,17 @@ async function httpCost(): Promise<number> {
   const load = (seconds: number) =>
     promisify(execFile)(process.execPath, [
       generator,
-      ...['--endpoints', `127.0.0.1:${port}`, '--outstanding', String(batch), '--seconds', String(seconds)],
+      '--endpoints',
+      `127.0.0.1:${port}`,
+      '--outstanding',
+      String(batch),
+      '--seconds',
+      String(seconds),
     ]);
   await load(1);
-  const before = await ask();
+  const before = await readUsage();
   await load(3);
-  const after = await ask();
+  const after = await readUsage();
   child.kill();
   return (after.cpuMicros - before.cpuMicros) / (after.calls - before.calls);
 }
@@ -296,7 +302,7 @@ async function main(): Promise<void> {
       ['apply to MVCC x 3', 9, await applyCost(directory)],
     ];
     const total = rows.reduce((sum, [, , measured]) => sum + measured, 0);
-    process.stdout.write(`CPU microseconds a write, batches of ${batch} puts of 256 bytes\n\n`);
+    process.stdout.write(`CPU microseconds per write, batches of ${batch} puts of 256 bytes\n\n`);
     process.stdout.write('| stage | budget | measured |\n| --- | --- | --- |\n');
     for (const [stage, budget, measured] of [...rows, ['total', 30, total] as const]) {
       process.stdout.write(`| ${stage} | ${budget} | ${measured.toFixed(2)} |\n`);

@@ -1,11 +1,11 @@
 /**
- * What a defragmentation gives back and what it costs: sizes before and after, its time, and the longest put through
- * the member that defragments, beside a real etcd.
+ * Compares defragmentation with etcd: the sizes before and after, the duration, and the slowest put through the
+ * defragmenting member.
  *
  *   node dist/bench/defragment.js [--keys 50000] [--versions 4] [--value 256] [--sides kvorum,etcd-3.5]
  *
- * Every key is written so many times, everything but the last compacted away; then each member defragments, one after
- * the other, while one client puts through it, one put at a time.
+ * Every key is written `--versions` times, and the history is compacted. The members then defragment one at a time
+ * while a client sends sequential puts through the defragmenting member.
  */
 import { parseArgs } from 'node:util';
 import { decode, encode } from '../src/wire/schema.js';
@@ -25,7 +25,7 @@ const { values } = parseArgs({
 const keys = Number(values.keys);
 const versions = Number(values.versions);
 const valueBytes = Number(values.value);
-const outstanding = 200;
+const OUTSTANDING = 200;
 
 for (const side of values.sides.split(',')) await measure(side as Family);
 
@@ -44,10 +44,10 @@ async function measure(side: Family): Promise<void> {
   for (const [member, client] of clients.entries()) {
     await settled(client);
     const before = await status(client);
-    let going = true;
+    let isRunning = true;
     const latencies: number[] = [];
     const load = (async () => {
-      while (going) {
+      while (isRunning) {
         const startMs = performance.now();
         await put(client, 'load');
         latencies.push(performance.now() - startMs);
@@ -56,7 +56,7 @@ async function measure(side: Family): Promise<void> {
     const startMs = performance.now();
     await unary(client, 'Maintenance/Defragment', new Uint8Array(0));
     const tookMs = performance.now() - startMs;
-    going = false;
+    isRunning = false;
     await load;
     const after = await status(client);
     const longestMs = Math.max(...latencies);
@@ -78,7 +78,7 @@ async function fill(clients: readonly GrpcClient[]): Promise<void> {
     for (let at = next++; at < keys * versions; at = next++)
       await put(client, `key/${String(at % keys).padStart(9, '0')}`);
   };
-  await Promise.all(Array.from({ length: outstanding }, (_, slot) => writer(slot)));
+  await Promise.all(Array.from({ length: OUTSTANDING }, (_, slot) => writer(slot)));
 }
 
 async function put(client: GrpcClient, key: string) {
@@ -90,7 +90,7 @@ async function status(client: GrpcClient) {
   return decode('etcdserverpb.StatusResponse', await unary(client, 'Maintenance/Status', new Uint8Array(0)));
 }
 
-/** A compaction is over where it was asked for, and elsewhere soon after: then the used size stands still. */
+/** Waits until the size in use is stable. Other members finish a compaction later than the one that received it. */
 async function settled(client: GrpcClient): Promise<void> {
   for (let last = -1n; ; ) {
     const { dbSizeInUse } = await status(client);

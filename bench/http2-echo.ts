@@ -1,10 +1,10 @@
 /**
- * How many unary calls a second does the HTTP/2 and gRPC layer echo on one thread, beside node:http2?
+ * Compares the single-threaded unary echo throughput of kvorum's HTTP/2 and gRPC layer with node:http2.
  *
  *     node dist/bench/http2-echo.js [requests, default 200000]
  *
- * A child process serves, h2load (nghttp2) calls with the bytes of an etcd Put of 100 bytes. Both share the machine, so
- * on two cores a number is what the server does while the client has the other core.
+ * A child process serves, and h2load (nghttp2) sends an etcd Put with a 100-byte value. They share the machine, so on
+ * two cores the server and the client each get one.
  */
 import { type ChildProcess, execFile, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,7 +18,7 @@ import { promisify } from 'node:util';
 import { createGrpcListener } from '../src/host/grpc/server.js';
 
 const run = promisify(execFile);
-const shapes = [
+const SHAPES = [
   { clients: 1, streams: 1 },
   { clients: 1, streams: 100 },
   { clients: 10, streams: 10 },
@@ -27,7 +27,7 @@ const shapes = [
   { clients: 1_000, streams: 1 },
 ];
 
-/** Echoes with our own layer. */
+/** Serves echoes with kvorum's HTTP/2 layer. */
 async function serveOurs(): Promise<number> {
   const listener = createGrpcListener({
     service: call => ({
@@ -39,7 +39,7 @@ async function serveOurs(): Promise<number> {
   return (await listener.listen('127.0.0.1', 0)).port;
 }
 
-/** Echoes with node:http2, as plainly as it can be done. */
+/** Serves echoes with a minimal node:http2 server. */
 async function serveNode(): Promise<number> {
   const server = createServer({ settings: { initialWindowSize: 1_048_576 } });
   server.on('stream', stream => {
@@ -57,7 +57,7 @@ async function serveNode(): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** Field 1, a key of three bytes; field 2, a value of 100: an etcdserverpb.PutRequest behind gRPC's prefix. */
+/** Returns a gRPC-framed PutRequest with a 3-byte key (field 1) and a 100-byte value (field 2). */
 function putBody(): Uint8Array {
   const message = [0x0a, 3, 0x66, 0x6f, 0x6f, 0x12, 100, ...new Array<number>(100).fill(0x78)];
   return Uint8Array.from([0, 0, 0, 0, message.length, ...message]);
@@ -92,7 +92,7 @@ async function compare(requests: number): Promise<void> {
   const ours = await start('ours');
   const node = await start('node');
   try {
-    for (const { clients, streams } of shapes) {
+    for (const { clients, streams } of SHAPES) {
       const count = clients * streams === 1 ? Math.ceil(requests / 10) : requests;
       await load(ours.port, body, Math.ceil(count / 10), clients, streams);
       const rate = await load(ours.port, body, count, clients, streams);

@@ -1,13 +1,13 @@
 /**
- * A range of many keys read in three ways, and what each costs the client, the server and the puts of others:
+ * Measures the cost of three ways to read a large range, for the client, the server and concurrent puts:
  *   - stream: KV.RangeStream, key by key;
- *   - pages: ranges of 500 keys, as Kubernetes asks for;
+ *   - pages: ranges of 500 keys, as Kubernetes requests them;
  *   - at once: one range with everything in it.
  *
- * Three members in a process of their own, in memory. Each read has a client process of its own, so that its greatest
- * memory is known; the ways take turns, and the medians are printed.
+ * The server is a separate process with three members and in-memory data. Each read runs in a new client process, so
+ * that its peak memory can be measured. The methods alternate, and the medians are printed.
  *
- * Run: node dist/bench/large-range.js [keys] [bytes a value] [rounds]
+ * Run: node dist/bench/large-range.js [keys] [bytes per value] [rounds]
  */
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -17,10 +17,10 @@ import { connect, type EtcdClient } from 'kvorum';
 import { startSubject } from '../test/support/subject.js';
 import { median, putsDuring } from './samples.js';
 
-const ways = ['stream', 'pages', 'at once'] as const;
-type Way = (typeof ways)[number];
+const METHODS = ['stream', 'pages', 'at once'] as const;
+type Method = (typeof METHODS)[number];
 
-/** What the reading process says of itself. */
+/** The output of the reading process. */
 interface ReadReport {
   readonly keys: number;
   readonly tookMs: number;
@@ -32,10 +32,10 @@ interface Sample extends ReadReport {
   readonly putP99Ms: number;
 }
 
-const pageKeys = 500;
-const outstanding = 200;
-const quietMs = 1_000;
-const range = { prefix: 'range/' } as const;
+const PAGE_KEYS = 500;
+const OUTSTANDING = 200;
+const QUIET_MS = 1_000;
+const RANGE = { prefix: 'range/' } as const;
 const [first = '100000', second = '1000', third = '5'] = process.argv.slice(2);
 
 if (first === '--read') {
@@ -43,7 +43,7 @@ if (first === '--read') {
   await client.get('range/');
   const beforeBytes = process.resourceUsage().maxRSS * 1_024;
   const startedMs = performance.now();
-  const keys = await read(client, second as Way);
+  const keys = await read(client, second as Method);
   const tookMs = performance.now() - startedMs;
   const grownBytes = process.resourceUsage().maxRSS * 1_024 - beforeBytes;
   console.log(JSON.stringify({ keys, tookMs, grownBytes } satisfies ReadReport));
@@ -52,16 +52,16 @@ if (first === '--read') {
   await measure(Number(first), Number(second), Number(third));
 }
 
-async function read(client: EtcdClient, way: Way): Promise<number> {
-  if (way === 'at once') return (await client.getAll(range)).kvs.length;
+async function read(client: EtcdClient, method: Method): Promise<number> {
+  if (method === 'at once') return (await client.getAll(RANGE)).kvs.length;
   let keys = 0;
-  if (way === 'stream') {
-    for await (const { valueBytes } of client.stream(range)) keys += valueBytes.length > 0 ? 1 : 0;
+  if (method === 'stream') {
+    for await (const { valueBytes } of client.stream(RANGE)) keys += valueBytes.length > 0 ? 1 : 0;
     return keys;
   }
-  let from: Uint8Array = Buffer.from(range.prefix);
+  let from: Uint8Array = Buffer.from(RANGE.prefix);
   for (let revision = 0; ; ) {
-    const page = await client.getAll({ from, to: 'range0' }, { limit: pageKeys, revision });
+    const page = await client.getAll({ from, to: 'range0' }, { limit: PAGE_KEYS, revision });
     keys += page.kvs.length;
     const last = page.kvs.at(-1);
     if (!page.more || last === undefined) return keys;
@@ -75,25 +75,25 @@ async function measure(keys: number, valueBytes: number, rounds: number): Promis
   const client = connect({ endpoints: subject.endpoints[0] as string });
   try {
     const value = Buffer.alloc(valueBytes, 'v');
-    for (let at = 0; at < keys; at += outstanding) {
-      const count = Math.min(outstanding, keys - at);
+    for (let at = 0; at < keys; at += OUTSTANDING) {
+      const count = Math.min(OUTSTANDING, keys - at);
       await Promise.all(
         Array.from({ length: count }, (_, more) => client.put(`range/${String(at + more).padStart(9, '0')}`, value)),
       );
     }
     console.log(`${keys} keys with values of ${valueBytes} bytes, medians of ${rounds} rounds`);
     const quiet: number[] = [];
-    const samples = new Map<Way, Sample[]>(ways.map(way => [way, []]));
+    const samples = new Map<Method, Sample[]>(METHODS.map(method => [method, []]));
     for (let round = 0; round < rounds; round += 1) {
-      quiet.push((await putsDuring(client, new Promise(resolve => setTimeout(resolve, quietMs)))).p99Ms);
-      for (const way of ways) samples.get(way)?.push(await sample(client, way, subject));
+      quiet.push((await putsDuring(client, new Promise(resolve => setTimeout(resolve, QUIET_MS)))).p99Ms);
+      for (const method of METHODS) samples.get(method)?.push(await sample(client, method, subject));
     }
-    console.log(`puts of another client, nobody reads: p99 ${median(quiet).toFixed(1)} ms`);
-    for (const [way, taken] of samples) {
+    console.log(`puts without a concurrent read: p99 ${median(quiet).toFixed(1)} ms`);
+    for (const [method, taken] of samples) {
       const of = (value: (sample: Sample) => number): number => median(taken.map(value));
       const [tookMs, client, server] = [of(s => s.tookMs), of(s => s.grownBytes), of(s => s.serverGrownBytes)];
       console.log(
-        `${way.padEnd(8)} ${(tookMs / 1_000).toFixed(2)} s, client ${megabytes(client)}, server ${megabytes(server)}, ` +
+        `${method.padEnd(8)} ${(tookMs / 1_000).toFixed(2)} s, client ${megabytes(client)}, server ${megabytes(server)}, ` +
           `puts meanwhile: p99 ${of(s => s.putP99Ms).toFixed(1)} ms`,
       );
     }
@@ -105,21 +105,21 @@ async function measure(keys: number, valueBytes: number, rounds: number): Promis
 
 async function sample(
   client: EtcdClient,
-  way: Way,
+  method: Method,
   { pids, endpoints }: { readonly pids: readonly number[]; readonly endpoints: readonly string[] },
 ): Promise<Sample> {
   const pid = pids[0] as number;
-  // The kernel forgets the greatest size that there was.
+  // Reset the kernel's peak RSS counter.
   writeFileSync(`/proc/${pid}/clear_refs`, '5');
-  const beforeBytes = greatestBytes(pid);
-  const args = [fileURLToPath(import.meta.url), '--read', way, endpoints[1] as string];
+  const beforeBytes = readPeakRss(pid);
+  const args = [fileURLToPath(import.meta.url), '--read', method, endpoints[1] as string];
   const reading = promisify(execFile)(process.execPath, args);
   const { p99Ms } = await putsDuring(client, reading);
   const report = JSON.parse((await reading).stdout) as ReadReport;
-  return { ...report, serverGrownBytes: greatestBytes(pid) - beforeBytes, putP99Ms: p99Ms };
+  return { ...report, serverGrownBytes: readPeakRss(pid) - beforeBytes, putP99Ms: p99Ms };
 }
 
-function greatestBytes(pid: number): number {
+function readPeakRss(pid: number): number {
   const [, kibibytes = '0'] = /^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? [];
   return Number(kibibytes) * 1_024;
 }

@@ -1,14 +1,14 @@
 /**
- * What do logins cost those who do not log in? Puts of one client, three ways in turn on the same three members: alone;
- * beside others who log in all the time; and beside a stranger, a process of its own that burns as much of the processor
- * as those logins did, as politely: as far back behind the others, and with rests in between. What the stranger costs is
- * the machine's price for a busy neighbour, which no server can undercut. Auth is on, so the puts carry a token.
+ * Measures how logins affect other clients. One client's puts run on the same three members in three alternating
+ * phases: alone, with continuous logins, and with a neighbor process. The neighbor burns as much CPU as the logins did,
+ * at the same low priority and with pauses, which gives a lower bound that no server can beat. Auth is enabled, so the
+ * puts carry a token.
  *
- * Run: node dist/bench/logins.js [rounds] [seconds a phase] [puts outstanding] [logins outstanding] [kvorum|etcd-3.5]
+ * Run: node dist/bench/logins.js [rounds] [seconds per phase] [puts outstanding] [logins outstanding] [kvorum|etcd-3.5]
  *
- * A login is a bcrypt comparison of cost 10, and the next begins when one is answered: as many as the server gives.
- * Two figures: the p99 of all puts of a kind, over that of all puts alone; and the median of the rounds' ratios, each of
- * two phases of one round. Single rounds are noise. The order of the phases goes round, for the machine drifts.
+ * A login is a bcrypt comparison of cost 10, and the next one starts as soon as one completes. Single rounds are noisy,
+ * so there are two results: the ratio of the pooled p99 to that of the puts alone, and the median of the per-round
+ * ratios. The order of the phases rotates, because the machine's speed drifts.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -27,25 +27,25 @@ interface Phase {
   readonly loginsPerSecond: number;
 }
 
-/** What the stranger is to do: so much CPU time in each period. */
+/** The neighbor's task: burn `burnMs` of CPU time in each period. */
 interface Burn {
   readonly burnMs: number;
   readonly periodMs: number;
   readonly untilMs: number;
 }
 
-const password = 'secret';
+const PASSWORD = 'secret';
 const value = 'v'.repeat(256);
-const strangersNice = 10;
-const strangersSliceMs = 1;
-/** The first seconds of a server are slow, and would be most of what a p99 over all rounds tells. */
-const warmUpPhases = 4;
-const kinds = ['alone', 'logins', 'stranger'] as const;
-type Kind = (typeof kinds)[number];
+const NEIGHBOR_NICE = 10;
+const NEIGHBOR_SLICE_MS = 1;
+/** A server is slow in its first seconds, which would otherwise dominate the pooled p99. */
+const WARM_UP_PHASES = 4;
+const KINDS = ['alone', 'logins', 'neighbor'] as const;
+type Kind = (typeof KINDS)[number];
 
 if (process.send === undefined) await compare();
 else {
-  setPriority(Math.min(getPriority() + strangersNice, 19));
+  setPriority(Math.min(getPriority() + NEIGHBOR_NICE, 19));
   process.on('message', burn);
 }
 
@@ -53,41 +53,41 @@ async function compare(): Promise<void> {
   const [rounds = 12, seconds = 1, puts = 10, logins = 4] = process.argv.slice(2, 6).map(Number);
   const family = (process.argv[6] ?? 'kvorum') as Family;
   const loginMs = cpuMsOfLogin();
-  const stranger = fork(import.meta.filename);
+  const neighbor = fork(import.meta.filename);
   const subject = await startSubject(family, { members: 3 });
   const bare = connect({ endpoints: subject.endpoints });
-  await bare.user.add('root', password);
+  await bare.user.add('root', PASSWORD);
   await bare.role.add('root').catch(() => undefined);
   await bare.user.grantRole('root', 'root');
   await bare.auth.enable();
-  const root = connect({ endpoints: subject.endpoints, username: 'root', password });
+  const root = connect({ endpoints: subject.endpoints, username: 'root', password: PASSWORD });
   const clients = { root, bare };
-  const warmUp = { seconds: seconds * warmUpPhases, puts, logins };
+  const warmUp = { seconds: seconds * WARM_UP_PHASES, puts, logins };
   let perSecond = (await phase(clients, warmUp, new Histogram())).loginsPerSecond;
 
-  const seen: Record<Kind, Phase[]> = { alone: [], logins: [], stranger: [] };
+  const seen: Record<Kind, Phase[]> = { alone: [], logins: [], neighbor: [] };
   const pooled: Record<Kind, Histogram> = {
     alone: new Histogram(),
     logins: new Histogram(),
-    stranger: new Histogram(),
+    neighbor: new Histogram(),
   };
   for (let round = 0; round < rounds; round++) {
-    for (let turn = 0; turn < kinds.length; turn++) {
-      const kind = kinds[(round + turn) % kinds.length] as Kind;
+    for (let turn = 0; turn < KINDS.length; turn++) {
+      const kind = KINDS[(round + turn) % KINDS.length] as Kind;
       const untilMs = Date.now() + seconds * 1000;
       const share = (Math.max(perSecond, 0.1) * loginMs) / 1000;
-      const task: Burn = { burnMs: strangersSliceMs, periodMs: strangersSliceMs / share, untilMs };
-      if (kind === 'stranger') stranger.send(task);
+      const task: Burn = { burnMs: NEIGHBOR_SLICE_MS, periodMs: NEIGHBOR_SLICE_MS / share, untilMs };
+      if (kind === 'neighbor') neighbor.send(task);
       const outcome = await phase(clients, { seconds, puts, logins: kind === 'logins' ? logins : 0 }, pooled[kind]);
-      if (kind === 'stranger') await once(stranger, 'message');
+      if (kind === 'neighbor') await once(neighbor, 'message');
       if (kind === 'logins') perSecond = outcome.loginsPerSecond;
       seen[kind].push(outcome);
     }
-    console.log(kinds.map(kind => `${kind} ${textOf(seen[kind].at(-1) as Phase)}`).join('  |  '));
+    console.log(KINDS.map(kind => `${kind} ${textOf(seen[kind].at(-1) as Phase)}`).join('  |  '));
   }
   const loginsPerSecond = median(seen.logins.map(one => one.loginsPerSecond)).toFixed(2);
-  console.log(`${family}, ${loginMs.toFixed(0)} ms of CPU a login here, ${loginsPerSecond} logins/s`);
-  for (const kind of kinds) {
+  console.log(`${family}, ${loginMs.toFixed(0)} ms of CPU per login, ${loginsPerSecond} logins/s`);
+  for (const kind of KINDS) {
     const ratios = seen[kind].map((one, round) => one.p99Ms / (seen.alone[round] as Phase).p99Ms);
     const spread = `${Math.min(...ratios).toFixed(2)}–${Math.max(...ratios).toFixed(2)}`;
     const { p50, p99 } = pooled[kind].summary();
@@ -97,7 +97,7 @@ async function compare(): Promise<void> {
       `${kind.padEnd(8)} p99 ${p99.toFixed(2)} ms, p50 ${p50.toFixed(2)} ms; p99 : alone = ${ofAll}, ${ofRounds}`,
     );
   }
-  stranger.kill();
+  neighbor.kill();
   root.close();
   bare.close();
   await subject.stop();
@@ -109,7 +109,7 @@ interface Load {
   readonly logins: number;
 }
 
-/** Puts as fast as they are answered, `logins` logins at a time beside them; their latencies are added to `pooled`. */
+/** Runs puts at full speed with `load.logins` concurrent logins, and adds the put latencies to `pooled`. */
 async function phase(clients: { root: EtcdClient; bare: EtcdClient }, load: Load, pooled: Histogram): Promise<Phase> {
   const fromMs = performance.now();
   const untilMs = fromMs + load.seconds * 1000;
@@ -126,7 +126,7 @@ async function phase(clients: { root: EtcdClient; bare: EtcdClient }, load: Load
   };
   const logIn = async (): Promise<void> => {
     while (performance.now() < untilMs) {
-      await clients.bare.auth.authenticate('root', password);
+      await clients.bare.auth.authenticate('root', PASSWORD);
       loggedIn += 1;
     }
   };
@@ -143,12 +143,12 @@ async function phase(clients: { root: EtcdClient; bare: EtcdClient }, load: Load
   };
 }
 
-/** What one comparison takes of a processor. */
+/** Returns the CPU time of one bcrypt comparison. */
 function cpuMsOfLogin(): number {
-  const hash = hashSync(password, 10);
+  const hash = hashSync(PASSWORD, 10);
   const times = Array.from({ length: 5 }, () => {
     const before = process.cpuUsage();
-    compareSync(password, hash);
+    compareSync(PASSWORD, hash);
     return cpuMsSince(before);
   });
   return median(times);
@@ -159,7 +159,7 @@ function cpuMsSince(before: NodeJS.CpuUsage): number {
   return (user + system) / 1000;
 }
 
-/** The stranger's life: burn, rest, burn. Says when it is over. */
+/** The neighbor's loop: burns CPU and sleeps alternately, and notifies the parent when it is done. */
 function burn({ burnMs, periodMs, untilMs }: Burn): void {
   const rest = new Int32Array(new SharedArrayBuffer(4));
   for (let nextMs = Date.now(); Date.now() < untilMs; nextMs += periodMs) {

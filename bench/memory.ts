@@ -1,12 +1,12 @@
 /**
- * What an idle watcher and a lease cost in memory: resident bytes of the server's processes before and after.
+ * Measures the memory of an idle watcher and of a lease, as the growth of the server's RSS.
  *
- * Every scenario has a cluster of its own, which served a few puts before. Both readings wait until the size has settled
- * by itself; no collection is forced on either side, so what creating the things left behind counts too. The members of
- * etcd are three processes, whose sum counts; kvorum is one. A process with a collected heap moves by some 20 MiB for no
- * reason at all: what each of 10,000 costs is known to 2 KiB only, what each of 50,000 or 100,000 does is the figure.
+ * Every scenario uses a new cluster that has served a few puts. Both readings wait until the RSS is stable. No GC is
+ * forced on either side, so garbage from the setup is included. For etcd, the three processes are summed. The RSS of a
+ * garbage-collected process varies by about 20 MiB, so the result for 10,000 objects is only accurate to 2 KiB. Use the
+ * results for 50,000 or 100,000.
  *
- * Watchers have a key each, on 100 streams over 30 connections to all members; what those cost is part of it.
+ * Each watcher has its own key. The watchers use 100 streams on 30 connections to all members, whose cost is included.
  */
 import { grantLeases } from '../src/load/grants.js';
 import { type ResidentMemory, readResidentMemory } from '../src/load/processes.js';
@@ -17,27 +17,27 @@ import { putEach, type Running } from './scenarios.js';
 export interface MemoryScenario {
   readonly name: string;
   readonly count: number;
-  /** Brings the things about; what it resolves with ends them. */
+  /** Creates the watchers or leases. Resolves to a function that releases them. */
   readonly create: (endpoints: readonly string[]) => Promise<() => void>;
 }
 
 export interface MemoryMeasurement {
   readonly beforeBytes: number;
   readonly afterBytes: number;
-  /** What each of the things added. */
+  /** RSS growth per watcher or lease. */
   readonly bytesEach: number;
-  /** Of that what is not a page of a mapped file. */
+  /** The part of `bytesEach` that is not backed by a mapped file. */
   readonly anonymousBytesEach: number;
 }
 
-const leaseTtlSeconds = 3_600;
-const streams = 100;
-const connections = 30;
-const warmPuts = 1_000;
-/** Settled: in so many seconds it moved by no more than this share. */
-const settleSeconds = 10;
-const settleShare = 0.01;
-const settleSecondsMax = 60;
+const LEASE_TTL_SECONDS = 3_600;
+const STREAMS = 100;
+const CONNECTIONS = 30;
+const WARM_PUTS = 1_000;
+/** The RSS is stable once it has changed by at most `SETTLE_SHARE` during this many seconds. */
+const SETTLE_SECONDS = 10;
+const SETTLE_SHARE = 0.01;
+const SETTLE_SECONDS_MAX = 60;
 
 export const memoryScenarios: readonly MemoryScenario[] = [
   { name: 'watchers-10000', count: 10_000, create: endpoints => createWatchers(endpoints, 10_000) },
@@ -49,7 +49,7 @@ export const memoryScenarios: readonly MemoryScenario[] = [
 /** Runs a scenario on a fresh cluster. */
 export async function measureMemory(scenario: MemoryScenario, running: Running): Promise<MemoryMeasurement> {
   const { subject, endpoints, settings } = running;
-  await putEach(endpoints, warmPuts, settings.valueBytes);
+  await putEach(endpoints, WARM_PUTS, settings.valueBytes);
   const before = await settled(subject.pids);
   const end = await scenario.create(endpoints);
   const after = await settled(subject.pids);
@@ -66,14 +66,19 @@ async function createWatchers(endpoints: readonly string[], watchers: number): P
   const raise = (error: Error) => {
     throw error;
   };
-  const open = await openWatchers(endpoints, { keys: watchers, watchers, streams, connections }, () => {}, raise);
+  const open = await openWatchers(
+    endpoints,
+    { keys: watchers, watchers, streams: STREAMS, connections: CONNECTIONS },
+    () => {},
+    raise,
+  );
   return () => {
     for (const connection of open) connection.close();
   };
 }
 
 async function createLeases(endpoints: readonly string[], leases: number): Promise<() => void> {
-  await grantLeases(endpoints, leases, leaseTtlSeconds);
+  await grantLeases(endpoints, leases, LEASE_TTL_SECONDS);
   return () => {};
 }
 
@@ -81,12 +86,12 @@ async function settled(pids: readonly number[]): Promise<ResidentMemory> {
   const readings: ResidentMemory[] = [];
   for (;;) {
     const reading = readResidentMemory(pids);
-    if (reading === undefined) throw new Error('this system does not tell how large a process is');
+    if (reading === undefined) throw new Error('cannot read the RSS of a process on this system');
     readings.push(reading);
-    const last = readings.slice(-settleSeconds - 1).map(({ bytes }) => bytes);
+    const last = readings.slice(-SETTLE_SECONDS - 1).map(({ bytes }) => bytes);
     const moved = Math.max(...last) - Math.min(...last);
-    if (readings.length > settleSecondsMax) return reading;
-    if (readings.length > settleSeconds && moved <= settleShare * reading.bytes) return reading;
+    if (readings.length > SETTLE_SECONDS_MAX) return reading;
+    if (readings.length > SETTLE_SECONDS && moved <= SETTLE_SHARE * reading.bytes) return reading;
     await delay(1000);
   }
 }

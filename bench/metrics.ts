@@ -1,11 +1,11 @@
 /**
- * What do metrics cost? Puts against a cluster that nobody scrapes, beside the same puts against one with
- * `--metrics extensive` whose three endpoints are scraped each second: pairs of phases, the two clusters in turn.
+ * Measures the cost of metrics. Alternates puts on a cluster that is not scraped with puts on a cluster with `--metrics
+ * extensive` whose three endpoints are scraped every second.
  *
- * Run: node dist/bench/metrics.js [pairs] [seconds a phase] [puts outstanding]
+ * Run: node dist/bench/metrics.js [pairs] [seconds per phase] [puts outstanding]
  *
- * What counts is the median of the ratios: of puts a second, and of the server's CPU time for a put, which says more on
- * a machine that does other things too.
+ * Prints the median ratios of the throughput and of the server's CPU time per put. The latter is more reliable on a
+ * busy machine.
  */
 
 import { cpuMicros } from '../src/load/processes.js';
@@ -15,7 +15,7 @@ import { median } from './samples.js';
 import { runGenerator } from './scenarios.js';
 
 const [pairs = 6, seconds = 4, outstanding = 100] = process.argv.slice(2, 5).map(Number);
-const scrapeEveryMs = 1_000;
+const SCRAPE_EVERY_MS = 1_000;
 
 interface Phase {
   readonly perSecond: number;
@@ -25,14 +25,27 @@ interface Phase {
 async function phase(subject: Subject): Promise<Phase> {
   const before = cpuMicros(subject.pids) ?? 0;
   const { requests, perSecond } = await runGenerator<LoadResult>('main', [
-    ...['--endpoints', subject.endpoints.join(','), '--operation', 'put', '--keys', 'random', '--key-space', '100000'],
-    ...['--outstanding', String(outstanding), '--value-bytes', '256'],
-    ...['--seconds', String(seconds), '--warmup', '0'],
+    '--endpoints',
+    subject.endpoints.join(','),
+    '--operation',
+    'put',
+    '--keys',
+    'random',
+    '--key-space',
+    '100000',
+    '--outstanding',
+    String(outstanding),
+    '--value-bytes',
+    '256',
+    '--seconds',
+    String(seconds),
+    '--warmup',
+    '0',
   ]);
   return { perSecond, microsPerPut: ((cpuMicros(subject.pids) ?? 0) - before) / requests };
 }
 
-/** Scrapes all endpoints until it is stopped. */
+/** Scrapes all endpoints periodically. Returns a function that stops it. */
 function scrapeEach(subject: Subject): () => void {
   const timer = setInterval(() => {
     for (const endpoint of subject.endpoints) {
@@ -41,7 +54,7 @@ function scrapeEach(subject: Subject): () => void {
         () => undefined,
       );
     }
-  }, scrapeEveryMs);
+  }, SCRAPE_EVERY_MS);
   return () => clearInterval(timer);
 }
 
@@ -52,7 +65,7 @@ await phase(watched);
 const speeds: number[] = [];
 const costs: number[] = [];
 for (let pair = 1; pair <= pairs; pair++) {
-  // Whoever comes second has the warmer machine: they take turns.
+  // Alternate the order, because the second phase runs on a warmer machine.
   const early = pair % 2 === 0 ? await phase(quiet) : undefined;
   const stop = scrapeEach(watched);
   const scraped = await phase(watched);
@@ -64,7 +77,5 @@ for (let pair = 1; pair <= pairs; pair++) {
     `${Math.round(perSecond)} puts/s, ${microsPerPut.toFixed(1)} us each`;
   console.log(`${pair}  not scraped ${text(without)}  |  scraped, extensive ${text(scraped)}`);
 }
-console.log(
-  `median ratio: ${median(speeds).toFixed(3)} of the puts a second, ${median(costs).toFixed(3)} of the CPU time a put`,
-);
+console.log(`median ratio: throughput ${median(speeds).toFixed(3)}, CPU time per put ${median(costs).toFixed(3)}`);
 await Promise.all([quiet.stop(), watched.stop()]);

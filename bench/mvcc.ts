@@ -1,12 +1,11 @@
 /**
- * What one request costs in the key space: microseconds a put, get, range and delete with a million keys, and the bytes
- * a key takes in the index. Each number is the best of many short rounds: noise of the machine only adds.
+ * Measures the MVCC layer with a million keys: microseconds per put, get, range and delete, and index bytes per key.
+ * Each result is the best of many short rounds, because noise only adds time.
  *
  *     node dist/bench/mvcc.js [keys] [random | ordered]
  *
- * Entries are applied as a member applies them: decoded, put into index and records, answered. The records go to a
- * store that keeps nothing but a sample, so that the numbers are those of index, encoding and replies alone; LMDB is
- * measured by bench/storage.ts.
+ * Entries are applied as in a member: decoded, indexed, stored and replied to. The store is a stub with one sample
+ * record, so the results cover only the index, encoding and replies. bench/storage.ts measures LMDB.
  */
 import { Prng } from '../src/base/prng.js';
 import { Applier, type ApplierStorage } from '../src/member/apply/applier.js';
@@ -23,12 +22,12 @@ import { encode } from '../src/wire/schema.js';
 
 const keys = Number(process.argv[2] ?? 1_000_000);
 const order = process.argv[3] ?? 'random';
-const rounds = 60;
-const perRound = 2_000;
+const ROUNDS = 60;
+const PER_ROUND = 2_000;
 const value = Buffer.alloc(256, 'v');
 const range = { key: Buffer.alloc(0), range_end: Buffer.alloc(0) };
 
-/** Answers every read with the same record and forgets every write. */
+/** A stub store that returns the same record for every read and discards every write. */
 class Sink implements ApplierStorage {
   readonly #record = encodeKeyValue({
     key: keyOf(0),
@@ -112,10 +111,10 @@ function putOf(number: number): Entry {
   return entryOf(InternalField.Put, encode('etcdserverpb.PutRequest', { key: keyOf(number), value }));
 }
 
-/** The best round's microseconds per operation; what is prepared is not measured. */
-function measure<T>(name: string, prepare: () => T, run: (prepared: T) => void, count = perRound): void {
+/** Prints the best round's microseconds per operation, excluding `prepare`. */
+function measure<T>(name: string, prepare: () => T, run: (prepared: T) => void, count = PER_ROUND): void {
   let best = Number.POSITIVE_INFINITY;
-  for (let round = 0; round < rounds; round += 1) {
+  for (let round = 0; round < ROUNDS; round += 1) {
     const prepared = Array.from({ length: count }, prepare);
     const start = performance.now();
     for (const item of prepared) run(item);
@@ -132,14 +131,14 @@ function memoryBytes(): number {
 
 const memoryBefore = memoryBytes();
 let fillMs = 0;
-for (let from = 0; from < keys; from += perRound) {
-  const entries = Array.from({ length: Math.min(perRound, keys - from) }, (_, at) => putOf(from + at));
+for (let from = 0; from < keys; from += PER_ROUND) {
+  const entries = Array.from({ length: Math.min(PER_ROUND, keys - from) }, (_, at) => putOf(from + at));
   const start = performance.now();
   for (const entry of entries) apply(entry);
   fillMs += performance.now() - start;
 }
 console.log(`${keys} keys, ${order}; values of ${value.length} bytes`);
-console.log(`${'put of a new key, average of the filling'.padEnd(44)} ${((fillMs * 1e3) / keys).toFixed(2)} µs`);
+console.log(`${'put of a new key, mean while filling'.padEnd(44)} ${((fillMs * 1e3) / keys).toFixed(2)} µs`);
 console.log(`${'memory per key in the index'.padEnd(44)} ${((memoryBytes() - memoryBefore) / keys).toFixed(0)} bytes`);
 
 let next = keys;

@@ -1,11 +1,11 @@
 /**
- * How long a cluster with many keys takes from its start to the first acknowledged put: after an orderly stop, after a
- * kill -9 under full load and one at rest, and when every record must be read because the images of the key index are gone.
+ * Measures the time from starting a cluster with many keys to the first acknowledged put: after a graceful stop, after
+ * kill -9 under load and when idle, and without index snapshots, where every record must be read.
  *
  *   node dist/bench/restart.js [--keys 1000000] [--value 256] [--rounds 3] [--directory /var/tmp]
  *
- * Each life of the cluster is a process of its own. Told are its wall and processor time until the put is acknowledged,
- * Node's start included, its resident memory then, and the size of a member's directory.
+ * Each run of the cluster is a separate process. Prints its wall and CPU time until the put is acknowledged, including
+ * Node's start-up, its RSS at that point, and the size of a member's directory.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,15 +17,15 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { median } from './samples.js';
 
-interface Life {
+interface StartResult {
   readonly wallMs: number;
   readonly cpuMs: number;
   readonly residentBytes: number;
 }
 
-const outstanding = 1_000;
-const restMs = 5_000;
-const mebibyte = 2 ** 20;
+const OUTSTANDING = 1_000;
+const IDLE_MS = 5_000;
+const MEBIBYTE = 2 ** 20;
 
 const { values } = parseArgs({
   options: {
@@ -33,16 +33,16 @@ const { values } = parseArgs({
     value: { type: 'string', default: '256' },
     rounds: { type: 'string', default: '3' },
     directory: { type: 'string', default: tmpdir() },
-    /** Of the processes that this one starts: where the data is. */
-    live: { type: 'string' },
+    /** Internal: the data directory of a child process. */
+    child: { type: 'string' },
   },
 });
 
-if (values.live === undefined) await measure();
-else await live(values.live);
+if (values.child === undefined) await measure();
+else await runChild(values.child);
 
-/** One life: starts, puts, fills if it is told to, and ends in order if it is told to. Of the package as users have it. */
-async function live(dataDir: string): Promise<void> {
+/** The child process. Starts the bundled package and puts a key, then fills or closes the cluster on request. */
+async function runChild(dataDir: string): Promise<void> {
   const { startCluster }: typeof import('../src/index.js') = await import(
     String(new URL('../lib/src/index.js', import.meta.url))
   );
@@ -50,12 +50,12 @@ async function live(dataDir: string): Promise<void> {
   const client = cluster.client();
   await client.put('started', new Date().toISOString());
   const { user, system } = process.cpuUsage();
-  const told: Life = {
+  const result: StartResult = {
     wallMs: performance.now(),
     cpuMs: (user + system) / 1_000,
     residentBytes: process.memoryUsage.rss(),
   };
-  process.send?.(told);
+  process.send?.(result);
   process.on('message', async (keys: number) => {
     if (keys === 0) {
       await cluster.close();
@@ -67,16 +67,16 @@ async function live(dataDir: string): Promise<void> {
     const loop = async (): Promise<void> => {
       while (next < keys) await client.put(`/registry/things/${String(next++).padStart(9, '0')}`, value);
     };
-    await Promise.all(Array.from({ length: outstanding }, loop));
-    process.send?.(told);
+    await Promise.all(Array.from({ length: OUTSTANDING }, loop));
+    process.send?.(result);
   });
 }
 
 async function measure(): Promise<void> {
   const directory = mkdtempSync(join(values.directory, 'kvorum-restart-'));
   const dataDir = join(directory, 'data');
-  const lives = new Map<string, Life[]>();
-  const note = (name: string, life: Life) => lives.set(name, [...(lives.get(name) ?? []), life]);
+  const results = new Map<string, StartResult[]>();
+  const note = (name: string, result: StartResult) => results.set(name, [...(results.get(name) ?? []), result]);
   try {
     for (let round = 0; round < Number(values.rounds); round += 1) {
       rmSync(dataDir, { recursive: true, force: true });
@@ -86,27 +86,27 @@ async function measure(): Promise<void> {
       await kill(first);
       const [loaded, afterLoad] = await start(dataDir);
       note('kill -9 under full load', afterLoad);
-      await delay(restMs);
+      await delay(IDLE_MS);
       await kill(loaded);
       const [killed, afterKill] = await start(dataDir);
-      note('kill -9 at rest', afterKill);
+      note('kill -9 when idle', afterKill);
       await stop(killed);
       const [stopped, afterStop] = await start(dataDir);
       note('stop', afterStop);
       await stop(stopped);
-      removeImages(dataDir);
-      const [bare, withoutImages] = await start(dataDir);
-      note('images removed', withoutImages);
+      removeIndexSnapshots(dataDir);
+      const [bare, withoutSnapshots] = await start(dataDir);
+      note('index snapshots removed', withoutSnapshots);
       await stop(bare);
     }
     const size = files(join(dataDir, 'm1')).reduce((sum, file) => sum + statSync(file).size, 0);
-    const images = files(join(dataDir, 'm1')).filter(isImage);
-    const imageBytes = images.reduce((sum, file) => sum + statSync(file).size, 0);
-    console.log(`${values.keys} keys; m1: ${mib(size)} MiB, of it ${mib(imageBytes)} the image of the index`);
-    for (const [name, all] of lives) {
-      const wallMs = median(all.map(life => life.wallMs));
-      const cpuMs = median(all.map(life => life.cpuMs));
-      const resident = mib(median(all.map(life => life.residentBytes)));
+    const snapshots = files(join(dataDir, 'm1')).filter(isIndexSnapshot);
+    const snapshotBytes = snapshots.reduce((sum, file) => sum + statSync(file).size, 0);
+    console.log(`${values.keys} keys; m1: ${mib(size)} MiB, of which ${mib(snapshotBytes)} MiB index snapshot`);
+    for (const [name, all] of results) {
+      const wallMs = median(all.map(result => result.wallMs));
+      const cpuMs = median(all.map(result => result.cpuMs));
+      const resident = mib(median(all.map(result => result.residentBytes)));
       console.log(`${name}: ${wallMs.toFixed(0)} ms, ${cpuMs.toFixed(0)} ms of CPU, ${resident} MiB resident`);
     }
   } finally {
@@ -114,10 +114,10 @@ async function measure(): Promise<void> {
   }
 }
 
-async function start(dataDir: string): Promise<[ChildProcess, Life]> {
-  const child = fork(fileURLToPath(import.meta.url), ['--live', dataDir, '--value', values.value]);
-  const [life] = await once(child, 'message');
-  return [child, life as Life];
+async function start(dataDir: string): Promise<[ChildProcess, StartResult]> {
+  const child = fork(fileURLToPath(import.meta.url), ['--child', dataDir, '--value', values.value]);
+  const [result] = await once(child, 'message');
+  return [child, result as StartResult];
 }
 
 async function stop(child: ChildProcess): Promise<void> {
@@ -130,8 +130,8 @@ async function kill(child: ChildProcess): Promise<void> {
   await once(child, 'exit');
 }
 
-function removeImages(dataDir: string): void {
-  for (const file of files(dataDir).filter(isImage)) rmSync(file);
+function removeIndexSnapshots(dataDir: string): void {
+  for (const file of files(dataDir).filter(isIndexSnapshot)) rmSync(file);
 }
 
 function files(directory: string): string[] {
@@ -139,10 +139,10 @@ function files(directory: string): string[] {
   return entries.filter(entry => entry.isFile()).map(entry => join(entry.parentPath ?? entry.path, entry.name));
 }
 
-function isImage(file: string): boolean {
+function isIndexSnapshot(file: string): boolean {
   return /\/state-\d+\/index-/.test(file);
 }
 
 function mib(bytes: number): string {
-  return (bytes / mebibyte).toFixed(0);
+  return (bytes / MEBIBYTE).toFixed(0);
 }

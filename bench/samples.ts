@@ -1,9 +1,9 @@
-/** What several benchmarks measure alike. */
+/** Measurement helpers shared by several benchmarks. */
 import type { EtcdClient } from 'kvorum';
 
 export { median } from '../src/cli/bench/numbers.js';
 
-/** What one client that puts all the time notices of some work. */
+/** Measures the latency of sequential puts while `work` is pending. */
 export async function putsDuring(client: EtcdClient, work: Promise<unknown>) {
   let tookMs = 0;
   const startedMs = performance.now();
@@ -18,7 +18,7 @@ export async function putsDuring(client: EtcdClient, work: Promise<unknown>) {
   return { tookMs, medianMs: times[times.length >> 1] ?? 0, p99Ms, maxMs: times.at(-1) ?? 0 };
 }
 
-/** Milliseconds that some work takes. */
+/** Returns the duration of `work` in milliseconds. */
 export async function timed(work: () => Promise<unknown>): Promise<number> {
   const startedMs = performance.now();
   await work();

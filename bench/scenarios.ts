@@ -1,7 +1,7 @@
 /**
- * What the comparison measures with unary calls, and the shapes that all its scenarios share.
+ * The unary scenarios of compare.ts, and the types that all its scenarios share.
  *
- * A group is a list of scenarios that one freshly started cluster serves one after the other.
+ * A group is a list of scenarios that run sequentially on one new cluster.
  */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -15,9 +15,9 @@ import type { LoadResult } from './load/main.js';
 export interface Group {
   readonly name: string;
   readonly scenarios: readonly Scenario[];
-  /** Over TLS; nobody asks the clients for a certificate. */
+  /** Uses TLS without client certificates. */
   readonly secure?: true;
-  /** What has to be there before the first scenario. */
+  /** Creates the data that the scenarios need. */
   readonly prepare: (endpoints: readonly string[], settings: RunSettings) => Promise<unknown>;
 }
 
@@ -27,10 +27,10 @@ export interface Scenario {
   readonly measure: (running: Running) => Promise<Measurement>;
 }
 
-/** A cluster that serves. */
+/** A running cluster. */
 export interface Running {
   readonly subject: Subject;
-  /** The leader's first. */
+  /** The leader's endpoint comes first. */
   readonly endpoints: readonly string[];
   readonly settings: RunSettings;
 }
@@ -38,12 +38,12 @@ export interface Running {
 /** One measurement of one scenario on one cluster. */
 export interface Measurement {
   readonly perSecond: number;
-  /** Milliseconds; h2load knows no percentiles, its mean and maximum stand in. */
+  /** Latency in milliseconds. h2load reports no percentiles, so its mean and maximum are used instead. */
   readonly p50: number;
   readonly p99: number;
-  /** CPU time of the server's processes per call or event; undefined where the system does not tell. */
+  /** CPU time of the server's processes per call or event. Undefined if the system does not report it. */
   readonly serverMicros: number | undefined;
-  /** CPUs that the load generator kept busy: on a small machine it takes them from the servers. */
+  /** CPUs used by the load generator. On a small machine it competes with the servers for them. */
   readonly clientCpus: number | undefined;
 }
 
@@ -61,47 +61,47 @@ interface CallScenario {
   readonly target: 'all' | 'leader';
 }
 
-/** Keys that exist before the scenarios run; reads find them all. */
-const keySpace = 100_000;
+/** Number of keys that are created before the scenarios run, so that every read finds its key. */
+const KEY_SPACE = 100_000;
 const run = promisify(execFile);
 
 export const calls: Group = {
   name: 'calls',
   scenarios: [
-    // One client: latency. Its endpoint is the leader's, so that no forwarding is part of it.
-    own('put-1', 'put', 'random', 1, 'leader'),
-    own('put-100', 'put', 'random', 100),
-    own('put-1000', 'put', 'random', 1000),
-    own('put-sequential-100', 'put', 'sequential', 100),
-    own('put-sequential-1000', 'put', 'sequential', 1000),
-    own('put-leader-100', 'put', 'random', 100, 'leader'),
-    own('put-leader-1000', 'put', 'random', 1000, 'leader'),
+    // Single-client latency, measured at the leader to exclude forwarding.
+    unary('put-1', 'put', 'random', 1, 'leader'),
+    unary('put-100', 'put', 'random', 100),
+    unary('put-1000', 'put', 'random', 1000),
+    unary('put-sequential-100', 'put', 'sequential', 100),
+    unary('put-sequential-1000', 'put', 'sequential', 1000),
+    unary('put-leader-100', 'put', 'random', 100, 'leader'),
+    unary('put-leader-1000', 'put', 'random', 1000, 'leader'),
     h2load('h2load-put-1', 1),
     h2load('h2load-put-100', 100),
     h2load('h2load-put-1000', 1000),
-    own('range-1', 'range', 'random', 1, 'leader'),
-    own('range-100', 'range', 'random', 100),
-    own('range-1000', 'range', 'random', 1000),
-    own('serializable-1', 'serializable-range', 'random', 1, 'leader'),
-    own('serializable-100', 'serializable-range', 'random', 100),
-    own('serializable-1000', 'serializable-range', 'random', 1000),
+    unary('range-1', 'range', 'random', 1, 'leader'),
+    unary('range-100', 'range', 'random', 100),
+    unary('range-1000', 'range', 'random', 1000),
+    unary('serializable-1', 'serializable-range', 'random', 1, 'leader'),
+    unary('serializable-100', 'serializable-range', 'random', 100),
+    unary('serializable-1000', 'serializable-range', 'random', 1000),
   ],
-  prepare: (endpoints, settings) => putEach(endpoints, keySpace, settings.valueBytes),
+  prepare: (endpoints, settings) => putEach(endpoints, KEY_SPACE, settings.valueBytes),
 };
 
-/** The same over TLS: one certificate (ECDSA P-256) for both sides, TLS 1.3, whatever cipher the two agree on. */
+/** The unary scenarios over TLS 1.3, with one ECDSA P-256 certificate for both sides and the negotiated cipher. */
 export const tls: Group = {
   name: 'tls',
   secure: true,
   scenarios: [
-    own('tls-put-1', 'put', 'random', 1, 'leader'),
-    own('tls-put-100', 'put', 'random', 100),
-    own('tls-put-1000', 'put', 'random', 1000),
+    unary('tls-put-1', 'put', 'random', 1, 'leader'),
+    unary('tls-put-100', 'put', 'random', 100),
+    unary('tls-put-1000', 'put', 'random', 1000),
     h2load('tls-h2load-put-100', 100),
-    own('tls-range-1', 'range', 'random', 1, 'leader'),
-    own('tls-range-100', 'range', 'random', 100),
-    own('tls-range-1000', 'range', 'random', 1000),
-    own('tls-serializable-1000', 'serializable-range', 'random', 1000),
+    unary('tls-range-1', 'range', 'random', 1, 'leader'),
+    unary('tls-range-100', 'range', 'random', 100),
+    unary('tls-range-1000', 'range', 'random', 1000),
+    unary('tls-serializable-1000', 'serializable-range', 'random', 1000),
   ],
   prepare: calls.prepare,
 };
@@ -112,7 +112,7 @@ export async function putEach(endpoints: readonly string[], keys: number, valueB
   await runCalls(filling, endpoints, ['--requests', String(keys), '--value-bytes', String(valueBytes)]);
 }
 
-/** Runs one of the programs in bench/load/ and gives the JSON object it prints. */
+/** Runs a program in bench/load/ and returns the JSON object that it prints. */
 export async function runGenerator<Result>(program: string, flags: readonly string[]): Promise<Result> {
   const { stdout } = await run(process.execPath, [
     fileURLToPath(new URL(`./load/${program}.js`, import.meta.url)),
@@ -142,19 +142,28 @@ async function measureH2load(outstanding: number, { subject, endpoints, settings
 
 async function runCalls(scenario: CallScenario, endpoints: readonly string[], flags: readonly string[]) {
   return runGenerator<LoadResult>('main', [
-    ...['--endpoints', endpoints.join(','), '--operation', scenario.operation, '--keys', scenario.keys],
-    ...['--outstanding', String(scenario.outstanding), '--key-space', String(keySpace), ...flags],
+    '--endpoints',
+    endpoints.join(','),
+    '--operation',
+    scenario.operation,
+    '--keys',
+    scenario.keys,
+    '--outstanding',
+    String(scenario.outstanding),
+    '--key-space',
+    String(KEY_SPACE),
+    ...flags,
   ]);
 }
 
-/** The server's CPU time covers the warm-up too, in which about as many calls a second were made. */
+/** Returns the server's CPU time per call. The reading includes the warm-up, which is assumed to have the same rate. */
 function perCall(before: number | undefined, pids: readonly number[], requests: number, settings: RunSettings) {
   const after = cpuMicros(pids);
   if (before === undefined || after === undefined) return undefined;
   return (after - before) / ((requests * (settings.seconds + settings.warmup)) / settings.seconds);
 }
 
-function own(
+function unary(
   name: string,
   operation: OperationName,
   keys: 'sequential' | 'random',

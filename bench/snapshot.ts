@@ -1,9 +1,9 @@
 /**
- * What do snapshot files cost? Prints for a file of etcd's records MB/s, seconds and the process's greatest memory:
+ * Measures operations on an etcd snapshot file. Prints MB/s, seconds and the peak RSS for:
  *   - write: build, digest and sync;
  *   - digest, check (database and content), status, and a copy of every entry into another file.
  *
- * Run: node dist/bench/snapshot.js [records] [bytes a value] [directory]
+ * Run: node dist/bench/snapshot.js [records] [bytes per value] [directory]
  *
  * 4,000,000 records of 256 bytes make a file of more than 1 GB.
  */
@@ -48,7 +48,7 @@ try {
     if (problems.length > 0) throw new Error(problems[0]);
   });
   show('status', () => {
-    if (snapshotStatus(snapshot).revision !== records + 1) throw new Error('another revision than written');
+    if (snapshotStatus(snapshot).revision !== records + 1) throw new Error('the snapshot has an unexpected revision');
   });
   show('copy', () => writeSnapshotFile(path.join(directory, 'copy.db'), writer => copy(snapshot, writer)));
   snapshot.close();

@@ -1,9 +1,9 @@
 /**
- * How long a start takes: of the library and of the command, with a thread for each member and with one for all.
+ * Measures the start-up time of the library and of the command, with one thread per member and with a shared thread.
  *
  *   node dist/bench/start.js [rounds] [another checkout, built]                                    default: 9 rounds
  *
- * Every start is a process of its own, and the sides take turns. Medians are told.
+ * Every start is a separate process, and the configurations alternate. Prints medians.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -17,8 +17,8 @@ interface Side {
   readonly options: { readonly threads?: 'one' };
 }
 
-/** What a user's first test does, in a process that has done nothing else. */
-const program = `
+/** What a user's first test does, in a new process. */
+const PROGRAM = `
   const options = JSON.parse(process.argv[1]);
   const timed = async work => { const at = performance.now(); await work(); return performance.now() - at; };
   let cluster;
@@ -27,39 +27,39 @@ const program = `
     await cluster.client().put('k', 'v');
   };
   const before = process.cpuUsage();
-  const figures = { 'import to first put, ms': await timed(start) };
+  const results = { 'import to first put, ms': await timed(start) };
   const { user, system } = process.cpuUsage(before);
-  figures['its processor time, ms'] = (user + system) / 1e3;
-  figures['resident then, MB'] = process.memoryUsage.rss() / 1e6;
-  figures['100 puts, one at a time, ms'] = await timed(async () => {
+  results['CPU time, ms'] = (user + system) / 1e3;
+  results['RSS, MB'] = process.memoryUsage.rss() / 1e6;
+  results['100 puts, one at a time, ms'] = await timed(async () => {
     for (let put = 0; put < 100; put += 1) await cluster.client().put('k', 'v');
   });
   await cluster.close();
-  figures['next cluster to first put, ms'] = await timed(start);
+  results['next cluster to first put, ms'] = await timed(start);
   await cluster.close();
-  console.log(JSON.stringify(figures));`;
+  console.log(JSON.stringify(results));`;
 
 const [rounds = '9', other] = process.argv.slice(2);
 const sides: Record<string, Side> = {
-  'a thread each': { root: packageRoot, options: {} },
+  'thread per member': { root: packageRoot, options: {} },
   'one thread': { root: packageRoot, options: { threads: 'one' } },
   ...(other !== undefined && { [other]: { root: resolve(other), options: {} } }),
 };
 
-/** By figure and side. */
+/** Samples by metric and configuration. */
 const samples: Record<string, Record<string, number[]>> = {};
 for (let round = 0; round < Number(rounds); round += 1) {
   for (const [name, side] of Object.entries(sides)) {
-    const figures = { ...ofLibrary(side), 'kvorum start to ready, durable, ms': await ofCommand(side) };
-    for (const [figure, value] of Object.entries(figures)) {
-      samples[figure] = { ...samples[figure], [name]: [...(samples[figure]?.[name] ?? []), value] };
+    const results = { ...ofLibrary(side), 'kvorum start to ready, durable, ms': await ofCommand(side) };
+    for (const [metric, value] of Object.entries(results)) {
+      samples[metric] = { ...samples[metric], [name]: [...(samples[metric]?.[name] ?? []), value] };
     }
   }
 }
 console.table(mapValues(samples, bySide => mapValues(bySide, values => Math.round(median(values)))));
 
 function ofLibrary({ root, options }: Side): Record<string, number> {
-  const flags = ['--eval', `(async () => {${program}})()`, JSON.stringify(options)];
+  const flags = ['--eval', `(async () => {${PROGRAM}})()`, JSON.stringify(options)];
   return JSON.parse(execFileSync(process.execPath, flags, { cwd: root, encoding: 'utf8' }));
 }
 
@@ -67,8 +67,11 @@ async function ofCommand({ root, options }: Side): Promise<number> {
   const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const directory = await ownDirectory('kvorum-start-');
   const flags = [
-    ...[join(root, bin.kvorum), '--data-dir', join(directory.path, 'data')],
-    ...['--listen-client-urls', Array(3).fill('http://127.0.0.1:0').join()],
+    join(root, bin.kvorum),
+    '--data-dir',
+    join(directory.path, 'data'),
+    '--listen-client-urls',
+    Array(3).fill('http://127.0.0.1:0').join(),
     ...(options.threads === undefined ? [] : ['--threads', options.threads]),
   ];
   const beganMs = performance.now();

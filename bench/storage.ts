@@ -1,8 +1,8 @@
 /**
- * What does a member's storage cost? Prints, for one thread on the disk of the given directory:
- *   - an append of 1, 10, 100, 1000 entries: write-ahead file, and beside it the same entries as a synced LMDB commit;
- *   - the pieces in which the log is moved to LMDB behind the appends;
- *   - commits of the state at 30,000 puts a second, by how much one commit holds, and while the log is written too;
+ * Measures a member's storage on one thread, on the disk of the given directory:
+ *   - an append of 1, 10, 100, 1000 entries: to the WAL and, for comparison, as a synced LMDB commit;
+ *   - the batches in which the log is moved to LMDB after the appends;
+ *   - commits of the state at 30,000 puts/s, by commit size, and with concurrent log writes;
  *   - reads of single records and a scan; creating, opening and recovering.
  *
  * Run: node dist/bench/storage.js [directory] [seconds for each row]
@@ -50,7 +50,7 @@ async function appends(): Promise<void> {
       log.flushIfDue(performance.now());
       return took;
     });
-    row(`write-ahead file, ${count}`, times, count);
+    row(`WAL, ${count}`, times, count);
     await log.close();
     const environment = openEnvironment(`lmdb-${count}`);
     let index = 0;
@@ -72,7 +72,7 @@ async function appends(): Promise<void> {
 }
 
 async function moves(): Promise<void> {
-  heading('moving the log to LMDB, 100 entries an append, nothing compacted', 'ms per move', '');
+  heading('moving the log to LMDB, 100 entries per append, nothing compacted', 'ms per move', '');
   for (const moveEntriesMax of [256, 512, 1024, 2048]) {
     const log = RaftLog.open({
       disk: lmdbDisk,
@@ -107,11 +107,11 @@ async function commits(): Promise<void> {
     row(`${perCommit} puts (every ${Math.round((perCommit * 1000) / PUTS_PER_SECOND)} ms at 30k/s)`, times, perCommit);
     await store.close();
   }
-  await pacedCommits();
+  await rateLimitedCommits();
 }
 
-/** Log and state together, 30,000 puts a second in turns of 1 ms, the store's own limits. */
-async function pacedCommits(): Promise<void> {
+/** Measures log and state together at 30,000 puts/s, in turns of 1 ms, with the store's default limits. */
+async function rateLimitedCommits(): Promise<void> {
   const log = openLog('paced');
   const store = openStore('paced-state');
   const perTurn = PUTS_PER_SECOND / 1000;
@@ -135,8 +135,8 @@ async function pacedCommits(): Promise<void> {
     });
     turns.push(turnTook);
   }
-  row('commits at 30k/s with the log beside them', took);
-  row('whole turns of these (append, apply, commit, move)', turns);
+  row('commits at 30k/s with log writes', took);
+  row('complete turns (append, apply, commit, move)', turns);
   await log.close();
   await store.close();
 }
@@ -238,7 +238,7 @@ function timed(action: () => void): number {
   return performance.now() - start;
 }
 
-/** Milliseconds of each call, for as long as a row takes. */
+/** Repeats `action` for the duration of a row, and returns the milliseconds of each call. */
 function measure(action: () => number): number[] {
   const times: number[] = [];
   const until = performance.now() + rowMs;
@@ -246,7 +246,7 @@ function measure(action: () => number): number[] {
   return times;
 }
 
-/** Microseconds of calls too short to be timed one by one: means of a thousand. */
+/** Returns mean microseconds per call over batches of 1,000, for calls too short to time individually. */
 function perCall(calls: number, action: () => void): number[] {
   const means: number[] = [];
   for (let done = 0; done < calls; done += 1000) {
@@ -265,7 +265,7 @@ function heading(what: string, unit: string, rate: string): void {
   );
 }
 
-/** Numbers below 0.1 ms are printed as they come; `perAction` turns milliseconds into a rate. */
+/** Prints the quantiles of `times`. `perAction`, the number of items per sample, adds a rate. */
 function row(name: string, times: readonly number[], perAction = 0): void {
   const sorted = [...times].sort((a, b) => a - b);
   const quantile = (share: number) =>

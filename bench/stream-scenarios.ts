@@ -1,22 +1,23 @@
 /**
- * What the comparison measures with long streams: watch fan-out and keepalives.
+ * The streaming scenarios of compare.ts: watch fan-out and keep-alives.
  *
- *   watch-KxW-N       K keys with W watchers each, N puts under way (a put is over when every watcher has its event);
+ *   watch-KxW-N       K keys with W watchers each, N puts in flight (a put completes when every watcher has its event);
  *                     10 watchers to a stream, the streams on 30 connections, those on all members
  *   watch-KxW-clients one watcher to a stream, one stream to a connection: as many clients as watchers
- *   watch-KxW-rateN   N puts a second on either side: latencies under the same load
- *   keepalive-N       10,000 leases, N keepalives under way, one connection with one stream to each member: followers
+ *   watch-KxW-rateN   N puts per second on each side: latencies under the same load
+ *   keepalive-N       10,000 leases, N keepalives in flight, one connection with one stream to each member: followers
  *                     forward; -leader and -followers: to those only; -streams: 100 streams on them
  *
- * Of watches the rate is events a second and the latency is from sending the put to an event.
+ * For watches, the rate is in events per second, and the latency is the time from sending the put to receiving an
+ * event.
  */
 import { grantLeases } from '../src/load/grants.js';
 import type { LeaseLoadResult } from '../src/load/keepalive-load.js';
 import type { WatchLoadResult } from '../src/load/watch-load.js';
 import { type Group, type Measurement, type Running, runGenerator, type Scenario } from './scenarios.js';
 
-const leases = 10_000;
-const leaseTtlSeconds = 3_600;
+const LEASES = 10_000;
+const LEASE_TTL_SECONDS = 3_600;
 
 export const watch: Group = {
   name: 'watch',
@@ -50,7 +51,7 @@ export const lease: Group = {
     keepalive('keepalive-followers-100', 'followers', 100),
     keepalive('keepalive-followers-1000-streams', 'followers', 1_000, 100),
   ],
-  prepare: endpoints => grantLeases(endpoints, leases, leaseTtlSeconds),
+  prepare: endpoints => grantLeases(endpoints, LEASES, LEASE_TTL_SECONDS),
 };
 
 function fanOut(name: string, keys: number, watchers: number, shape: readonly string[]): Scenario {
@@ -60,8 +61,12 @@ function fanOut(name: string, keys: number, watchers: number, shape: readonly st
   async function measure(running: Running): Promise<Measurement> {
     const { valueBytes } = running.settings;
     const result = await runGenerator<WatchLoadResult>('watch', [
-      ...['--endpoints', running.endpoints.join(','), '--value-bytes', String(valueBytes)],
-      ...[...flags, ...common(running)],
+      '--endpoints',
+      running.endpoints.join(','),
+      '--value-bytes',
+      String(valueBytes),
+      ...flags,
+      ...common(running),
     ]);
     const { eventsPerSecond, sinceSentMs, serverMicrosPerEvent, clientCpus } = result;
     const { p50, p99 } = sinceSentMs;
@@ -81,8 +86,14 @@ function keepalive(
     const [leader, ...followers] = running.endpoints;
     const endpoints = { all: running.endpoints, leader: [leader], followers }[target];
     const result = await runGenerator<LeaseLoadResult>('lease', [
-      ...['--endpoints', endpoints.join(','), '--leases', String(leases), '--granted'],
-      ...['--outstanding', String(outstanding), ...common(running)],
+      '--endpoints',
+      endpoints.join(','),
+      '--leases',
+      String(LEASES),
+      '--granted',
+      '--outstanding',
+      String(outstanding),
+      ...common(running),
       ...(streams === undefined ? [] : ['--streams', String(streams)]),
     ]);
     const { perSecond, latencyMs, serverMicrosPerKeepalive, clientCpus } = result;

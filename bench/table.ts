@@ -1,11 +1,11 @@
-/** The comparison's output: medians of each side, and the median and range of the pairs' own ratios. */
+/** Formats the output of compare.ts: each side's medians, and the median and range of the per-pair ratios. */
 
 import type { Family } from '../test/support/differential.js';
 import type { MemoryMeasurement } from './memory.js';
 import { median } from './samples.js';
 import type { Measurement } from './scenarios.js';
 
-/** Everything measured of one side in one pair, by scenario name. */
+/** All measurements of one side in one pair, by scenario name. */
 export interface Round {
   readonly rates: ReadonlyMap<string, Measurement>;
   readonly memory: ReadonlyMap<string, MemoryMeasurement>;
@@ -19,10 +19,10 @@ interface Column<M> {
   readonly digits: (name: string) => number;
 }
 
-const kib = 1024;
-const mib = 1024 * kib;
+const KIB = 1024;
+const MIB = 1024 * KIB;
 
-/** One line per scenario; the ratios are of throughputs, to the last side. */
+/** Returns a table with one row per scenario. Ratios are throughputs relative to the last side. */
 export function rateTable(rounds: Rounds, sides: readonly Family[]): string {
   const columns: Column<Measurement>[] = [
     { head: '/s', value: ({ perSecond }) => perSecond, digits: name => (name.startsWith('start-up') ? 2 : 0) },
@@ -40,13 +40,13 @@ export function rateTable(rounds: Rounds, sides: readonly Family[]): string {
   );
 }
 
-/** One line per scenario; the ratios say how many times as much the last side needs, where both need anything. */
+/** Returns a table with one row per scenario. Ratios are the last side's memory divided by this side's. */
 export function memoryTable(rounds: Rounds, sides: readonly Family[]): string {
   const columns: Column<MemoryMeasurement>[] = [
-    { head: 'MiB before', value: ({ beforeBytes }) => beforeBytes / mib, digits: () => 0 },
-    { head: 'after', value: ({ afterBytes }) => afterBytes / mib, digits: () => 0 },
-    { head: 'KiB each', value: ({ bytesEach }) => bytesEach / kib, digits: () => 2 },
-    { head: 'without files', value: ({ anonymousBytesEach }) => anonymousBytesEach / kib, digits: () => 2 },
+    { head: 'MiB before', value: ({ beforeBytes }) => beforeBytes / MIB, digits: () => 0 },
+    { head: 'after', value: ({ afterBytes }) => afterBytes / MIB, digits: () => 0 },
+    { head: 'KiB each', value: ({ bytesEach }) => bytesEach / KIB, digits: () => 2 },
+    { head: 'without files', value: ({ anonymousBytesEach }) => anonymousBytesEach / KIB, digits: () => 2 },
   ];
   return table(
     rounds,

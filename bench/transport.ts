@@ -1,7 +1,7 @@
 /**
- * How fast is a link? Prints, for records of 300 bytes between two threads:
- *   - what the producer and the consumer pay for a record, on one thread, without waiting;
- *   - records a second from one thread to another, one way;
+ * Measures a link between two threads with records of 300 bytes:
+ *   - the producer's and the consumer's cost per record, on one thread, without waiting;
+ *   - records per second from one thread to another, one way;
  *   - the time of a round trip when both threads sleep on their doorbells in between.
  *
  * Run: node dist/bench/transport.js
@@ -29,7 +29,7 @@ interface EchoData {
 if (isMainThread) await main();
 else await echo(workerData as EchoData);
 
-/** Counts messages; sends the Open ones back; ends on Cancel. */
+/** Echoes Open and HalfClose records, discards the others, and exits on Cancel. */
 async function echo({ toEcho, fromEcho, echoBell, mainBell }: EchoData): Promise<void> {
   const bell = new Doorbell(echoBell);
   const hostBell = new Doorbell(mainBell);
@@ -112,33 +112,33 @@ async function oneWay(sender: Sender, receiver: Receiver, bell: Doorbell): Promi
       sender.flush();
     }
   }
-  await ask(sender, receiver, bell, EnvelopeKind.HalfClose);
+  await roundTrip(sender, receiver, bell, EnvelopeKind.HalfClose);
   const seconds = Number(process.hrtime.bigint() - start) / 1e9;
   const used = process.cpuUsage(cpu);
   print('one way, two threads', RECORDS / seconds / 1e6, 'million records/s');
-  print('  of CPU, both threads', ((used.user + used.system) / RECORDS) * 1000, 'ns a record');
+  print('  of CPU, both threads', ((used.user + used.system) / RECORDS) * 1000, 'ns per record');
 }
 
 async function roundTrips(sender: Sender, receiver: Receiver, bell: Doorbell): Promise<void> {
   const cpu = process.cpuUsage();
   const start = process.hrtime.bigint();
-  for (let i = 0; i < ROUND_TRIPS; i++) await ask(sender, receiver, bell, EnvelopeKind.Open);
+  for (let i = 0; i < ROUND_TRIPS; i++) await roundTrip(sender, receiver, bell, EnvelopeKind.Open);
   const us = Number(process.hrtime.bigint() - start) / 1000 / ROUND_TRIPS;
   const used = process.cpuUsage(cpu);
   print('round trip with doorbells', us, 'us');
-  print('  of CPU, both threads', (used.user + used.system) / ROUND_TRIPS, 'us a round trip');
+  print('  of CPU, both threads', (used.user + used.system) / ROUND_TRIPS, 'us per round trip');
 }
 
-async function ask(sender: Sender, receiver: Receiver, bell: Doorbell, kind: number): Promise<void> {
-  let answered = false;
+async function roundTrip(sender: Sender, receiver: Receiver, bell: Doorbell, kind: number): Promise<void> {
+  let replied = false;
   const handle = (): void => {
-    answered = true;
+    replied = true;
   };
   sender.send(kind, 0, 0, new Uint8Array(PAYLOAD_BYTES));
   sender.flush();
   for (;;) {
     receiver.drain(handle, 16);
-    if (answered) return;
+    if (replied) return;
     await bell.wait(1000);
   }
 }

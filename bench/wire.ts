@@ -1,9 +1,9 @@
 /**
- * What one message costs in the codecs of the hot path, in nanoseconds.
+ * Measures the hot-path codecs in nanoseconds per message.
  *
  *   node dist/bench/wire.js
  *
- * 16-byte keys, 256-byte values. Each number is the best of a hundred short rounds: noise of the machine only adds.
+ * Keys have 16 bytes and values 256. Each result is the best of 100 short rounds, because noise only adds time.
  */
 
 import { encodePut } from '../src/client/kv-requests.js';
@@ -32,7 +32,7 @@ import { decodeTxnRequest } from '../src/wire/txn.js';
 const ROUNDS = 100;
 const ROUND_MS = 4;
 
-/** Results end up here, so that nothing is optimised away. */
+/** Accumulates results, so that the work is not optimized away. */
 let sink = 0;
 
 function measure(name: string, work: () => number): void {
@@ -78,7 +78,7 @@ const peek = newInternalRequest();
 const text = 'x'.repeat(256);
 const putReply = encodePutResponse(header, 1_000_000, 2);
 
-/** Writes a range's answer as a member does. */
+/** Encodes a range response as a member does. */
 function rangeReply(result: RangeResult): number {
   header.write(writer.reset(), 1_000_000, 2);
   writeRangeBody(writer, result);
@@ -99,7 +99,7 @@ measure('key-value record, decode', () => decodeKeyValue(kv).version);
 measure('put reply, encode', () => encodePutResponse(header, 1_000_000, 2).length);
 measure('range reply of 1, encode', () => rangeReply({ ...emptyRangeSummary(), kvs: [kv], count: 1 }));
 measure('range reply of 100, encode', () => rangeReply({ ...emptyRangeSummary(), kvs, count: 100 }));
-measure('client: put request of two texts, encode', () => encodePut('/registry/pods/x', text, undefined).length);
+measure('client: put request of two strings, encode', () => encodePut('/registry/pods/x', text, undefined).length);
 measure('client: put reply, decode', () => decodePutResult(putReply).revision);
 measure('put request by the generic codec, decode', () => decode('etcdserverpb.PutRequest', put).key.length);
 process.stdout.write(`(${sink % 10})\n`);

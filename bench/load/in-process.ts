@@ -1,11 +1,11 @@
 /**
- * kvorum as a library, measured in a process of its own: start-up and puts through `cluster.client()`.
+ * Measures the start-up time and the puts of `cluster.client()` when kvorum is used as a library.
  *
  *   node dist/bench/load/in-process.js --directory /var/tmp --outstanding 1,100,1000 --seconds 5 --warmup 1
  *
- * Starts three members with durable data below --directory. Prints one JSON object: milliseconds from the call of
- * startCluster() to the first acknowledged put, and one result per number of outstanding puts. A put that fails ends
- * the run.
+ * Starts three members with durable data under --directory. Prints one JSON object with the milliseconds from
+ * startCluster() to the first acknowledged put, and one result per number of outstanding puts. A failed put aborts the
+ * run.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -20,7 +20,7 @@ export interface InProcessResult {
   readonly puts: readonly { outstanding: number; perSecond: number; latencyMs: LatencySummary; cpuMicros: number }[];
 }
 
-const keySpace = 100_000;
+const KEY_SPACE = 100_000;
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
@@ -51,7 +51,7 @@ async function main(): Promise<void> {
   }
 }
 
-/** So many loops of put after put, side by side. */
+/** Runs `outstanding` concurrent loops of sequential puts. */
 async function measurePuts(
   cluster: Cluster,
   value: Uint8Array,
@@ -63,7 +63,7 @@ async function measurePuts(
   let key = 0;
   const loop = async () => {
     while (running) {
-      key = (key + 7919) % keySpace; // A step that is prime to the key space visits all of it out of order.
+      key = (key + 7919) % KEY_SPACE; // The step is coprime to the key space, so it visits every key out of order.
       const fromMs = performance.now();
       await client.put(keyOf(key), value);
       histogram.record(performance.now() - fromMs);

@@ -1,21 +1,21 @@
 /**
- * Keepalives: leases are granted first, then renewed over long streams, as clients do it.
+ * Keep-alive load: grants leases and renews them over long-lived streams, as clients do.
  *
  *   node dist/bench/load/lease.js --endpoints 127.0.0.1:2379,127.0.0.1:22379 --leases 10000 --outstanding 100
  *
- *   --endpoints      the connections go round all of them
- *   --leases         how many there are; each stream renews its share in turn    (default 10000)
- *   --granted        they exist already
+ *   --endpoints      connections are distributed round-robin over these
+ *   --leases         number of leases; each stream renews its share in turn      (default 10000)
+ *   --granted        the leases already exist
  *   --connections    connections                                                 (default one per endpoint)
  *   --streams        gRPC streams over all connections                           (default one per connection)
- *   --outstanding    keepalives under way over all streams, at least one on each (default 100)
- *   --ttl            seconds: long enough that none expires by itself            (default 3600)
+ *   --outstanding    keepalives in flight over all streams, at least one on each (default 100)
+ *   --ttl            in seconds; long enough that no lease expires               (default 3600)
  *   --seconds        measured time after the warm-up                             (default 5)
- *   --warmup         seconds that do not count                                   (default 1)
- *   --pids           the servers' processes: their CPU time is measured
+ *   --warmup         warm-up time in seconds                                     (default 1)
+ *   --pids           server processes whose CPU time is measured
  *
- * A lease has at most one keepalive under way, so an answer is matched by its id, in whatever order answers come. An
- * answer without a TTL (the lease is gone) ends the run with an error. Prints one JSON object.
+ * A lease has at most one keep-alive in flight, so responses are matched by lease ID in any order. A response without a
+ * TTL means that the lease is gone, and fails the run. Prints one JSON object.
  */
 import { parseArgs } from 'node:util';
 import { grantLeases } from '../../src/load/grants.js';
@@ -54,7 +54,11 @@ function readOptions(args: string[]) {
   const leases = Number(values.leases);
   if (outstanding > leases || streams > leases) throw new Error('more keepalives or streams than leases');
   return {
-    ...{ endpoints, leases, connections, streams, outstanding },
+    endpoints,
+    leases,
+    connections,
+    streams,
+    outstanding,
     granted: values.granted,
     ttlSeconds: Number(values.ttl),
     seconds: Number(values.seconds),

@@ -1,5 +1,5 @@
 /**
- * The load generator as a program of its own, so that it has its own core and its own garbage:
+ * The load generator as a separate process, so that it has its own core and garbage collector:
  *
  *   node dist/bench/load/main.js --endpoints 127.0.0.1:2379,127.0.0.1:22379 --operation put --outstanding 100
  *
@@ -9,11 +9,11 @@
  *   --value-bytes    size of a put's value                    (default 256)
  *   --outstanding    calls in flight over all endpoints       (default 100)
  *   --seconds        measured time after the warm-up          (default 5)
- *   --warmup         seconds that do not count                (default 1)
+ *   --warmup         warm-up time in seconds                  (default 1)
  *   --requests       instead of a time: this many calls, all counted, no warm-up
  *
- * One connection per endpoint, the calls in flight spread evenly. Prints one JSON object. A call that fails is counted
- * by its gRPC status and makes the exit code 1: a benchmark of errors is none.
+ * Uses one connection per endpoint and spreads the in-flight calls evenly. Prints one JSON object. Failed calls are
+ * counted by gRPC status and set the exit code to 1, because they invalidate the measurement.
  */
 import { parseArgs } from 'node:util';
 import { OPERATIONS, type OperationName, requestTemplate } from '../../src/load/request-templates.js';
@@ -64,8 +64,8 @@ function readOptions(argv: string[]): LoadOptions {
   });
   const operation = OPERATIONS.find(name => name === values.operation);
   if (values.endpoints === undefined) throw new Error('--endpoints host:port,… is missing');
-  if (operation === undefined) throw new Error(`--operation is one of ${OPERATIONS.join(', ')}`);
-  if (values.keys !== 'sequential' && values.keys !== 'random') throw new Error('--keys is sequential or random');
+  if (operation === undefined) throw new Error(`--operation must be one of ${OPERATIONS.join(', ')}`);
+  if (values.keys !== 'sequential' && values.keys !== 'random') throw new Error('--keys must be sequential or random');
   return {
     endpoints: values.endpoints.split(','),
     operation,
