@@ -1,5 +1,5 @@
 /**
- * The package in projects of its users: ES modules, CommonJS, strict TypeScript that checks its libraries, jest.
+ * Tests the installed package in user projects: ES modules, CommonJS, strict TypeScript without skipLibCheck, and jest.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -14,7 +14,7 @@ import { ownDirectory } from '../support/server-process.js';
 
 const run = promisify(execFile);
 
-const program = `
+const PROGRAM = `
   const cluster = await startCluster({ members: 1 });
   const client = connect({ endpoints: cluster.endpoints });
   await client.put('greeting', 'hello');
@@ -22,13 +22,13 @@ const program = `
   client.close();
   await cluster.close();`;
 
-test('import and require give the same library, from a read-only folder', async () => {
+test('import and require load the same library from a read-only installation', async () => {
   const { path: directory } = await ownDirectory('kvorum-installed-');
   await installPackage(directory, 'module');
   await setWritable(directory, false);
   try {
-    const imported = `import { connect, startCluster } from 'kvorum';${program}`;
-    const required = `const { connect, startCluster } = require('kvorum'); (async () => {${program}})();`;
+    const imported = `import { connect, startCluster } from 'kvorum';${PROGRAM}`;
+    const required = `const { connect, startCluster } = require('kvorum'); (async () => {${PROGRAM}})();`;
     const same = `import { StartError } from 'kvorum'; import { createRequire } from 'node:module';
       console.log(StartError === createRequire(import.meta.url)('kvorum').StartError);`;
     const printed = await Promise.all([
@@ -45,7 +45,7 @@ test('import and require give the same library, from a read-only folder', async 
   }
 });
 
-test('a strict TypeScript project compiles with it and checks its declarations', async () => {
+test('a strict TypeScript project compiles against the declarations without skipLibCheck', async () => {
   const { path: directory } = await ownDirectory('kvorum-typescript-');
   await installPackage(directory, 'module', ['@types/node']);
   const compilerOptions = {
@@ -97,13 +97,13 @@ test('jest runs a cluster in a CommonJS project', async t => {
   assert.match(stderr, /Tests: +1 passed, 1 total/);
 });
 
-/** Modules of declarations: what each declares itself, and where its other names come from. */
+/** A declaration file: the names that it declares, and the origin of the names that it imports. */
 interface Declarations {
   readonly own: ReadonlyMap<string, string>;
   readonly imported: ReadonlyMap<string, readonly [module: string, name: string]>;
 }
 
-test('every type that a signature names can be imported', async () => {
+test('the package exports every type that a public signature refers to', async () => {
   const modules = new Map<string, Declarations>();
   const read = async (path: string): Promise<Declarations> => {
     const known = modules.get(path);
@@ -122,18 +122,18 @@ test('every type that a signature names can be imported', async () => {
   const index = await read('index.d.ts');
   const names = [...index.imported.keys(), ...index.own.keys()];
   const exported = new Set(await Promise.all(names.map(name => find('index.d.ts', name))));
-  assert.ok(exported.size > 40, 'the declarations were read');
+  assert.ok(exported.size > 40, 'too few declarations were parsed');
   const missing: string[] = [];
   for (const place of exported) {
     const [path, name] = (place as string).split(' ') as [string, string];
     const text = (await read(path)).own.get(name) as string;
-    // Another name for a type makes that one known as well; the loop comes to it later.
+    // An exported alias also exposes its target, which this loop visits later.
     const original = /^export type \w+ = (\w+);/.exec(text)?.[1];
     if (original !== undefined) exported.add(await find(path, original));
     const signatures = text.replace(/^.*\n/, '').replace(/^\s*(#|private |protected |static |constructor).*$/gm, '');
     for (const word of new Set(signatures.match(/\b[A-Z]\w+\b/g))) {
       const target = await find(path, word);
-      if (target !== undefined && !exported.has(target)) missing.push(`${word}, which ${name} names`);
+      if (target !== undefined && !exported.has(target)) missing.push(`${word}, used by ${name}`);
     }
   }
   assert.deepEqual(missing, []);
@@ -158,7 +158,7 @@ function parseDeclarations(path: string, text: string): Declarations {
   return { own: new Map(own), imported };
 }
 
-/** Of a folder and all that is in it. */
+/** Sets the write permission of all directories below `directory`. */
 async function setWritable(directory: string, writable: boolean): Promise<void> {
   const entries = await readdir(directory, { recursive: true, withFileTypes: true });
   for (const entry of entries.filter(each => each.isDirectory())) {

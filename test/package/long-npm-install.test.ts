@@ -1,6 +1,6 @@
 /**
- * The package as npm itself installs it: from a clone with a space in its path, by git and as a tarball, on a host that
- * sets NODE_ENV=production, as many images do. Downloads what kvorum and its build need, or takes it from npm's cache.
+ * Installs the package with npm from a git URL and as a tarball, from a clone with a space in its path and with
+ * NODE_ENV=production, as many container images set it. Downloads the dependencies unless they are in npm's cache.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -16,26 +16,26 @@ const run = promisify(execFile);
 const { path: directory, remove } = await ownDirectory('kvorum npm ');
 after(remove);
 const clone = join(directory, 'my clone');
-// What npm that runs this test tells its children would lead the npm under test to this checkout.
+// The variables of the npm that runs this test would point the inner npm to this checkout.
 const env = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(npm_|INIT_CWD)/i.test(name))),
   NODE_ENV: 'production',
 };
 
-const program = `
+const PROGRAM = `
   const cluster = await startCluster();
   await cluster.client().put('greeting', 'hello');
   await cluster.leader().kill();
   console.log((await cluster.client().get('greeting')).value);
   await cluster.close();`;
 
-/** What is here, committed or not, as a repository of its own. */
+/** Copies the working tree, including uncommitted changes, into a new git repository. */
 async function makeClone(): Promise<void> {
   const git = (...args: string[]) => run('git', ['-c', 'user.name=t', '-c', 'user.email=t@example.test', ...args]);
   const listed = await git('-C', packageRoot, 'ls-files', '-z', '--cached', '--others', '--exclude-standard');
   for (const path of listed.stdout.split('\0').filter(name => name !== '')) {
     await cp(join(packageRoot, path), join(clone, path), { preserveTimestamps: true }).catch(error => {
-      if (error.code !== 'ENOENT') throw error; // deleted here, and not committed yet
+      if (error.code !== 'ENOENT') throw error; // deleted in the working tree, but not yet committed
     });
   }
   await git('-C', clone, 'init', '--quiet');
@@ -43,7 +43,7 @@ async function makeClone(): Promise<void> {
   await git('-C', clone, 'commit', '--quiet', '--message', 'All of it');
 }
 
-/** Installs `source` into a new project and runs the main job there, imported and required. */
+/** Installs `source` into a new project and runs a cluster there, through both import and require. */
 async function tryInProject(name: string, source: string): Promise<void> {
   const project = join(directory, name);
   await mkdir(project);
@@ -52,8 +52,8 @@ async function tryInProject(name: string, source: string): Promise<void> {
   const installed = join(project, 'node_modules', 'kvorum');
   assert.deepEqual((await readdir(join(installed, 'dist'))).sort(), ['lib', 'types']);
   const programs = {
-    'main.mjs': `import { startCluster } from 'kvorum';${program}`,
-    'main.cjs': `const { startCluster } = require('kvorum'); (async () => {${program}})();`,
+    'main.mjs': `import { startCluster } from 'kvorum';${PROGRAM}`,
+    'main.cjs': `const { startCluster } = require('kvorum'); (async () => {${PROGRAM}})();`,
   };
   for (const [file, text] of Object.entries(programs)) {
     await writeFile(join(project, file), text);
@@ -62,7 +62,7 @@ async function tryInProject(name: string, source: string): Promise<void> {
   }
 }
 
-test('npm ci in a clone makes what the package ships, once, and npx starts that', async () => {
+test('npm ci in a clone builds only the shipped files, once, and npx runs the command', async () => {
   await makeClone();
   await run('npm', ['ci', '--prefer-offline', '--no-audit'], { cwd: clone, env });
   assert.deepEqual((await readdir(join(clone, 'dist'))).sort(), ['lib', 'types'], 'no tests, no benchmarks');
@@ -71,10 +71,10 @@ test('npm ci in a clone makes what the package ships, once, and npx starts that'
   await run('npm', ['run', 'prepare'], { cwd: clone, env });
   const { stdout } = await run('npx', ['kvorum', '--version'], { cwd: clone, env });
   assert.match(stdout, /^kvorum \d/);
-  assert.equal(await made(), first, 'nothing had changed');
+  assert.equal(await made(), first, 'an unchanged tree must not be rebuilt');
 });
 
-test('npm install of a tarball, then of a git URL', async () => {
+test('the package installs with npm from a tarball and from a git URL', async () => {
   const { stdout } = await run('npm', ['pack', '--json', '--pack-destination', directory], { cwd: clone, env });
   const [{ filename }] = JSON.parse(stdout.slice(stdout.indexOf('['))) as [{ readonly filename: string }];
   await tryInProject('by tarball', join(directory, filename));

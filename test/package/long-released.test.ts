@@ -1,6 +1,6 @@
 /**
- * What commit 290981f offered to programs: every export, option, flag and metric of it, used as they were then. Nothing
- * here may ever be taken away or changed to pass; what came later is tested elsewhere.
+ * Backward compatibility: uses every export, option, flag and metric of commit 290981f as it was used then. Never
+ * remove or change anything here to make a test pass. Later additions are tested elsewhere.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
@@ -61,7 +61,7 @@ const { bin } = JSON.parse(await readFile(join(packageRoot, 'package.json'), 'ut
 const command = join(packageRoot, bin.kvorum);
 const anyPort = 'http://127.0.0.1:0';
 
-test('every option of a cluster and of its TLS', async () => {
+test('startCluster accepts every released cluster and TLS option', async () => {
   const { path: directory } = await ownDirectory('kvorum-released-');
   const { ca, crlFile, of } = await certificates();
   const { authToken, remove } = await signingKeys();
@@ -149,7 +149,7 @@ test('every option of a cluster and of its TLS', async () => {
   await remove();
 });
 
-test('a cluster: members, faults, snapshots', async () => {
+test('Cluster keeps its released API for members, faults and snapshots', async () => {
   const { path: directory } = await ownDirectory('kvorum-released-');
   await using cluster: Cluster = await startCluster();
   const client = cluster.client();
@@ -197,7 +197,7 @@ test('a cluster: members, faults, snapshots', async () => {
   await assert.rejects(startCluster({ members: 99 }), StartError);
 });
 
-test('a client: keys, transactions, watches, leases, locks, elections, users, members', async () => {
+test('EtcdClient keeps its released API for keys, watches, leases, locks, elections, users and members', async () => {
   await using cluster = await startCluster();
   for (const client of [cluster.client(), connect({ endpoints: cluster.endpoints })]) {
     await useKeys(client);
@@ -335,7 +335,7 @@ async function useMaintenance(client: EtcdClient): Promise<void> {
   await assert.rejects(client.memberAdd([], { learner: true }), EtcdError);
 }
 
-/** Starts the command, lets `use` talk to the member it names, and ends it in order. */
+/** Starts the command, calls `use` with the endpoint that it logs, and stops it gracefully. */
 async function withServer(
   flags: readonly string[],
   variables: NodeJS.ProcessEnv,
@@ -361,7 +361,7 @@ async function withServer(
   assert.equal(await ended, 0);
 }
 
-test('every flag of start, as a flag and as a variable', async () => {
+test('kvorum start accepts every released flag, on the command line and in the environment', async () => {
   const { path: directory } = await ownDirectory('kvorum-released-');
   const { ca, crlFile, of } = await certificates();
   const values: Readonly<Record<string, string>> = {
@@ -433,7 +433,7 @@ test('every flag of start, as a flag and as a variable', async () => {
   assert.match(String(printed[1]?.stdout), /^kvorum \d.*\netcd API 3\./);
 });
 
-test('every flag of the other verbs, and every metric', async () => {
+test('the other subcommands accept every released flag, and every released metric is served', async () => {
   const { path: directory } = await ownDirectory('kvorum-released-');
   const { ca } = await certificates();
   const at = (name: string): string => join(directory, name);
@@ -481,7 +481,7 @@ test('every flag of the other verbs, and every metric', async () => {
     await kvorum('bench', 'watch-latency', ...load, ...watchers);
     await kvorum('bench', 'lease-keepalive', ...load, '--leases', '10');
 
-    // As in etcd, members take a new one only when they have been connected for five seconds.
+    // As in etcd, a member can only be added after the members have been connected for five seconds.
     const added = await kvorum('member', 'add', '--learner', '--peer-urls', 'http://127.0.0.1:9', ...endpoint);
     const id = /\b[0-9a-f]{12,16}\b/.exec(added)?.[0] as string;
     const promoting = ['member', 'promote', id, ...endpoint, '--user', 'root', '--password', 'x'];

@@ -1,6 +1,6 @@
 /**
- * The packed package in new projects of test runners: a cluster in hand without any configuration, as new before each test,
- * in files that run side by side; nothing of it is printed unless a test fails, and the process ends by itself.
+ * Tests the packed package with each test runner. Without configuration, every test gets a clean cluster, also in files
+ * that run in parallel. The cluster's log is printed only for a failing test, and the process exits on its own.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -10,18 +10,18 @@ import { test } from 'node:test';
 import { packageRoot } from '../support/package-root.js';
 import { assertPasses, concurrentTests, EXPECT_KEYS, projectOf, SETUP } from './runner-project.js';
 
-/** Two tests that would disturb each other: the first leaves what it has written. */
+/** Two tests that pass only if the cluster is reset between them. */
 const dirtyThenClean = (client: string, context: string): string => `
   for (const name of ['one', 'two']) {
     test(name, async (${context}) => {
-      if (await ${client}.get('left') !== undefined) throw new Error('not as new');
+      if (await ${client}.get('left') !== undefined) throw new Error('the cluster was not reset');
       await ${client}.put('left', '1');
     });
   }`;
 
-const ofCluster = /restored a checkpoint/;
+const CLUSTER_LOG_LINE = /restored a checkpoint/;
 
-test('vitest: test has client, cluster and endpoints', async t => {
+test('vitest: the fixture provides a clean cluster and prints its log on failure', async t => {
   const text = `import { test } from 'kvorum/testing/vitest';${dirtyThenClean('client', '{ client }')}`;
   const failing = `import { test } from 'kvorum/testing/vitest';
     test('fails', async ({ cluster }) => { throw new Error(String(cluster.members.length)); });`;
@@ -31,13 +31,13 @@ test('vitest: test has client, cluster and endpoints', async t => {
   const good = await project.run('run', 'a.test', 'b.test', '--testTimeout=120000');
   assert.equal(good.code, 0, good.output);
   assert.match(good.output, /Tests +4 passed/);
-  assert.doesNotMatch(good.output, ofCluster);
+  assert.doesNotMatch(good.output, CLUSTER_LOG_LINE);
   const bad = await project.run('run', 'failing', '--testTimeout=120000');
   assert.equal(bad.code, 1);
-  assert.match(bad.output, ofCluster);
+  assert.match(bad.output, CLUSTER_LOG_LINE);
 });
 
-test('Playwright: test has client, cluster and endpoints', async t => {
+test('Playwright: the fixture provides a clean cluster and prints its log on failure', async t => {
   const text = `import { test } from 'kvorum/testing/playwright';${dirtyThenClean('client', '{ client }')}`;
   const failing = `import { test } from 'kvorum/testing/playwright';
     test('fails', async ({ cluster }) => { throw new Error(String(cluster.members.length)); });`;
@@ -47,13 +47,13 @@ test('Playwright: test has client, cluster and endpoints', async t => {
   const good = await project.run('test', 'a.spec', 'b.spec', '--timeout=120000', '--workers=2');
   assert.equal(good.code, 0, good.output);
   assert.match(good.output, /4 passed/);
-  assert.doesNotMatch(good.output, ofCluster);
+  assert.doesNotMatch(good.output, CLUSTER_LOG_LINE);
   const bad = await project.run('test', 'failing', '--timeout=120000');
   assert.equal(bad.code, 1);
-  assert.match(bad.output, ofCluster);
+  assert.match(bad.output, CLUSTER_LOG_LINE);
 });
 
-test('jest: preset kvorum', async t => {
+test('jest: the kvorum preset provides a clean cluster and prints its log on failure', async t => {
   const text = `const { EtcdError } = require('kvorum');${dirtyThenClean('client', '')}
     test('errors are of the class that tests import', async () => {
       await expect(client.put('', '')).rejects.toThrow(EtcdError);
@@ -74,10 +74,10 @@ test('jest: preset kvorum', async t => {
   assert.doesNotMatch(good.output, /restored a checkpoint|did not exit|force exited/);
   const bad = await project.run('--ci', 'failing');
   assert.equal(bad.code, 1);
-  assert.match(bad.output, ofCluster);
+  assert.match(bad.output, CLUSTER_LOG_LINE);
 });
 
-test('node:test: useCluster, as ES module and CommonJS', async t => {
+test('node:test: useCluster provides a clean cluster in ES modules and CommonJS', async t => {
   const tests = `const etcd = useCluster();${dirtyThenClean('etcd.client', '')}`;
   const project = await projectOf(t, 'module', undefined, {
     'a.test.mjs': `import { test } from 'node:test'; import { useCluster } from 'kvorum/testing';${tests}`,
@@ -88,13 +88,13 @@ test('node:test: useCluster, as ES module and CommonJS', async t => {
   const good = await project?.run('--test');
   assert.equal(good?.code, 0, good?.output);
   assert.match(good?.output ?? '', /# pass 4/);
-  assert.doesNotMatch(good?.output ?? '', ofCluster);
+  assert.doesNotMatch(good?.output ?? '', CLUSTER_LOG_LINE);
   const bad = await project?.run('--test', 'failing.mjs');
   assert.equal(bad?.code, 1);
-  assert.match(bad?.output ?? '', ofCluster);
+  assert.match(bad?.output ?? '', CLUSTER_LOG_LINE);
 });
 
-test('the types fit: strict, with the declarations checked', async t => {
+test('the types of the test fixtures compile in a strict project', async t => {
   const project = await projectOf(t, 'module', ['vitest@4', 'vitest.mjs'], {
     'a.mts': `import { createTest } from 'kvorum/testing/vitest';
       createTest({ members: 1 })('a', async ({ client, cluster, endpoints }) => {
@@ -109,7 +109,7 @@ test('the types fit: strict, with the declarations checked', async t => {
   });
   if (project === undefined) return;
   const compilerOptions = { module: 'nodenext', target: 'es2022', strict: true, noEmit: true, types: ['node'] };
-  // What vitest declares is vitest's business.
+  // Do not check vitest's own declarations.
   const text = JSON.stringify({ compilerOptions: { ...compilerOptions, skipLibCheck: true } });
   await writeFile(join(project.directory, 'tsconfig.json'), text);
   const compiler = join(packageRoot, 'node_modules', 'typescript', 'bin', 'tsc');

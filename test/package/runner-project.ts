@@ -15,11 +15,11 @@ interface Project {
   readonly directory: string;
   /** The temporary directory of the project's processes. */
   readonly temporary: string;
-  /** Runs the project's files with a Node program; resolves when that has ended by itself. */
+  /** Runs the test runner, or Node, in the project and resolves when it exits. */
   run(...args: readonly string[]): Promise<{ readonly code: number; readonly output: string }>;
 }
 
-/** A new project with kvorum, a runner and these files. Undefined after the test has been skipped. */
+/** Creates a project with kvorum, a runner and the given files. Returns undefined if the test was skipped. */
 export async function projectOf(
   t: TestContext,
   type: 'module' | 'commonjs',
@@ -36,7 +36,7 @@ export async function projectOf(
   if (runner !== undefined && path !== undefined) {
     const [spec, program, companions = []] = runner;
     const modules = path.slice(0, -join(packageName(spec), program).length);
-    // Beside kvorum, too: there package managers put what it names as a peer.
+    // Also link them next to kvorum, where package managers put its peer dependencies.
     for (const folder of ['node_modules', 'node_modules/.store/node_modules']) {
       for (const name of [spec, ...companions].map(packageName)) {
         const link = join(directory, folder, name);
