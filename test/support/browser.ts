@@ -1,28 +1,25 @@
-/**
- * A real browser for tests of pages: Debian's chromium, from PATH or from CHROMIUM, without a window and without a word
- * to anybody but the servers under test.
- */
+/** A real browser for page tests: headless Chromium, from PATH or $CHROMIUM, with background networking disabled. */
 import { after, type TestContext } from 'node:test';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
 import { patienceMs } from './patience.js';
 import { requirePeer } from './peers.js';
 
-const flags = [
+const FLAGS = [
   '--disable-gpu',
   '--disable-quic',
   '--no-first-run',
   '--disable-background-networking',
   '--disable-component-update',
   '--disable-sync',
-  // Names for pages of strangers, which the test itself serves.
+  // Host names for cross-origin pages, which the test itself serves.
   '--host-resolver-rules=MAP *.test 127.0.0.1',
 ];
 
-/** One for all tests of a file: its start takes longer than most of them. */
+/** Shared by all tests of a file, because launching it takes longer than most tests. */
 let browser: Promise<Browser> | undefined;
 after(async () => (await browser)?.close());
 
-/** A profile of its own for this test, which ends with it. Undefined after the test has been skipped. */
+/** Opens a browser context that is closed when the test ends. Returns undefined if the test was skipped. */
 export async function openBrowser(t: TestContext): Promise<BrowserContext | undefined> {
   const executablePath = process.env.CHROMIUM ?? requirePeer(t, 'chromium');
   if (executablePath === undefined) return undefined;
@@ -32,14 +29,14 @@ export async function openBrowser(t: TestContext): Promise<BrowserContext | unde
   return profile;
 }
 
-/** Root has no sandbox. */
+/** Launches Chromium. Its sandbox does not work for root. */
 export function launchBrowser(executablePath = process.env.CHROMIUM ?? '/usr/bin/chromium'): Promise<Browser> {
-  return chromium.launch({ executablePath, args: flags, chromiumSandbox: process.getuid?.() !== 0 });
+  return chromium.launch({ executablePath, args: FLAGS, chromiumSandbox: process.getuid?.() !== 0 });
 }
 
 export interface OpenPage {
   readonly page: Page;
-  /** What the browser's console says as a warning or an error, and what nobody caught. */
+  /** Warnings and errors from the browser console, and uncaught exceptions. */
   readonly complaints: readonly string[];
 }
 

@@ -1,8 +1,8 @@
 /**
- * Every call of etcd's interface by name: its path and messages, and one way to ask a server.
+ * All etcd RPCs by name, with their paths and message types, and a uniform way to call them.
  *
- * A call is asked with one message, whatever its kind. Of a call that goes on (Watch, Observe, Snapshot) the first
- * answer counts; it is cancelled after that.
+ * Every RPC is sent one message. For a streaming RPC (Watch, Observe, Snapshot), the first response is returned and the
+ * call is then canceled.
  */
 import type { Outcome } from './differential.js';
 import type { GrpcClient } from './grpc-client.js';
@@ -33,24 +33,24 @@ interface Call {
   readonly path: string;
   readonly request: string;
   readonly response: string;
-  /** It does not end by itself, or has many answers. */
-  readonly goesOn: boolean;
+  /** Whether the server streams responses. */
+  readonly isStreaming: boolean;
 }
 
-/** Calls whose messages are not named after them. */
-const messageNames: Partial<Record<CallName, string>> = { Compact: 'Compaction', Observe: 'Leader' };
+/** RPCs whose message types are not named after them. */
+const MESSAGE_NAMES: Partial<Record<CallName, string>> = { Compact: 'Compaction', Observe: 'Leader' };
 
-/** All of them: a table that leaves one out compares less without a word. */
+/** Every RPC. Tests use it to check that their tables are complete. */
 export const calls: ReadonlyMap<CallName, Call> = new Map(
   Object.entries(services).flatMap(([service, names]) => names.map(name => [name, callOf(service, name)] as const)),
 );
 
-/** Asks a server as the bearer of `token`; without one as nobody. A refusal is an outcome. */
+/** Calls an RPC with `token`, or anonymously without one. An error status is returned, not thrown. */
 export async function ask(client: GrpcClient, name: CallName, request: Message, token?: string): Promise<Outcome> {
   const call = calls.get(name)!;
   const body = encodeMessage(call.request, request);
   const metadata = token === undefined ? {} : { token };
-  if (call.goesOn) return firstAnswer(client, call, body, metadata);
+  if (call.isStreaming) return firstResponse(client, call, body, metadata);
   const { grpcStatus, grpcMessage, messages } = await client.unary(call.path, body, {
     metadata,
     deadlineMs: patienceMs,
@@ -61,7 +61,7 @@ export async function ask(client: GrpcClient, name: CallName, request: Message, 
   return { status: grpcStatus, text: grpcMessage, response };
 }
 
-async function firstAnswer(client: GrpcClient, call: Call, body: Buffer, metadata: Record<string, string>) {
+async function firstResponse(client: GrpcClient, call: Call, body: Buffer, metadata: Record<string, string>) {
   const stream = client.stream(call.path, { metadata });
   const timer = setTimeout(() => stream.cancel(), patienceMs);
   stream.send(body);
@@ -75,11 +75,11 @@ async function firstAnswer(client: GrpcClient, call: Call, body: Buffer, metadat
 }
 
 function callOf(service: string, name: CallName): Call {
-  const messages = messageNames[name] ?? (/^(User|Role)/.test(name) ? `Auth${name}` : name);
+  const messages = MESSAGE_NAMES[name] ?? (/^(User|Role)/.test(name) ? `Auth${name}` : name);
   return {
     path: `/${service}/${name}`,
     request: `${messages}Request`,
     response: `${messages}Response`,
-    goesOn: name === 'Watch' || name === 'Observe' || name === 'Snapshot',
+    isStreaming: name === 'Watch' || name === 'Observe' || name === 'Snapshot',
   };
 }

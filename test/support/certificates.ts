@@ -1,13 +1,11 @@
-/**
- * Certificates for tests: made when they are first asked for, kept for the life of the process, as PEM and as files.
- */
+/** Test certificates, as PEM and as files. They are generated on first use and kept until the process exits. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type CertificateRequest, issue, issueAuthority, issueRevocationList } from '../../src/tasks/certificates.js';
 import type { CredentialsPem } from '../../src/transport/tasks.js';
 import { ownDirectory } from './server-process.js';
 
-const hourMs = 3_600_000;
+const HOUR_MS = 3_600_000;
 
 /** A certificate with its key, in memory and on disk. */
 export interface Credentials extends CredentialsPem {
@@ -17,14 +15,14 @@ export interface Credentials extends CredentialsPem {
 
 const requests = {
   server: { commonName: 'server', hosts: ['localhost', '127.0.0.1', '::1'], usages: ['serverAuth'] },
-  /** The same server, for its certificate to be replaced by. */
+  /** A second certificate for the same server, for rotation tests. */
   successor: { commonName: 'successor', hosts: ['localhost', '127.0.0.1'], usages: ['serverAuth', 'clientAuth'] },
-  expiredServer: { commonName: 'expired-server', hosts: ['127.0.0.1'], usages: ['serverAuth'], untilMs: -hourMs },
+  expiredServer: { commonName: 'expired-server', hosts: ['127.0.0.1'], usages: ['serverAuth'], untilMs: -HOUR_MS },
   elsewhere: { commonName: 'elsewhere', hosts: ['elsewhere.test'], usages: ['serverAuth'] },
   client: { commonName: 'alice', hosts: ['alice.test', '10.1.2.3'], usages: ['clientAuth'] },
   other: { commonName: 'bob', hosts: ['bob.test'], usages: ['clientAuth'] },
-  expired: { commonName: 'expired', usages: ['clientAuth'], untilMs: -hourMs },
-  early: { commonName: 'early', usages: ['clientAuth'], fromMs: hourMs },
+  expired: { commonName: 'expired', usages: ['clientAuth'], untilMs: -HOUR_MS },
+  early: { commonName: 'early', usages: ['clientAuth'], fromMs: HOUR_MS },
   serverOnly: { commonName: 'server-only', usages: ['serverAuth'] },
   anyUsage: { commonName: 'any-usage', usages: [] },
 } as const satisfies Record<string, Partial<CertificateRequest> & Pick<CertificateRequest, 'commonName' | 'usages'>>;
@@ -33,19 +31,19 @@ export type CertificateName = keyof typeof requests | 'stranger' | 'intermediate
 
 export interface Certificates {
   readonly directory: string;
-  /** The authority that signed all but `stranger`. */
+  /** The CA that signed all certificates except `stranger`. */
   readonly ca: Credentials;
   readonly otherCa: Credentials;
-  /** An authority below `ca`. */
+  /** An intermediate CA signed by `ca`. */
   readonly intermediate: Credentials;
-  /** Holds `other`. */
+  /** A CRL that revokes `other`. */
   readonly crlFile: string;
   readonly of: Readonly<Record<CertificateName, Credentials>>;
 }
 
 let made: Promise<Certificates> | undefined;
 
-/** The same ones for every test of a process. */
+/** Returns the certificates, which all tests of a process share. */
 export function certificates(): Promise<Certificates> {
   made ??= make();
   return made;
@@ -54,7 +52,7 @@ export function certificates(): Promise<Certificates> {
 async function make(): Promise<Certificates> {
   const { path: directory } = await ownDirectory('kvorum-certificates-');
   const now = Date.now();
-  const untilMs = now + 24 * hourMs;
+  const untilMs = now + 24 * HOUR_MS;
   const keep = (name: string, { cert, key }: CredentialsPem): Credentials => {
     const [certFile, keyFile] = [join(directory, `${name}.pem`), join(directory, `${name}-key.pem`)];
     writeFileSync(certFile, cert);
@@ -67,7 +65,7 @@ async function make(): Promise<Certificates> {
   const intermediate = keep('intermediate', await issue(ca, below));
   const user = { commonName: 'carol', usages: ['clientAuth'], untilMs } as const;
   const entries = Object.entries(requests).map(async ([name, request]: [string, Partial<CertificateRequest>]) => {
-    const fromMs = now + (request.fromMs ?? -2 * hourMs);
+    const fromMs = now + (request.fromMs ?? -2 * HOUR_MS);
     const until = request.untilMs === undefined ? untilMs : now + request.untilMs;
     const complete = { commonName: name, usages: [], ...request, fromMs, untilMs: until };
     return [name, keep(name, await issue(ca, complete))] as const;

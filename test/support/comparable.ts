@@ -1,7 +1,7 @@
-/** What of an answer is compared between two servers. */
+/** Normalizes responses for comparison between two servers. */
 import type { Message, Value } from './messages.js';
 
-/** Without the fields that name a server instead of the data; lists whose order is not promised are sorted. */
+/** Removes the fields that identify a server, and sorts lists whose order is unspecified. */
 export function comparable(response: Message): Message {
   const entries = Object.entries(response).map(([name, value]): [string, Value] => {
     if (name === 'header' && value !== undefined) {

@@ -1,9 +1,9 @@
 /**
- * One running etcdctl: what it prints is awaited, what it reads is written, what ends it is sent.
+ * A running etcdctl process, with access to its output, its standard input and signals.
  *
- * A command that streams (watch, lock, elect, keep-alive) ends when somebody ends it. Nothing here waits for a time:
- * `shows` resolves at the output it was asked for and rejects, with all that was printed, when the command ends first
- * or says nothing for too long. Sessions that are still running when this process ends are killed.
+ * Streaming commands (watch, lock, elect, keep-alive) run until they are stopped. There are no fixed sleeps: `shows`
+ * resolves on the expected output, and rejects with all output if the command exits first or stays silent for too long.
+ * Sessions that are still running when this process exits are killed.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { controlPatience, patienceMs } from './patience.js';
@@ -11,15 +11,15 @@ import { environmentWithout } from './server-process.js';
 
 export interface ControlOutput {
   readonly code: number | null;
-  /** The signal that ended the command, null when it ended by itself. */
+  /** The signal that terminated the command, or null if it exited normally. */
   readonly signal: NodeJS.Signals | null;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-const living = new Set<ChildProcess>();
+const children = new Set<ChildProcess>();
 process.once('exit', () => {
-  for (const child of living) child.kill('SIGKILL');
+  for (const child of children) child.kill('SIGKILL');
 });
 
 export class ControlSession {
@@ -28,9 +28,9 @@ export class ControlSession {
   readonly #ended: Promise<ControlOutput>;
   #stdout = '';
   #stderr = '';
-  /** Both outputs in the order they came, for `shows`. */
+  /** stdout and stderr, interleaved in order of arrival. */
   #shown = '';
-  /** Up to here `shows` has matched. */
+  /** Offset of the end of the last match of `shows`. */
   #position = 0;
   #over = false;
   #changed: () => void = () => {};
@@ -42,7 +42,7 @@ export class ControlSession {
       env: { ...environmentWithout('ETCDCTL_'), ETCDCTL_API: '3' },
       stdio: [input === null ? 'ignore' : 'pipe', 'pipe', 'pipe'],
     });
-    living.add(this.#child);
+    children.add(this.#child);
     this.#child.stdin?.on('error', () => {}); // A command that fails early does not read its input.
     if (typeof input === 'string') this.#child.stdin?.end(input);
     this.#child.stdout?.setEncoding('utf8').on('data', (text: string) => {
@@ -56,16 +56,16 @@ export class ControlSession {
     this.#ended = new Promise((resolve, reject) => {
       this.#child.once('error', reject);
       this.#child.once('close', (code, signal) => {
-        living.delete(this.#child);
+        children.delete(this.#child);
         this.#over = true;
         this.#changed();
         resolve({ code, signal, stdout: this.#stdout, stderr: this.#stderr });
       });
     });
-    this.#ended.catch(() => {}); // Who waits for the end hears of it.
+    this.#ended.catch(() => {}); // Callers of `ended` receive the error.
   }
 
-  /** Resolves when the output beyond the last match holds `pattern`. */
+  /** Resolves when the output after the last match matches `pattern`. */
   async shows(pattern: RegExp): Promise<RegExpExecArray> {
     for (;;) {
       const match = pattern.exec(this.#shown.slice(this.#position));
@@ -73,9 +73,10 @@ export class ControlSession {
         this.#position += match.index + match[0].length;
         return match;
       }
-      if (this.#over) throw new Error(`${this.#title()} ended without ${pattern}:\n${this.#shown}`);
+      if (this.#over) throw new Error(`${this.#title()} exited without printing ${pattern}:\n${this.#shown}`);
       await new Promise<void>((resolve, reject) => {
-        const silent = () => reject(new Error(`${this.#title()} does not show ${pattern}:\n${this.#shown}`));
+        const silent = () =>
+          reject(new Error(`${this.#title()} timed out before printing ${pattern}:\n${this.#shown}`));
         const timer = setTimeout(silent, patienceMs);
         this.#changed = () => {
           clearTimeout(timer);
@@ -85,7 +86,7 @@ export class ControlSession {
     }
   }
 
-  /** Whether the command has printed anything yet. */
+  /** True if the command has not printed anything yet. */
   get silent(): boolean {
     return this.#shown === '';
   }
@@ -95,18 +96,18 @@ export class ControlSession {
     this.#child.stdin?.write(text);
   }
 
-  /** Ends the command's standard input. */
+  /** Closes the command's standard input. */
   closeInput(): void {
     this.#child.stdin?.end();
   }
 
-  /** Sends a signal and resolves when the command has ended. */
+  /** Sends a signal and resolves when the command has exited. */
   async end(signal: NodeJS.Signals = 'SIGINT'): Promise<ControlOutput> {
     if (!this.#over) this.#child.kill(signal);
     return this.ended();
   }
 
-  /** Resolves when the command has ended by itself; kills it and rejects when it takes too long. */
+  /** Resolves when the command has exited. On timeout, kills it and rejects. */
   async ended(): Promise<ControlOutput> {
     let late = false;
     const timer = setTimeout(() => {
@@ -115,7 +116,7 @@ export class ControlSession {
     }, patienceMs);
     const output = await this.#ended;
     clearTimeout(timer);
-    if (late) throw new Error(`${this.#title()} does not end:\n${this.#shown}`);
+    if (late) throw new Error(`${this.#title()} did not exit:\n${this.#shown}`);
     return output;
   }
 

@@ -1,8 +1,8 @@
 /**
- * Scenarios of etcdctl commands that run beside one another, played on several clusters and compared.
+ * Runs scenarios of concurrent etcdctl commands on several clusters and compares the results.
  *
- * A scenario is played on every cluster at once, command for command the same. What it records has to be what was
- * recorded on the first cluster, the reference.
+ * A scenario runs the same commands on all clusters at once. Each cluster's recorded results must equal those of the
+ * first cluster, which is the reference.
  */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
@@ -14,11 +14,11 @@ import { patienceMs } from './patience.js';
 import { isThorough } from './seeds.js';
 import { type SubjectOptions, startSubjects } from './subject.js';
 
-type FurtherOptions = Partial<Pick<SubjectOptions, 'members' | 'flags' | 'kvorumFlags'>>;
+type ExtraOptions = Partial<Pick<SubjectOptions, 'members' | 'flags' | 'kvorumFlags'>>;
 
 export type Scenario = (stage: Stage) => Promise<void>;
 
-/** Where one scenario runs: starts commands on its cluster and records what they show. */
+/** Runs the commands of one scenario on one cluster and records their output. */
 export class Stage {
   readonly results: ControlResult[] = [];
   readonly #cluster: ControlledCluster;
@@ -28,7 +28,7 @@ export class Stage {
     this.#cluster = cluster;
   }
 
-  /** Runs a command to its end and records it. */
+  /** Runs a command to completion and records its result. */
   run(...flags: string[]): Promise<ControlOutput> {
     return this.command({ flags });
   }
@@ -39,18 +39,18 @@ export class Stage {
     return output;
   }
 
-  /** Runs a command whose output names the lease it granted; the lease stands as `label` from here on. */
+  /** Runs a command that prints the ID of a granted lease. The ID is replaced by `label` in all output from now on. */
   async runNaming(label: string, pattern: RegExp, ...flags: string[]): Promise<string> {
     const output = await this.quiet({ flags });
     const id = pattern.exec(output.stdout)?.[1] ?? '';
-    assert.notEqual(id, '', `etcdctl ${flags.join(' ')} names a lease:\n${output.stdout}${output.stderr}`);
+    assert.notEqual(id, '', `etcdctl ${flags.join(' ')} printed no lease ID:\n${output.stdout}${output.stderr}`);
     const hex = /^\d{17,}$/.test(id) ? BigInt(id).toString(16) : id;
     this.name(hex, label);
     this.#record(flags, output);
     return hex;
   }
 
-  /** Runs a command again and again until it succeeds, and records that. Answers with what the pattern found. */
+  /** Retries a command until it succeeds, and records that result. Returns the ID that `pattern` captured. */
   async runUntilDone(pattern: RegExp, label: string, ...flags: string[]): Promise<string> {
     const deadline = performance.now() + patienceMs;
     for (;;) {
@@ -70,27 +70,27 @@ export class Stage {
     return this.#cluster.open({ input: '', ...command }).ended();
   }
 
-  /** Starts a command on the leader that goes on. */
+  /** Starts a long-running command against the leader. */
   open(...flags: string[]): ControlSession {
     return this.#opened(this.#cluster.open({ flags }));
   }
 
-  /** Starts a command on another member that goes on. */
+  /** Starts a long-running command against a follower. */
   openOnFollower(...flags: string[]): ControlSession {
     return this.#opened(this.#cluster.open({ flags, endpoints: 'follower' }));
   }
 
-  /** Kills what a scenario that failed left running. */
+  /** Kills the commands that a failed scenario left running. */
   async close(): Promise<void> {
     await Promise.all(this.#sessions.map(session => session.end('SIGKILL')));
   }
 
-  /** Ends a session by a signal and records what it showed. */
+  /** Stops a session with a signal and records its output. */
   async end(session: ControlSession, signal: NodeJS.Signals = 'SIGINT'): Promise<void> {
     this.#record(session.flags, await session.end(signal));
   }
 
-  /** Waits until a session has ended by itself and records what it showed; of repeated lines one counts. */
+  /** Waits until a session exits and records its output, collapsing repeated lines. */
   async ended(session: ControlSession): Promise<void> {
     const output = await session.ended();
     this.#record(session.flags, { ...output, stdout: withoutRepeats(output.stdout) });
@@ -109,7 +109,7 @@ export class Stage {
     return Number(revision);
   }
 
-  /** Asks again and again until so many keys have the prefix. */
+  /** Polls until exactly `count` keys have the prefix. */
   async keysBelow(prefix: string, count: number): Promise<void> {
     const deadline = performance.now() + patienceMs;
     for (;;) {
@@ -131,14 +131,14 @@ export class Stage {
 }
 
 /**
- * Plays the scenarios with etcdctl 3.5 on etcd 3.5 and kvorum; in `npm run test:all` with 3.4 and on 3.4, too. Side by
- * side: most of the time they wait for leases to end.
+ * Runs the scenarios with etcdctl 3.5 against etcd 3.5 and kvorum. `npm run test:all` adds etcdctl 3.4 and etcd 3.4.
+ * The releases run concurrently, because most of the time is spent waiting for leases to expire.
  */
 export async function compareReleases(
   t: TestContext,
   families: readonly Family[],
   scenarios: Readonly<Record<string, Scenario>>,
-  options: FurtherOptions = {},
+  options: ExtraOptions = {},
 ): Promise<void> {
   const releases = isThorough ? (['3.4', '3.5'] as const) : (['3.5'] as const);
   for (const peer of releases) if ((await requireEtcd(t, peer)) === undefined) return;
@@ -146,13 +146,13 @@ export async function compareReleases(
   await Promise.all(releases.map(release => compareScenarios(t, release, some, scenarios, options)));
 }
 
-/** Plays the scenarios, one after the other, on all families at once; fails with every difference. */
+/** Runs each scenario on all families at once, and fails with a list of all differences. */
 async function compareScenarios(
   t: TestContext,
   release: EtcdVersion,
   families: readonly Family[],
   scenarios: Readonly<Record<string, Scenario>>,
-  options: FurtherOptions,
+  options: ExtraOptions,
 ): Promise<void> {
   const binaries = await requireEtcd(t, release);
   if (binaries === undefined) return;
@@ -178,7 +178,7 @@ async function compareScenarios(
   }
 }
 
-/** Every command whose result differs, with both. */
+/** Describes each command whose result differs. */
 function differencesOf(expected: readonly ControlResult[], actual: readonly ControlResult[]): string[] {
   return expected.flatMap((one, i) => {
     try {

@@ -1,11 +1,11 @@
 /**
- * Crashes in this process, exactly between two steps of the real storage code: every call that changes a file or an
- * environment counts, and the one that a test chooses throws instead of being made.
+ * Simulates crashes in this process, exactly between two steps of the real storage code. Every call that changes a file
+ * or an LMDB environment is a step, and the step that a test chooses throws instead of executing.
  *
  *   file calls (write, sync, rename, remove, ...)   commits, each put and removal inside them, and their end
  *
- * As after a kill -9: from that call on nothing is written any more, whatever the code under test does to tidy up, and
- * what was written before stays. `bury` then closes what the dead code had open, so that the next life can open it.
+ * As after kill -9, earlier writes persist and no later write happens, even if the code under test tries to clean up.
+ * The handles of the crashed code are then closed, so that the next run can reopen the files.
  */
 import { closeSync } from 'node:fs';
 import type { TestContext } from 'node:test';
@@ -15,7 +15,15 @@ import { lmdbDisk, lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js'
 
 class Crash extends Error {}
 
-const fileChanges = ['write', 'writePieces', 'datasync', 'rename', 'syncDirectory', 'makeDirectory', 'remove'] as const;
+const FILE_CHANGES = [
+  'write',
+  'writePieces',
+  'datasync',
+  'rename',
+  'syncDirectory',
+  'makeDirectory',
+  'remove',
+] as const;
 
 export class CrashPoints {
   readonly #environments = new Set<Environment>();
@@ -23,7 +31,7 @@ export class CrashPoints {
   #left = Number.POSITIVE_INFINITY;
   #isDead = false;
 
-  /** Watches all storage of this process until the test ends. */
+  /** Intercepts all storage calls of this process until the test ends. */
   constructor(t: TestContext) {
     for (const disk of [lmdbDisk, lmdbDiskUnsynced]) {
       this.#watchEnvironments(t, disk);
@@ -31,42 +39,42 @@ export class CrashPoints {
     }
   }
 
-  /** The crash comes at the step after so many more; undefined: never. */
+  /** Crashes at the step that follows `steps` more steps. Undefined means never. */
   crashAfter(steps: number | undefined): void {
     this.#left = steps ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Steps before the crash. */
+  /** Number of steps left before the crash. */
   get left(): number {
     return this.#left;
   }
 
-  /** Further steps of the code under test: these methods count too, before each call. */
+  /** Counts each call of the given methods as an additional step. */
   watch<Methods extends object>(t: TestContext, methods: Methods, names: readonly (keyof Methods)[]): void {
     const point = () => this.#point();
     for (const name of names) {
       const original = methods[name] as (...args: unknown[]) => unknown;
       t.mock.method(methods as Record<string, () => unknown>, name as string, function (this: Methods) {
         point();
-        // biome-ignore lint/complexity/noArguments: the method's own, whatever they are
+        // biome-ignore lint/complexity/noArguments: forwards the arguments of any method
         return original.apply(this, arguments as unknown as unknown[]);
       });
     }
   }
 
-  /** Runs one life; false when it crashed, after which nothing of it is open any more. Other errors are thrown on. */
-  async live(life: () => void | Promise<void>): Promise<boolean> {
+  /** Runs `action`. Returns false if it crashed, after closing its handles. Other errors are rethrown. */
+  async live(action: () => void | Promise<void>): Promise<boolean> {
     try {
-      await life();
+      await action();
     } catch (error) {
       if (!this.#isDead || !isCrash(error)) throw error;
     }
     const isAlive = !this.#isDead;
-    await this.#bury();
+    await this.#closeHandles();
     return isAlive;
   }
 
-  async #bury(): Promise<void> {
+  async #closeHandles(): Promise<void> {
     for (const environment of this.#environments) await environment.close();
     for (const handle of this.#handles) closeSync(handle);
     this.#environments.clear();
@@ -81,12 +89,12 @@ export class CrashPoints {
       return;
     }
     this.#isDead = true;
-    throw new Crash('the process is dead');
+    throw new Crash('simulated crash');
   }
 
   #watchFiles(t: TestContext, files: Files): void {
     const { open, close } = files;
-    this.watch(t, files, fileChanges);
+    this.watch(t, files, FILE_CHANGES);
     t.mock.method(files, 'open', (file: string, create: boolean) => {
       if (create) this.#point();
       const handle = open(file, create);

@@ -1,14 +1,14 @@
 /**
- * Runs one program on two servers and compares every answer, field by field.
+ * Runs one program on two servers and compares every response, field by field.
  *
  *   frame in     lease revokes, delete everything, compact to now, grant two leases     (also compared)
  *   program      the generated operations, one after the other, on both sides at once
  *   frame out    hash of the whole store                                                (also compared)
  *
- * Left out of the comparison is only what names a server instead of the data: cluster_id, member_id, raft_term, and
- * the time a lease has left. What differs between releases on purpose is in known-differences.ts with its reason;
- * everything else is a divergence. A divergence is shrunk on the same two servers: `align` brings both back to the
- * same empty state at the same revision, then ever smaller parts of the program are tried.
+ * The comparison omits only server-specific values: cluster_id, member_id, raft_term and a lease's remaining TTL.
+ * known-differences.ts lists the intended differences between releases. Anything else is a divergence. A divergence is
+ * shrunk on the same two servers: `align` resets both to an empty state at the same revision, and smaller and smaller
+ * subsets of the program are tried.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { comparable } from './comparable.js';
@@ -26,7 +26,7 @@ import {
   programLeases,
 } from './programs.js';
 
-/** What kind of server answers: decides which known differences may apply. */
+/** The server implementation, which determines the known differences that apply. */
 export type Family = 'etcd-3.4' | 'etcd-3.5' | 'kvorum';
 
 /** One of the two compared servers. */
@@ -40,7 +40,7 @@ export interface Side {
 export interface Outcome {
   readonly status: number;
   readonly text: string;
-  /** The decoded answer when the status is OK. */
+  /** The decoded response, if the status is OK. */
   readonly response: Message | undefined;
 }
 
@@ -49,25 +49,25 @@ export interface Divergence {
   readonly operation: Operation;
   readonly left: Outcome;
   readonly right: Outcome;
-  /** Where the answers differ first, e.g. `response.kvs[1].version`. */
+  /** Path of the first difference, e.g. `response.kvs[1].version`. */
   readonly path: string;
-  /** Everything that was run since the store was empty, the differing operation last. */
+  /** All operations since the store was empty. The last one is the one that differs. */
   readonly history: readonly Operation[];
 }
 
 export interface RunResult {
   readonly operations: number;
-  /** How often each status message other than OK's was answered; numbers in it left out. */
+  /** Count of each error message, with numbers masked. */
   readonly refusals: ReadonlyMap<string, number>;
-  /** How often each known difference was met. */
+  /** Count of each known difference. */
   readonly known: ReadonlyMap<string, number>;
   readonly divergence: Divergence | undefined;
 }
 
-const shrinkTrialsMax = 150;
+const SHRINK_TRIALS_MAX = 150;
 const allLeases = [...programLeases, ...furtherLeases];
 
-/** A side that asks real servers, one client per endpoint. */
+/** Returns a side that calls a real cluster, with one client per endpoint. */
 export function sideOf(name: string, family: Family, clients: readonly GrpcClient[]): Side {
   return {
     name,
@@ -106,13 +106,13 @@ export async function runProgram(
   return run.result();
 }
 
-/** The smallest part of the program found that still diverges, with its divergence. */
+/** Returns the divergence of the smallest diverging subset of the program that it can find. */
 export async function shrink(found: Divergence, left: Side, right: Side, options: ProgramOptions): Promise<Divergence> {
   let smallest = found;
   let kept = generateProgram(found.seed, 0n, options).map((_, index) => index);
   let trials = 0;
   for (let size = Math.ceil(kept.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
-    for (let from = 0; from < kept.length && trials < shrinkTrialsMax; trials++) {
+    for (let from = 0; from < kept.length && trials < SHRINK_TRIALS_MAX; trials++) {
       const candidate = [...kept.slice(0, from), ...kept.slice(from + size)];
       await align(left, right, options);
       const { divergence } = await runProgram(found.seed, left, right, options, new Set(candidate));
@@ -127,7 +127,7 @@ export async function shrink(found: Divergence, left: Side, right: Side, options
   return smallest;
 }
 
-/** Brings two servers that went apart to the same revision with an empty key space, compacted there. */
+/** Resets two diverged servers to an empty key space, compacted at the same revision. */
 export async function align(left: Side, right: Side, options: ProgramOptions): Promise<void> {
   const sides = [left, right] as const;
   const padding = Buffer.from('padding');
@@ -137,7 +137,7 @@ export async function align(left: Side, right: Side, options: ProgramOptions): P
   const [leftRevision, rightRevision] = [await revisionOf(left), await revisionOf(right)];
   const behind = leftRevision < rightRevision ? left : right;
   const gap = leftRevision < rightRevision ? rightRevision - leftRevision : leftRevision - rightRevision;
-  // Every put counts one revision, so does every delete that finds the key.
+  // Each put adds one revision, and so does each delete that finds the key.
   for (let i = 0n; i < gap; i++) await behind.call(i % 2n === 0n ? put : remove, 0);
   for (const side of sides) {
     await side.call(put, 0);
@@ -146,12 +146,12 @@ export async function align(left: Side, right: Side, options: ProgramOptions): P
   }
 }
 
-/** A divergence as text: how to run it again, what was run, what differed. */
+/** Formats a divergence: how to reproduce it, the operations, and both responses. */
 export function describeDivergence(divergence: Divergence, left: Side, right: Side): string {
   const { seed, history, path } = divergence;
   const lines = history.map((item, index) => `  ${String(index + 1).padStart(3)}. ${describeOperation(item)}`);
   return [
-    `${left.name} and ${right.name} answer differently at ${path} (program seed ${seed}).`,
+    `${left.name} and ${right.name} respond differently at ${path} (program seed ${seed}).`,
     `Run this program alone: SEEDS=${seed}`,
     'Operations since the store was empty and compacted, the last one differs:',
     ...lines,
@@ -160,7 +160,7 @@ export function describeDivergence(divergence: Divergence, left: Side, right: Si
   ].join('\n');
 }
 
-/** Where two values differ first; undefined when they do not. */
+/** Returns the path of the first difference between two values, or undefined if they are equal. */
 export function firstDifference(left: Value, right: Value, path = ''): string | undefined {
   if (isDeepStrictEqual(left, right)) return undefined;
   if (!isComposite(left) || !isComposite(right)) return path;
@@ -188,11 +188,11 @@ function frameIn(options: ProgramOptions): Operation[] {
 async function revisionOf(side: Side): Promise<bigint> {
   const outcome = await side.call(operation('Range', { key: Buffer.from('a'), count_only: true }), 0);
   const header = outcome.response?.header as Message | undefined;
-  if (header === undefined) throw new Error(`${side.name} does not tell its revision: ${describeOutcome(outcome)}`);
+  if (header === undefined) throw new Error(`${side.name} returned no revision: ${describeOutcome(outcome)}`);
   return header.revision as bigint;
 }
 
-/** The state of one run: which members have seen everything, what was met. */
+/** The state of one run: its history, the up-to-date members and the counters. */
 class Run {
   readonly #seed: number;
   readonly #left: Side;
@@ -200,7 +200,7 @@ class Run {
   readonly #members: number;
   readonly #history: Operation[] = [];
   readonly #known = new Map<string, number>();
-  /** Members that are known to have applied all writes so far, by having answered the last one or a later read. */
+  /** Members known to have applied all writes, because they served the last write or a later linearizable read. */
   #current = new Set<number>([0]);
   readonly #refusals = new Map<string, number>();
   #divergence: Divergence | undefined;
@@ -212,7 +212,7 @@ class Run {
     this.#members = Math.min(left.members, right.members);
   }
 
-  /** Asks both sides and compares; does nothing after a divergence. */
+  /** Sends an operation to both sides and compares the responses. Does nothing after a divergence. */
   async step(item: Operation): Promise<void> {
     if (this.#divergence !== undefined) return;
     let member = item.member % this.#members;
@@ -220,7 +220,7 @@ class Run {
     const [left, right] = await Promise.all([this.#left.call(item, member), this.#right.call(item, member)]);
     this.#history.push(item);
     if (left.status !== 0) count(this.#refusals, left.text.replaceAll(/\d+/g, 'N'));
-    // A write is known to be applied where it was answered only, a confirmed read also came after all earlier writes.
+    // Only the member that served a write is known to have applied it. A linearizable read catches a member up.
     if (left.status === 0 && item.method === 'Range') {
       if (!item.local) this.#current.add(member);
     } else if (left.status === 0) {

@@ -1,6 +1,6 @@
 /**
- * A cluster of three whose members can be killed and brought back one by one on their addresses: real etcd, one process
- * a member, or kvorum in this process.
+ * A three-member cluster whose members can be killed and restarted individually on the same addresses: either etcd,
+ * with one process per member, or kvorum in this process.
  */
 import { startCluster } from 'kvorum';
 import type { Family } from './differential.js';
@@ -9,14 +9,14 @@ import { startEtcd } from './etcd.js';
 export interface DisturbedCluster {
   /** Client addresses, `host:port`. */
   readonly endpoints: readonly string[];
-  /** Ends a member at once, as kill -9 does. */
+  /** Kills a member, as kill -9 does. */
   kill(member: number): Promise<void>;
-  /** Brings a killed member back; resolves when it serves clients. */
+  /** Restarts a killed member and resolves when it serves clients. */
   restart(member: number): Promise<void>;
   stop(): Promise<void>;
 }
 
-/** What both kinds can be told about auth: kvorum as options, etcd as flags. */
+/** Auth settings, passed to kvorum as options and to etcd as flags. */
 export interface AuthSettings {
   readonly bcryptCost?: number;
   readonly authToken?: string;

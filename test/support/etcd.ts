@@ -1,12 +1,12 @@
 /**
- * Real etcd servers as peers of the tests and the benchmarks.
+ * Real etcd servers for the tests and benchmarks.
  *
  * Two releases are used. 3.4 is what the machine's package manager installs (Debian: etcd-server, etcd-client) and is
  * looked up on the PATH. 3.5 is looked up in node_modules/.cache, where `npm run peers` puts it, and then on the PATH.
  * This module downloads nothing. `requireEtcd` fails a test whose peer is missing under CI, and skips it with a notice
  * elsewhere.
  *
- * A cluster started here is gone when `stop()` returned or when this process ends, whichever comes first.
+ * A cluster started here is removed when `stop()` resolves or when this process exits.
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -23,7 +23,7 @@ export { freePorts };
 
 export type EtcdVersion = '3.4' | '3.5';
 
-/** The two programs of one etcd release and the exact version they print, e.g. `3.4.23`. */
+/** The two binaries of an etcd release, and their exact version, e.g. `3.4.23`. */
 export interface EtcdBinaries {
   readonly release: EtcdVersion;
   readonly version: string;
@@ -43,27 +43,27 @@ export interface EtcdCluster {
   readonly binaries: EtcdBinaries;
   readonly members: readonly EtcdMember[];
   readonly endpoints: readonly string[];
-  /** Ends one member's process at once; its data stays. */
+  /** Kills a member's process and keeps its data. */
   kill(member: number): Promise<void>;
-  /** Starts a killed member again, on its addresses and data; resolves when it serves clients. */
+  /** Restarts a killed member with the same addresses and data, and resolves when it serves clients. */
   restart(member: number): Promise<void>;
-  /** Ends every process and removes the data directories. */
+  /** Kills all processes and removes the data directories. */
   stop(): Promise<void>;
 }
 
 export interface StartEtcdOptions {
   readonly members: 1 | 3;
   readonly version: EtcdVersion;
-  /** Parent of the data directories; a fresh one below the system's temporary directory when absent. */
+  /** Parent of the data directories. Default: the system's temporary directory. */
   readonly parentDirectory?: string;
-  /** Further server flags, the same for every member. */
+  /** Additional server flags for every member. */
   readonly flags?: readonly string[];
   /** Flags that set up TLS for clients; with them the client URLs are https. */
   readonly tls?: readonly string[] | undefined;
 }
 
 const run = promisify(execFile);
-const startAttemptsMax = 5;
+const START_ATTEMPTS_MAX = 5;
 
 const found = new Map<EtcdVersion, Promise<EtcdBinaries | undefined>>();
 
@@ -78,8 +78,8 @@ export function findEtcd(release: EtcdVersion): Promise<EtcdBinaries | undefined
 }
 
 /**
- * The programs of a release for a test: under CI (`process.env.CI`) a missing peer throws; elsewhere the test is marked
- * as skipped, the reason is printed where nobody overlooks it, and undefined is returned.
+ * Returns the binaries of a release for a test. If they are missing, throws in CI (`process.env.CI`). Elsewhere it
+ * skips the test, prints a warning and returns undefined.
  */
 export async function requireEtcd(test: TestContext, release: EtcdVersion): Promise<EtcdBinaries | undefined> {
   const binaries = await findEtcd(release);
@@ -87,7 +87,7 @@ export async function requireEtcd(test: TestContext, release: EtcdVersion): Prom
   return binaries;
 }
 
-/** Reports a peer program that is not there: failure under CI, loud skip elsewhere. */
+/** Reports a missing peer program: throws in CI, and skips the test with a warning elsewhere. */
 export function missingPeer(test: TestContext, program: string): void {
   const text = `${program} is not available on this machine; ${PEERS_HINT}`;
   if (process.env.CI) throw new Error(`${text} (CI requires every peer)`);
@@ -103,8 +103,8 @@ export async function startEtcd(options: StartEtcdOptions): Promise<EtcdCluster>
     try {
       return await startOnce(binaries, options);
     } catch (error) {
-      // Free ports are found by binding and releasing them: somebody else may have taken one in between.
-      if (attempt === startAttemptsMax || !String(error).includes('address already in use')) throw error;
+      // Free ports are found by binding and releasing them, so another process may have taken one since.
+      if (attempt === START_ATTEMPTS_MAX || !String(error).includes('address already in use')) throw error;
     }
   }
 }
@@ -142,11 +142,15 @@ async function startOnce(binaries: EtcdBinaries, options: StartEtcdOptions): Pro
     throw failed.reason;
   }
   const members = plans.map(({ name, endpoint, dataDirectory }, i) => ({
-    ...{ name, endpoint, dataDirectory },
+    name,
+    endpoint,
+    dataDirectory,
     pid: servers[i]?.pid ?? 0,
   }));
   return {
-    ...{ binaries, members, endpoints: members.map(member => member.endpoint) },
+    binaries,
+    members,
+    endpoints: members.map(member => member.endpoint),
     kill: async member => servers[member]!.end(),
     restart: async member => {
       servers[member] = (await start(plans[member]!)).server;
@@ -163,10 +167,24 @@ function isReady(line: string): true | undefined {
 function serverFlags(plan: MemberPlan, initialCluster: string, { flags = [], tls }: StartEtcdOptions): string[] {
   const url = `${tls === undefined ? 'http' : 'https'}://${plan.endpoint}`;
   return [
-    ...['--name', plan.name, '--data-dir', plan.dataDirectory, '--logger', 'zap'],
-    ...['--listen-client-urls', url, '--advertise-client-urls', url],
-    ...['--listen-peer-urls', plan.peerUrl, '--initial-advertise-peer-urls', plan.peerUrl],
-    ...['--initial-cluster', initialCluster, '--initial-cluster-token', initialCluster],
+    '--name',
+    plan.name,
+    '--data-dir',
+    plan.dataDirectory,
+    '--logger',
+    'zap',
+    '--listen-client-urls',
+    url,
+    '--advertise-client-urls',
+    url,
+    '--listen-peer-urls',
+    plan.peerUrl,
+    '--initial-advertise-peer-urls',
+    plan.peerUrl,
+    '--initial-cluster',
+    initialCluster,
+    '--initial-cluster-token',
+    initialCluster,
     ...flags,
     ...(tls ?? []),
   ];
@@ -186,7 +204,7 @@ function findRelease35(): Promise<EtcdBinaries | undefined> {
   return existsSync(server) ? describeBinaries('3.5', server, join(folder, 'etcdctl')) : findOnPath('3.5');
 }
 
-/** Reads the version from the program itself: a PATH that holds another release must not pass for the wanted one. */
+/** Checks the version that the binary reports, because the PATH may contain another release. */
 async function describeBinaries(release: EtcdVersion, server: string, control: string) {
   const { stdout } = await run(server, ['--version'], { env: environmentWithout('ETCD_') });
   const version = /etcd Version: (\S+)/.exec(stdout)?.[1];

@@ -1,10 +1,10 @@
 /**
- * Runs etcd's own command-line client against a cluster and makes its output comparable between clusters.
+ * Runs etcdctl against a cluster and normalizes its output for comparison between clusters.
  *
- * What names a cluster is replaced by what it stands for: endpoints become E1, E2, E3 with the leader's first, member
- * ids ID1…, member names NAME1…, the cluster id CLUSTER, peer addresses PEER. What is measured or counted by the server
- * (terms, indexes, sizes, times, its version) becomes its kind. JSON, tables and `fields` output are compared as
- * values, cell by cell; everything else as text.
+ * Cluster-specific values are replaced by labels: endpoints by E1, E2, E3 (the leader first), member IDs by ID1…,
+ * member names by NAME1…, the cluster ID by CLUSTER, and peer addresses by PEER. Volatile values (terms, indexes,
+ * sizes, times, the version) are replaced by placeholders. JSON, tables and `fields` output are compared as values, and
+ * everything else as text.
  */
 import { type ControlOutput, ControlSession } from './control-session.js';
 import type { Subject } from './subject.js';
@@ -14,25 +14,25 @@ export interface ControlCommand {
   readonly flags: readonly string[];
   /** Standard input; none when absent. */
   readonly input?: string;
-  /** Which endpoints it is given: the leader's (default), another member's (the leader's when it is alone) or all. */
+  /** The endpoints to use: the leader (default), a follower (the leader if there is none), or all. */
   readonly endpoints?: 'leader' | 'follower' | 'all';
 }
 
-/** What a command showed, ready to be compared with deepEqual. */
+/** The normalized result of a command, for deepEqual. */
 export interface ControlResult {
   readonly command: string;
-  /** The exit code, or the signal that ended it. */
+  /** The exit code, or the terminating signal. */
   readonly code: number | string | null;
   readonly output: unknown;
-  /** The lines that etcdctl itself wrote; its log lines are left out. */
+  /** The lines on stderr, without etcdctl's JSON log lines. */
   readonly errors: readonly string[];
 }
 
-/** A cluster as etcdctl sees it: the names that differ between clusters and what stands for them. */
+/** Runs etcdctl against one cluster and replaces cluster-specific values by labels. */
 export class ControlledCluster {
   readonly #control: string;
   readonly #endpoints: readonly string[];
-  /** Text in outputs to its replacement, longest first. */
+  /** Pairs of text and label, longest text first. */
   #labels: readonly (readonly [string, string])[];
 
   private constructor(control: string, endpoints: readonly string[], labels: Map<string, string>) {
@@ -41,7 +41,7 @@ export class ControlledCluster {
     this.#labels = [...labels].sort(([a], [b]) => b.length - a.length);
   }
 
-  /** Asks the cluster for its members; `control` is the etcdctl program. */
+  /** Queries the cluster's members to build the labels. `control` is the path of etcdctl. */
   static async of(subject: Subject, control: string): Promise<ControlledCluster> {
     const all = subject.endpoints.join(',');
     const status = await runControl(control, all, ['endpoint', 'status', '-w', 'json']);
@@ -56,7 +56,7 @@ export class ControlledCluster {
       labels.set(Endpoint, `E${i + 1}`);
       for (const form of idForms(id)) labels.set(form, `ID${i + 1}`);
       const name = members.find(member => member.ID === id)?.name;
-      if (name === undefined) throw new Error(`member ${id} answers but is not listed`);
+      if (name === undefined) throw new Error(`member ${id} responds but is not listed`);
       labels.set(name, `NAME${i + 1}`);
       for (const form of idForms(Status.header.cluster_id)) labels.set(form, 'CLUSTER');
     }
@@ -69,12 +69,12 @@ export class ControlledCluster {
     return this.result(flags, await this.#session(command, input ?? null).ended());
   }
 
-  /** Starts a command that goes on until it is ended; its standard input stays open. */
+  /** Starts a long-running command whose standard input stays open. */
   open(command: ControlCommand): ControlSession {
     return this.#session(command, command.input);
   }
 
-  /** What a session showed until it ended. */
+  /** Normalizes the output of a finished session. */
   result(flags: readonly string[], { code, signal, stdout, stderr }: ControlOutput): ControlResult {
     return {
       command: this.#label(flags.join(' ')),
@@ -88,7 +88,7 @@ export class ControlledCluster {
     };
   }
 
-  /** From here on an id the servers chose (in hex) stands as `label` in all outputs, in each of its forms. */
+  /** Replaces a server-generated ID, given in hex, by `label` in all later output, in any of its formats. */
   name(id: string, label: string): void {
     const forms = [...idForms(BigInt(`0x${id}`).toString()), id.padStart(16, '0')];
     this.#labels = [...forms.map(form => [form, label] as const), ...this.#labels];
@@ -106,13 +106,13 @@ export class ControlledCluster {
     const format = flags.includes('-w') ? flags[flags.indexOf('-w') + 1] : 'simple';
     if (format === 'json' && stdout.startsWith('[')) return sortByText(this.#jsonValue(parseJson(stdout)) as unknown[]);
     if (format === 'json' && stdout.startsWith('{')) {
-      // A stream prints one value a line.
+      // A streaming command prints one value per line.
       const values = stdout.trimEnd().split('\n');
       return values.length === 1 ? this.#jsonValue(parseJson(stdout)) : values.map(v => this.#jsonValue(parseJson(v)));
     }
     const labelled = this.#label(stdout);
     if (format === 'table') return tableCells(labelled);
-    // Answers of several members come in no particular order.
+    // The responses of several members arrive in any order.
     const many = flags[0] === 'endpoint' || flags[0] === 'member';
     if (format === 'fields') {
       const blocks = labelled.split(/\n\n|\n(?="ID" )/).map(block => block.split('\n').map(withoutVolatileField));
@@ -123,7 +123,7 @@ export class ControlledCluster {
     return many ? lines.map(withoutTimes).sort() : lines;
   }
 
-  /** A parsed JSON value with labels in its strings and kinds in place of volatile numbers. */
+  /** Replaces strings by labels and volatile numbers by placeholders in a parsed JSON value. */
   #jsonValue(value: unknown, name = ''): unknown {
     if (Array.isArray(value)) {
       const items = value.map(item => this.#jsonValue(item));
@@ -141,7 +141,7 @@ export class ControlledCluster {
     for (const [from, to] of this.#labels) {
       labelled = labelled.replaceAll(new RegExp(`(?<![\\w.])${from.replaceAll('.', '\\.')}(?![\\w.])`, 'g'), to);
     }
-    // An id that begins with a zero is padded with a blank (%16x): one in sixteen, on either side.
+    // etcdctl pads an ID with a leading zero with a space (%16x), which affects one ID in sixteen.
     return labelled.replaceAll(/\b(Member|cluster) {2,}/g, '$1 ').replaceAll(/127\.0\.0\.1:\d+/g, 'PEER');
   }
 }
@@ -160,8 +160,8 @@ const volatileJson = new Set([
   'dbSizeInUse',
   'took',
 ]);
-const volatileFields = /^("(?:RaftTerm|RaftIndex|RaftAppliedIndex|DBSize|DBSizeInUse|Took)") : .*$/;
-const versionField = /^"Version" : "?\d+\.\d+\.\d+"?$/;
+const VOLATILE_FIELDS = /^("(?:RaftTerm|RaftIndex|RaftAppliedIndex|DBSize|DBSizeInUse|Took)") : .*$/;
+const VERSION_FIELD = /^"Version" : "?\d+\.\d+\.\d+"?$/;
 const volatileHeads = new Set(['VERSION', 'DB SIZE', 'RAFT TERM', 'RAFT INDEX', 'RAFT APPLIED INDEX', 'TOOK']);
 /** Positions of version, size, term and indexes in `endpoint status`. */
 const volatileColumns = new Set([2, 3, 6, 7, 8]);
@@ -170,8 +170,10 @@ function runControl(control: string, endpoints: string, flags: readonly string[]
   return new ControlSession(control, endpoints, flags, null).ended();
 }
 
-/** JSON as etcdctl writes it: 64-bit integers are numbers there, of which the large ones would lose digits. */
-/** Ids as text: few are so small that they have less than thirteen digits, and nothing else is so large. */
+/**
+ * Parses etcdctl's JSON, turning 64-bit IDs into strings so that they keep their digits. Almost all IDs have at least
+ * 13 digits, and no other number does.
+ */
 function parseJson(output: string): unknown {
   return JSON.parse(output.replaceAll(/:(\d{13,})\b/g, ':"$1"'));
 }
@@ -196,7 +198,7 @@ function withoutTimes(line: string): string {
   return line.replace(/took = [\d.]+(?:µs|ms|s)/, 'took = <time>');
 }
 
-/** What `lease timetolive` prints without the seconds left; the keys come in no particular order. */
+/** Masks the remaining seconds and sorts the keys in the output of `lease timetolive`. */
 function withoutTimeLeft(printed: string): string {
   return printed
     .replace(/remaining\(\d+s\)/, 'remaining(<time>)')
@@ -208,7 +210,7 @@ function withoutTimeLeft(printed: string): string {
 }
 
 function withoutVolatileField(line: string): string {
-  return versionField.test(line) ? '"Version" : <version>' : line.replace(volatileFields, '$1 : <volatile>');
+  return VERSION_FIELD.test(line) ? '"Version" : <version>' : line.replace(VOLATILE_FIELDS, '$1 : <volatile>');
 }
 
 function withoutVolatileColumns(line: string): string {
@@ -218,14 +220,14 @@ function withoutVolatileColumns(line: string): string {
     .join(', ');
 }
 
-/** What `member add` says of the members, whose order is that of their ids. */
+/** Sorts the members in the output of `member add`, which orders them by ID. */
 function withMembersSorted(line: string): string {
   const [name, members] = line.split('="');
   if (name !== 'ETCD_INITIAL_CLUSTER' || members === undefined) return line;
   return `${name}="${members.slice(0, -1).split(',').sort().join(',')}"`;
 }
 
-/** The rows of a table as objects, by column head; the two ways to draw lines make no difference. */
+/** Parses a table into objects keyed by column header. Accepts both border styles. */
 function tableCells(output: string): unknown {
   const rows = output
     .split('\n')

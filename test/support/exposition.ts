@@ -1,10 +1,8 @@
-/**
- * Prometheus' text format, read back: what a /metrics says.
- */
+/** A parser for the Prometheus text format of /metrics. */
 
 export interface Family {
   readonly type: string;
-  /** `name{label="value",…}` as it stands -> value. */
+  /** Values by series, written as in the response: `name{label="value",…}`. */
   readonly series: ReadonlyMap<string, number>;
 }
 
@@ -26,7 +24,7 @@ export class Exposition {
     }
   }
 
-  /** The value of a series written exactly so; throws without one. */
+  /** Returns the value of the series with exactly this text. Throws if there is none. */
   value(series: string): number {
     const family = this.families.get(series.split('{')[0] as string) ?? this.#histogramOf(series);
     const value = family?.series.get(series);
@@ -39,7 +37,7 @@ export class Exposition {
     return [...(this.families.get(name)?.series.values() ?? [])].reduce((sum, value) => sum + value, 0);
   }
 
-  /** How a family's series are labelled: the names, and the values of `le` as they are spelled. */
+  /** Returns a family's label names and its `le` values, as written. */
   shape(name: string): string {
     const labels = new Set<string>();
     for (const series of this.families.get(name)?.series.keys() ?? []) {
@@ -58,6 +56,6 @@ export class Exposition {
 /** Scrapes `http://host:port` + `/metrics`. */
 export async function scrape(origin: string): Promise<Exposition> {
   const response = await fetch(`${origin}/metrics`);
-  if (!response.ok) throw new Error(`${origin}/metrics answered ${response.status}`);
+  if (!response.ok) throw new Error(`${origin}/metrics returned ${response.status}`);
   return new Exposition(await response.text());
 }

@@ -1,9 +1,9 @@
 /**
  * A raw gRPC client over HTTP/2 for tests: bytes in, bytes and status out.
  *
- * It uses node:http2 and nothing of the product, so that what a test sees is what is on the wire. One client is one
- * connection; calls may run side by side, each on its own stream. A status other than OK is a result, not an
- * exception: differential tests compare statuses. Only a broken connection rejects.
+ * It uses node:http2 and no kvorum code, so a test sees exactly what is on the wire. One client is one connection, and
+ * concurrent calls use separate streams. An error status is returned, not thrown, because differential tests compare
+ * statuses. Only a broken connection rejects.
  */
 import { once } from 'node:events';
 import {
@@ -17,28 +17,28 @@ import {
 export interface GrpcResult {
   /** gRPC status code, 0 = OK. */
   readonly grpcStatus: number;
-  /** The status message, percent-decoded as gRPC's HTTP/2 mapping asks. */
+  /** The status message, percent-decoded as the gRPC protocol requires. */
   readonly grpcMessage: string;
-  /** The messages of the answer, without their five-byte prefix; one for a successful unary call. */
+  /** The response messages without their five-byte prefix. A successful unary call has one. */
   readonly messages: readonly Buffer[];
   readonly headers: IncomingHttpHeaders;
-  /** Equal to `headers` for an answer that consists of trailers only. */
+  /** Equal to `headers` for a trailers-only response. */
   readonly trailers: IncomingHttpHeaders;
 }
 
 export interface CallOptions {
-  /** Further request metadata; names in lower case. */
+  /** Additional request metadata, with lowercase names. */
   readonly metadata?: Readonly<Record<string, string>>;
-  /** Sent as grpc-timeout and enforced here too, as clients do: the call then ends with DeadlineExceeded (4). */
+  /** Sent as grpc-timeout and also enforced locally, as clients do: the call then fails with DeadlineExceeded (4). */
   readonly deadlineMs?: number;
 }
 
-const maxMessageBytes = 2 ** 31 - 1;
+const MAX_MESSAGE_BYTES = 2 ** 31 - 1;
 
 export class GrpcClient {
   readonly endpoint: string;
   readonly #session: ClientHttp2Session;
-  /** How the connection ended, for who calls later. */
+  /** Why the connection closed, for the errors of later calls. */
   #end = 'closed';
 
   private constructor(endpoint: string, session: ClientHttp2Session) {
@@ -54,13 +54,13 @@ export class GrpcClient {
 
   /** Connects to `host:port` in cleartext. */
   static async connect(endpoint: string): Promise<GrpcClient> {
-    // Whose certificate it is makes no difference to a test or a measurement that begins here.
+    // The users of this client do not test server certificates.
     const session = connect(endpoint.includes('://') ? endpoint : `http://${endpoint}`, {
       rejectUnauthorized: false,
       settings: { initialWindowSize: 2 ** 24 },
-      maxSessionMemory: 1024, // Megabytes: requests beyond the servers' limits are sent on purpose.
+      maxSessionMemory: 1024, // In megabytes. Some tests deliberately exceed the servers' limits.
     });
-    // Calls in flight see the error on their own stream; idle sessions have nobody to tell.
+    // In-flight calls get the error on their own stream. An idle session has no caller to notify.
     session.on('error', () => {});
     await once(session, 'connect');
     session.setLocalWindowSize(2 ** 24);
@@ -72,7 +72,7 @@ export class GrpcClient {
     return this.raw(path, frameMessage(message), options);
   }
 
-  /** As `unary`, with a request body that is sent as it is: for bodies that are no proper gRPC message. */
+  /** Like `unary`, but sends the body unframed, for testing malformed gRPC messages. */
   async raw(path: string, body: Uint8Array, options: CallOptions = {}): Promise<GrpcResult> {
     const { deadlineMs, metadata } = options;
     if (this.#session.destroyed) throw new Error(`${path}: the connection to ${this.endpoint} is gone: ${this.#end}`);
@@ -126,7 +126,7 @@ export class GrpcClient {
     return promise;
   }
 
-  /** Opens a call of many messages, both ways. */
+  /** Opens a bidirectional stream. */
   stream(path: string, options: Pick<CallOptions, 'metadata'> = {}): GrpcStream {
     const stream = this.#session.request({
       ':method': 'POST',
@@ -144,9 +144,9 @@ export class GrpcClient {
   }
 }
 
-/** A call of many messages: `for await` the answers or take them with `next`; `status` is how it ended. */
+/** A bidirectional stream. Read responses with `for await` or `next`. */
 export class GrpcStream implements AsyncIterableIterator<Buffer> {
-  /** Status and text; a stream that broke without either has status -1. */
+  /** The final status and message. The status is -1 if the stream closed without one. */
   readonly status: Promise<Pick<GrpcResult, 'grpcStatus' | 'grpcMessage'>>;
   readonly #stream: ClientHttp2Stream;
   readonly #waiting: ((result: IteratorResult<Buffer>) => void)[] = [];
@@ -188,7 +188,7 @@ export class GrpcStream implements AsyncIterableIterator<Buffer> {
     this.#stream.close(constants.NGHTTP2_CANCEL);
   }
 
-  /** Takes nothing from the wire any more, so that the flow-control window closes. */
+  /** Stops reading, so that the flow-control window closes. */
   pause(): void {
     this.#stream.pause();
   }
@@ -197,7 +197,7 @@ export class GrpcStream implements AsyncIterableIterator<Buffer> {
     this.#stream.resume();
   }
 
-  /** The next answer; done when the call has ended. */
+  /** Returns the next response, or `done` when the call has ended. */
   next(): Promise<IteratorResult<Buffer>> {
     const message = this.#messages.shift();
     if (message !== undefined) return Promise.resolve({ done: false, value: message });
@@ -225,7 +225,7 @@ export class GrpcStream implements AsyncIterableIterator<Buffer> {
   }
 }
 
-/** Puts gRPC's prefix (not compressed, length) before a message. */
+/** Prepends the gRPC prefix (uncompressed flag and length) to a message. */
 export function frameMessage(message: Uint8Array): Buffer {
   const framed = Buffer.allocUnsafe(5 + message.length);
   framed[0] = 0;
@@ -238,18 +238,18 @@ function splitMessages(bytes: Buffer): Buffer[] {
   const messages: Buffer[] = [];
   let position = 0;
   while (position < bytes.length) {
-    if (bytes.length - position < 5) throw new Error('answer ends inside a message prefix');
-    if (bytes[position] !== 0) throw new Error('answer is compressed, which the request did not allow');
+    if (bytes.length - position < 5) throw new Error('response is truncated inside a message prefix');
+    if (bytes[position] !== 0) throw new Error('response is compressed, which the request did not allow');
     const length = bytes.readUInt32BE(position + 1);
-    if (length > maxMessageBytes || position + 5 + length > bytes.length)
-      throw new Error('answer ends inside a message');
+    if (length > MAX_MESSAGE_BYTES || position + 5 + length > bytes.length)
+      throw new Error('response is truncated inside a message');
     messages.push(bytes.subarray(position + 5, position + 5 + length));
     position += 5 + length;
   }
   return messages;
 }
 
-/** gRPC's percent-encoding covers single bytes of the UTF-8 text; a stray percent sign stands for itself. */
+/** Decodes gRPC's percent-encoding of UTF-8 bytes. A stray percent sign is kept. */
 function decodeStatusMessage(text: string | string[] | undefined): string {
   if (typeof text !== 'string') return '';
   const bytes = text.replace(/%([0-9a-fA-F]{2})/g, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));

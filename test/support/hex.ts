@@ -1,7 +1,7 @@
-/** Bytes as tests write them. */
+/** Hex literals for tests. */
 import { assert } from '../../src/base/assert.js';
 
-/** Inverse of bytesToHex; blanks are allowed between bytes. Asserts that the text is hex. */
+/** Inverse of bytesToHex. Allows spaces between bytes, and asserts that the text is hex. */
 export function hexToBytes(hex: string): Uint8Array {
   const digits = hex.replaceAll(' ', '');
   assert(/^([0-9a-f]{2})*$/i.test(digits), 'not hexadecimal', { hex });

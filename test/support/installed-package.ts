@@ -1,6 +1,6 @@
 /**
- * The package as users get it: packed by npm and laid out as pnpm does, so that it finds only itself and what its
- * package.json names. Nothing is downloaded: the dependencies are links to this checkout's.
+ * Installs the package as users get it: packed by npm and laid out as pnpm does, so that it can only resolve itself and
+ * its declared dependencies. Nothing is downloaded, because the dependencies are symlinks into this checkout.
  */
 import { execFile } from 'node:child_process';
 import { mkdir, readFile, rename, symlink, writeFile } from 'node:fs/promises';
@@ -11,8 +11,8 @@ import { packageRoot } from './package-root.js';
 const run = promisify(execFile);
 
 /**
- * Makes `directory` a project (`type` of its package.json) that has kvorum installed, and `developmentPackages` of this
- * checkout beside it. What `npm run build` made last is what is packed.
+ * Turns `directory` into a project of the given module `type`, with kvorum and this checkout's `developmentPackages`
+ * installed. It packs the output of the last `npm run build`.
  */
 export async function installPackage(
   directory: string,

@@ -1,8 +1,8 @@
 /**
- * Where servers differ on purpose: the complete list, each entry with its reason.
+ * The complete list of intended differences between servers, each with its reason.
  *
- * kvorum follows the newest release (3.6). An entry names the families it may occur between and recognises exactly the
- * two answers it allows; a difference that is not recognised here is a failure of the differential tests.
+ * kvorum follows the newest release. An entry names the families between which it may occur and recognizes exactly the
+ * two responses that it allows. Any other difference fails the differential tests.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { comparable } from './comparable.js';
@@ -11,7 +11,7 @@ import type { Message } from './messages.js';
 import type { Operation } from './programs.js';
 import { answersEarly, type Control, type WatcherLog, type WatchObservation } from './watch-run.js';
 
-interface Answer {
+interface SideOutcome {
   readonly side: Side;
   readonly outcome: Outcome;
 }
@@ -19,23 +19,23 @@ interface Answer {
 interface KnownDifference {
   readonly name: string;
   readonly reason: string;
-  recognises(operation: Operation, one: Answer, other: Answer): boolean;
+  recognizes(operation: Operation, one: SideOutcome, other: SideOutcome): boolean;
 }
 
 export const knownDifferences: readonly KnownDifference[] = [
   {
     name: 'decode error text',
-    reason: 'the text after the prefix is the protobuf library’s, which is not part of the interface',
-    recognises: (_, one, other) => [one, other].every(answer => isDecodeError(answer.outcome)),
+    reason: 'the text after the prefix comes from the protobuf library and is not part of the API',
+    recognizes: (_, one, other) => [one, other].every(response => isDecodeError(response.outcome)),
   },
   {
     name: 'undefined sort order',
-    reason: 'refused as an invalid sort option since 3.6; older releases answer as if no order had been asked for',
-    recognises: (operation, one, other) =>
+    reason: 'rejected as an invalid sort option since 3.6; older releases treat it as no sort order',
+    recognizes: (operation, one, other) =>
       isBefore36(one) &&
       other.side.family === 'kvorum' &&
       operation.method === 'Range' &&
-      !sortOrders.includes(operation.request?.sort_order as number) &&
+      !SORT_ORDERS.includes(operation.request?.sort_order as number) &&
       other.outcome.status === 3 &&
       other.outcome.text === 'etcdserver: invalid sort option',
   },
@@ -43,18 +43,18 @@ export const knownDifferences: readonly KnownDifference[] = [
     name: 'order of preconditions',
     reason:
       'since 3.6 the operations of a transaction are checked in order; older releases check all puts before the ' +
-      'ranges, so that of several reasons to refuse it they give the one of the put',
-    recognises: (operation, one, other) =>
+      'ranges, so they report the error of the put if there are several',
+    recognizes: (operation, one, other) =>
       isBefore36(one) &&
       other.side.family === 'kvorum' &&
       operation.method === 'Txn' &&
-      putRefusals.includes(one.outcome.text) &&
-      rangeRefusals.includes(other.outcome.text),
+      PUT_ERRORS.includes(one.outcome.text) &&
+      RANGE_ERRORS.includes(other.outcome.text),
   },
   {
     name: 'hash at the compacted revision',
-    reason: 'since 3.5 a server answers from the hash it kept of a compaction; 3.4 counts the revision as compacted',
-    recognises: (operation, one, other) =>
+    reason: 'since 3.5 a server returns the stored hash of a compaction; 3.4 treats the revision as compacted',
+    recognizes: (operation, one, other) =>
       one.side.family === 'etcd-3.4' &&
       operation.method === 'HashKV' &&
       one.outcome.text === 'etcdserver: mvcc: required revision has been compacted' &&
@@ -64,7 +64,7 @@ export const knownDifferences: readonly KnownDifference[] = [
   {
     name: 'tombstone in the hash',
     reason: 'a tombstone at the hashed revision counts since 3.4.34, 3.5.16 and 3.6; 3.4.23 leaves it out',
-    recognises: (operation, one, other) =>
+    recognizes: (operation, one, other) =>
       one.side.family === 'etcd-3.4' &&
       other.side.family !== 'etcd-3.4' &&
       operation.method === 'HashKV' &&
@@ -72,8 +72,8 @@ export const knownDifferences: readonly KnownDifference[] = [
   },
   {
     name: 'hash revision',
-    reason: 'the answer names the revision it hashed since 3.6',
-    recognises: (operation, one, other) =>
+    reason: 'the response includes the hashed revision since 3.6',
+    recognizes: (operation, one, other) =>
       isBefore36(one) &&
       operation.method === 'HashKV' &&
       differOnlyIn(['hash_revision'], one, other) &&
@@ -83,20 +83,20 @@ export const knownDifferences: readonly KnownDifference[] = [
     name: 'order among equals',
     reason:
       'sorting by anything but the key is not stable in etcd once there are more than twelve candidates; which of ' +
-      'several equal pairs comes first, or is cut off by the limit, is not promised',
-    recognises: (operation, one, other) =>
+      'several equal pairs comes first, or is cut off by the limit, is unspecified',
+    recognizes: (operation, one, other) =>
       (one.side.family === 'kvorum') !== (other.side.family === 'kvorum') && sameButForTies(operation, one, other),
   },
 ];
 
-/** The name of the listed difference that explains why the two answers are not equal; undefined when there is none. */
-export function isKnownDifference(operation: Operation, left: Answer, right: Answer): string | undefined {
+/** Returns the name of the known difference that explains two unequal responses, or undefined if there is none. */
+export function isKnownDifference(operation: Operation, left: SideOutcome, right: SideOutcome): string | undefined {
   return knownDifferences.find(
-    difference => difference.recognises(operation, left, right) || difference.recognises(operation, right, left),
+    difference => difference.recognizes(operation, left, right) || difference.recognizes(operation, right, left),
   )?.name;
 }
 
-/** Where watches differ on purpose: what is left out of the comparison of one family with another. */
+/** Intended differences between watches: what is omitted when one family is compared with another. */
 export const watchDifferences: readonly {
   readonly name: string;
   readonly reason: string;
@@ -107,7 +107,7 @@ export const watchDifferences: readonly {
     name: 'progress before all watchers have begun',
     reason:
       'a progress request is answered only when every watcher of the stream has caught up (since 3.4.25, 3.5.8) and ' +
-      'has reached its start revision (etcd pull request 20229); 3.4.23 minds neither, 3.5.16 not the latter',
+      'has reached its start revision (etcd pull request 20229); 3.4.23 checks neither, 3.5.16 only the former',
     leavesOutControl: (family, other, { early }) =>
       early !== undefined && answersEarly(family, early) && !answersEarly(other, early),
   },
@@ -119,7 +119,7 @@ export const watchDifferences: readonly {
   },
 ];
 
-/** What is compared of an observation with that of another family; `met` counts what was left out. */
+/** Returns the part of an observation that is compared with another family. `met` counts the omissions. */
 export function comparableWatches(one: WatchObservation, other: Family, met: Map<string, number>): Message {
   const leftOut = (name: string) => met.set(name, (met.get(name) ?? 0) + 1);
   const keptControl = (control: Control) => {
@@ -145,26 +145,26 @@ export function comparableWatches(one: WatchObservation, other: Family, met: Map
   };
 }
 
-const putRefusals = ['etcdserver: key not found', 'etcdserver: requested lease not found'];
-const rangeRefusals = [
+const PUT_ERRORS = ['etcdserver: key not found', 'etcdserver: requested lease not found'];
+const RANGE_ERRORS = [
   'etcdserver: mvcc: required revision has been compacted',
   'etcdserver: mvcc: required revision is a future revision',
 ];
-const sortOrders = [0, 1, 2];
+const SORT_ORDERS = [0, 1, 2];
 
-/** The revision a HashKV is for: the one asked for, or the newest. */
-function hashedRevision({ request }: Operation, { outcome }: Answer): Message[string] {
+/** Returns the revision that a HashKV covers: the requested one, or the latest. */
+function hashedRevision({ request }: Operation, { outcome }: SideOutcome): Message[string] {
   if (request?.revision !== undefined && request.revision !== 0n) return request.revision;
   const header = outcome.response?.header as Message | undefined;
   return header?.revision;
 }
 
-function isBefore36(answer: Answer): boolean {
-  return answer.side.family === 'etcd-3.4' || answer.side.family === 'etcd-3.5';
+function isBefore36(response: SideOutcome): boolean {
+  return response.side.family === 'etcd-3.4' || response.side.family === 'etcd-3.5';
 }
 
-/** Whether both answers are OK and equal when the named top-level fields are left out. */
-function differOnlyIn(fields: readonly string[], one: Answer, other: Answer): boolean {
+/** Returns whether both responses are OK and equal except for the given top-level fields. */
+function differOnlyIn(fields: readonly string[], one: SideOutcome, other: SideOutcome): boolean {
   const [a, b] = [one, other].map(({ outcome }) => {
     if (outcome.response === undefined) return undefined;
     return Object.fromEntries(Object.entries(comparable(outcome.response)).filter(([name]) => !fields.includes(name)));
@@ -176,8 +176,8 @@ function isDecodeError(outcome: Outcome): boolean {
   return outcome.status === 13 && outcome.text.startsWith('grpc: error unmarshalling request:');
 }
 
-/** Whether two answers become equal once ties of every sorted range in them are put in one order. */
-function sameButForTies(operation: Operation, one: Answer, other: Answer): boolean {
+/** Returns whether two responses are equal after the ties in every sorted range are put in the same order. */
+function sameButForTies(operation: Operation, one: SideOutcome, other: SideOutcome): boolean {
   const { request } = operation;
   if (request === undefined) return false;
   const [a, b] = [one, other].map(({ outcome }) => {
@@ -192,23 +192,23 @@ function sameButForTies(operation: Operation, one: Answer, other: Answer): boole
 function withoutTiesInTxn(request: Message, response: Message): Message {
   const branch = request[response.succeeded === true ? 'success' : 'failure'] as readonly Message[];
   const responses = (response.responses as readonly Message[]).map((item, index) => {
-    const asked = branch[index] ?? {};
-    const [range, txn] = [asked.request_range, asked.request_txn] as (Message | undefined)[];
+    const requested = branch[index] ?? {};
+    const [range, txn] = [requested.request_range, requested.request_txn] as (Message | undefined)[];
     if (range !== undefined) return { response_range: withoutTies(range, item.response_range as Message) };
     return txn === undefined ? item : { response_txn: withoutTiesInTxn(txn, item.response_txn as Message) };
   });
   return { ...response, responses };
 }
 
-const sortTargets = ['key', 'version', 'create_revision', 'mod_revision', 'value'] as const;
-const stableCandidatesMax = 12;
+const SORT_TARGETS = ['key', 'version', 'create_revision', 'mod_revision', 'value'] as const;
+const STABLE_CANDIDATES_MAX = 12;
 
-/** The pairs of one range with equal ones in key order; of the last group only the number counts if it was cut off. */
+/** Orders a range's ties by key. If the limit cut off the last group of ties, only its size is compared. */
 function withoutTies(request: Message, response: Message): Message {
-  const target = sortTargets[request.sort_target as number];
-  if (target === undefined || target === 'key' || (response.count as bigint) <= stableCandidatesMax) return response;
+  const target = SORT_TARGETS[request.sort_target as number];
+  if (target === undefined || target === 'key' || (response.count as bigint) <= STABLE_CANDIDATES_MAX) return response;
   const pairs = response.kvs as readonly Message[];
-  // Values were emptied after sorting: what was equal cannot be told any more, so nothing is said about the order.
+  // keys_only removes the values after sorting, so ties cannot be identified and the order is ignored.
   const hidden = target === 'value' && request.keys_only === true;
   const rank = (pair: Message) => (hidden ? 0 : pair[target] instanceof Uint8Array ? hex(pair[target]) : pair[target]);
   const last = pairs.at(-1);

@@ -1,15 +1,15 @@
-/** HashKV by its definition, over the naive model's history. */
+/** A reference implementation of HashKV on the model's history. */
 import { crc32c } from '../../src/base/crc32c.js';
 import { type KvModel, kvMessage, type ModelChange } from './kv-model.js';
 import { encodeMessage } from './messages.js';
 
-/** The hash at `revision` of a store compacted at `compacted`; nothing of it depends on how records are stored. */
+/** Returns the hash at `revision` of a store compacted at `compacted`, independently of the storage format. */
 export function hashOf(model: KvModel, revision: bigint, compacted: bigint): number {
   const live = newestPuts(model, revision);
   return checksum(model, revision, compacted, live.size > 0 ? live : model.keptBy(compacted));
 }
 
-/** The hash that a compaction at `revision` takes, with `previous` compacted before. */
+/** Returns the hash that a compaction at `revision` stores, after an earlier compaction at `previous`. */
 export function hashOfCompaction(model: KvModel, revision: bigint, previous: bigint): number {
   const kept = model.keptBy(revision);
   return checksum(model, revision, previous, kept.size > 0 ? kept : model.keptBy(previous));

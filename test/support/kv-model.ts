@@ -1,13 +1,13 @@
 /**
- * The key space as etcd's documentation describes it, without any cleverness: a list of all changes ever made, searched
- * from the front for every question. What the store is compared with.
+ * A naive reference model of the key space as etcd's documentation describes it: a list of all changes, scanned from
+ * the start for every request.
  *
- * It shares no code with the product. Requests and responses are those of messages.ts; keys and values are latin1 texts
- * inside. Compaction removes nothing here: it only moves the limit below which reads fail.
+ * It shares no code with kvorum. Requests and responses use the types of messages.ts, and keys and values are stored as
+ * latin1 strings. Compaction removes nothing; it only raises the revision below which reads fail.
  */
 import type { Message } from './messages.js';
 
-/** A name of the error table, or the response without the ids and the term of its header. */
+/** An error name, or the response without the IDs and the term in its header. */
 export type ModelAnswer = { readonly error: string } | { readonly response: Message };
 
 export interface ModelKv {
@@ -23,7 +23,7 @@ export interface ModelChange {
   readonly main: bigint;
   readonly sub: bigint;
   readonly key: string;
-  /** Undefined: deleted. */
+  /** Undefined for a deletion. */
   readonly kv: ModelKv | undefined;
 }
 
@@ -67,7 +67,7 @@ export class KvModel {
     }
   }
 
-  /** What exists at a revision, by key, in key order. */
+  /** Returns the keys that exist at a revision, in key order. */
   stateAt(revision: bigint): Map<string, ModelKv> {
     const state = new Map<string, ModelKv>();
     for (const { main, key, kv } of this.changes) {
@@ -84,7 +84,7 @@ export class KvModel {
     return this.changes.filter(change => change.main > this.compacted || kept.has(change));
   }
 
-  /** What a compaction keeps of the changes at or below its revision. */
+  /** Returns the changes at or below `revision` that a compaction keeps. */
   keptBy(revision: bigint): Set<ModelChange> {
     const newest = new Map<string, ModelChange>();
     for (const change of this.changes) if (change.main <= revision) newest.set(change.key, change);
@@ -128,7 +128,7 @@ export class KvModel {
     return this.#range(request, this.revision);
   }
 
-  /** `present`: the revision that an unspecified one means. */
+  /** `present` is the revision to read if the request specifies none. */
   #range(request: Message, present: bigint): Message {
     const wanted = request.revision as bigint;
     const state = this.stateAt(wanted > 0n ? wanted : present);
@@ -146,7 +146,7 @@ export class KvModel {
     ];
     const active = filters.filter(([bound]) => bound !== 0n);
     let found = all.filter(kv => active.every(([bound, passes]) => passes(kv, bound)));
-    // A limit counts before sorting when no order was asked for, whatever the target.
+    // Without a sort order, the limit applies before sorting, regardless of the sort target.
     if (order === 0 && active.length === 0 && limit > 0n) found = found.slice(0, Number(limit) + 1);
     found = sorted(found, order, request.sort_target as number);
     const more = limit > 0n && BigInt(found.length) > limit;
@@ -155,7 +155,7 @@ export class KvModel {
     return { header, kvs, more, count };
   }
 
-  /** Throws when a put cannot be made; alone it asks for the lease first, in a transaction for the key. */
+  /** Checks a put's preconditions. A plain put checks the lease first, and a put in a transaction the key. */
   #putExists(request: Message, order: 'lease first' | 'key first'): void {
     const lease = request.lease as bigint;
     const leaseMissing = lease !== 0n && !this.#leases.has(lease);
@@ -167,12 +167,12 @@ export class KvModel {
 
   #put(request: Message, main: bigint): Message {
     const key = text(request.key);
-    const former = this.stateAt(main).get(key);
-    const value = request.ignore_value === true ? (former?.value ?? '') : text(request.value);
-    const lease = request.ignore_lease === true ? (former?.lease ?? 0n) : (request.lease as bigint);
-    const create = former?.create ?? main;
-    this.#add(main, key, { key, create, mod: main, version: (former?.version ?? 0n) + 1n, value, lease });
-    const prev = request.prev_kv === true && former !== undefined ? kvMessage(former) : undefined;
+    const previous = this.stateAt(main).get(key);
+    const value = request.ignore_value === true ? (previous?.value ?? '') : text(request.value);
+    const lease = request.ignore_lease === true ? (previous?.lease ?? 0n) : (request.lease as bigint);
+    const create = previous?.create ?? main;
+    this.#add(main, key, { key, create, mod: main, version: (previous?.version ?? 0n) + 1n, value, lease });
+    const prev = request.prev_kv === true && previous !== undefined ? kvMessage(previous) : undefined;
     return { header: { revision: main }, prev_kv: prev };
   }
 
@@ -256,9 +256,9 @@ function checkSimple(method: string, request: Message): void {
 }
 
 /**
- * Every pair of operations of a list: two puts of a key, or a put and a delete of it, must not come together. A put in
- * a nested transaction is safe from the deletes of a later one, and a delete without upper bound from nothing else:
- * both are etcd's ways.
+ * Checks every pair of operations: a key must not be put twice, or both put and deleted. As in etcd, there are two
+ * exceptions: a put in a nested transaction does not conflict with the deletes of a later nested transaction, and a
+ * delete without an upper bound is not treated as open-ended.
  */
 function checkOverlaps(ops: Ops): void {
   for (const op of ops) {

@@ -1,4 +1,4 @@
-/** Short ways to write KV requests and to read their answers in tests. */
+/** Shorthands for building KV requests and reading their responses. */
 import assert from 'node:assert/strict';
 import type { Reply } from '../../src/member/apply/reply.js';
 import { etcdErrorName } from '../../src/wire/errors.js';
@@ -24,43 +24,43 @@ export const txn = (
   request_txn: { compare, success, failure },
 });
 
-const calls = {
+const CALLS = {
   request_put: ['Put', 'PutRequest', 'PutResponse'],
   request_delete_range: ['DeleteRange', 'DeleteRangeRequest', 'DeleteRangeResponse'],
   request_range: ['Range', 'RangeRequest', 'RangeResponse'],
   request_txn: ['Txn', 'TxnRequest', 'TxnResponse'],
 } as const;
 
-/** A request's body. */
+/** Encodes the request of an operation. */
 export function bodyOf(op: Message): Buffer {
-  const [[member, request]] = Object.entries(op) as [[keyof typeof calls, Message]];
-  return encodeMessage(calls[member][1], request);
+  const [[member, request]] = Object.entries(op) as [[keyof typeof CALLS, Message]];
+  return encodeMessage(CALLS[member][1], request);
 }
 
-/** Executes an operation written with the functions above: the decoded response, or the error's name. */
+/** Executes an operation built with the functions above. Returns the decoded response or the error's name. */
 export function run<Store extends SubjectStore>(subject: KvSubject<Store>, op: Message): Message | string {
-  const member = Object.keys(op)[0] as keyof typeof calls;
-  const [method, , response] = calls[member];
+  const member = Object.keys(op)[0] as keyof typeof CALLS;
+  const [method, , response] = CALLS[member];
   const reply = subject.execute(method, bodyOf(op));
-  assert.ok(reply !== undefined, 'a wanted request is answered');
+  assert.ok(reply !== undefined, 'a request with wanted=true must get a reply');
   return read(reply, response);
 }
 
 export function read(reply: Reply, response: string): Message | string {
   if ('error' in reply) return etcdErrorName(reply.error);
-  assert.ok('ok' in reply, 'the answer is not put off');
+  assert.ok('ok' in reply, 'the reply must not be deferred');
   return decodeMessage(response, reply.ok);
 }
 
-/** Keys of a range's answer, or the error. */
+/** Returns the keys of a range response, or the error's name. */
 export function keysOf(answer: Message | string): string {
   if (typeof answer === 'string') return answer;
   return (answer.kvs as Message[]).map(({ key }) => Buffer.from(key as Buffer).toString('latin1')).join(' ');
 }
 
-/** The revision in an answer's header. */
+/** Returns the revision in a response's header. */
 export function revisionOf(answer: Message | string): number {
-  assert.ok(typeof answer !== 'string', `an answer, not ${String(answer)}`);
+  assert.ok(typeof answer !== 'string', `expected a response, got ${String(answer)}`);
   return Number((answer.header as Message).revision);
 }
 

@@ -1,8 +1,7 @@
 /**
- * An applier driven as a member drives it: requests are checked, put into entries of a log and applied, or read at
- * once.
+ * Drives an applier as a member does: writes are validated, appended to a log and applied, and reads run directly.
  *
- * The log survives crashes: what the state store lost is applied again, as after a restart.
+ * The log survives crashes, so entries that the state store lost are applied again, as after a restart.
  */
 import assert from 'node:assert/strict';
 import { Applier, type ApplierStorage } from '../../src/member/apply/applier.js';
@@ -29,7 +28,7 @@ export interface SubjectStore extends ApplierStorage {
 }
 
 export interface SubjectOptions {
-  /** Leases that the store holds from the beginning, without an entry that grants them. */
+  /** Leases that exist from the start, without a log entry that grants them. */
   readonly leases?: readonly bigint[];
   readonly quotaBackendBytes?: number;
   readonly memberId?: bigint;
@@ -62,14 +61,14 @@ export class KvSubject<Store extends SubjectStore = SubjectStore> {
     this.#replay();
   }
 
-  /** Reopens over `store`, as it was left by the former run, and applies again what it lacks. */
+  /** Reopens the applier on `store`, as the previous run left it, and reapplies the missing entries. */
   restart(store: Store): void {
     this.store = store;
     this.applier = this.#open();
     this.#replay();
   }
 
-  /** One request of the KV service; `wanted` as for an applier, reads are always wanted. */
+  /** Executes a KV request. `wanted` tells the applier whether to build a reply; reads always get one. */
   execute(
     method: 'Range' | 'Put' | 'DeleteRange' | 'Txn' | 'Compact',
     body: Uint8Array,
@@ -78,13 +77,13 @@ export class KvSubject<Store extends SubjectStore = SubjectStore> {
     if (method === 'Range') {
       const request = decodeRangeRequest(body);
       const error = checkRange(request);
-      return error === undefined ? this.#inPieces(this.applier.beginRange(request, subjectTerm, 1)) : { error };
+      return error === undefined ? this.#inChunks(this.applier.beginRange(request, subjectTerm, 1)) : { error };
     }
     if (method === 'Txn') {
       const request = decodeTxnRequest(body);
       const error = checkTxn(request, 128);
       if (error !== undefined) return { error };
-      if (isReadOnly(request)) return this.#inPieces(this.applier.beginTxn(request, subjectTerm, 1));
+      if (isReadOnly(request)) return this.#inChunks(this.applier.beginTxn(request, subjectTerm, 1));
     }
     if (method === 'Put') {
       const error = checkPut(decodePutRequest(body));
@@ -97,7 +96,7 @@ export class KvSubject<Store extends SubjectStore = SubjectStore> {
     return this.propose(fields[method], body, wanted);
   }
 
-  /** `identity`: who asks, as the entry's header says. */
+  /** Appends and applies an entry. `identity` is the requester in the entry's header. */
   propose(field: InternalField, body: Uint8Array, wanted = true, identity?: RequestIdentity): Reply | undefined {
     const data = encodeInternalRequest(field, body, 1, this.log.length + 1, identity);
     const entry: Entry = { type: 0, term: subjectTerm, index: this.log.length + 1, data };
@@ -105,20 +104,20 @@ export class KvSubject<Store extends SubjectStore = SubjectStore> {
     return applyEntry(this.applier, entry, wanted);
   }
 
-  /** A read put together from the smallest pieces. */
-  #inPieces(first: Reply | ReadChunk): Reply {
-    const pieces: Uint8Array[] = [];
+  /** Assembles a read from the smallest possible chunks. */
+  #inChunks(first: Reply | ReadChunk): Reply {
+    const chunks: Uint8Array[] = [];
     let next = first;
-    for (; 'chunk' in next; next = this.applier.readNext(next.rest, 1)) pieces.push(Uint8Array.from(next.chunk));
-    return 'ok' in next ? { ok: Buffer.concat([...pieces, next.ok]) } : next;
+    for (; 'chunk' in next; next = this.applier.readNext(next.rest, 1)) chunks.push(Uint8Array.from(next.chunk));
+    return 'ok' in next ? { ok: Buffer.concat([...chunks, next.ok]) } : next;
   }
 
-  /** Runs the background jobs to their end in slices of `recordsMax`. */
+  /** Runs the background jobs to completion in slices of `recordsMax`. */
   settle(recordsMax = 3): void {
     while (this.applier.background(recordsMax));
   }
 
-  /** The hash of the store itself, not of the cache of compactions. */
+  /** Computes the hash of the store, bypassing the cache of compaction hashes. */
   hash(revision: number): KvHash | undefined {
     let found: Uint8Array | undefined;
     const error = this.applier.hashKv(

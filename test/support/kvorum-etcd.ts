@@ -1,4 +1,4 @@
-/** The published command `kvorum-etcd`, run as whoever starts an `etcd` runs that. */
+/** Runs the published `kvorum-etcd` command in the way that programs run `etcd`. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -10,20 +10,22 @@ import { environmentWithout } from './server-process.js';
 
 const manifest = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8')) as { bin: Record<string, string> };
 
-/** The program's file, to be run by node. */
+/** Path of the script, to be run by node. */
 export const kvorumEtcd = join(packageRoot, manifest.bin['kvorum-etcd'] as string);
 
 export interface Started {
   readonly child: ChildProcess;
   /** Everything on stderr so far. */
   readonly text: () => string;
-  /** Resolves at the first line of stderr that has `words`; rejects with all of it when the process ends before. */
+  /**
+   * Resolves with the first stderr line that contains `words`. Rejects with all of stderr if the process exits first.
+   */
   line(words: string): Promise<string>;
-  /** Sends the signal and resolves with how the process ended: a signal or an exit code. */
+  /** Sends the signal and resolves with the terminating signal or the exit code. */
   end(signal?: NodeJS.Signals): Promise<NodeJS.Signals | number>;
 }
 
-/** Starts it in `cwd`; it is killed when the test is over. */
+/** Starts the command in `cwd` and kills it when the test ends. */
 export function startEtcdCommand(
   t: TestContext,
   args: readonly string[],
@@ -33,18 +35,18 @@ export function startEtcdCommand(
   const env = { ...environmentWithout('ETCD_'), ...variables };
   const child = spawn(process.execPath, [kvorumEtcd, ...args], { cwd, env, stdio: ['ignore', 'ignore', 'pipe'] });
   let text = '';
-  let isOver = false;
-  const look = new Set<() => void>();
-  const tell = () => {
-    for (const each of look) each();
+  let hasExited = false;
+  const listeners = new Set<() => void>();
+  const notify = () => {
+    for (const each of listeners) each();
   };
   child.stderr?.on('data', chunk => {
     text += String(chunk);
-    tell();
+    notify();
   });
   const closed = once(child, 'close').then(() => {
-    isOver = true;
-    tell();
+    hasExited = true;
+    notify();
     return child.signalCode ?? (child.exitCode as number);
   });
   t.after(() => {
@@ -56,18 +58,18 @@ export function startEtcdCommand(
     text: () => text,
     line: words =>
       new Promise((resolve, reject) => {
-        const lookNow = () => {
+        const check = () => {
           const found = text
             .split('\n')
             .slice(0, -1)
             .find(line => line.includes(words));
-          if (found === undefined && !isOver) return;
-          look.delete(lookNow);
+          if (found === undefined && !hasExited) return;
+          listeners.delete(check);
           if (found !== undefined) resolve(found);
           else reject(new Error(`ended without "${words}":\n${text}`));
         };
-        look.add(lookNow);
-        lookNow();
+        listeners.add(check);
+        check();
       }),
     end: signal => {
       if (signal !== undefined) child.kill(signal);
@@ -76,7 +78,7 @@ export function startEtcdCommand(
   };
 }
 
-/** How a program that ends by itself does: exit code and output. */
+/** Runs a program to completion and returns its exit code and output. */
 export function runToEnd(program: string, args: readonly string[], cwd: string, variables: NodeJS.ProcessEnv = {}) {
   const env = { ...environmentWithout('ETCD_'), ...variables };
   const { status, stdout, stderr } = spawnSync(program, args, { cwd, env, encoding: 'utf8', timeout: patienceMs });

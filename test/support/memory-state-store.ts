@@ -1,7 +1,7 @@
 /**
- * The product's state store on a simulated disk, with the handles that tests of the layers above it need.
+ * kvorum's state store on a simulated disk, with hooks for testing the layers above it.
  *
- * All records are lent out in one buffer, as LMDB does it, so that a caller who keeps a view too long sees it change.
+ * As with LMDB, all records are returned in one reused buffer, so a caller that keeps a view too long sees it change.
  */
 import { Prng } from '../../src/base/prng.js';
 import type { RecordVisitor, Revision } from '../../src/member/mvcc/storage.js';
@@ -11,20 +11,25 @@ import { FORMAT_VERSION } from '../../src/member/store/stamp.js';
 import { StateStore } from '../../src/member/store/state-store.js';
 import { SimulatedDisk } from '../../src/simulator/disk/disk.js';
 
-const directory = '/state';
+const DIRECTORY = '/state';
 const stamp = { clusterId: 1n, memberId: 1n, formatVersion: FORMAT_VERSION };
 const mapSizeBytes = mapSizeFor(-1);
 
 export class MemoryStateStore extends StateStore {
-  /** What quota checks see. */
+  /** The size that quota checks see. */
   reportedSizeBytes = 0;
-  /** What the disk says to clients that write. */
+  /** Whether the disk reports free space for client writes. */
   hasRoom = true;
   readonly #disk: SimulatedDisk;
   #lent: Uint8Array = new Uint8Array(0);
 
   constructor(disk = new SimulatedDisk(new Prng(1))) {
-    super(disk.open({ what: 'state', directory, mapSizeBytes }), { disk, directory, stamp, mapSizeBytes });
+    super(disk.open({ what: 'state', directory: DIRECTORY, mapSizeBytes }), {
+      disk,
+      directory: DIRECTORY,
+      stamp,
+      mapSizeBytes,
+    });
     this.#disk = disk;
   }
 
@@ -34,24 +39,24 @@ export class MemoryStateStore extends StateStore {
     return count;
   }
 
-  /** The store as a restart would find it now. This one goes on beside it. */
+  /** Returns a copy of the store as a restart would find it now. This store remains usable. */
   crash(): MemoryStateStore {
     const store = new MemoryStateStore(this.#disk.fork());
     store.reportedSizeBytes = this.reportedSizeBytes;
     return store;
   }
 
-  /** The same after the image of the key index was lost. */
+  /** Like `crash`, but the index snapshot is lost too. */
   withoutImage(): MemoryStateStore {
     const store = this.crash();
-    removeOtherImages(store.#disk.files, directory, undefined);
+    removeOtherImages(store.#disk.files, DIRECTORY, undefined);
     return store;
   }
 
-  /** Writes an image of the key index, which the next commit names. */
+  /** Writes an index snapshot, which the next commit refers to. */
   writeImage(revision: number, bytes: Uint8Array): void {
-    removeOtherImages(this.#disk.files, directory, this.image);
-    const file = new ImageFile(this.#disk.files, directory);
+    removeOtherImages(this.#disk.files, DIRECTORY, this.image);
+    const file = new ImageFile(this.#disk.files, DIRECTORY);
     file.write(bytes);
     this.nameImage(file.finish(revision));
   }

@@ -1,9 +1,9 @@
 /**
  * A second, independent codec for the messages the interop tests exchange.
  *
- * It shares no code with src/wire on purpose: a mistake made once in one encoder and decoder pair cancels itself out,
- * made against this one it shows. It is table-driven, and it keeps what the product's codec may drop: a
- * decoded message lists unknown fields, so two servers are compared on every byte they sent that has a meaning.
+ * It deliberately shares no code with src/wire, because a bug that an encoder and its decoder have in common only shows
+ * against another codec. It is table-driven and preserves unknown fields, so that two servers are compared on every
+ * meaningful byte.
  *
  * Decoded form: one property per field of the table, scalars with their default when absent, int64/uint64 as bigint,
  * bytes as Buffer, repeated fields as arrays, absent submessages as undefined; `unknown` lists fields not in the table.
@@ -26,7 +26,7 @@ interface Field {
 }
 
 /** One line per message: name, then `number:field:type`, `*` after the type for repeated, `?` for oneof members. */
-const tables = `
+const TABLES = `
 ResponseHeader 1:cluster_id:uint64 2:member_id:uint64 3:revision:int64 4:raft_term:uint64
 KeyValue 1:key:bytes 2:create_revision:int64 3:mod_revision:int64 4:version:int64 5:value:bytes 6:lease:int64
 RangeRequest 1:key:bytes 2:range_end:bytes 3:limit:int64 4:revision:int64 5:sort_order:enum 6:sort_target:enum \
@@ -148,10 +148,10 @@ ResignRequest 1:leader:LeaderKey
 ResignResponse 1:header:ResponseHeader
 `;
 
-const messages = parseTables(tables);
+const messages = parseTables(TABLES);
 const blanks = new Map<string, Message>();
-/** Up to this length bytes are copied one by one, which is faster than joining buffers. */
-const shortBytesMax = 128;
+/** Up to this length, copying bytes one by one is faster than concatenating buffers. */
+const SHORT_BYTES_MAX = 128;
 
 /** The fields of a message in ascending number. */
 function fieldsOf(name: string): readonly Field[] {
@@ -179,7 +179,7 @@ export function encodeMessage(name: string, message: Message): Buffer {
       const bytes = toBytes(field.type, item);
       writeVarint(out, (field.number << 3) | 2);
       writeVarint(out, bytes.length);
-      if (bytes.length > shortBytesMax) chunks.push(Buffer.from(out.splice(0)), bytes);
+      if (bytes.length > SHORT_BYTES_MAX) chunks.push(Buffer.from(out.splice(0)), bytes);
       else for (let at = 0; at < bytes.length; at += 1) out.push(bytes[at]!);
     }
   }
@@ -211,7 +211,7 @@ export function decodeMessage(name: string, bytes: Uint8Array): Message {
   return result;
 }
 
-/** The message in which every field has its default. */
+/** Returns the message with all fields at their defaults. */
 function blankOf(name: string): Message {
   let blank = blanks.get(name);
   if (blank === undefined) {

@@ -1,4 +1,4 @@
-/** Module hooks that give everybody one-thread.ts in place of the library. */
+/** Module hooks that resolve `kvorum` to one-thread.ts. */
 import type { ResolveHook } from 'node:module';
 
 const replacement = new URL('./one-thread.js', import.meta.url).href;

@@ -1,4 +1,4 @@
-/** The library as tests get it from host/cluster/long-one-thread.test.ts: all members of a cluster share a thread. */
+/** The library as host/cluster/long-one-thread.test.ts provides it to other tests: all members share one thread. */
 import { type Cluster, type ClusterOptions, startCluster as start } from 'kvorum';
 
 export * from 'kvorum';

@@ -1,4 +1,4 @@
-/** Clients' calls of a member that has no host: what each was told, in words. */
+/** Open calls of a member without a host. Records the responses as strings. */
 import { type OpenCall, OpenCalls, type ResponseLink } from '../../src/member/pending/open-calls.js';
 import type { Principal } from '../../src/transport/principal.js';
 import { type EtcdErrorCode, etcdErrorName } from '../../src/wire/errors.js';
@@ -6,7 +6,7 @@ import { type EtcdErrorCode, etcdErrorName } from '../../src/wire/errors.js';
 export class ToldCalls extends OpenCalls {
   readonly #told: string[];
 
-  /** `describe`: a response or a message in words. */
+  /** `describe` formats a response or a stream message. */
   constructor(describe: (message: Uint8Array, id: number) => string = () => 'done') {
     const told: string[] = [];
     const host: ResponseLink = {
@@ -20,12 +20,12 @@ export class ToldCalls extends OpenCalls {
     this.#told = told;
   }
 
-  /** A client makes a call. */
+  /** Opens a client call. */
   make(id: number, principal?: Principal, source = 0): OpenCall {
     return this.open(id, principal, source, 0);
   }
 
-  /** What clients were told since the last time. */
+  /** Returns and clears the recorded responses. */
   told(): string[] {
     return this.#told.splice(0);
   }

@@ -1,6 +1,6 @@
 /**
- * The directory of this package's package.json: compiled tests live at different depths below it (dist or another
- * output directory), scripts and caches are found relative to it.
+ * The directory of this package's package.json. It is searched upward, because compiled tests are at varying depths
+ * below it.
  */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -1,8 +1,8 @@
 /**
- * How long a test waits for what has to come. So long that only what hangs is given up, however slow the machine is: a
- * test that fails sooner says that its machine was busy, and nothing else.
+ * Timeout for anything that must eventually happen. It is long enough that only a hang reaches it, because a shorter
+ * one would only detect a busy machine.
  */
 export const patienceMs = 10 * 60_000;
 
-/** The same for etcdctl. A login counts as part of the connection, which it gives up after two seconds. */
+/** The same timeout for etcdctl. Its dial timeout, two seconds by default, includes the login. */
 export const controlPatience = ['--dial-timeout=10m', '--command-timeout=10m'];

@@ -1,8 +1,8 @@
 /**
- * Programs of others that tests talk to: h2load, nghttp, etcdctl and the like.
+ * Third-party programs that the tests use, such as h2load, nghttp and etcdctl.
  *
- * In CI they must be there: a test that silently did not run proves nothing. On a developer's machine their absence
- * skips the test and says which program to install.
+ * CI requires them, because a silently skipped test proves nothing. Elsewhere, a missing program skips the test with a
+ * message that says what to install.
  */
 import { execFile, execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
@@ -14,8 +14,8 @@ import { packageRoot } from './package-root.js';
 /** The remedy in messages about a missing peer. */
 export const PEERS_HINT = 'run `npm run peers` to install the real peers';
 
-/** Skips a test that lacks something, and says what; throws in CI. */
-function goWithout(t: TestContext, lacking: string): undefined {
+/** Skips a test whose prerequisite is missing. Throws in CI. */
+function skipOrFail(t: TestContext, lacking: string): undefined {
   if (process.env.CI !== undefined) throw new Error(`${lacking} (CI requires it)`);
   t.skip(lacking);
   return undefined;
@@ -26,7 +26,7 @@ export function requirePeer(t: TestContext, command: string): string | undefined
   try {
     return execFileSync('/bin/sh', ['-c', `command -v ${command}`], { encoding: 'utf8' }).trim();
   } catch {
-    return goWithout(t, `${command} is not installed; ${PEERS_HINT}`);
+    return skipOrFail(t, `${command} is not installed; ${PEERS_HINT}`);
   }
 }
 
@@ -37,14 +37,14 @@ export function requirePython(t: TestContext): string | undefined {
     execFileSync(python, ['-c', 'import etcd3, etcd3gw'], { stdio: 'ignore' });
     return python;
   } catch {
-    return goWithout(t, `${python} lacks python3-etcd3 or python3-etcd3gw; ${PEERS_HINT}`);
+    return skipOrFail(t, `${python} lacks python3-etcd3 or python3-etcd3gw; ${PEERS_HINT}`);
   }
 }
 
 /**
- * A program of an npm package that this project does not install for everybody: fetched once into a cache below
- * node_modules, next to the packages `companions`. Its path, or undefined after the test has been skipped. Throws in CI.
- * Only long tests may call this function, because `npm test` must not download anything.
+ * Returns the path of a program from an npm package that is not a dependency. The package and its `companions` are
+ * installed once into a cache in node_modules. Returns undefined if the test was skipped, and throws in CI. Only long
+ * tests may call this function, because `npm test` must not download anything.
  */
 export async function requirePackage(
   t: TestContext,
@@ -66,29 +66,29 @@ export async function requirePackage(
     return path;
   } catch (error) {
     // Another test file may have completed the same installation first.
-    return existsSync(path) ? path : goWithout(t, `npm could not fetch ${name}: ${(error as Error).message}`);
+    return existsSync(path) ? path : skipOrFail(t, `npm could not fetch ${name}: ${(error as Error).message}`);
   } finally {
     rmSync(staging, { recursive: true, force: true });
   }
 }
 
-/** Whether a file that the system keeps is there. If not, the test has been skipped. Throws in CI. */
+/** Returns whether a system file exists. If not, skips the test, or throws in CI. */
 export function requireFile(t: TestContext, path: string): boolean {
   if (existsSync(path)) return true;
-  goWithout(t, `there is no ${path}`);
+  skipOrFail(t, `${path} does not exist`);
   return false;
 }
 
 /**
- * Whether a small disk can be mounted for a test, out of the sight of everything else: that takes root on Linux. If not,
- * the test has been skipped. Throws in CI.
+ * Returns whether the test can mount a small disk in a private mount namespace, which requires root on Linux. If not,
+ * skips the test, or throws in CI.
  */
 export function requireMounts(t: TestContext): boolean {
   try {
     execFileSync('unshare', ['-m', 'mount', '-t', 'tmpfs', '-o', 'size=1m', 'none', '/mnt'], { stdio: 'ignore' });
     return true;
   } catch {
-    goWithout(t, 'mounting a small disk takes root on Linux');
+    skipOrFail(t, 'mounting a small disk requires root on Linux');
     return false;
   }
 }
@@ -104,5 +104,5 @@ export function requireRecentNode(t: TestContext): string | undefined {
   if (process.env.RECENT_NODE) return process.env.RECENT_NODE;
   const downloaded = join(packageRoot, 'node_modules', '.cache', 'node24', 'bin', 'node');
   if (existsSync(downloaded)) return downloaded;
-  return goWithout(t, `Node 22 or later is not available; set RECENT_NODE to its path, or ${PEERS_HINT}`);
+  return skipOrFail(t, `Node 22 or later is not available; set RECENT_NODE to its path, or ${PEERS_HINT}`);
 }

@@ -1,19 +1,19 @@
 /**
  * Seeded random key-value programs for differential tests.
  *
- * A program is a list of operations that is run, in order, against two servers whose answers must agree. It is a pure
- * function of (seed, base revision, options): the same seed with another base gives the same program moved to another
- * place in the store's history, which is how a failing program is replayed and shrunk on servers that already ran
- * something. What a program can see is its own doing: the runner empties and compacts the store before it.
+ * A program is a list of operations that runs against two servers, whose responses must agree. It is a pure function of
+ * (seed, base revision, options). The same seed with another base gives the same program at another point in the
+ * store's history, so a failing program can be replayed and shrunk on servers that are already in use. The runner
+ * empties and compacts the store first, so a program sees only its own writes.
  *
- * The key space is small, so that operations meet: single bytes at both ends of the order, keys that are prefixes of
- * one another, a row of numbered keys (more than a dozen: sorting many behaves differently from sorting few), long
- * keys, and now and then the empty one. Revisions are drawn around the program's own, and from the odd values.
+ * The key space is small, so that operations conflict: single bytes at both ends of the order, keys that are prefixes
+ * of each other, more than a dozen numbered keys (etcd sorts large sets differently), long keys, and occasionally the
+ * empty key. Revisions are chosen near the program's own, or from edge cases.
  */
 import { Prng } from '../../src/base/prng.js';
 import { decodeMessage, encodeMessage, type Message, type Value } from './messages.js';
 
-/** The calls a program may make: path and message names. */
+/** The RPCs that a program may use, with their paths and message types. */
 export const methods = {
   Range: { path: '/etcdserverpb.KV/Range', request: 'RangeRequest', response: 'RangeResponse' },
   Put: { path: '/etcdserverpb.KV/Put', request: 'PutRequest', response: 'PutResponse' },
@@ -26,7 +26,7 @@ export const methods = {
     request: 'LeaseLeasesRequest',
     response: 'LeaseLeasesResponse',
   },
-  /** A stream; made as a call of one message its answer has one too. */
+  /** A streaming RPC, used with one request and one response. */
   LeaseKeepAlive: {
     path: '/etcdserverpb.Lease/LeaseKeepAlive',
     request: 'LeaseKeepAliveRequest',
@@ -53,7 +53,7 @@ export interface Operation {
   readonly body: Buffer;
   /** The decoded request; undefined when the body is not a message. */
   readonly request: Message | undefined;
-  /** Answered from the member's own store without a quorum round: only a member that saw all writes may be asked. */
+  /** Served from the member's local store without a quorum, so it must go to a member that has applied all writes. */
   readonly local: boolean;
   /** Which endpoint to use, modulo the number of endpoints. */
   readonly member: number;
@@ -62,12 +62,12 @@ export interface Operation {
 export interface ProgramOptions {
   /** Sort targets outside the enumeration: releases before 3.6 crash on them. */
   readonly undefinedSortTargets: boolean;
-  /** Granted leases and calls of the lease service; without them every lease a put names is unknown. */
+  /** Enables granted leases and Lease RPCs. Otherwise every lease in a put is unknown. */
   readonly leases: boolean;
   /**
-   * Ranges inside transactions name revisions. Off for several members of real etcd: up to 3.4.34 and 3.5.16 a member
-   * that nobody waits at drops the ranges of a transaction and so executes one that failed, for the revision's sake,
-   * where it was sent. The members' data then differ for good.
+   * Lets ranges inside transactions specify revisions. Disable it for multi-member etcd: up to 3.4.34 and 3.5.16,
+   * members without a waiting client drop a transaction's ranges. They then apply a transaction that failed because of
+   * a range's revision on the member that received it, and the members' data diverge permanently.
    */
   readonly revisionsInTxns: boolean;
   /** Values around the request limits, megabytes each. */
@@ -79,19 +79,19 @@ export interface ProgramOptions {
 export const programLeases = [0x1001n, 0x1002n] as const;
 /** Lease ids that a program may grant itself; one more is never granted. */
 export const furtherLeases = [0x1003n, -0x1004n, 2n ** 63n - 2n] as const;
-const unknownLease = 0x1fffn;
-const int64Max = 2n ** 63n - 1n;
-const leaseSecondsMax = 9_000_000_000n;
+const UNKNOWN_LEASE = 0x1fffn;
+const INT64_MAX = 2n ** 63n - 1n;
+const LEASE_SECONDS_MAX = 9_000_000_000n;
 
-/** Limits of the servers' defaults: raft entry, and received message. */
-const requestBytesMax = 1_572_864;
-const messageBytesMax = requestBytesMax + 512 * 1024;
-const transactionOperationsMax = 128;
+/** The servers' default limits for a Raft entry and for a received message. */
+const REQUEST_BYTES_MAX = 1_572_864;
+const MESSAGE_BYTES_MAX = REQUEST_BYTES_MAX + 512 * 1024;
+const TRANSACTION_OPERATIONS_MAX = 128;
 /**
- * One that passes, one that is too large as an entry, one that is not even received. What is put around a value takes a
- * few dozen bytes, or with the longest key five thousand: the sizes stay clear of the edges by more.
+ * Value sizes that are accepted, too large for an entry, and too large to be received. The rest of a request takes up
+ * to about 5,000 bytes with the longest key, and the sizes keep a margin for that.
  */
-const bigSizes = [requestBytesMax - 6000, requestBytesMax + 200, messageBytesMax + 200] as const;
+const BIG_SIZES = [REQUEST_BYTES_MAX - 6000, REQUEST_BYTES_MAX + 200, MESSAGE_BYTES_MAX + 200] as const;
 
 /** The operations of the program `seed`, for a store whose revision is `base` and whose key space is empty. */
 export function generateProgram(seed: number, base: bigint, options: ProgramOptions): Operation[] {
@@ -100,7 +100,7 @@ export function generateProgram(seed: number, base: bigint, options: ProgramOpti
   return Array.from({ length: count }, () => generator.operation());
 }
 
-/** A valid operation built by hand, for the frame around programs. */
+/** Builds a valid operation, for the setup and teardown around a program. */
 export function operation(method: MethodName, request: Message, member = 0): Operation {
   return {
     method,
@@ -111,10 +111,10 @@ export function operation(method: MethodName, request: Message, member = 0): Ope
   };
 }
 
-const shortKeys = ['a', 'b', 'c', 'aa', 'ab', 'b\0', 'b\0\0', '\0', '\xff', '\xff\xff', 'a\xff', 'b\xff\xff'];
+const SHORT_KEYS = ['a', 'b', 'c', 'aa', 'ab', 'b\0', 'b\0\0', '\0', '\xff', '\xff\xff', 'a\xff', 'b\xff\xff'];
 const numberedKeys = Array.from({ length: 16 }, (_, i) => `n/${String(i).padStart(2, '0')}`);
 const keys: readonly Buffer[] = [
-  ...[...shortKeys, ...numberedKeys].map(text => Buffer.from(text, 'latin1')),
+  ...[...SHORT_KEYS, ...numberedKeys].map(text => Buffer.from(text, 'latin1')),
   Buffer.alloc(300, 'long'),
   Buffer.alloc(5000, 0xab),
 ];
@@ -148,7 +148,7 @@ class Generator {
   readonly #base: bigint;
   readonly #options: ProgramOptions;
   #made = 0;
-  /** All compactions so far answer only after they ended; see #hashKv. */
+  /** Whether all compactions so far were physical, and have therefore completed. See #hashKv. */
   #compactionsEnded = true;
 
   constructor(prng: Prng, base: bigint, options: ProgramOptions) {
@@ -171,13 +171,13 @@ class Generator {
   }
 
   #call(): [MethodName, Message] {
-    const big = this.#options.bigValues ? bigSizes[this.#made - 1] : undefined;
+    const big = this.#options.bigValues ? BIG_SIZES[this.#made - 1] : undefined;
     if (big !== undefined) return ['Put', { key: this.#key(), value: Buffer.alloc(big, 'big') }];
     const dice = this.below(100);
     if (dice < 32) return ['Put', this.#put()];
     if (dice < 60) return ['Range', this.#range(this.#sortOrder(), this.#sortTarget())];
     if (dice < 70) return ['DeleteRange', this.#deleteRange()];
-    if (dice < 88) return ['Txn', this.#harmlessTxn()];
+    if (dice < 88) return ['Txn', this.#safeTxn()];
     if (dice < 92) return ['Compact', this.#compact()];
     if (dice < 98 && !this.#options.leases) return ['Range', this.#range(0, 0)];
     if (dice < 98) return this.#leaseCall();
@@ -190,8 +190,8 @@ class Generator {
     if (dice < 45) return ['LeaseTimeToLive', { ID: this.#lease(1), keys: this.#chance(0.8) }];
     if (dice < 60) return ['LeaseKeepAlive', { ID: this.#lease(1) }];
     if (dice < 75) return ['LeaseLeases', {}];
-    // None so short that it could end while the program runs.
-    const ttl = this.#pick([3600n, 100_000n, leaseSecondsMax, leaseSecondsMax + 1n, int64Max]);
+    // No TTL is short enough to expire while the program runs.
+    const ttl = this.#pick([3600n, 100_000n, LEASE_SECONDS_MAX, LEASE_SECONDS_MAX + 1n, INT64_MAX]);
     return ['LeaseGrant', { ID: this.#pick([...programLeases, ...furtherLeases, ...furtherLeases]), TTL: ttl }];
   }
 
@@ -201,7 +201,7 @@ class Generator {
     return { revision: this.#revision(0.1), physical };
   }
 
-  /** A server keeps the hash of a compaction once that has ended: until then the answer for its revision may vary. */
+  /** A server stores a compaction's hash when it completes. Until then, the hash of that revision may vary. */
   #hashKv(): Message {
     return { revision: this.#compactionsEnded ? this.#revision(0.5) : 0n };
   }
@@ -224,7 +224,7 @@ class Generator {
     return {
       key,
       range_end: this.#rangeEnd(key),
-      limit: this.#chance(0.6) ? 0n : this.#pick([1n, 2n, 3n, 7n, 13n, 100n, -1n, int64Max]),
+      limit: this.#chance(0.6) ? 0n : this.#pick([1n, 2n, 3n, 7n, 13n, 100n, -1n, INT64_MAX]),
       revision: this.#revision(0.6),
       sort_order: sortOrder,
       sort_target: sortTarget,
@@ -243,17 +243,17 @@ class Generator {
     return { key, range_end: this.#rangeEnd(key), prev_kv: this.#chance(0.4) };
   }
 
-  #harmlessTxn(): Message {
+  #safeTxn(): Message {
     for (;;) {
       const txn = this.#txn(0);
-      if (!isDeadly(txn)) return txn;
+      if (!crashesEtcd(txn)) return txn;
     }
   }
 
   #txn(depth: number): Message {
     // Wide transactions test the operation limit; they hold cheap reads only.
-    const wide = this.#chance(0.03) ? this.#pick([100, transactionOperationsMax, transactionOperationsMax + 1]) : 0;
-    const compareCount = this.#chance(0.03) ? transactionOperationsMax + 1 : this.below(4);
+    const wide = this.#chance(0.03) ? this.#pick([100, TRANSACTION_OPERATIONS_MAX, TRANSACTION_OPERATIONS_MAX + 1]) : 0;
+    const compareCount = this.#chance(0.03) ? TRANSACTION_OPERATIONS_MAX + 1 : this.below(4);
     return {
       compare: Array.from({ length: compareCount }, () => this.#compare()),
       success: this.#branch(depth, wide),
@@ -269,7 +269,7 @@ class Generator {
     return [...reads, ...operations];
   }
 
-  /** Puts mostly take a key from `unused`, because a key that is put twice ends the whole transaction early. */
+  /** Puts mostly take a key from `unused`, because a duplicate key fails the whole transaction early. */
   #requestOp(depth: number, unused: Buffer[], readOnly: boolean): Message {
     const dice = this.below(100);
     if (dice < 12 && depth < 3) return { request_txn: this.#txn(depth + 1) };
@@ -294,7 +294,7 @@ class Generator {
       { value: this.#value() },
       { lease: this.#lease(0.5) },
     ];
-    // Sometimes none, sometimes the one of another target.
+    // Sometimes omit the operand, or use that of another target.
     const union = this.#chance(0.08) ? {} : this.#chance(0.05) ? this.#pick(unions) : (unions[target] ?? {});
     return {
       result: this.#chance(0.02) ? 9 : this.below(4),
@@ -320,7 +320,7 @@ class Generator {
 
   #value(): Buffer {
     const dice = this.below(100);
-    if (this.#options.bigValues && dice < 3) return Buffer.alloc(this.#pick(bigSizes), 'big');
+    if (this.#options.bigValues && dice < 3) return Buffer.alloc(this.#pick(BIG_SIZES), 'big');
     if (dice < 15) return nothing;
     if (dice < 75) return Buffer.from(`v${this.below(4)}`);
     if (dice < 95) return Buffer.from(Array.from({ length: this.below(40) }, () => this.below(256)));
@@ -330,13 +330,13 @@ class Generator {
   #lease(probability: number): bigint {
     if (!this.#chance(probability)) return 0n;
     const granted = this.#options.leases ? [...programLeases, ...programLeases, ...furtherLeases] : [];
-    return this.#pick([...granted, unknownLease, -5n]);
+    return this.#pick([...granted, UNKNOWN_LEASE, -5n]);
   }
 
   /** Zero with the given probability, otherwise mostly around the program's own history. */
   #revision(zeroProbability: number): bigint {
     if (this.#chance(zeroProbability)) return 0n;
-    if (this.#chance(0.06)) return this.#pick([-1n, -7n, 1n, int64Max, -int64Max]);
+    if (this.#chance(0.06)) return this.#pick([-1n, -7n, 1n, INT64_MAX, -INT64_MAX]);
     return this.#base + BigInt(this.below(this.#made + 4) - 2);
   }
 
@@ -349,17 +349,17 @@ class Generator {
     return undefinedOne ? this.#pick([5, 23, -1]) : this.below(5);
   }
 
-  /** The same call with bytes changed, cut off, added or repeated: often still a message, sometimes not. */
+  /** Changes, truncates, extends or repeats the request's bytes. The result may or may not be a valid message. */
   #damage(valid: Operation): Operation {
     const body = this.#damagedBody(valid.body);
     let request: Message | undefined;
     try {
       request = decodeMessage(methods[valid.method].request, body);
     } catch {
-      // Not a message any more: the servers refuse it as such.
+      // The body is no longer a valid message, so the servers reject it.
     }
-    if (request !== undefined && (isDeadly(request) || this.#splitsMembers(request))) return valid;
-    // Unknown what it became: whoever answers must have seen everything.
+    if (request !== undefined && (crashesEtcd(request) || this.#splitsMembers(request))) return valid;
+    // The request may now be a serializable read, so it must go to an up-to-date member.
     return { ...valid, body, request, local: true };
   }
 
@@ -399,12 +399,12 @@ class Generator {
 }
 
 /**
- * Whether a request would end a real server instead of being answered:
+ * Returns whether a request would crash etcd:
  * - an undefined sort target, before 3.6 (an undefined order is drawn on purpose elsewhere, where it is harmless);
  * - a transaction that deletes "from this key on" and then keeps the value or lease of a key it deleted: that overlap
  *   passes etcd's check for duplicate keys, and finding the key gone while executing is a panic on every member.
  */
-function isDeadly(message: Message): boolean {
+function crashesEtcd(message: Message): boolean {
   const found = { sort: false, fromKeyDelete: false, ignore: false };
   visit(message, (name, value, owner) => {
     if (name === 'sort_order') found.sort ||= typeof value === 'number' && (value < 0 || value > 2);
@@ -415,7 +415,7 @@ function isDeadly(message: Message): boolean {
   return found.sort || (found.fromKeyDelete && found.ignore);
 }
 
-/** Calls `see` for every field of a message and of the messages below it. */
+/** Calls `see` for every field of a message, recursively. */
 function visit(message: Message, see: (name: string, value: Value, owner: Message) => void): void {
   for (const [name, value] of Object.entries(message)) {
     if (value === undefined) continue;

@@ -1,9 +1,9 @@
 /**
- * A real Prometheus for tests and pictures, and what Grafana asks of it for a dashboard.
+ * Runs a real Prometheus for tests and charts, and evaluates a dashboard's queries as Grafana would.
  *
  *     dashboards/grafana/dashboards/*.json ──panelsOf──> title, unit, queries ──filled──> PromQL ──HTTP API──> samples
  *
- * It scrapes every second, keeps its data in its own directory, and is gone with the test.
+ * It scrapes every second and keeps its data in a temporary directory.
  */
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ export interface Sample {
   readonly value: number;
 }
 
-/** One line of a panel: its labels, and seconds and values in the order of time. */
+/** One series of a panel: its labels, and [seconds, value] pairs in time order. */
 export interface Line {
   readonly metric: Readonly<Record<string, string>>;
   readonly points: readonly (readonly [number, number])[];
@@ -29,7 +29,7 @@ export interface Alert {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** A panel of a dashboard's JSON, as far as somebody else than Grafana needs it. */
+/** The fields of a dashboard panel that the tests and charts use. */
 export interface Panel {
   readonly id: number;
   readonly type: string;
@@ -73,7 +73,7 @@ export function readDashboards(): Map<string, Dashboard> {
   return new Map(names.map(name => [name, JSON.parse(readFileSync(join(dashboardFolder, name), 'utf8')) as Dashboard]));
 }
 
-/** What Grafana puts in for its variables. The windows are short: they must be full soon after the start. */
+/** Substitutes Grafana's variables. The windows are short, so that they fill soon after the start. */
 export function filled(expression: string, instance: string): string {
   return expression
     .replaceAll('$job', 'etcd')
@@ -101,7 +101,7 @@ export class Prometheus {
     this.#server = server;
   }
 
-  /** Starts on what `kvorum dashboards` wrote to `directory`, with every interval there made a second. */
+  /** Starts Prometheus on the files that `kvorum dashboards` wrote to `directory`, with all intervals set to 1 s. */
   static async start(directory: string): Promise<Prometheus> {
     const config = join(directory, 'prometheus', 'prometheus.yml');
     writeFileSync(config, readFileSync(config, 'utf8').replaceAll(/_interval: \d+s/g, '_interval: 1s'));
@@ -116,18 +116,18 @@ export class Prometheus {
     return new Prometheus(`http://127.0.0.1:${port}`, server);
   }
 
-  /** The expression now. Rejects with Prometheus' own words when it is not valid. */
+  /** Runs an instant query. Rejects with Prometheus' error message if the expression is invalid. */
   async query(expression: string): Promise<Sample[]> {
-    const data = await this.#ask<{ result: { metric: Sample['metric']; value: [number, string] }[] }>('query', {
+    const data = await this.#get<{ result: { metric: Sample['metric']; value: [number, string] }[] }>('query', {
       query: expression,
     });
     return data.result.map(({ metric, value }) => ({ metric, value: Number(value[1]) }));
   }
 
-  /** The expression over time, every `step` seconds; from and to are Unix seconds. */
+  /** Runs a range query. `from` and `to` are Unix times, and `step` is in seconds. */
   async range(expression: string, from: number, to: number, step: number): Promise<Line[]> {
     const parameters = { query: expression, start: String(from), end: String(to), step: String(step) };
-    const data = await this.#ask<{ result: { metric: Sample['metric']; values: [number, string][] }[] }>(
+    const data = await this.#get<{ result: { metric: Sample['metric']; values: [number, string][] }[] }>(
       'query_range',
       parameters,
     );
@@ -139,7 +139,7 @@ export class Prometheus {
 
   /** Alerts that are pending or firing. */
   async alerts(): Promise<Alert[]> {
-    const data = await this.#ask<{ alerts: { labels: Record<string, string>; state: Alert['state'] }[] }>('alerts', {});
+    const data = await this.#get<{ alerts: { labels: Record<string, string>; state: Alert['state'] }[] }>('alerts', {});
     return data.alerts.map(({ labels, state }) => ({ name: labels.alertname ?? '', state, labels }));
   }
 
@@ -147,10 +147,10 @@ export class Prometheus {
     return this.#server.end();
   }
 
-  async #ask<Data>(path: string, parameters: Record<string, string>): Promise<Data> {
+  async #get<Data>(path: string, parameters: Record<string, string>): Promise<Data> {
     const response = await fetch(`${this.#url}/api/v1/${path}?${new URLSearchParams(parameters)}`);
-    const answer = (await response.json()) as { status: string; error?: string; data: Data };
-    if (answer.status !== 'success') throw new Error(`${answer.error}: ${parameters.query}`);
-    return answer.data;
+    const body = (await response.json()) as { status: string; error?: string; data: Data };
+    if (body.status !== 'success') throw new Error(`${body.error}: ${parameters.query}`);
+    return body.data;
   }
 }

@@ -1,7 +1,7 @@
 /**
- * A server under test as a child process: started, awaited by a line of its log, ended without trace.
+ * Runs a server under test as a child process and waits for its ready line.
  *
- * Children and directories are registered, so that they are gone when this process ends for whatever reason.
+ * Child processes and directories are registered, and cleaned up when this process exits.
  */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,24 +15,24 @@ import { patienceMs } from './patience.js';
 
 export interface ServerProcess {
   readonly pid: number;
-  /** Kills the process and resolves when it has ended. Its data is thrown away: a graceful end would save nothing. */
+  /** Kills the process and resolves when it has exited. Its data is discarded, so a graceful stop is unnecessary. */
   end(): Promise<void>;
 }
 
-const logTailLines = 30;
+const LOG_TAIL_LINES = 30;
 
-const living = new Set<ChildProcessByStdio<null, null, Readable>>();
+const children = new Set<ChildProcessByStdio<null, null, Readable>>();
 const directories = new Set<string>();
 
 process.once('exit', () => {
-  for (const child of living) child.kill('SIGKILL');
+  for (const child of children) child.kill('SIGKILL');
   for (const directory of directories) rmSync(directory, { recursive: true, force: true });
 });
 
 /**
- * Starts a program and resolves, with what `ready` made of it, at the first line on its stderr for which `ready` gives
- * something. Rejects with the last log lines when it ends before that or takes too long. A server that ends later
- * without being asked to leaves its last log lines on stderr. `variables` are added to its environment.
+ * Starts a program and resolves at the first stderr line for which `ready` returns a value. Rejects with the last log
+ * lines if the program exits first or times out. If the server exits unexpectedly later, its last log lines are printed
+ * to stderr. `variables` are added to its environment.
  */
 export async function startServer<T>(
   name: string,
@@ -43,15 +43,15 @@ export async function startServer<T>(
 ): Promise<{ server: ServerProcess; ready: T }> {
   const env = { ...environmentWithout('ETCD_'), ...variables };
   const child = spawn(program, flags, { stdio: ['ignore', 'ignore', 'pipe'], env });
-  living.add(child);
+  children.add(child);
   let ending = false;
   let serving = false;
   const tail: string[] = [];
   const closed = once(child, 'close').then(() => {
-    living.delete(child);
+    children.delete(child);
     const how = child.signalCode ?? `code ${child.exitCode}`;
     if (serving && !ending)
-      process.stderr.write(`${name} ended by itself (${how}); its last lines:\n${tail.join('\n')}\n`);
+      process.stderr.write(`${name} exited unexpectedly (${how}); its last lines:\n${tail.join('\n')}\n`);
     return how;
   });
   const end = async () => {
@@ -65,7 +65,7 @@ export async function startServer<T>(
       const timer = setTimeout(() => giveUp(`not ready after ${patienceMs} ms`), patienceMs);
       createInterface({ input: child.stderr }).on('line', line => {
         tail.push(line.slice(0, 2000));
-        if (tail.length > logTailLines) tail.shift();
+        if (tail.length > LOG_TAIL_LINES) tail.shift();
         const result = ready(line);
         if (result === undefined) return;
         clearTimeout(timer);
@@ -78,7 +78,7 @@ export async function startServer<T>(
           giveUp(`ended before it was ready (${how})`);
         },
         (error: Error) => {
-          living.delete(child);
+          children.delete(child);
           clearTimeout(timer);
           giveUp(error.message);
         },
@@ -91,7 +91,7 @@ export async function startServer<T>(
   }
 }
 
-/** A fresh directory that is removed by the returned function, or when this process ends. */
+/** Creates a temporary directory that is removed by `remove`, or when this process exits. */
 export async function ownDirectory(
   prefix: string,
   parent = tmpdir(),
@@ -105,7 +105,7 @@ export async function ownDirectory(
   return { path, remove };
 }
 
-/** This process's environment without the variables that would change the behaviour of the programs under test. */
+/** Returns this process's environment without the variables that would configure the programs under test. */
 export function environmentWithout(prefix: 'ETCD_' | 'ETCDCTL_'): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith(prefix)));
 }

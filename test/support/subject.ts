@@ -1,7 +1,7 @@
 /**
- * The cluster under test of the interop tests and the comparison: real etcd or kvorum, behind one interface.
+ * One interface for etcd and kvorum clusters, used by the interop tests and the benchmarks.
  *
- * kvorum is started as users start it, by its command in a process of its own, so that a test meets the whole program.
+ * kvorum is started through its command in a separate process, so that tests cover the whole program.
  */
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -15,18 +15,18 @@ export interface Subject {
   readonly name: string;
   /** Client addresses, `host:port`. */
   readonly endpoints: readonly string[];
-  /** The processes that do the work. */
+  /** The server processes. */
   readonly pids: readonly number[];
   stop(): Promise<void>;
 }
 
 export interface SubjectOptions {
   readonly members: 1 | 3;
-  /** Keep the data below this directory and write it durably; without it the data is temporary, on both. */
+  /** Parent directory for durable data. Without it, both servers use temporary data. */
   readonly parentDirectory?: string;
-  /** Further flags of the server, whichever it is. */
+  /** Additional flags for either server. */
   readonly flags?: readonly string[];
-  /** Further flags of kvorum's command. */
+  /** Additional flags for kvorum only. */
   readonly kvorumFlags?: readonly string[];
   /** Flags that set up TLS for clients, the same for both; with them the client URLs are https. */
   readonly tls?: readonly string[] | undefined;
@@ -45,7 +45,7 @@ export async function startSubject(family: Family, options: SubjectOptions): Pro
   };
 }
 
-/** Starts several clusters at once; when one does not start, none is left. */
+/** Starts several clusters concurrently. If one fails to start, the others are stopped. */
 export async function startSubjects(families: readonly Family[], options: SubjectOptions): Promise<Subject[]> {
   const outcomes = await Promise.allSettled(families.map(family => startSubject(family, options)));
   const started = outcomes.flatMap(outcome => (outcome.status === 'fulfilled' ? [outcome.value] : []));
@@ -62,10 +62,10 @@ async function startKvorum(options: SubjectOptions): Promise<Subject> {
   const storage =
     options.parentDirectory === undefined ? ['--ephemeral'] : ['--data-dir', join(directory.path, 'data')];
   const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
-  const furtherFlags = [...(options.flags ?? []), ...(options.kvorumFlags ?? []), ...(options.tls ?? [])];
+  const extraFlags = [...(options.flags ?? []), ...(options.kvorumFlags ?? []), ...(options.tls ?? [])];
   const members = ['--members', String(options.members)];
-  const flags = [command, ...members, '--listen-client-urls', urls, ...storage, ...furtherFlags];
-  // Killed, it cannot remove its ephemeral data: that lies in a directory which is removed.
+  const flags = [command, ...members, '--listen-client-urls', urls, ...storage, ...extraFlags];
+  // A killed server cannot remove its ephemeral data, so put that in a directory that is removed here.
   const variables = { TMPDIR: directory.path };
   const { server, ready } = await startServer('kvorum', process.execPath, flags, endpointsOfReadyLine, variables);
   const stop = async () => {
@@ -75,7 +75,7 @@ async function startKvorum(options: SubjectOptions): Promise<Subject> {
   return { family: 'kvorum', name: 'kvorum', endpoints: ready, pids: [server.pid], stop };
 }
 
-/** The members' addresses from the log line that ends the start. */
+/** Parses the members' addresses from the ready log line. */
 function endpointsOfReadyLine(line: string): string[] | undefined {
   if (!line.includes('"ready to serve client requests"')) return undefined;
   const { members } = JSON.parse(line) as { members: { endpoint: string }[] };

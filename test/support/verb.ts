@@ -1,17 +1,15 @@
-/**
- * A verb of the `kvorum` command in this process: one of its own takes a hundred times as long.
- */
+/** Runs a `kvorum` subcommand in this process, which is about 100 times faster than spawning it. */
 import type { Printer } from '../../src/cli/arguments.js';
 
 export interface VerbEnd {
   readonly code: number;
-  /** Standard output as it came, and as text. */
+  /** Standard output as bytes. `out` is the same as text. */
   readonly bytes: Buffer;
   readonly out: string;
   readonly error: string;
 }
 
-/** Runs a verb and resolves with its exit code and what it printed. Rejects as the verb does. */
+/** Runs a subcommand and resolves with its exit code and output. Rejects if the subcommand does. */
 export async function runVerb(
   verb: (args: readonly string[], print: Printer) => Promise<number>,
   ...args: readonly string[]

@@ -1,9 +1,9 @@
 /**
  * Seeded random watch programs for differential tests: writes, and watchers that come and go on several streams.
  *
- * As in programs.ts a program is a pure function of (seed, base revision): the same seed with another base is the same
- * program at another place of the store's history. The keys are few and the ranges meet, so that most writes concern
- * several watchers; start revisions lie around the program's own, before, at and behind what is compacted.
+ * As in programs.ts, a program is a pure function of (seed, base revision). There are few keys and the ranges overlap,
+ * so most writes affect several watchers. Start revisions are near the program's own, and fall before, at and after the
+ * compacted revision.
  */
 import { Prng } from '../../src/base/prng.js';
 import { describeMessage, type Message } from './messages.js';
@@ -11,7 +11,7 @@ import { type Operation, operation, programLeases } from './programs.js';
 
 export type WatchStep =
   | { readonly kind: 'write'; readonly operation: Operation }
-  /** Compacts to so many revisions before the newest. */
+  /** Compacts at `behind` revisions before the latest. */
   | { readonly kind: 'compact'; readonly behind: bigint }
   | { readonly kind: 'create'; readonly stream: number; readonly request: Message }
   | { readonly kind: 'cancel'; readonly stream: number; readonly id: bigint }
@@ -22,8 +22,8 @@ export interface WatchProgramOptions {
   readonly stepsMax: number;
 }
 
-const names = ['a', 'aa', 'ab', 'b', 'b\0', 'c', 'd', '\0', '\xff', '\xff\xff'];
-const keys = names.map(name => Buffer.from(name, 'latin1'));
+const NAMES = ['a', 'aa', 'ab', 'b', 'b\0', 'c', 'd', '\0', '\xff', '\xff\xff'];
+const keys = NAMES.map(name => Buffer.from(name, 'latin1'));
 const nothing = Buffer.alloc(0);
 const fromKey = Buffer.from([0]);
 
@@ -90,7 +90,7 @@ class Generator {
     return operation('Txn', { success });
   }
 
-  /** A lease is revoked and granted anew: its keys go in one revision. */
+  /** Revokes or regrants a lease. A revocation deletes all its keys in one revision. */
   #lease(): Operation {
     const id = this.#pick(programLeases);
     return this.#chance(0.6) ? operation('LeaseRevoke', { ID: id }) : operation('LeaseGrant', { ID: id, TTL: 3600n });
@@ -116,7 +116,7 @@ class Generator {
     };
   }
 
-  /** None below zero: older releases take it (etcd pull request 20693), and other watchers then miss events. */
+  /** Never negative: older releases accept that (etcd pull request 20693), and other watchers then miss events. */
   #start(): bigint {
     const dice = this.below(100);
     if (dice < 35) return 0n;

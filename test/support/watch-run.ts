@@ -1,17 +1,16 @@
 /**
- * One watch program on one server: what its watchers see, made comparable.
+ * Runs one watch program on one server and records what its watchers receive, in a comparable form.
  *
  *   every stream   a recorder first: a watcher of the whole key space, whose events are the history
- *   a write        is made and not waited for in the streams: events come in bursts
- *   a control      (create, cancel, progress, compact) is asked for once everything due has come, and awaited
+ *   a write        does not wait for its events, so events arrive in bursts
+ *   a control      (create, cancel, progress, compact) is sent once all expected events have arrived, and awaited
  *
- * What is due follows from the history: the events of a watcher's range from its start on. So nothing is compared that
- * time decides, and nothing is waited for by the clock. Whether a server has caught up all watchers cannot be seen
- * from outside; a probe, one more watcher that begins in the past and gets its event, shows that a round of catching up
- * has passed.
+ * The expected events follow from the history: those in a watcher's range from its start revision on. The comparison
+ * therefore does not depend on timing, and there are no sleeps. A client cannot see whether the server has synced all
+ * watchers, so a probe is used: an extra watcher that starts in the past. Its event shows that a sync round has run.
  *
- * How events are spread over responses is not compared but checked: per watcher in order, each once, a revision in one
- * response unless fragments were allowed, the header never behind the events.
+ * The grouping of events into responses is not compared, but checked: each watcher gets its events in order and exactly
+ * once, a revision is not split unless fragments were requested, and the header's revision is never below the events'.
  */
 import type { Family, Outcome, Side } from './differential.js';
 import type { GrpcStream } from './grpc-client.js';
@@ -19,56 +18,56 @@ import { decodeMessage, describeMessage, encodeMessage, type Message } from './m
 import { operation, programLeases } from './programs.js';
 import type { WatchStep } from './watch-programs.js';
 
-/** One compared cluster: calls go to its first member, each stream to any. */
+/** A cluster under comparison. Unary calls go to its first member, and each stream to any member. */
 export interface WatchSide {
   readonly side: Side;
   openWatch(stream: number): WatchWire;
 }
 
-/** What a stream has to do for a program. */
+/** The stream operations that a program needs. */
 export type WatchWire = Pick<GrpcStream, 'send' | 'cancel' | 'status'> & AsyncIterable<Buffer>;
 
-/** A watcher from its creation on. */
+/** The record of one watcher. */
 export interface WatcherLog {
   readonly request: Message;
   readonly id: bigint;
-  /** The first revision it is for. */
+  /** The first revision that the watcher covers. */
   readonly start: bigint;
-  /** What was compacted when it was created. */
+  /** The compacted revision when the watcher was created. */
   readonly compacted: bigint;
   readonly events: Message[];
 }
 
-/** An answer on a stream that is no event. */
+/** A watch response without events. */
 export interface Control {
   readonly response: Message;
-  /** For a progress answer that newer releases do not give. */
+  /** Set for a progress response that newer releases withhold. */
   readonly early: Early | undefined;
 }
 
-/** Why progress is not told: a watcher is cancelled by a compaction, or begins at a revision that is still to come. */
+/** Why progress is withheld: a watcher was canceled by a compaction, or starts at a future revision. */
 export type Early = 'overtaken' | 'future';
 
 export interface WatchObservation {
   readonly family: Family;
   readonly writes: readonly Outcome[];
   readonly streams: readonly { readonly controls: readonly Control[]; readonly watchers: readonly WatcherLog[] }[];
-  /** What no server may do, whatever the other does. */
+  /** Violations of the watch guarantees, independent of any comparison. */
   readonly complaints: readonly string[];
-  /** How many responses were parts of one. */
+  /** Number of responses that were fragments. */
   readonly fragments: number;
 }
 
-const recorderId = 1_000_000n;
-const probeId = 1_000_001n;
-/** Shorter than elsewhere: a difference is shrunk by waiting for what does not come. */
-const patienceMs = 60_000;
+const RECORDER_ID = 1_000_000n;
+const PROBE_ID = 1_000_001n;
+/** Shorter than the usual timeout, because shrinking a difference waits for events that never arrive. */
+const TIMEOUT_MS = 60_000;
 const everything = { key: Buffer.from([0]), range_end: Buffer.from([0]) };
 const probeKey = Buffer.from('probe');
-const noPut = 0;
-const noDelete = 1;
+const NO_PUT = 0;
+const NO_DELETE = 1;
 
-/** Empties and compacts the store, runs the program made for its revision, and ends the streams. */
+/** Empties and compacts the store, runs the program for its revision, and closes the streams. */
 export async function runWatchProgram(
   { side, openWatch }: WatchSide,
   streams: number,
@@ -102,7 +101,7 @@ class WatchRun {
     const { response } = await this.#call('Range', everything);
     const before = (response!.header as Message).revision as bigint;
     for (const stream of this.#streams) {
-      await stream.create({ ...everything, watch_id: recorderId }, before + 1n, 0n);
+      await stream.create({ ...everything, watch_id: RECORDER_ID }, before + 1n, 0n);
       stream.newest = before;
     }
     await this.#write('DeleteRange', everything);
@@ -142,7 +141,7 @@ class WatchRun {
     await stream.create(step.request, this.#newest, this.#compacted);
   }
 
-  /** Everyone is caught up before: who is not, and is overtaken, may be told of the compaction or not. */
+  /** Syncs all watchers first, because an unsynced watcher may or may not be canceled by the compaction. */
   async #compact(behind: bigint): Promise<void> {
     await this.#write('Put', { key: probeKey });
     await this.#write('DeleteRange', { key: probeKey });
@@ -152,18 +151,18 @@ class WatchRun {
     const outcome = await this.#call('Compact', { revision, physical: true });
     this.#writes.push(outcome);
     if (outcome.status === 0) this.#compacted = revision;
-    // Seen on every stream, this tells that every member has compacted.
+    // Once every stream has received this put, every member has applied the compaction.
     await this.#write('Put', { key: probeKey });
     await this.#settle();
   }
 
-  /** Waits until every stream has got everything that is due. */
+  /** Waits until every stream has received all expected events. */
   async #settle(): Promise<void> {
     const revision = this.#newest;
     await Promise.all(this.#streams.map(stream => stream.settled(revision, this.#side.family !== 'etcd-3.4')));
   }
 
-  /** Waits until the server has caught up all watchers: see above. */
+  /** Waits until the server has synced all watchers. See the comment at the top. */
   async #probe(): Promise<void> {
     await this.#write('Put', { key: probeKey });
     await this.#settle();
@@ -185,7 +184,7 @@ class WatchRun {
   }
 }
 
-/** One stream: its watchers by id, what they got, and what they have to get. */
+/** One watch stream, with the received and expected events of its watchers. */
 class WatchedStream {
   readonly controls: Control[] = [];
   readonly watchers: WatcherLog[] = [];
@@ -193,12 +192,12 @@ class WatchedStream {
   fragments = 0;
   readonly #stream: WatchWire;
   readonly #title: string;
-  /** Watchers that the client has not cancelled, by id; the last one created for an id. */
-  readonly #living = new Map<bigint, WatcherLog>();
-  readonly #cancelled = new Set<WatcherLog>();
-  /** Watchers whose last response goes on in the next. */
+  /** The latest watcher for each ID, unless the client has canceled it. */
+  readonly #active = new Map<bigint, WatcherLog>();
+  readonly #canceled = new Set<WatcherLog>();
+  /** Watchers whose last response was a fragment. */
   readonly #cut = new Set<bigint>();
-  /** Newest revision that the recorder has shown, and all of its events. */
+  /** The latest revision that the recorder has received. `#history` holds all its events. */
   newest = 0n;
   readonly #history: Message[] = [];
   #creating: { request: Message; revision: bigint; compacted: bigint } | undefined;
@@ -221,38 +220,38 @@ class WatchedStream {
   async create(request: Message, revision: bigint, compacted: bigint): Promise<void> {
     this.#creating = { request, revision, compacted };
     this.#send({ create_request: request });
-    await this.#until(() => this.#creating === undefined, 'the answer to a create');
+    await this.#until(() => this.#creating === undefined, 'the create response');
   }
 
   async cancel(id: bigint): Promise<void> {
-    const known = this.#living.has(id);
+    const known = this.#active.has(id);
     this.#send({ cancel_request: { watch_id: id } });
-    if (known) await this.#until(() => !this.#living.has(id), `the answer to the cancel of ${id}`);
+    if (known) await this.#until(() => !this.#active.has(id), `the cancel response for ${id}`);
   }
 
   async progress(revision: bigint, family: Family): Promise<void> {
-    const watchers = [...this.#living.values()];
-    const overtaken = watchers.some(log => this.#cancelled.has(log));
+    const watchers = [...this.#active.values()];
+    const overtaken = watchers.some(log => this.#canceled.has(log));
     const future = watchers.some(log => startOf(log.request) > revision);
     this.#early = overtaken ? 'overtaken' : future ? 'future' : undefined;
     const count = this.controls.length;
     this.#send({ progress_request: {} });
     const answers = this.#early === undefined || answersEarly(family, this.#early);
-    if (answers) await this.#until(() => this.controls.length > count, 'a progress answer');
+    if (answers) await this.#until(() => this.controls.length > count, 'a progress response');
   }
 
   async probe(revision: bigint): Promise<void> {
-    this.#send({ create_request: { ...everything, start_revision: revision, watch_id: probeId } });
+    this.#send({ create_request: { ...everything, start_revision: revision, watch_id: PROBE_ID } });
     await this.#until(() => this.#probed === revision, 'the event of the probe');
-    this.#send({ cancel_request: { watch_id: probeId } });
+    this.#send({ cancel_request: { watch_id: PROBE_ID } });
     await this.#until(() => this.#probed === 0n, 'the end of the probe');
   }
 
-  /** Resolves when the history is known up to `revision` and every watcher has got its part of it. */
+  /** Resolves when the history is known up to `revision` and every watcher has received its events. */
   async settled(revision: bigint, keepsTombstones: boolean): Promise<void> {
     await this.#until(() => this.newest >= revision, `the recorder at ${revision}`);
-    for (const log of this.#living.values()) {
-      if (isOvertaken(log)) await this.#until(() => this.#cancelled.has(log), `the cancel of overtaken ${log.id}`);
+    for (const log of this.#active.values()) {
+      if (isOvertaken(log)) await this.#until(() => this.#canceled.has(log), `the cancel of overtaken ${log.id}`);
       else {
         const due = this.#history.filter(event => isDue(log, event, keepsTombstones)).length;
         await this.#until(() => log.events.length >= due, `${due} events of watcher ${log.id}`);
@@ -278,10 +277,10 @@ class WatchedStream {
   #take(response: Message, bytes: number): void {
     const id = response.watch_id as bigint;
     const events = response.events as Message[];
-    if (id === recorderId && !response.created) {
+    if (id === RECORDER_ID && !response.created) {
       this.#history.push(...events);
       this.newest = (events.at(-1)!.kv as Message).mod_revision as bigint;
-    } else if (id === probeId) {
+    } else if (id === PROBE_ID) {
       if (events.length > 0) this.#probed = (events[0]!.kv as Message).mod_revision as bigint;
       if (response.canceled) this.#probed = 0n;
     } else if (events.length > 0) this.#takeEvents(response, events, bytes);
@@ -294,25 +293,25 @@ class WatchedStream {
       const { request, revision, compacted } = this.#creating;
       this.#creating = undefined;
       if (!response.canceled) {
-        const asked = startOf(request);
-        const log = { request, id, start: asked === 0n ? revision + 1n : asked, compacted, events: [] };
-        if (id !== recorderId) {
-          this.#living.set(id, log);
+        const requested = startOf(request);
+        const log = { request, id, start: requested === 0n ? revision + 1n : requested, compacted, events: [] };
+        if (id !== RECORDER_ID) {
+          this.#active.set(id, log);
           this.watchers.push(log);
         }
       }
     } else if (response.canceled) {
-      const log = this.#living.get(id);
-      if (log !== undefined && response.compact_revision !== 0n) this.#cancelled.add(log);
-      else this.#living.delete(id);
+      const log = this.#active.get(id);
+      if (log !== undefined && response.compact_revision !== 0n) this.#canceled.add(log);
+      else this.#active.delete(id);
     }
     const progress = id === -1n && !response.created && !response.canceled;
-    if (id !== recorderId) this.controls.push({ response, early: progress ? this.#early : undefined });
+    if (id !== RECORDER_ID) this.controls.push({ response, early: progress ? this.#early : undefined });
   }
 
   #takeEvents(response: Message, events: readonly Message[], bytes: number): void {
     const id = response.watch_id as bigint;
-    const log = this.#living.get(id);
+    const log = this.#active.get(id);
     const complain = (text: string) => this.complaints.push(`${this.#title}, watcher ${id}: ${text}`);
     if (log === undefined) return void complain(`events without a watcher: ${describeMessage(events)}`);
     const revisionOf = (event: Message | undefined) =>
@@ -326,8 +325,9 @@ class WatchedStream {
     }
     const { revision } = response.header as Message;
     if ((revision as bigint) < revisionOf(events.at(-1))) complain(`header revision ${revision} behind its events`);
-    if (response.fragment && !log.request.fragment) complain('a fragment that was not asked for');
-    if (log.request.fragment && bytes > fragmentBytesMax && events.length > 1) complain(`a response of ${bytes} bytes`);
+    if (response.fragment && !log.request.fragment) complain('unrequested fragment');
+    if (log.request.fragment && bytes > FRAGMENT_BYTES_MAX && events.length > 1)
+      complain(`a response of ${bytes} bytes`);
     if (response.fragment) {
       this.#cut.add(id);
       this.fragments++;
@@ -336,12 +336,12 @@ class WatchedStream {
   }
 
   async #until(condition: () => boolean, what: string): Promise<void> {
-    const deadline = performance.now() + patienceMs;
-    const timer = setTimeout(() => this.#changed(), patienceMs + 1);
+    const deadline = performance.now() + TIMEOUT_MS;
+    const timer = setTimeout(() => this.#changed(), TIMEOUT_MS + 1);
     try {
       while (!condition()) {
         if (this.#over) throw new Error(`${this.#title} ended before ${what}: ${this.complaints.join('\n')}`);
-        if (performance.now() > deadline) throw new Error(`${this.#title}: ${what} does not come`);
+        if (performance.now() > deadline) throw new Error(`${this.#title}: timed out waiting for ${what}`);
         await new Promise<void>(resolve => {
           this.#changed = resolve;
         });
@@ -352,10 +352,10 @@ class WatchedStream {
   }
 }
 
-/** The largest request, and half a MiB: where servers begin to cut. */
-const fragmentBytesMax = 1_572_864 + 512 * 1024;
+/** The response size at which servers start to fragment: the request limit plus 512 KiB. */
+const FRAGMENT_BYTES_MAX = 1_572_864 + 512 * 1024;
 
-/** Whether a release answers a progress request that newer ones leave unanswered. */
+/** Returns whether a release responds to a progress request that newer releases ignore. */
 export function answersEarly(family: Family, early: Early): boolean {
   return family === 'etcd-3.4' || (family === 'etcd-3.5' && early === 'future');
 }
@@ -364,16 +364,16 @@ function startOf(request: Message): bigint {
   return (request.start_revision as bigint | undefined) ?? 0n;
 }
 
-/** Begins at what was compacted already: the server cancels it. */
+/** Returns whether a watcher starts at a compacted revision, in which case the server cancels it. */
 function isOvertaken(log: WatcherLog): boolean {
   return log.start < log.compacted;
 }
 
-/** Whether an event of the history is one of the watcher's. */
+/** Returns whether a watcher should receive an event of the history. */
 function isDue({ request, start, compacted }: WatcherLog, event: Message, keepsTombstones: boolean): boolean {
   const { key, mod_revision: revision } = event.kv as { key: Buffer; mod_revision: bigint };
   const filters = (request.filters ?? []) as readonly number[];
-  if (revision < start || filters.includes(event.type === 0 ? noPut : noDelete)) return false;
+  if (revision < start || filters.includes(event.type === 0 ? NO_PUT : NO_DELETE)) return false;
   if (revision === compacted && event.type === 1 && !keepsTombstones) return false;
   const first = (request.key as Buffer).length === 0 ? Buffer.from([0]) : (request.key as Buffer);
   const end = (request.range_end as Buffer | undefined) ?? Buffer.alloc(0);

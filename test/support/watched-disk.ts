@@ -1,7 +1,7 @@
-/** A disk whose writes a test hears of before they are made: it may throw, and they fail. */
+/** A disk that calls a hook before each write. If the hook throws, the write fails. */
 import type { Disk, EnvironmentOptions } from '../../src/member/store/disk.js';
 
-/** `files`: a write to a file. The others: a commit, which has begun. */
+/** `what` is `files` for a file write. Otherwise it names the environment whose commit has begun. */
 export type BeforeWrite = (what: 'files' | EnvironmentOptions['what']) => void;
 
 export function watchedDisk(disk: Disk, beforeWrite: BeforeWrite): Disk {

@@ -1,15 +1,15 @@
 /**
- * A little of everything that a dashboard shows, until it is stopped: puts, transactions, reads, deletes, leases, open
- * watches, and a call that is refused. Over the network, for clients' bytes are counted there.
+ * A mixed workload that fills every dashboard panel: puts, transactions, reads, deletes, leases, open watches and a
+ * rejected call. It uses the network, because client bytes are only counted there.
  */
 import { connect, type EtcdClient, EtcdError } from 'kvorum';
 
 export interface Workload {
-  /** Ends it, and resolves with what failed meanwhile. */
+  /** Stops the workload and resolves with the errors that occurred. */
   stop(): Promise<readonly EtcdError[]>;
 }
 
-/** Starts it with one client an endpoint; `pauseMs` is between a client's rounds of eight calls. */
+/** Starts the workload with one client per endpoint. Each pauses `pauseMs` between rounds of eight calls. */
 export async function startWorkload(endpoints: readonly string[], pauseMs: number): Promise<Workload> {
   const clients = endpoints.map(endpoint => connect({ endpoints: [endpoint] }));
   const failures: EtcdError[] = [];
