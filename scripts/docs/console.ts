@@ -36,12 +36,12 @@ try {
   await page.waitForTimeout(20_000);
 
   const old = cluster.leader()?.name as string;
-  await page.getByRole('button', { name: /^Cut off/ }).click();
+  await page.getByRole('button', { name: /^Isolate/ }).click();
   const next = page.getByRole('heading', { level: 1, name: /leads term/ }).filter({ hasNotText: old });
   await next.waitFor();
-  await page.getByText(/that no majority has/).waitFor();
+  await page.getByText(/uncommitted entr(y|ies)/).waitFor();
   await go(page, 'log');
-  await page.getByText('The members disagree').waitFor();
+  await page.getByText('The logs have diverged').waitFor();
   await take(page, 'log');
   await go(page, '');
   await page.mouse.move(0, 0);
@@ -49,10 +49,10 @@ try {
 
   await go(page, '');
   await page
-    .getByRole('button', { name: /^Mend every link/ })
+    .getByRole('button', { name: /^Heal all links/ })
     .first()
     .click();
-  await page.getByText(/Any one of them may fail/).waitFor();
+  await page.getByText(/The cluster tolerates 1 member failure/).waitFor();
   await go(page, 'keys?prefix=&key=config/flags');
   await page
     .getByRole('button', { name: /version/ })

@@ -1,31 +1,31 @@
 /**
- * The console: the page that `kvorum start --lab` serves. Preact draws it, signals say what to draw anew.
+ * The web console that `kvorum start --lab` serves, built with Preact and signals.
  *
- *     lab/      the way to the lab, and what was heard of the cluster
- *     words/    pure: state in words, values, differences, recordings as tests
- *     parts/    what every view is made of
- *     cluster/  log/  keys/  watches/  writes/     a folder for each view
+ *     lab/          the API client and the state received from the cluster
+ *     format/       pure functions: status summary, values, diffs, test generation
+ *     components/   components that the views share
+ *     cluster/  log/  keys/  watches/  writes/     one folder per view
  *
- * One colour, and it means one thing: agreed (style.css). Nothing of the cluster is ever taken for HTML: the browser
- * itself refuses it, by the policy that the page is served with.
+ * The single accent color marks what a quorum agrees on (style.css). Cluster data is never interpreted as HTML; the
+ * page's Content Security Policy enforces this.
  */
 import { signal } from '@preact/signals';
 import { type ComponentType, render } from 'preact';
 import { Cluster } from './cluster/cluster.js';
 import { Recorder } from './cluster/recorder.js';
+import { linkTo, route } from './components/route.js';
+import { formatCount } from './format/numbers.js';
 import type { State } from './lab/answers.js';
-import { logOut, user } from './lab/ask.js';
-import { connection, problem, state } from './lab/store.js';
-import { linkTo, route } from './parts/route.js';
-import { count } from './words/numbers.js';
+import { logOut, user } from './lab/api.js';
+import { connection, errorMessage, state } from './lab/store.js';
 
 interface View {
   readonly title: string;
   readonly load: () => Promise<ComponentType<State>>;
 }
 
-/** The first view comes with the page, the others when they are opened. */
-const views: Readonly<Record<string, View>> = {
+/** The first view is in the main bundle; the others are loaded on demand. */
+const VIEWS: Readonly<Record<string, View>> = {
   '': { title: 'Cluster', load: async () => Cluster },
   log: { title: 'Log', load: async () => (await import('./log/log.js')).Log },
   keys: { title: 'Keys', load: async () => (await import('./keys/keys.js')).Keys },
@@ -33,28 +33,28 @@ const views: Readonly<Record<string, View>> = {
   writes: { title: 'Writes', load: async () => (await import('./writes/writes.js')).Writes },
 };
 
-const shown = signal<{ readonly name: string; readonly View: ComponentType<State> }>({ name: '', View: Cluster });
+const currentView = signal<{ readonly name: string; readonly View: ComponentType<State> }>({ name: '', View: Cluster });
 
 route.subscribe(async ({ view }) => {
-  const name = Object.hasOwn(views, view) ? view : '';
-  const { title, load } = views[name] as View;
+  const name = Object.hasOwn(VIEWS, view) ? view : '';
+  const { title, load } = VIEWS[name] as View;
   const View = await load();
   document.title = `${title} · kvorum`;
-  if (shown.value.name !== name) shown.value = { name, View };
+  if (currentView.value.name !== name) currentView.value = { name, View };
 });
 
 function Page() {
-  const { name, View } = shown.value;
-  const now = state.value;
+  const { name, View } = currentView.value;
+  const clusterState = state.value;
   return (
     <>
       <button type="button" class="skip" onClick={() => document.getElementById('main')?.focus()}>
-        Skip to the view
+        Skip to main content
       </button>
       <header class="top">
         <strong>kvorum</strong>
         <nav aria-label="Views">
-          {Object.entries(views).map(([view, { title }]) => (
+          {Object.entries(VIEWS).map(([view, { title }]) => (
             <a key={view} href={linkTo(view)} aria-current={view === name ? 'page' : undefined}>
               {title}
             </a>
@@ -67,16 +67,16 @@ function Page() {
         )}
         <Revision />
       </header>
-      <div class={name === '' ? 'room with-recorder' : 'room'}>
+      <div class={name === '' ? 'layout with-recorder' : 'layout'}>
         <main id="main" tabIndex={-1}>
-          {now === null ? <Waiting /> : <View {...now} />}
+          {clusterState === null ? <Waiting /> : <View {...clusterState} />}
         </main>
-        {name === '' && now !== null && <Recorder {...now} />}
+        {name === '' && clusterState !== null && <Recorder {...clusterState} />}
       </div>
-      {problem.value !== null && (
+      {errorMessage.value !== null && (
         <p class="problem" role="alert">
-          {problem.value}
-          <button type="button" onClick={() => (problem.value = null)}>
+          {errorMessage.value}
+          <button type="button" onClick={() => (errorMessage.value = null)}>
             Close
           </button>
         </p>
@@ -89,24 +89,24 @@ function Revision() {
   if (connection.value === 'lost') {
     return (
       <p class="revision" role="status">
-        Connection lost. Trying again.
+        Connection lost. Reconnecting.
       </p>
     );
   }
   return (
     <p class="revision">
-      revision <b>{count(state.value?.revision)}</b>
+      revision <b>{formatCount(state.value?.revision)}</b>
     </p>
   );
 }
 
 function Waiting() {
-  if (connection.value !== 'refused') return <p class="empty">Looking for the cluster.</p>;
+  if (connection.value !== 'refused') return <p class="empty">Connecting to the cluster.</p>;
   return (
     <>
-      <h1>This page needs its token</h1>
-      <p class="why">
-        Open the whole address that <code>kvorum start --lab</code> printed, with what stands behind the #.
+      <h1>Missing or invalid token</h1>
+      <p class="details">
+        Open the full URL that <code>kvorum start --lab</code> printed, including the part after the #.
       </p>
     </>
   );

@@ -1,4 +1,4 @@
-/** The console in a real browser, on a real cluster: who leads, what a click does, what it becomes. */
+/** The Cluster view in a real browser against a real cluster: status, actions and their recording. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { Cluster } from '../../src/host/cluster/cluster.js';
@@ -12,43 +12,43 @@ after(async () => {
   await cluster.close();
 });
 
-test('three members are there, clicks cut the leader off, and the next one shows', async t => {
+test('the Cluster view shows three members, and a new leader after the links of the old one are cut', async t => {
   const browser = await openBrowser(t);
   if (browser === undefined) return;
   const { page, complaints } = await openPage(browser, lab.url);
   const old = cluster.leader()?.name as string;
   await page.getByRole('heading', { name: new RegExp(`^${old} leads term \\d+$`) }).waitFor();
   assert.equal(await page.getByRole('button', { name: /^m\d, (leader|follower), term/ }).count(), 3);
-  assert.equal(await page.getByRole('img', { name: /^m\d: .* committed/ }).count(), 3, 'a log each');
+  assert.equal(await page.getByRole('img', { name: /^m\d: .* committed/ }).count(), 3, 'one log per member');
 
   for (const other of ['m1', 'm2', 'm3'].filter(name => name !== old)) {
     const [from, to] = [old, other].sort();
     await page.getByRole('button', { name: new RegExp(`^Link between ${from} and ${to}, .*: cut it$`) }).click();
-    await page.getByRole('button', { name: `Link between ${from} and ${to}, cut: mend it` }).waitFor();
+    await page.getByRole('button', { name: `Link between ${from} and ${to}, cut: reconnect it` }).waitFor();
   }
-  const heading = page.getByRole('heading', { level: 1, name: /leads term/ }).filter({ hasNotText: old });
+  const heading = page.getByRole('heading', { level: 1, name: /isLeaderLink term/ }).filter({ hasNotText: old });
   const [, next] = /^(m\d) leads/.exec((await heading.textContent()) ?? '') ?? [];
   assert.notEqual(next, undefined);
   assert.notEqual(next, old);
   await page.getByText(new RegExp(`^${next} leads term \\d+, [\\d.]+ s later$`)).waitFor();
-  assert.equal((await page.getByText(/^kvorum lab cut m\d m\d$/).count()) >= 2, true, 'what was done is written down');
+  assert.equal((await page.getByText(/^kvorum lab cut m\d m\d$/).count()) >= 2, true, 'the actions are recorded');
 
   await page
-    .getByRole('button', { name: /^Mend every link/ })
+    .getByRole('button', { name: /^Heal all links/ })
     .first()
     .click();
-  await page.getByText('Any one of them may fail and writes go on.').waitFor();
+  await page.getByText('The cluster tolerates 1 member failure.').waitFor();
   assert.deepEqual(complaints, []);
 });
 
-test('it is used by keyboard, fits a narrow window, and turns dark with the system', async t => {
+test('the console works by keyboard, fits a narrow window and follows the system color scheme', async t => {
   const browser = await openBrowser(t);
   if (browser === undefined) return;
   const { page, complaints } = await openPage(browser, lab.url);
   const link = page.getByRole('button', { name: /^Link between m1 and m2/ });
   await link.focus();
   await page.keyboard.press('Enter');
-  await page.getByRole('button', { name: 'Link between m1 and m2, cut: mend it' }).waitFor();
+  await page.getByRole('button', { name: 'Link between m1 and m2, cut: reconnect it' }).waitFor();
   await page.keyboard.press('Enter');
   await page.getByRole('button', { name: /^Link between m1 and m2, .*: cut it$/ }).waitFor();
   await page.getByRole('radio', { name: 'Shell' }).focus();
@@ -62,9 +62,9 @@ test('it is used by keyboard, fits a narrow window, and turns dark with the syst
     await page.getByRole('heading', { level: 1 }).waitFor();
     assert.ok(Number(await page.evaluate('document.documentElement.scrollWidth')) <= 390, `${name} fits`);
   }
-  const ground = (): Promise<unknown> => page.evaluate('getComputedStyle(document.body).backgroundColor');
-  const light = await ground();
+  const background = (): Promise<unknown> => page.evaluate('getComputedStyle(document.body).backgroundColor');
+  const light = await background();
   await page.emulateMedia({ colorScheme: 'dark' });
-  assert.notEqual(await ground(), light);
+  assert.notEqual(await background(), light);
   assert.deepEqual(complaints, []);
 });

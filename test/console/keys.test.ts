@@ -1,4 +1,4 @@
-/** Keys in the console: pages, a key's past, edits that overwrite nobody, and text that stays text. */
+/** The Keys view: pagination, history, conflicting edits and HTML escaping. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { Cluster } from '../../src/host/cluster/cluster.js';
@@ -13,7 +13,7 @@ after(async () => {
   await cluster.close();
 });
 
-test('a key is edited, its past is walked, and nobody is overwritten', async t => {
+test('the Keys view edits a key, shows its history and does not overwrite a concurrent change', async t => {
   const browser = await openBrowser(t);
   if (browser === undefined) return;
   const { revision } = await client.put('config/flags', '{"shards":3,"banner":null}');
@@ -32,16 +32,16 @@ test('a key is edited, its past is walked, and nobody is overwritten', async t =
 
   await page.getByRole('button', { name: `${revision} created` }).click();
   await page.getByText('"shards": 3,').waitFor();
-  await page.getByLabel('Changes are marked since').selectOption({ index: 1 });
+  await page.getByLabel('Compare with').selectOption({ index: 1 });
   await page.getByText('- "shards": 4,').waitFor();
-  assert.equal(await page.getByRole('button', { name: 'Edit' }).count(), 0, 'the past is not edited');
+  assert.equal(await page.getByRole('button', { name: 'Edit' }).count(), 0, 'an old revision cannot be edited');
 
   await page.getByRole('button', { name: 'version 2' }).click();
   await page.getByRole('button', { name: 'Edit' }).click();
   await client.put('config/flags', 'mine');
   await field.fill('yours');
   await page.getByRole('button', { name: 'Save' }).click();
-  await page.getByText('Not saved: somebody has changed this key').waitFor();
+  await page.getByText('Not saved: the key was modified').waitFor();
   assert.equal((await client.get('config/flags'))?.value, 'mine');
   assert.deepEqual(complaints, []);
 });
@@ -61,7 +61,7 @@ test('older revisions of a key are loaded on request', async t => {
   assert.deepEqual(complaints, []);
 });
 
-test('many keys come in pages, never all', async t => {
+test('the Keys view loads a large folder in pages of 100 keys', async t => {
   const browser = await openBrowser(t);
   if (browser === undefined) return;
   const puts = Array.from({ length: 3_000 }, (_, at) => ({ put: `many/${String(at).padStart(4, '0')}`, value: 'x' }));
@@ -85,7 +85,7 @@ test('many keys come in pages, never all', async t => {
   assert.deepEqual(complaints, []);
 });
 
-test('HTML in keys, values, user names and log lines stays text', async t => {
+test('HTML in keys, values, user names and log lines is shown as text', async t => {
   const browser = await openBrowser(t);
   if (browser === undefined) return;
   const evil = '<img src=x onerror="document.title=1"><script>document.title=2</script>';

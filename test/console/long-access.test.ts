@@ -1,4 +1,4 @@
-/** Who sees and does what through a browser: pages of other origins nothing, and with users on nobody without a login. */
+/** Access control in a browser: cross-origin pages, a missing token, and logins when auth is enabled. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -16,7 +16,7 @@ after(async () => {
   await cluster.close();
 });
 
-test('a page of another origin can neither read nor do anything, even with the token', async t => {
+test('a cross-origin page can neither read nor change the cluster, even with the token', async t => {
   const browser = await openBrowser(t);
   if (browser === undefined) return;
   const elsewhere = createServer((_, response) => response.setHeader('content-type', 'text/html').end('<h1>Elsewhere'));
@@ -40,7 +40,7 @@ test('a page of another origin can neither read nor do anything, even with the t
     [`${member}/v3/kv/range`, { method: 'POST', body }],
   ];
   const read = await page.evaluate(
-    `Promise.all(${JSON.stringify(tries)}.map(([url, init]) => fetch(url, init).then(answer => answer.text(), () => '')))`,
+    `Promise.all(${JSON.stringify(tries)}.map(([url, init]) => fetch(url, init).then(reply => reply.text(), () => '')))`,
   );
   assert.deepEqual(
     read,
@@ -52,7 +52,7 @@ test('a page of another origin can neither read nor do anything, even with the t
     frame.src = ${JSON.stringify(lab.url)};
     document.body.append(frame);
   })`);
-  assert.equal(framed, true, 'the browser shows an error of its own in the frame');
+  assert.equal(framed, true, 'the browser shows its error page in the frame');
   assert.equal(await page.frames()[1]?.getByText('kvorum').count(), 0);
   assert.equal(
     cluster.members.every(({ running }) => running),
@@ -61,14 +61,14 @@ test('a page of another origin can neither read nor do anything, even with the t
   assert.equal(await client.get('foreign'), undefined);
 });
 
-test('without the token the page says what it needs', async t => {
+test('the console reports a missing token', async t => {
   const browser = await openBrowser(t);
   if (browser === undefined) return;
   const { page } = await openPage(browser, new URL(lab.url).origin);
-  await page.getByRole('heading', { name: 'This page needs its token' }).waitFor();
+  await page.getByRole('heading', { name: 'Missing or invalid token' }).waitFor();
 });
 
-test('with users on, keys and the log need a login and show what it may read', async t => {
+test('with auth enabled, keys and the log require a login and show only what the user may read', async t => {
   const browser = await openBrowser(t);
   if (browser === undefined) return;
   await client.put('public/a', '1');
@@ -104,7 +104,7 @@ test('with users on, keys and the log need a login and show what it may read', a
   await page.getByRole('button', { name: 'Log out root' }).click();
   await page.getByRole('heading', { name: 'Log in to see keys' }).waitFor();
   await page.getByRole('link', { name: 'Watches and leases' }).click();
-  await page.getByText('Log in to see what changes').waitFor();
+  await page.getByText('Log in to see live changes').waitFor();
   await page.getByRole('link', { name: 'Log in' }).first().click();
   await logIn('ann', 'word');
   await page.getByText('permission denied').waitFor();

@@ -1,4 +1,4 @@
-/** What was done in the console runs as a test, in every language that it is copied in. */
+/** Runs the test that the console generates from a recording, in every language. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { chmod, mkdir, symlink, writeFile } from 'node:fs/promises';
@@ -6,8 +6,8 @@ import { delimiter, join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { transform } from 'esbuild';
-import { type Language, languages } from '../../src/console/words/recording.js';
-import { testOf } from '../../src/console/words/test-file.js';
+import { LANGUAGES, type Language } from '../../src/console/format/recording.js';
+import { generateTest } from '../../src/console/format/test-file.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePython } from '../support/peers.js';
 import { ownDirectory } from '../support/server-process.js';
@@ -15,9 +15,9 @@ import { members, recording } from './recorded.js';
 
 const run = promisify(execFile);
 
-for (const language of languages) {
+for (const language of LANGUAGES) {
   test(`a recording runs as ${language}`, async t => {
-    const text = testOf(language, recording, members);
+    const text = generateTest(language, recording, members);
     assert.match(text, /m3 leads term 3, 1\.3 s later/);
     const { path: directory } = await ownDirectory('kvorum-recording-');
     await programs[language](text, directory, t);
@@ -36,7 +36,7 @@ const programs: Readonly<Record<Language, Run>> = {
     await mkdir(join(directory, 'node_modules'));
     await symlink(packageRoot, join(directory, 'node_modules', 'kvorum'));
     await writeFile(join(directory, 'recorded.mjs'), (await transform(text, { loader: 'ts' })).code);
-    // Without what this runner tells the tests that it starts: one in a test of its own reports to nobody.
+    // Remove this runner's context variable; with it, the nested runner would not print its report.
     const { NODE_TEST_CONTEXT: _, ...env } = process.env;
     const { stdout } = await run(process.execPath, ['--test', 'recorded.mjs'], { cwd: directory, env }).catch(
       (error: { stdout: string }) => error,
@@ -51,7 +51,7 @@ const programs: Readonly<Record<Language, Run>> = {
   },
 };
 
-/** `kvorum exec --lab -- COMMAND`, with `kvorum` on the path. */
+/** Runs `kvorum exec --lab -- COMMAND` with `kvorum` on the PATH. */
 async function underLab(directory: string, command: readonly string[]): Promise<void> {
   const kvorum = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
   await writeFile(join(directory, 'kvorum'), `#!/bin/sh\nexec '${process.execPath}' '${kvorum}' "$@"\n`);

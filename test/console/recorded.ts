@@ -1,29 +1,35 @@
-/** What somebody did in the console, for the tests of what becomes of it. */
-import type { Happened } from '../../src/console/words/recording.js';
+/** A sample recording for the tests of code generation. */
+import type { RecordedEvent } from '../../src/console/format/recording.js';
 import type { ActionName } from '../../src/lab/actions.js';
 
-let deeds = 0;
-const deed = (verb: ActionName, body = {}, leader = 'm2'): Happened => ({
-  ...{ kind: 'deed', id: ++deeds, at: deeds * 1_000, verb, body, leader, members: ['m1', 'm2', 'm3'] },
-  ...(verb === 'add' ? { added: 'm4' } : {}),
+let actionCount = 0;
+const recordedAction = (action: ActionName, body = {}, leader = 'm2'): RecordedEvent => ({
+  kind: 'action',
+  id: ++actionCount,
+  at: actionCount * 1_000,
+  action,
+  body,
+  leader,
+  members: ['m1', 'm2', 'm3'],
+  ...(action === 'add' ? { added: 'm4' } : {}),
 });
 
-/** The leader is cut off and another elected; states are kept and put back; members come, go and come again. */
-export const recording: readonly Happened[] = [
+/** Covers a checkpoint and its restore, an election after a partition, and a member that is removed and added again. */
+export const recording: readonly RecordedEvent[] = [
   { kind: 'write', at: 0, key: "it's", value: '{"a": "1 2"}' },
-  deed('checkpoint'),
+  recordedAction('checkpoint'),
   { kind: 'write', at: 0, key: "it's" },
-  deed('restore'),
-  deed('partition', { groups: [['m2']] }),
-  { kind: 'leader', at: deeds * 1_000 + 1_300, leader: 'm3', term: 3 },
-  deed('heal', {}, 'm3'),
-  deed('delay', { from: 'm1', to: 'm2', ms: 5 }, 'm3'),
-  deed('mend', { from: 'm1', to: 'm2' }, 'm3'),
-  deed('add', {}, 'm3'),
-  deed('remove', { member: 'm4' }, 'm3'),
-  deed('add', {}, 'm3'),
-  deed('kill', { member: 'm1' }, 'm3'),
-  deed('start', { member: 'm1' }, 'm3'),
-  deed('revoke', { lease: '3ceea285a14f5868' }, 'm3'),
+  recordedAction('restore'),
+  recordedAction('partition', { groups: [['m2']] }),
+  { kind: 'leader', at: actionCount * 1_000 + 1_300, leader: 'm3', term: 3 },
+  recordedAction('heal', {}, 'm3'),
+  recordedAction('delay', { from: 'm1', to: 'm2', ms: 5 }, 'm3'),
+  recordedAction('reconnect', { from: 'm1', to: 'm2' }, 'm3'),
+  recordedAction('add', {}, 'm3'),
+  recordedAction('remove', { member: 'm4' }, 'm3'),
+  recordedAction('add', {}, 'm3'),
+  recordedAction('kill', { member: 'm1' }, 'm3'),
+  recordedAction('start', { member: 'm1' }, 'm3'),
+  recordedAction('revoke', { lease: '3ceea285a14f5868' }, 'm3'),
 ];
 export const members = ['m1', 'm3'];

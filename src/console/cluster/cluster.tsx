@@ -1,16 +1,17 @@
-/** The cluster: who leads and why, the links between members, what can be done to each, and their logs side by side. */
+/** The Cluster view: a status summary, the members and their links, their actions, and their logs side by side. */
+
+import { summarize } from '../format/summary.js';
 import type { State } from '../lab/answers.js';
-import { verdict } from '../words/verdict.js';
 import { Inspector } from './inspector.js';
 import { Lanes } from './lanes.js';
 import { Ring } from './ring.js';
 
 export function Cluster(state: State) {
-  const { title, why } = verdict(state);
+  const { title, details } = summarize(state);
   return (
     <>
       <h1 aria-live="polite">{title}</h1>
-      <p class="why">{why.join(' ')}</p>
+      <p class="details">{details.join(' ')}</p>
       <div class="stage">
         <Ring {...state} />
         <Inspector {...state} />

@@ -1,81 +1,85 @@
-/** What can be done to the member or the link that was chosen. */
+/** Details and actions for the selected member or link. */
 import { useSignal } from '@preact/signals';
+import { ActionButton, AmountPicker } from '../components/action.js';
+import { formatCount, formatMs } from '../format/numbers.js';
+import { findFollowers } from '../format/summary.js';
 import type { Member, State } from '../lab/answers.js';
-import { chosen } from '../lab/store.js';
-import { Action, Amount } from '../parts/action.js';
-import { count, milliseconds } from '../words/numbers.js';
-import { followersOf } from '../words/verdict.js';
-import { pairsOf } from './places.js';
+import { selected } from '../lab/store.js';
+import { pairLinks } from './layout.js';
 
 export function Inspector(state: State) {
   const { members, leader } = state;
-  const about = chosen.value ?? leader;
-  if (typeof about === 'object' && about !== null) return <LinkInspector state={state} from={about[0]} to={about[1]} />;
-  const member = members.find(({ name }) => name === about) ?? members[0];
+  const target = selected.value ?? leader;
+  if (typeof target === 'object' && target !== null)
+    return <LinkInspector state={state} from={target[0]} to={target[1]} />;
+  const member = members.find(({ name }) => name === target) ?? members[0];
   return member === undefined ? null : <MemberInspector state={state} member={member} />;
 }
 
 function MemberInspector({ state: { leader, links, members }, member }: { state: State; member: Member }) {
-  const { name, state: is, role, endpoint, lastIndex, commitIndex, appliedIndex } = member;
+  const { name, state: status, role, endpoint, lastIndex, commitIndex, appliedIndex } = member;
   const isCut = links.some(({ from, to, cut }) => cut && (from === name || to === name));
-  const head = members.find(other => other.name === leader);
-  const mayLead =
-    head !== undefined && head !== member && role !== 'learner' && followersOf(head, members, links).includes(member);
+  const leaderState = members.find(other => other.name === leader);
+  const canLead =
+    leaderState !== undefined &&
+    leaderState !== member &&
+    role !== 'learner' &&
+    findFollowers(leaderState, members, links).includes(member);
   const body = { member: name };
   return (
     <section class="inspector" aria-label={`Member ${name}`}>
       <h2>{name}</h2>
       <dl>
-        <dt>serves</dt>
+        <dt>endpoint</dt>
         <dd>
           <code>{endpoint.replace('http://', '')}</code>
         </dd>
         <dt>committed</dt>
         <dd>
-          {count(commitIndex)}
-          {lastIndex > commitIndex && ` of ${count(lastIndex)}`}
+          {formatCount(commitIndex)}
+          {lastIndex > commitIndex && ` of ${formatCount(lastIndex)}`}
         </dd>
         <dt>applied</dt>
-        <dd>{count(appliedIndex)}</dd>
+        <dd>{formatCount(appliedIndex)}</dd>
       </dl>
-      {is === 'down' ? (
+      {status === 'down' ? (
         <div class="actions">
-          <Action verb="start" body={body}>
+          <ActionButton action="start" body={body}>
             Start
-          </Action>
+          </ActionButton>
           {members.length > 1 && (
-            <Action verb="remove" body={body}>
-              Remove for good
-            </Action>
+            <ActionButton action="remove" body={body}>
+              Remove
+            </ActionButton>
           )}
         </div>
       ) : (
         <div class="actions">
-          <Action verb="kill" body={body}>
+          <ActionButton action="kill" body={body}>
             Kill
-          </Action>
-          {is === 'paused' ? (
-            <Action verb="resume" body={body}>
+          </ActionButton>
+          {status === 'paused' ? (
+            <ActionButton action="resume" body={body}>
               Resume
-            </Action>
+            </ActionButton>
           ) : (
-            <Action verb="pause" body={body}>
+            <ActionButton action="pause" body={body}>
               Pause
-            </Action>
+            </ActionButton>
           )}
           {isCut ? (
-            <Action verb="heal">Mend every link</Action>
+            <ActionButton action="heal">Heal all links</ActionButton>
           ) : (
             members.length > 1 && (
-              <Action verb="partition" body={{ groups: [[name]] }}>
-                Cut off
-              </Action>
+              <ActionButton action="partition" body={{ groups: [[name]] }}>
+                Isolate
+              </ActionButton>
             )
           )}
-          {mayLead && (
-            <Action verb="move-leader" body={body}>
-              Make it lead
-            </Action>
+          {canLead && (
+            <ActionButton action="move-leader" body={body}>
+              Make leader
+            </ActionButton>
           )}
           <DiskActions member={name} />
         </div>
@@ -84,39 +88,44 @@ function MemberInspector({ state: { leader, links, members }, member }: { state:
   );
 }
 
-const syncDelays = [10, 50, 200].map(ms => [ms, `${ms} ms`] as const);
+const FSYNC_DELAYS = [10, 50, 200].map(ms => [ms, `${ms} ms`] as const);
 
-/** What may happen to its disk. Faults take the place of those that it had. */
+/** Disk fault actions. Each replaces the member's previous disk faults. */
 function DiskActions({ member }: { member: string }) {
   const delayMs = useSignal(50);
   return (
     <details>
-      <summary>Its disk</summary>
-      <Amount label="How late" value={delayMs.value} options={syncDelays} onChoose={value => (delayMs.value = value)}>
-        <Action verb="disk" body={{ member, delayMs: delayMs.value }}>
-          Slow it down
-        </Action>
-      </Amount>
-      <Action verb="disk" body={{ member, full: true }}>
-        Fill it
-      </Action>
-      <Action verb="disk" body={{ member, failNextSync: true }}>
-        Fail the next sync
-      </Action>
-      <Action verb="disk" body={{ member }}>
-        Mend it
-      </Action>
+      <summary>Disk faults</summary>
+      <AmountPicker
+        label="Fsync delay"
+        value={delayMs.value}
+        options={FSYNC_DELAYS}
+        onSelect={value => (delayMs.value = value)}
+      >
+        <ActionButton action="disk" body={{ member, delayMs: delayMs.value }}>
+          Delay fsync
+        </ActionButton>
+      </AmountPicker>
+      <ActionButton action="disk" body={{ member, full: true }}>
+        Fill the disk
+      </ActionButton>
+      <ActionButton action="disk" body={{ member, failNextSync: true }}>
+        Fail the next fsync
+      </ActionButton>
+      <ActionButton action="disk" body={{ member }}>
+        Clear disk faults
+      </ActionButton>
     </details>
   );
 }
 
-const delays = [50, 200, 1000].map(ms => [ms, milliseconds(ms).replace('.0', '')] as const);
-const losses = [50, 200, 500].map(permille => [permille, `${permille / 10}%`] as const);
+const LINK_DELAYS = [50, 200, 1000].map(ms => [ms, formatMs(ms).replace('.0', '')] as const);
+const DROP_RATES = [50, 200, 500].map(permille => [permille, `${permille / 10}%`] as const);
 
 function LinkInspector({ state: { links, members, leader }, from, to }: { state: State; from: string; to: string }) {
   const ms = useSignal(200);
   const permille = useSignal(200);
-  const pair = pairsOf(links, members, leader).find(other => other.from === from && other.to === to);
+  const pair = pairLinks(links, members, leader).find(other => other.from === from && other.to === to);
   if (pair === undefined) return null;
   const { isCut, delayMs, dropPermille, roundTripMs } = pair;
   const ends = { from, to };
@@ -127,29 +136,43 @@ function LinkInspector({ state: { links, members, leader }, from, to }: { state:
       </h2>
       <dl>
         <dt>round trip</dt>
-        <dd>{isCut ? 'nothing passes' : milliseconds(roundTripMs)}</dd>
+        <dd>{isCut ? 'link is cut' : formatMs(roundTripMs)}</dd>
       </dl>
       <div class="actions">
         {(isCut || delayMs > 0 || dropPermille > 0) && (
-          <Action verb="mend" body={ends}>
-            Mend
-          </Action>
+          <ActionButton action="reconnect" body={ends}>
+            Reconnect
+          </ActionButton>
         )}
         {!isCut && (
-          <Action verb="cut" body={ends}>
+          <ActionButton action="cut" body={ends}>
             Cut
-          </Action>
+          </ActionButton>
         )}
-        <Amount label="How late" value={ms.value} options={delays} onChoose={value => (ms.value = value)}>
-          <Action verb="delay" body={{ ...ends, ms: ms.value }} disabled={!isCut && delayMs === ms.value}>
+        <AmountPicker
+          label="Message delay"
+          value={ms.value}
+          options={LINK_DELAYS}
+          onSelect={value => (ms.value = value)}
+        >
+          <ActionButton action="delay" body={{ ...ends, ms: ms.value }} disabled={!isCut && delayMs === ms.value}>
             Delay
-          </Action>
-        </Amount>
-        <Amount label="How many" value={permille.value} options={losses} onChoose={value => (permille.value = value)}>
-          <Action verb="drop" body={{ ...ends, permille: permille.value }} disabled={dropPermille === permille.value}>
-            Lose messages
-          </Action>
-        </Amount>
+          </ActionButton>
+        </AmountPicker>
+        <AmountPicker
+          label="Drop rate"
+          value={permille.value}
+          options={DROP_RATES}
+          onSelect={value => (permille.value = value)}
+        >
+          <ActionButton
+            action="drop"
+            body={{ ...ends, permille: permille.value }}
+            disabled={dropPermille === permille.value}
+          >
+            Drop messages
+          </ActionButton>
+        </AmountPicker>
       </div>
     </section>
   );

@@ -1,54 +1,55 @@
 /**
- * The members' logs on one scale: what is committed, what is not yet, and what only a member that was cut off has.
+ * The members' logs on a common axis: committed, uncommitted and divergent entries.
  *
- *     m1  ████████████████████████▒▒        committed, then entries on their way
+ *     m1  ████████████████████████▒▒        committed, then uncommitted entries
  *     m2  ███████████████╱╱                 behind, with two entries that are not in the leader's log
  */
-import type { Member, State } from '../lab/answers.js';
-import { count } from '../words/numbers.js';
-import { stretchesOf } from './runs.js';
 
-/** Entries in view. Logs grow into the free part at the right; when it is full, the view moves on by a quarter. */
-const widths = [60, 120, 240, 360] as const;
+import { formatCount } from '../format/numbers.js';
+import type { Member, State } from '../lab/answers.js';
+import { splitLog } from './segments.js';
+
+/** Possible numbers of visible entries. When the logs reach the right edge, the view scrolls by a quarter. */
+const WINDOW_SIZES = [60, 120, 240, 360] as const;
 
 interface Scale {
   readonly start: number;
-  readonly shown: number;
+  readonly size: number;
   readonly last: number;
 }
 
-const left = (index: number, { start, shown }: Scale): string => `${((index - start) / shown) * 100}%`;
+const left = (index: number, { start, size }: Scale): string => `${((index - start) / size) * 100}%`;
 const span = (from: number, to: number, scale: Scale) => ({
   left: left(from, scale),
-  width: `${((to - from) / scale.shown) * 100}%`,
+  width: `${((to - from) / scale.size) * 100}%`,
 });
 
-function scaleOf(members: readonly Member[]): Scale {
+function computeScale(members: readonly Member[]): Scale {
   const ends = members.map(({ lastIndex }) => lastIndex);
   const last = Math.max(...ends);
   const lag = last - Math.min(...ends);
-  const shown = widths.find(width => width * 0.7 > lag + 4) ?? 360;
-  return { start: Math.max(0, Math.ceil((last + 1) / (shown / 4)) * (shown / 4) - shown), shown, last };
+  const size = WINDOW_SIZES.find(width => width * 0.7 > lag + 4) ?? 360;
+  return { start: Math.max(0, Math.ceil((last + 1) / (size / 4)) * (size / 4) - size), size, last };
 }
 
 export function Lanes({ members, leader }: State) {
-  const scale = scaleOf(members);
-  const { start, shown } = scale;
-  const head = members.find(({ name }) => name === leader);
-  const terms = ((head ?? members[0])?.terms ?? []).filter(
-    // Of two that would stand on each other, the later one is named.
-    ([index], at, runs) => index > start && (runs[at + 1]?.[0] ?? Number.POSITIVE_INFINITY) - index > shown / 9,
+  const scale = computeScale(members);
+  const { start, size } = scale;
+  const leaderState = members.find(({ name }) => name === leader);
+  const terms = ((leaderState ?? members[0])?.terms ?? []).filter(
+    // If two term labels would overlap, show the later one.
+    ([index], at, runs) => index > start && (runs[at + 1]?.[0] ?? Number.POSITIVE_INFINITY) - index > size / 9,
   );
-  const every = shown / 6;
-  const ticks = Array.from({ length: 6 }, (_, at) => (Math.ceil(start / every) + at) * every).filter(
-    // The number of one at the end would not fit in.
-    index => index > 0 && index - start < shown * 0.9 && !terms.some(([first]) => Math.abs(first - index) < shown / 9),
+  const step = size / 6;
+  const ticks = Array.from({ length: 6 }, (_, at) => (Math.ceil(start / step) + at) * step).filter(
+    // A label at the right edge would not fit.
+    index => index > 0 && index - start < size * 0.9 && !terms.some(([first]) => Math.abs(first - index) < size / 9),
   );
   return (
     <section
       class="lanes"
       aria-label="Logs"
-      style={{ '--cell': `${100 / shown}%`, '--gap': shown > 130 ? '0px' : '1.5px' }}
+      style={{ '--cell': `${100 / size}%`, '--gap': size > 130 ? '0px' : '1.5px' }}
     >
       <header>
         <h2>Logs</h2>
@@ -59,22 +60,22 @@ export function Lanes({ members, leader }: State) {
           </li>
           <li>
             <i class="run pending" />
-            not yet
+            uncommitted
           </li>
           <li>
-            <i class="run stray" />
+            <i class="run divergent" />
             not in the leader’s log
           </li>
         </ul>
-        <a href="#/log">Read the entries</a>
+        <a href="#/log">View entries</a>
       </header>
       {members.map(member => (
-        <Lane key={member.name} member={member} head={head} scale={scale} />
+        <Lane key={member.name} member={member} leaderState={leaderState} scale={scale} />
       ))}
       <div class="axis" aria-hidden="true">
         {ticks.map(index => (
           <span key={index} style={{ left: left(index, scale) }}>
-            {count(index)}
+            {formatCount(index)}
           </span>
         ))}
         {terms.map(([index, term]) => (
@@ -87,19 +88,24 @@ export function Lanes({ members, leader }: State) {
   );
 }
 
-function Lane({ member, head, scale }: { member: Member; head: Member | undefined; scale: Scale }) {
+function Lane({ member, leaderState, scale }: { member: Member; leaderState: Member | undefined; scale: Scale }) {
   const { name, lastIndex, commitIndex } = member;
   const discarded = member.discarded.filter(([index]) => index >= scale.start);
-  const open = lastIndex - commitIndex;
+  const uncommitted = lastIndex - commitIndex;
   const behind = scale.last - lastIndex;
   const [first, last] = [discarded[0]?.[0], discarded.at(-1)?.[0]];
-  const remark = discarded.length > 0 ? `${discarded.length} discarded` : behind > 3 ? `${count(behind)} behind` : '';
-  const parts = [`${count(commitIndex)} committed`, open > 0 && `${open} not`, remark].filter(Boolean);
+  const remark =
+    discarded.length > 0 ? `${discarded.length} discarded` : behind > 3 ? `${formatCount(behind)} behind` : '';
+  const parts = [
+    `${formatCount(commitIndex)} committed`,
+    uncommitted > 0 && `${uncommitted} uncommitted`,
+    remark,
+  ].filter(Boolean);
   return (
     <div class="lane" role="img" aria-label={`${name}: ${parts.join(', ')}`}>
       <b>{name}</b>
       <div class="track">
-        {stretchesOf(member, head, scale.start).map(({ from, to, kind }) => (
+        {splitLog(member, leaderState, scale.start).map(({ from, to, kind }) => (
           <i key={from} class={`run ${kind}`} style={span(from, to, scale)} />
         ))}
       </div>
@@ -109,7 +115,7 @@ function Lane({ member, head, scale }: { member: Member; head: Member | undefine
         </div>
       )}
       <span class="index">
-        {count(lastIndex)} <small>{remark}</small>
+        {formatCount(lastIndex)} <small>{remark}</small>
       </span>
     </div>
   );

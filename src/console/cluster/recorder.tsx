@@ -1,24 +1,24 @@
-/** What concerns the whole cluster, and what was done so far as a test to copy. */
+/** The sidebar: cluster-wide actions, and the recorded actions as a test that can be copied. */
 import { useSignal } from '@preact/signals';
+import { ActionButton, AmountPicker, language, setLanguage } from '../components/action.js';
+import { RadioGroup } from '../components/radio-group.js';
+import { formatDuration } from '../format/numbers.js';
+import { describeOutcome, formatEventLine, isOutcome, LANGUAGES } from '../format/recording.js';
+import { generateTest } from '../format/test-file.js';
 import type { State } from '../lab/answers.js';
-import { problem, recording } from '../lab/store.js';
-import { Action, Amount, language, speak } from '../parts/action.js';
-import { Choice } from '../parts/choice.js';
-import { duration } from '../words/numbers.js';
-import { isOutcome, languages, lineOfEvent, outcomeOf } from '../words/recording.js';
-import { testOf } from '../words/test-file.js';
+import { errorMessage, recording } from '../lab/store.js';
 
-const membersMax = 7;
-const jumps = [10, 60, 600, 3600].map(seconds => [seconds, duration(seconds)] as const);
+const MEMBERS_MAX = 7;
+const ADVANCE_OPTIONS = [10, 60, 600, 3600].map(seconds => [seconds, formatDuration(seconds)] as const);
 
 export function Recorder(state: State) {
   return (
     <aside class="recorder" aria-label="Whole cluster">
-      <Whole {...state} />
+      <ClusterActions {...state} />
       <section>
         <div class="head">
-          <h2>Your test</h2>
-          <Choice label="Language of commands" value={language.value} options={languages} onChoose={speak} />
+          <h2>Recorded test</h2>
+          <RadioGroup label="Command language" value={language.value} options={LANGUAGES} onSelect={setLanguage} />
         </div>
         <Recording {...state} />
       </section>
@@ -26,43 +26,48 @@ export function Recorder(state: State) {
   );
 }
 
-function Whole({ links, checkpoint, clock, members }: State) {
+function ClusterActions({ links, checkpoint, clock, members }: State) {
   const seconds = useSignal(60);
-  const isDisturbed = links.some(({ cut, delayMs, dropPermille }) => cut || delayMs > 0 || dropPermille > 0);
+  const hasLinkFaults = links.some(({ cut, delayMs, dropPermille }) => cut || delayMs > 0 || dropPermille > 0);
   const facts = [
-    clock.advancedSeconds > 0 && `The clock is ${duration(clock.advancedSeconds)} ahead.`,
-    checkpoint !== null && `The last checkpoint is ${checkpoint}.`,
+    clock.advancedSeconds > 0 && `The clock is ${formatDuration(clock.advancedSeconds)} ahead.`,
+    checkpoint !== null && `The latest checkpoint is ${checkpoint}.`,
   ].filter(Boolean);
   return (
     <section>
       <h2>Whole cluster</h2>
       <div class="actions">
-        <Action verb="heal" disabled={!isDisturbed}>
-          Mend every link
-        </Action>
-        <Amount label="How far" value={seconds.value} options={jumps} onChoose={value => (seconds.value = value)}>
-          <Action verb="advance" body={{ seconds: seconds.value }}>
+        <ActionButton action="heal" disabled={!hasLinkFaults}>
+          Heal all links
+        </ActionButton>
+        <AmountPicker
+          label="Time to advance"
+          value={seconds.value}
+          options={ADVANCE_OPTIONS}
+          onSelect={value => (seconds.value = value)}
+        >
+          <ActionButton action="advance" body={{ seconds: seconds.value }}>
             Advance the clock
-          </Action>
-        </Amount>
-        <Action verb="checkpoint">Take a checkpoint</Action>
-        <Action verb="restore" disabled={checkpoint === null}>
-          Go back to it
-        </Action>
-        <Action verb="release" disabled={checkpoint === null}>
-          Release it
-        </Action>
-        <Action verb="add" disabled={members.length >= membersMax}>
+          </ActionButton>
+        </AmountPicker>
+        <ActionButton action="checkpoint">Take a checkpoint</ActionButton>
+        <ActionButton action="restore" disabled={checkpoint === null}>
+          Restore the checkpoint
+        </ActionButton>
+        <ActionButton action="release" disabled={checkpoint === null}>
+          Release the checkpoint
+        </ActionButton>
+        <ActionButton action="add" disabled={members.length >= MEMBERS_MAX}>
           Add a member
-        </Action>
+        </ActionButton>
       </div>
       {facts.length > 0 && <p class="facts">{facts.join(' ')}</p>}
     </section>
   );
 }
 
-/** How long a button says that it has worked. */
-const saidMs = 1500;
+/** How long the button shows "Copied". */
+const COPIED_MS = 1500;
 
 function Recording({ members }: State) {
   const copied = useSignal(false);
@@ -70,25 +75,25 @@ function Recording({ members }: State) {
   if (events.length === 0) {
     return (
       <p class="empty">
-        Kill a member or cut a link. Each step is written down here with what came of it, ready to copy into a test.
+        Kill a member or cut a link. Each action is recorded here with its outcome, ready to copy into a test.
       </p>
     );
   }
   const copy = async (): Promise<void> => {
     try {
       await navigator.clipboard.writeText(
-        testOf(
+        generateTest(
           language.value,
           events,
           members.map(({ name }) => name),
         ),
       );
     } catch {
-      problem.value = 'The browser does not let the page copy. Select the lines and copy them yourself.';
+      errorMessage.value = 'The browser denied access to the clipboard. Select the lines and copy them manually.';
       return;
     }
     copied.value = true;
-    setTimeout(() => (copied.value = false), saidMs);
+    setTimeout(() => (copied.value = false), COPIED_MS);
   };
   return (
     <>
@@ -96,11 +101,11 @@ function Recording({ members }: State) {
         {events.map(event =>
           isOutcome(event) ? (
             <li key={`${event.kind} ${event.at}`} class="note">
-              {outcomeOf(events, event)}
+              {describeOutcome(events, event)}
             </li>
           ) : (
             <li key={`${event.kind} ${event.at}`}>
-              <code>{lineOfEvent(language.value, event)}</code>
+              <code>{formatEventLine(language.value, event)}</code>
             </li>
           ),
         )}
@@ -110,7 +115,7 @@ function Recording({ members }: State) {
           {copied.value ? 'Copied' : 'Copy the test'}
         </button>
         <button type="button" class="quiet" onClick={() => (recording.value = [])}>
-          Start over
+          Clear
         </button>
       </div>
     </>

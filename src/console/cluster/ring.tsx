@@ -1,45 +1,58 @@
 /**
- * The members in a circle, with the links between them. A click on a member shows what can be done to it, a click on a
- * link cuts or mends it.
+ * The members on a circle, with their links. Clicking a member shows its actions; clicking a link cuts or reconnects
+ * it.
  */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import { formatMs } from '../format/numbers.js';
+import { findFollowers } from '../format/summary.js';
 import type { Member, State } from '../lab/answers.js';
-import { act, chosen, votes } from '../lab/store.js';
-import { milliseconds } from '../words/numbers.js';
-import { followersOf } from '../words/verdict.js';
-import { type Pair, type Place, type Places, pairsOf, percent, placeOf, placesOf, wordsPlace } from './places.js';
+import { runAction, selected, votes } from '../lab/store.js';
+import {
+  type LinkPair,
+  labelPosition,
+  layOutMembers,
+  type Position,
+  type Positions,
+  pairLinks,
+  positionOf,
+  toPercent,
+} from './layout.js';
 
 export function Ring(state: State) {
   const { members, links, leader, quorum } = state;
-  const places = placesOf(members);
-  const pairs = pairsOf(links, members, leader);
-  const head = members.find(({ name }) => name === leader);
-  const following = head === undefined ? [] : followersOf(head, members, links);
+  const positions = layOutMembers(members);
+  const pairs = pairLinks(links, members, leader);
+  const leaderState = members.find(({ name }) => name === leader);
+  const following = leaderState === undefined ? [] : findFollowers(leaderState, members, links);
   return (
     <section class="ring" aria-label="Members and links">
       <svg viewBox="0 0 1000 800" aria-hidden="true">
-        {pairs.map(({ from, to, isCut, leads, carries }) => {
-          const [a, b] = [placeOf(places, from), placeOf(places, to)];
-          const look = isCut ? 'cut' : leads ? 'leads' : carries ? '' : 'idle';
-          return <line key={`${from} ${to}`} x1={a.x} y1={a.y} x2={b.x} y2={b.y} class={look} />;
+        {pairs.map(({ from, to, isCut, isLeaderLink, isActive }) => {
+          const [a, b] = [positionOf(positions, from), positionOf(positions, to)];
+          const className = isCut ? 'cut' : isLeaderLink ? 'leader' : isActive ? '' : 'idle';
+          return <line key={`${from} ${to}`} x1={a.x} y1={a.y} x2={b.x} y2={b.y} class={className} />;
         })}
       </svg>
       {members.map(member => (
         <MemberButton
           key={member.name}
           member={member}
-          place={placeOf(places, member.name)}
+          position={positionOf(positions, member.name)}
           follows={following.length >= quorum && following.includes(member)}
-          isChosen={chosen.value === member.name || (chosen.value === null && member.name === leader)}
+          isSelected={selected.value === member.name || (selected.value === null && member.name === leader)}
         />
       ))}
       {pairs.map(pair => (
-        <LinkButton key={`${pair.from} ${pair.to}`} pair={pair} place={wordsPlace(pair.from, pair.to, places)} />
+        <LinkButton
+          key={`${pair.from} ${pair.to}`}
+          pair={pair}
+          position={labelPosition(pair.from, pair.to, positions)}
+        />
       ))}
-      {leader !== null && <Heartbeats places={places} pairs={pairs} leader={leader} />}
+      {leader !== null && <Heartbeats positions={positions} pairs={pairs} leader={leader} />}
       {votes.value.map(({ id, from, to }) => (
-        <Travel key={id} from={placeOf(places, from)} to={placeOf(places, to)} text="vote" />
+        <Message key={id} from={positionOf(positions, from)} to={positionOf(positions, to)} text="vote" />
       ))}
     </section>
   );
@@ -47,101 +60,115 @@ export function Ring(state: State) {
 
 interface MemberButtonProps {
   readonly member: Member;
-  readonly place: Place;
-  /** It is on the side of a leader with a majority. */
+  readonly position: Position;
+  /** True if the member is connected to a leader that has a quorum. */
   readonly follows: boolean;
-  readonly isChosen: boolean;
+  readonly isSelected: boolean;
 }
 
-function MemberButton({ member: { name, state, role, term }, place, follows, isChosen }: MemberButtonProps) {
-  const is = state === 'running' ? role : state;
+function MemberButton({ member: { name, state, role, term }, position, follows, isSelected }: MemberButtonProps) {
+  const status = state === 'running' ? role : state;
   return (
     <button
       type="button"
       class="member"
-      data-role={is === 'leader' && !follows ? 'stale' : is}
+      data-role={status === 'leader' && !follows ? 'stale' : status}
       data-follows={follows}
-      aria-pressed={isChosen}
-      aria-label={`${name}, ${is}, term ${term}`}
-      style={percent(place)}
+      aria-pressed={isSelected}
+      aria-label={`${name}, ${status}, term ${term}`}
+      style={toPercent(position)}
       onClick={() => {
-        chosen.value = name;
+        selected.value = name;
       }}
     >
       <b>{name}</b>
-      <span>{is}</span>
+      <span>{status}</span>
       <span class="term">term {term}</span>
     </button>
   );
 }
 
-function LinkButton({ pair, place }: { pair: Pair; place: Place }) {
-  const { from, to, isCut, carries, delayMs, dropPermille, roundTripMs } = pair;
-  const faults = [delayMs > 0 && `+${delayMs} ms`, dropPermille > 0 && `${dropPermille / 10}% lost`]
+function LinkButton({ pair, position }: { pair: LinkPair; position: Position }) {
+  const { from, to, isCut, isActive, delayMs, dropPermille, roundTripMs } = pair;
+  const faults = [delayMs > 0 && `+${delayMs} ms`, dropPermille > 0 && `${dropPermille / 10}% dropped`]
     .filter(Boolean)
     .join(', ');
-  const text = isCut ? 'cut' : faults || (carries ? milliseconds(roundTripMs) : 'silent');
-  const verb = isCut ? 'mend' : 'cut';
+  const text = isCut ? 'cut' : faults || (isActive ? formatMs(roundTripMs) : 'idle');
+  const action = isCut ? 'reconnect' : 'cut';
   return (
     <button
       type="button"
       class="link"
-      data-state={isCut ? 'cut' : faults ? 'faulty' : 'whole'}
-      aria-label={`Link between ${from} and ${to}, ${text}: ${verb} it`}
-      style={percent(place)}
+      data-state={isCut ? 'cut' : faults ? 'faulty' : 'healthy'}
+      aria-label={`Link between ${from} and ${to}, ${text}: ${action} it`}
+      style={toPercent(position)}
       onClick={() => {
-        chosen.value = [from, to];
-        void act(verb, { from, to });
+        selected.value = [from, to];
+        void runAction(action, { from, to });
       }}
     >
       <span class="now">{text}</span>
-      <span class="offer" aria-hidden="true">
-        {verb}
+      <span class="hint" aria-hidden="true">
+        {action}
       </span>
     </button>
   );
 }
 
-/** Room that a member takes around its place. */
-const reach = 125;
+/** Radius of a member's circle. */
+const MEMBER_RADIUS = 125;
 
-/** One message on its way, from edge to edge. An element of its own, moved by the compositor: nothing is painted anew. */
-function Travel({ from, to, text }: { from: Place; to: Place; text?: string }) {
+/** An animated message between two members. It is a separate element, which the compositor moves without repainting. */
+function Message({ from, to, text }: { from: Position; to: Position; text?: string }) {
   const length = Math.hypot(to.x - from.x, to.y - from.y);
-  const [x, y] = [((to.x - from.x) / length) * reach, ((to.y - from.y) / length) * reach];
-  const way = {
+  const [x, y] = [((to.x - from.x) / length) * MEMBER_RADIUS, ((to.y - from.y) / length) * MEMBER_RADIUS];
+  const path = {
     '--x1': `${(from.x + x) / 10}`,
     '--y1': `${(from.y + y) / 8}`,
     '--x2': `${(to.x - x) / 10}`,
     '--y2': `${(to.y - y) / 8}`,
   };
   return (
-    <span class={text === undefined ? 'travel' : 'travel vote'} style={way} aria-hidden="true">
+    <span class={text === undefined ? 'message' : 'message vote'} style={path} aria-hidden="true">
       {text !== undefined && <b>{text}</b>}
     </span>
   );
 }
 
-/** Of thirty heartbeats one is drawn, so that it can be seen: a leader sends ten a second. */
-const beatMs = 3000;
+/** A leader sends ten heartbeats per second. Only one in thirty is drawn, so that it is visible. */
+const HEARTBEAT_INTERVAL_MS = 3000;
 
-function Heartbeats({ places, pairs, leader }: { places: Places; pairs: readonly Pair[]; leader: string }) {
+function Heartbeats({
+  positions,
+  pairs,
+  leader,
+}: {
+  positions: Positions;
+  pairs: readonly LinkPair[];
+  leader: string;
+}) {
   const beat = useSignal(0);
   useEffect(() => {
     if (matchMedia('(prefers-reduced-motion: reduce)').matches) return undefined;
     const timer = setInterval(() => {
       beat.value += 1;
-    }, beatMs);
+    }, HEARTBEAT_INTERVAL_MS);
     return () => clearInterval(timer);
   }, [beat]);
   if (beat.value === 0 || votes.value.length > 0) return null;
   return (
     <>
       {pairs
-        .filter(({ leads }) => leads)
+        .filter(({ isLeaderLink }) => isLeaderLink)
         .map(({ from, to }) => {
           const other = from === leader ? to : from;
-          return <Travel key={`${beat.value} ${other}`} from={placeOf(places, leader)} to={placeOf(places, other)} />;
+          return (
+            <Message
+              key={`${beat.value} ${other}`}
+              from={positionOf(positions, leader)}
+              to={positionOf(positions, other)}
+            />
+          );
         })}
     </>
   );

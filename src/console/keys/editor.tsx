@@ -1,47 +1,47 @@
-/** A value to edit. It is saved only if nobody else has changed the key meanwhile. */
+/** The value editor. It saves only if the key has not been modified since it was read. */
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
+import { formatKey } from '../format/names.js';
+import { toEditorText, toStoredText } from '../format/values.js';
 import type { KeyName } from '../lab/answers.js';
-import { shownName } from '../words/names.js';
-import { editedForm, storedForm } from '../words/values.js';
 import { save } from './save.js';
 
 interface EditorProps {
   readonly name: KeyName;
-  /** The value as it is stored. */
+  /** The stored value. */
   readonly stored: string;
-  /** At which it was read. */
+  /** The mod revision of the stored value. */
   readonly revision: number;
   readonly onCancel: () => void;
   readonly onSaved: () => void;
 }
 
-const rowsMax = 24;
+const ROWS_MAX = 24;
 
 export function Editor({ name, stored, revision, onCancel, onSaved }: EditorProps) {
   const field = useRef<HTMLTextAreaElement>(null);
-  const problem = useSignal<string | null>(null);
-  const text = editedForm(stored);
+  const errorMessage = useSignal<string | null>(null);
+  const text = toEditorText(stored);
   useEffect(() => field.current?.focus(), []);
   const submit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
     try {
-      if (await save(name, revision, storedForm(field.current?.value ?? text, stored))) onSaved();
-      else problem.value = 'Not saved: somebody has changed this key since you opened it. Cancel to see their value.';
+      if (await save(name, revision, toStoredText(field.current?.value ?? text, stored))) onSaved();
+      else errorMessage.value = 'Not saved: the key was modified after you opened it. Cancel to see the current value.';
     } catch (error) {
-      problem.value = `Not saved: ${(error as Error).message}`;
+      errorMessage.value = `Not saved: ${(error as Error).message}`;
     }
   };
   return (
     <form onSubmit={submit}>
       <textarea
         ref={field}
-        aria-label={`Value of ${shownName(name)}`}
+        aria-label={`Value of ${formatKey(name)}`}
         spellcheck={false}
-        rows={Math.min(rowsMax, text.split('\n').length + 1)}
+        rows={Math.min(ROWS_MAX, text.split('\n').length + 1)}
         defaultValue={text}
       />
-      {problem.value !== null && <p role="alert">{problem.value}</p>}
+      {errorMessage.value !== null && <p role="alert">{errorMessage.value}</p>}
       <div class="row">
         <button type="submit">Save</button>
         <button type="button" class="quiet" onClick={onCancel}>

@@ -1,14 +1,14 @@
-/** One key with its whole past: every revision since the last compaction, deletions too, and what changed between two. */
+/** One key and its history: every revision since the last compaction, including deletions, with a diff. */
 import { useSignal } from '@preact/signals';
 import { useCallback, useEffect } from 'preact/hooks';
+import { RadioGroup } from '../components/radio-group.js';
+import { decodeBase64 } from '../format/bytes.js';
+import { diffLines } from '../format/diff.js';
+import { formatKey, toKeyQuery } from '../format/names.js';
+import { formatCount } from '../format/numbers.js';
+import { formatValue, type ValueFormat } from '../format/values.js';
 import type { History, KeyName, Revision } from '../lab/answers.js';
-import { ask } from '../lab/ask.js';
-import { Choice } from '../parts/choice.js';
-import { bytesOf } from '../words/bytes.js';
-import { changes } from '../words/changes.js';
-import { queryOf, shownName } from '../words/names.js';
-import { count } from '../words/numbers.js';
-import { type Form, formsOf } from '../words/values.js';
+import { request } from '../lab/api.js';
 import { Editor } from './editor.js';
 import { save } from './save.js';
 
@@ -18,115 +18,115 @@ interface KeyProps {
 }
 
 export function Key({ name, onSaved }: KeyProps) {
-  const past = useSignal<History | null>(null);
-  const problem = useSignal<string | null>(null);
-  /** The revision that is read, and the one it is compared with; undefined: the newest, and the one before. */
-  const chosen = useSignal<number | undefined>(undefined);
+  const history = useSignal<History | null>(null);
+  const errorMessage = useSignal<string | null>(null);
+  /** The displayed revision and the base of the diff. By default, the newest revision and its predecessor. */
+  const selected = useSignal<number | undefined>(undefined);
   const base = useSignal<number | undefined>(undefined);
-  const isEdited = useSignal(false);
-  const form = useSignal<Form['name'] | undefined>(undefined);
-  const path = `/lab/history?${new URLSearchParams(queryOf(name))}`;
-  const look = useCallback(async () => {
+  const isEditing = useSignal(false);
+  const formatName = useSignal<ValueFormat['name'] | undefined>(undefined);
+  const path = `/lab/history?${new URLSearchParams(toKeyQuery(name))}`;
+  const load = useCallback(async () => {
     try {
-      past.value = await ask<History>(path);
-      problem.value = null;
+      history.value = await request<History>(path);
+      errorMessage.value = null;
     } catch (error) {
-      problem.value = (error as Error).message;
+      errorMessage.value = (error as Error).message;
     }
-  }, [path, past, problem]);
-  useEffect(() => void look(), [look]);
+  }, [path, history, errorMessage]);
+  useEffect(() => void load(), [load]);
 
   const loadOlder = async (): Promise<void> => {
-    const newer = past.value;
+    const newer = history.value;
     try {
-      const older = await ask<History>(`${path}&before=${newer?.next}`);
-      if (newer !== null && past.value === newer) {
-        past.value = { ...older, revisions: [...newer.revisions, ...older.revisions] };
+      const older = await request<History>(`${path}&before=${newer?.next}`);
+      if (newer !== null && history.value === newer) {
+        history.value = { ...older, revisions: [...newer.revisions, ...older.revisions] };
       }
     } catch (error) {
-      problem.value = (error as Error).message;
+      errorMessage.value = (error as Error).message;
     }
   };
   const saved = (): void => {
-    isEdited.value = false;
-    chosen.value = undefined;
+    isEditing.value = false;
+    selected.value = undefined;
     base.value = undefined;
-    void look();
+    void load();
     onSaved();
   };
   const remove = async (revision: number): Promise<void> => {
     try {
       if (await save(name, revision, undefined)) saved();
-      else problem.value = 'Not deleted: somebody has changed this key meanwhile.';
+      else errorMessage.value = 'Not deleted: the key was modified after you opened it.';
     } catch (error) {
-      problem.value = `Not deleted: ${(error as Error).message}`;
+      errorMessage.value = `Not deleted: ${(error as Error).message}`;
     }
   };
 
-  const revisions = past.value?.revisions ?? [];
+  const revisions = history.value?.revisions ?? [];
   const at = Math.max(
     0,
-    revisions.findIndex(({ revision }) => revision === chosen.value),
+    revisions.findIndex(({ revision }) => revision === selected.value),
   );
-  const now = revisions[at];
-  const former = revisions.find(({ revision }) => revision === base.value) ?? revisions[at + 1];
-  /** What the value is compared with: a deletion left none. */
-  const before = former?.type === 'put' ? former : undefined;
-  const forms = now?.value === undefined ? [] : formsOf(bytesOf(now.value));
-  const shown = forms.find(({ name: title }) => title === form.value) ?? forms[0];
-  const text = forms.find(({ name: title }) => title === 'Text')?.text;
+  const current = revisions[at];
+  const baseRevision = revisions.find(({ revision }) => revision === base.value) ?? revisions[at + 1];
+  /** The base of the diff. Undefined for a deletion, which has no value. */
+  const before = baseRevision?.type === 'put' ? baseRevision : undefined;
+  const formats = current?.value === undefined ? [] : formatValue(decodeBase64(current.value));
+  const shown = formats.find(({ name: title }) => title === formatName.value) ?? formats[0];
+  const text = formats.find(({ name: title }) => title === 'Text')?.text;
   return (
-    <section class="key" aria-label={`Key ${shownName(name)}`}>
+    <section class="key" aria-label={`Key ${formatKey(name)}`}>
       <h2>
-        <code>{shownName(name)}</code>
+        <code>{formatKey(name)}</code>
       </h2>
-      {problem.value !== null && <p role="alert">{problem.value}</p>}
-      {past.value !== null && now === undefined && (
+      {errorMessage.value !== null && <p role="alert">{errorMessage.value}</p>}
+      {history.value !== null && current === undefined && (
         <p class="empty">
-          There is no such key, and nothing of it is left since the compaction at revision{' '}
-          {count(past.value.compactRevision)}.
+          This key does not exist, and has no history after the compaction at revision{' '}
+          {formatCount(history.value.compactRevision)}.
         </p>
       )}
-      {now !== undefined && (
-        <div class="past">
+      {current !== undefined && (
+        <div class="history">
           <Revisions
             revisions={revisions}
-            now={now}
-            onOlder={past.value?.next === undefined ? undefined : () => void loadOlder()}
-            onChoose={revision => {
-              chosen.value = revision;
+            current={current}
+            onOlder={history.value?.next === undefined ? undefined : () => void loadOlder()}
+            onSelect={revision => {
+              selected.value = revision;
               base.value = undefined;
-              isEdited.value = false;
+              isEditing.value = false;
             }}
           />
           <div class="value">
-            {isEdited.value && text !== undefined ? (
+            {isEditing.value && text !== undefined ? (
               <Editor
                 name={name}
                 stored={text}
-                revision={now.revision}
-                onCancel={() => (isEdited.value = false)}
+                revision={current.revision}
+                onCancel={() => (isEditing.value = false)}
                 onSaved={saved}
               />
             ) : (
               <>
                 <div class="row">
-                  {shown !== undefined && forms.length > 1 && (
-                    <Choice
+                  {shown !== undefined && formats.length > 1 && (
+                    <RadioGroup
                       label="Show value as"
                       value={shown.name}
-                      options={forms.map(({ name: title }) => title)}
-                      onChoose={title => (form.value = title)}
+                      options={formats.map(({ name: title }) => title)}
+                      onSelect={title => (formatName.value = title)}
                     />
                   )}
-                  {at === 0 && now.type === 'put' && (
+                  {at === 0 && current.type === 'put' && (
                     <span class="row end">
                       {text !== undefined && (
-                        <button type="button" onClick={() => (isEdited.value = true)}>
+                        <button type="button" onClick={() => (isEditing.value = true)}>
                           Edit
                         </button>
                       )}
-                      <button type="button" class="quiet" onClick={() => void remove(now.revision)}>
+                      <button type="button" class="quiet" onClick={() => void remove(current.revision)}>
                         Delete
                       </button>
                     </span>
@@ -134,24 +134,24 @@ export function Key({ name, onSaved }: KeyProps) {
                 </div>
                 {shown === undefined ? (
                   <p class="empty">
-                    Deleted at revision {count(now.revision)}. Choose the revision below it to read what it was.
+                    Deleted at revision {formatCount(current.revision)}. Select an earlier revision to see its value.
                   </p>
                 ) : (
                   <Value shown={shown} before={before} />
                 )}
                 {shown !== undefined && revisions.length > 1 && (
                   <label class="since">
-                    Changes are marked since{' '}
+                    Compare with{' '}
                     <select
                       value={before?.revision ?? ''}
                       onChange={event => (base.value = Number(event.currentTarget.value))}
                     >
-                      {before === undefined && <option value="">nothing</option>}
+                      {before === undefined && <option value="">none</option>}
                       {revisions
-                        .filter(({ revision, type }) => type === 'put' && revision !== now.revision)
+                        .filter(({ revision, type }) => type === 'put' && revision !== current.revision)
                         .map(({ revision }) => (
                           <option key={revision} value={revision}>
-                            revision {count(revision)}
+                            revision {formatCount(revision)}
                           </option>
                         ))}
                     </select>
@@ -168,20 +168,20 @@ export function Key({ name, onSaved }: KeyProps) {
 
 interface RevisionsProps {
   readonly revisions: readonly Revision[];
-  readonly now: Revision;
-  readonly onChoose: (revision: number) => void;
+  readonly current: Revision;
+  readonly onSelect: (revision: number) => void;
   /** Loads the next page; undefined on the last one. */
   readonly onOlder: (() => void) | undefined;
 }
 
-function Revisions({ revisions, now, onChoose, onOlder }: RevisionsProps) {
+function Revisions({ revisions, current, onSelect, onOlder }: RevisionsProps) {
   return (
     <ol aria-label="Revisions">
       {revisions.map(({ revision, type, version }) => (
         <li key={revision}>
-          <button type="button" aria-pressed={revision === now.revision} onClick={() => onChoose(revision)}>
-            <b>{count(revision)}</b>
-            <span>{type === 'delete' ? 'deleted' : version === 1 ? 'created' : `version ${count(version)}`}</span>
+          <button type="button" aria-pressed={revision === current.revision} onClick={() => onSelect(revision)}>
+            <b>{formatCount(revision)}</b>
+            <span>{type === 'delete' ? 'deleted' : version === 1 ? 'created' : `version ${formatCount(version)}`}</span>
           </button>
         </li>
       ))}
@@ -196,27 +196,27 @@ function Revisions({ revisions, now, onChoose, onOlder }: RevisionsProps) {
   );
 }
 
-const looks = { '+': 'new', '-': 'old', '=': 'same' } as const;
+const DIFF_CLASSES = { '+': 'new', '-': 'old', '=': 'same' } as const;
 
-/** The value, with what changed since `before` marked. */
-function Value({ shown, before }: { shown: Form; before: Revision | undefined }) {
+/** Shows a value as a diff against `before`. */
+function Value({ shown, before }: { shown: ValueFormat; before: Revision | undefined }) {
   const old =
     before?.value === undefined
       ? undefined
-      : formsOf(bytesOf(before.value)).find(({ name }) => name === shown.name)?.text;
-  // Rows of hex are columns, too.
-  const look = shown.name === 'Hex' ? 'columns' : '';
+      : formatValue(decodeBase64(before.value)).find(({ name }) => name === shown.name)?.text;
+  // A hex dump must keep its columns aligned.
+  const className = shown.name === 'Hex' ? 'columns' : '';
   if (old === undefined || old === shown.text) {
     return (
-      <pre tabindex={0} class={look}>
+      <pre tabindex={0} class={className}>
         {shown.text}
       </pre>
     );
   }
   return (
-    <pre tabindex={0} class={look}>
-      {changes(old, shown.text).map(([sign, line], at) => (
-        <span key={at} class={looks[sign]}>
+    <pre tabindex={0} class={className}>
+      {diffLines(old, shown.text).map(([sign, line], at) => (
+        <span key={at} class={DIFF_CLASSES[sign]}>
           {sign === '=' ? ' ' : sign} {line}
         </span>
       ))}

@@ -1,59 +1,60 @@
 /**
- * Keys by prefix, in pages, and beside them one key with its whole past.
+ * The Keys view: a paginated list of keys by prefix, next to the selected key's history.
  *
- * The field holds the prefix. Typing, opening a folder and following a link all do the same: they change it.
+ * The input field holds the prefix. Typing, opening a folder and following a link all change that prefix.
  */
 import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import { LogIn, needsLogIn } from '../components/log-in.js';
+import { linkTo, replaceRoute, route } from '../components/route.js';
+import { formatField, formatKey, parseKeyQuery, toKeyQuery } from '../format/names.js';
+import { formatCount, plural } from '../format/numbers.js';
 import type { Folder, KeyItem, KeyPage } from '../lab/answers.js';
-import { ask, user } from '../lab/ask.js';
-import { LogIn, needsLogIn } from '../parts/log-in.js';
-import { linkTo, replaceRoute, route } from '../parts/route.js';
-import { nameIn, queryOf, shown, shownName } from '../words/names.js';
-import { count, plural } from '../words/numbers.js';
-import { Creator } from './creator.js';
+import { request, user } from '../lab/api.js';
+import { CreateKeyForm } from './create-form.js';
 import { Key } from './key.js';
 
 const page = signal<KeyPage | null>(null);
-const problem = signal<Error | null>(null);
-/** Each question's number: a slow answer to an older one is dropped. */
-let asked = 0;
+const errorMessage = signal<Error | null>(null);
+/** Sequence number of the latest request. Responses to older requests are ignored. */
+let latestRequest = 0;
 
-/** A prefix, and where in it a page begins, as the lab is asked for them. */
+/** Query parameters for a prefix or a page cursor. */
 type Query = Readonly<Record<string, string>>;
 
-/** The first page of a prefix, or the one that begins at `from` behind those that are shown. */
-async function list(prefix: Query, from?: Query): Promise<void> {
-  asked += 1;
-  const mine = asked;
+/** Loads the first page of a prefix, or appends the page that starts at `from`. */
+async function loadPage(prefix: Query, from?: Query): Promise<void> {
+  latestRequest += 1;
+  const requestId = latestRequest;
   try {
-    const next = await ask<KeyPage>(`/lab/keys?${new URLSearchParams({ ...prefix, ...from })}`);
-    if (mine !== asked) return;
+    const next = await request<KeyPage>(`/lab/keys?${new URLSearchParams({ ...prefix, ...from })}`);
+    if (requestId !== latestRequest) return;
     const before = from === undefined ? [] : (page.value?.items ?? []);
     page.value = { ...next, items: [...before, ...next.items] };
-    problem.value = null;
+    errorMessage.value = null;
   } catch (error) {
-    if (mine === asked) problem.value = error as Error;
+    if (requestId === latestRequest) errorMessage.value = error as Error;
   }
 }
 
-/** The prefix that stands in the address. */
-const prefixIn = ({ prefix = '', prefix64 }: Query): Query => (prefix64 === undefined ? { prefix } : { prefix64 });
+/** Extracts the prefix from the route's query. */
+const parsePrefixQuery = ({ prefix = '', prefix64 }: Query): Query =>
+  prefix64 === undefined ? { prefix } : { prefix64 };
 
 export function Keys() {
   const { query } = route.value;
-  const place = prefixIn(query);
-  const prefix = shown(place.prefix, place.prefix64);
-  const open = nameIn(query);
-  useEffect(() => void list(place), [prefix, user.value]);
-  const refresh = (): void => void list(place);
-  if (needsLogIn(problem.value)) return <LogIn what="keys" />;
+  const prefixQuery = parsePrefixQuery(query);
+  const prefix = formatField(prefixQuery.prefix, prefixQuery.prefix64);
+  const openKey = parseKeyQuery(query);
+  useEffect(() => void loadPage(prefixQuery), [prefix, user.value]);
+  const refresh = (): void => void loadPage(prefixQuery);
+  if (needsLogIn(errorMessage.value)) return <LogIn what="keys" />;
   return (
     <div class="keys">
       <section aria-label="Keys">
         <div class="title">
           <h1>Keys</h1>
-          <a class="button" href={linkTo('keys', { ...place, new: '' })}>
+          <a class="button" href={linkTo('keys', { ...prefixQuery, new: '' })}>
             New key
           </a>
         </div>
@@ -65,26 +66,30 @@ export function Keys() {
           spellcheck={false}
           autocomplete="off"
           value={prefix}
-          onInput={event => replaceRoute('keys', { ...(open && queryOf(open)), prefix: event.currentTarget.value })}
+          onInput={event =>
+            replaceRoute('keys', { ...(openKey && toKeyQuery(openKey)), prefix: event.currentTarget.value })
+          }
         />
-        <Path prefix={prefix} />
-        {problem.value === null ? <Items place={place} prefix={prefix} /> : <p role="alert">{problem.value.message}</p>}
+        <Breadcrumbs prefix={prefix} />
+        {errorMessage.value === null ? (
+          <Items prefixQuery={prefixQuery} prefix={prefix} />
+        ) : (
+          <p role="alert">{errorMessage.value.message}</p>
+        )}
       </section>
       {query.new !== undefined ? (
-        <Creator prefix={prefix} onSaved={refresh} />
-      ) : open === undefined ? (
-        <p class="empty">
-          Choose a key to read it, and to see what it was at every revision since the last compaction.
-        </p>
+        <CreateKeyForm prefix={prefix} onSaved={refresh} />
+      ) : openKey === undefined ? (
+        <p class="empty">Select a key to see its value and its history since the last compaction.</p>
       ) : (
-        <Key key={shownName(open)} name={open} onSaved={refresh} />
+        <Key key={formatKey(openKey)} name={openKey} onSaved={refresh} />
       )}
     </div>
   );
 }
 
-/** The folders above, each a link. */
-function Path({ prefix }: { prefix: string }) {
+/** Breadcrumb links to the parent folders. */
+function Breadcrumbs({ prefix }: { prefix: string }) {
   const parts = prefix.split('/').slice(0, -1);
   return (
     <nav class="crumbs" aria-label="Folders">
@@ -102,26 +107,28 @@ function Path({ prefix }: { prefix: string }) {
   );
 }
 
-function Items({ place, prefix }: { place: Query; prefix: string }) {
+function Items({ prefixQuery, prefix }: { prefixQuery: Query; prefix: string }) {
   if (page.value === null) return null;
   const { items, next, next64 } = page.value;
   const more = next64 === undefined ? next !== undefined && { from: next } : { from64: next64 };
   if (items.length === 0) {
     return prefix === '' ? (
       <p class="empty">
-        No keys yet. <code>kvorum put greeting hello</code> makes the first one, or “New key” above.
+        No keys yet. Create one with <code>kvorum put greeting hello</code> or “New key” above.
       </p>
     ) : (
-      <p class="empty">No key begins with “{prefix}”. Shorten the prefix.</p>
+      <p class="empty">No key starts with “{prefix}”. Shorten the prefix.</p>
     );
   }
   return (
     <ul class="items">
-      {items.map(item => ('count' in item ? <FolderRow {...item} /> : <KeyRow item={item} place={place} />))}
+      {items.map(item =>
+        'count' in item ? <FolderRow {...item} /> : <KeyRow item={item} prefixQuery={prefixQuery} />,
+      )}
       {more && (
         <li>
-          <button type="button" class="more" onClick={() => void list(place, more)}>
-            Show the next {count(100)}
+          <button type="button" class="more" onClick={() => void loadPage(prefixQuery, more)}>
+            Show the next {formatCount(100)}
           </button>
         </li>
       )}
@@ -129,15 +136,15 @@ function Items({ place, prefix }: { place: Query; prefix: string }) {
   );
 }
 
-/** What the folder that it lies in does not say already. */
-const rest = (name: string): string => name.slice(name.lastIndexOf('/', name.length - 2) + 1);
+/** Returns the last path segment of a key or folder. */
+const baseName = (name: string): string => name.slice(name.lastIndexOf('/', name.length - 2) + 1);
 
 function FolderRow({ prefix, prefix64, count: keys }: Folder) {
   return (
     <li>
       <a href={linkTo('keys', prefix64 === undefined ? { prefix: prefix ?? '' } : { prefix64 })}>
         <code>
-          <b>{rest(shown(prefix, prefix64))}</b>
+          <b>{baseName(formatField(prefix, prefix64))}</b>
         </code>
         <span>{plural(keys, 'key')}</span>
       </a>
@@ -145,17 +152,17 @@ function FolderRow({ prefix, prefix64, count: keys }: Folder) {
   );
 }
 
-function KeyRow({ item, place }: { item: KeyItem; place: Query }) {
-  const name = shownName(item);
-  const open = nameIn(route.value.query);
+function KeyRow({ item, prefixQuery }: { item: KeyItem; prefixQuery: Query }) {
+  const name = formatKey(item);
+  const openKey = parseKeyQuery(route.value.query);
   return (
     <li>
       <a
-        href={linkTo('keys', { ...place, ...queryOf(item) })}
-        aria-current={open !== undefined && shownName(open) === name ? 'true' : undefined}
+        href={linkTo('keys', { ...prefixQuery, ...toKeyQuery(item) })}
+        aria-current={openKey !== undefined && formatKey(openKey) === name ? 'true' : undefined}
       >
-        <code>{rest(name)}</code>
-        <span>{item.version > 1 && `version ${count(item.version)}`}</span>
+        <code>{baseName(name)}</code>
+        <span>{item.version > 1 && `version ${formatCount(item.version)}`}</span>
       </a>
     </li>
   );

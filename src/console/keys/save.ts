@@ -1,21 +1,22 @@
-/**
- * Writes that never overwrite somebody else's change: etcd's own transaction, which does nothing unless the key is still
- * as it was when it was read.
- */
-import type { KeyName } from '../lab/answers.js';
-import { ask } from '../lab/ask.js';
-import { record } from '../lab/store.js';
-import { base64Of } from '../words/bytes.js';
-import { gatewayName } from '../words/names.js';
+/** Compare-and-swap writes: an etcd transaction that succeeds only if the key is unchanged since it was read. */
 
-/** False: somebody has changed the key since `revision`; 0: it did not exist then. `text` undefined: delete it. */
+import { encodeBase64 } from '../format/bytes.js';
+import { toGatewayKey } from '../format/names.js';
+import type { KeyName } from '../lab/answers.js';
+import { request } from '../lab/api.js';
+import { record } from '../lab/store.js';
+
+/**
+ * Puts `text`, or deletes the key if `text` is undefined. Returns false if the key's mod revision is not `revision`,
+ * where 0 means that the key must not exist.
+ */
 export async function save(name: KeyName, revision: number, text: string | undefined): Promise<boolean> {
-  const key = gatewayName(name);
+  const key = toGatewayKey(name);
   const write =
     text === undefined
       ? { request_delete_range: { key } }
-      : { request_put: { key, value: base64Of(text), ...(revision === 0 ? {} : { ignore_lease: true }) } };
-  const { succeeded = false } = await ask<{ succeeded?: boolean }>('/v3/kv/txn', {
+      : { request_put: { key, value: encodeBase64(text), ...(revision === 0 ? {} : { ignore_lease: true }) } };
+  const { succeeded = false } = await request<{ succeeded?: boolean }>('/v3/kv/txn', {
     compare: [{ key, target: 'MOD', result: 'EQUAL', mod_revision: String(revision) }],
     success: [write],
   });

@@ -1,4 +1,4 @@
-/** What the lab answers, as the console reads it. docs/lab tells what each field means. */
+/** The lab's response types. */
 import type { ActionName, AnyBody } from '../../lab/actions.js';
 
 export interface Member {
@@ -122,8 +122,8 @@ export interface Lease {
   readonly keyCount?: number;
 }
 
-export const stageNames = ['queue', 'propose', 'persist', 'commit', 'apply', 'reply'] as const;
-export type StageName = (typeof stageNames)[number];
+export const STAGE_NAMES = ['queue', 'propose', 'persist', 'commit', 'apply', 'reply'] as const;
+export type StageName = (typeof STAGE_NAMES)[number];
 
 export interface Writes {
   readonly at: number;
@@ -146,7 +146,7 @@ export type Change =
   | { readonly type: 'end'; readonly message: string };
 
 /** A verb that somebody sent, from here or from elsewhere. */
-export interface Deed {
+export interface ActionEvent {
   readonly id: number;
   readonly phase: 'begun' | 'done' | 'failed';
   readonly at: number;
@@ -170,7 +170,7 @@ export interface RaftEvent {
 export interface Events {
   state: State;
   raft: RaftEvent;
-  lab: Deed;
+  lab: ActionEvent;
   writes: Writes;
   change: Change;
 }

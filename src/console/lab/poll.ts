@@ -1,37 +1,37 @@
-/** What the lab is asked again and again while a part of the page shows it. */
+/** Polls a lab query while a component is mounted. */
 import { type Signal, useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { ask } from './ask.js';
+import { request } from './api.js';
 
-export interface Polled<Answer> {
-  /** Null: none has come yet. */
-  readonly answer: Answer | null;
+export interface Polled<Result> {
+  /** Null until the first response. */
+  readonly data: Result | null;
   readonly error: Error | null;
 }
 
-/** Asks `path` anew `everyMs` after each answer. Null: not now; the last answer stays. */
-export function usePoll<Answer>(path: string | null, everyMs: number): Signal<Polled<Answer>> {
-  const polled = useSignal<Polled<Answer>>({ answer: null, error: null });
+/** Requests `path` again `intervalMs` after each response. A null path pauses polling and keeps the last response. */
+export function usePoll<Result>(path: string | null, intervalMs: number): Signal<Polled<Result>> {
+  const polled = useSignal<Polled<Result>>({ data: null, error: null });
   useEffect(() => {
     if (path === null) return undefined;
-    let isOver = false;
+    let isDisposed = false;
     let timer: ReturnType<typeof setTimeout> | undefined;
-    const look = async (): Promise<void> => {
+    const poll = async (): Promise<void> => {
       const next = document.hidden
         ? polled.value
-        : await ask<Answer>(path).then(
-            answer => ({ answer, error: null }),
-            (error: Error) => ({ answer: polled.value.answer, error }),
+        : await request<Result>(path).then(
+            data => ({ data, error: null }),
+            (error: Error) => ({ data: polled.value.data, error }),
           );
-      if (isOver) return;
+      if (isDisposed) return;
       polled.value = next;
-      timer = setTimeout(look, everyMs);
+      timer = setTimeout(poll, intervalMs);
     };
-    void look();
+    void poll();
     return () => {
-      isOver = true;
+      isDisposed = true;
       clearTimeout(timer);
     };
-  }, [path, everyMs, polled]);
+  }, [path, intervalMs, polled]);
   return polled;
 }

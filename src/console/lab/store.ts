@@ -1,32 +1,32 @@
 /**
- * What the page has heard of the cluster, as signals: whoever reads one is drawn anew when it changes.
+ * The console's state, as signals. A component that reads a signal renders again when it changes.
  *
  *     GET /lab/events ──> state | raft | lab | writes        closed while the page is hidden
  */
 import { signal } from '@preact/signals';
 import { type ActionName, type AnyBody, formatCommand } from '../../lab/actions.js';
-import { type Happened, happened } from '../words/recording.js';
-import type { Deed, Events, State, Writes } from './answers.js';
-import { ask, listen, Refusal } from './ask.js';
+import { appendEvent, type RecordedEvent } from '../format/recording.js';
+import type { ActionEvent, Events, State, Writes } from './answers.js';
+import { ApiError, listen, request } from './api.js';
 
-/** Of the whole cluster; null until the first has come. */
+/** The cluster state. Null until the first event. */
 export const state = signal<State | null>(null);
-/** `refused`: the token is not this lab's. */
+/** `refused` means that the lab rejected the token. */
 export const connection = signal<'connecting' | 'live' | 'lost' | 'refused'>('connecting');
-/** Figures of the last minutes, one a second. */
+/** Write statistics for the last minutes, one sample per second. */
 export const writes = signal<readonly Writes[]>([]);
-/** What was done and what came of it, oldest first. */
-export const recording = signal<readonly Happened[]>([]);
-/** What was done and who came to lead, for the plots. */
+/** Recorded actions and their outcomes, oldest first. */
+export const recording = signal<readonly RecordedEvent[]>([]);
+/** Actions and leader changes, as annotations for the charts. */
 export const marks = signal<readonly Mark[]>([]);
-/** Votes on their way. */
+/** Votes that are being animated. */
 export const votes = signal<readonly Vote[]>([]);
-/** Whom the cluster's view is about: a member's name, or the two names of a link. Null: the leader. */
-export const chosen = signal<string | readonly [from: string, to: string] | null>(null);
-/** What is being done, as command lines: a start waits for a leader, and meanwhile others may be started. */
-export const busy = signal<ReadonlySet<string>>(new Set());
-/** Why the last thing that was asked for did not happen. */
-export const problem = signal<string | null>(null);
+/** The selection in the Cluster view: a member's name, or the two ends of a link. Null selects the leader. */
+export const selected = signal<string | readonly [from: string, to: string] | null>(null);
+/** In-flight actions, as command lines. There can be several, because `start` waits until there is a leader. */
+export const pendingActions = signal<ReadonlySet<string>>(new Set());
+/** Error message of the last failed action. */
+export const errorMessage = signal<string | null>(null);
 
 export interface Mark {
   readonly at: number;
@@ -39,39 +39,39 @@ export interface Vote {
   readonly to: string;
 }
 
-const writesKept = 600;
-const marksKept = 100;
-/** How long a vote is seen to travel. */
-const voteMs = 1600;
+const SAMPLES_MAX = 600;
+const MARKS_MAX = 100;
+/** How long a vote's animation lasts. */
+const VOTE_ANIMATION_MS = 1600;
 
-/** Does something to the cluster, as `kvorum lab` would. */
-export async function act(verb: ActionName, body: AnyBody = {}): Promise<void> {
-  const line = formatCommand(verb, body);
-  busy.value = new Set([...busy.value, line]);
-  problem.value = null;
-  // Whoever is acted on stays in view, also when it stops being the leader.
+/** Runs a lab action, as `kvorum lab` does. */
+export async function runAction(action: ActionName, body: AnyBody = {}): Promise<void> {
+  const line = formatCommand(action, body);
+  pendingActions.value = new Set([...pendingActions.value, line]);
+  errorMessage.value = null;
+  // Keep the affected member selected, even if it loses leadership.
   const { member, groups } = body as { member?: string; groups?: readonly (readonly string[])[] };
-  const name = verb === 'remove' ? undefined : (member ?? groups?.[0]?.[0]);
-  if (name !== undefined) chosen.value = name;
+  const name = action === 'remove' ? undefined : (member ?? groups?.[0]?.[0]);
+  if (name !== undefined) selected.value = name;
   try {
-    await ask(`/lab/${verb}`, body);
+    await request(`/lab/${action}`, body);
   } catch (error) {
-    problem.value = `${line}: ${(error as Error).message}`;
+    errorMessage.value = `${line}: ${(error as Error).message}`;
   } finally {
-    busy.value = new Set([...busy.value].filter(other => other !== line));
+    pendingActions.value = new Set([...pendingActions.value].filter(other => other !== line));
   }
 }
 
-/** Writes something into the recording that was done past the lab's verbs. */
-export function record(event: Happened): void {
-  recording.value = happened(recording.value, event);
+/** Appends an event to the recording. */
+export function record(event: RecordedEvent): void {
+  recording.value = appendEvent(recording.value, event);
 }
 
 function mark(text: string, at = Date.now()): void {
-  marks.value = [...marks.value.slice(1 - marksKept), { at, text }];
+  marks.value = [...marks.value.slice(1 - MARKS_MAX), { at, text }];
 }
 
-const hear: { readonly [Name in keyof Events]?: (data: Events[Name]) => void } = {
+const HANDLERS: { readonly [Name in keyof Events]?: (data: Events[Name]) => void } = {
   state(next) {
     const before = state.value;
     state.value = next;
@@ -89,53 +89,53 @@ const hear: { readonly [Name in keyof Events]?: (data: Events[Name]) => void } =
     votes.value = [...votes.value, vote];
     setTimeout(() => {
       votes.value = votes.value.filter(other => other !== vote);
-    }, voteMs);
+    }, VOTE_ANIMATION_MS);
   },
-  lab({ phase, id, at, verb, body, expired, expiredCount, member }: Deed) {
+  lab({ phase, id, at, verb: action, body, expired, expiredCount, member }: ActionEvent) {
     if (phase === 'begun') {
       const { leader = null, members = [] } = state.value ?? {};
-      record({ kind: 'deed', id, at, verb, body, leader, members: members.map(({ name }) => name) });
-      mark(formatCommand(verb, body).replace('kvorum lab ', ''), at);
+      record({ kind: 'action', id, at, action, body, leader, members: members.map(({ name }) => name) });
+      mark(formatCommand(action, body).replace('kvorum lab ', ''), at);
     }
     if (phase === 'failed') {
-      recording.value = recording.value.filter(event => event.kind !== 'deed' || event.id !== id);
+      recording.value = recording.value.filter(event => event.kind !== 'action' || event.id !== id);
     }
-    if (phase === 'done' && verb === 'add' && member !== undefined) {
+    if (phase === 'done' && action === 'add' && member !== undefined) {
       recording.value = recording.value.map(event =>
-        event.kind === 'deed' && event.id === id ? { ...event, added: member } : event,
+        event.kind === 'action' && event.id === id ? { ...event, added: member } : event,
       );
     }
     if (expired !== undefined) record({ kind: 'expired', at, leases: expiredCount ?? expired.length });
   },
-  writes(figures) {
-    writes.value = [...writes.value.slice(1 - writesKept), figures];
+  writes(sample) {
+    writes.value = [...writes.value.slice(1 - SAMPLES_MAX), sample];
   },
 };
 
 let stream: AbortController | undefined;
-let isTrying = false;
+let isConnecting = false;
 
-/** Keeps the one stream open for as long as somebody looks. */
+/** Keeps the event stream connected while the page is visible, with exponential backoff. */
 async function connect(): Promise<void> {
-  if (isTrying) return;
-  isTrying = true;
+  if (isConnecting) return;
+  isConnecting = true;
   for (let attempt = 0; !document.hidden && connection.value !== 'refused'; attempt += 1) {
     stream = new AbortController();
-    const heard = <Name extends keyof Events>(event: Name, data: Events[Name]): void => {
+    const onEvent = <Name extends keyof Events>(event: Name, data: Events[Name]): void => {
       attempt = 0;
       connection.value = 'live';
-      hear[event]?.(data);
+      HANDLERS[event]?.(data);
     };
     try {
-      await listen('/lab/events', heard, stream.signal);
+      await listen('/lab/events', onEvent, stream.signal);
     } catch (error) {
       if (stream.signal.aborted) continue;
-      if (error instanceof Refusal && error.status === 401) connection.value = 'refused';
+      if (error instanceof ApiError && error.status === 401) connection.value = 'refused';
     }
     if (connection.value !== 'refused') connection.value = 'lost';
     await new Promise(resolve => setTimeout(resolve, Math.min(200 * 2 ** attempt, 3000)));
   }
-  isTrying = false;
+  isConnecting = false;
 }
 
 document.addEventListener('visibilitychange', () => {

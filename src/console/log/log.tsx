@@ -1,38 +1,40 @@
 /**
- * The entries at the end of the logs, decoded, once each, with the members that have them. Members that disagree show as
- * two entries of one index.
+ * The Log view: the latest entries, decoded, each with the members that have it. Where the logs diverge, an index has
+ * two entries.
  */
 import { useSignal } from '@preact/signals';
+import { LogIn, needsLogIn } from '../components/log-in.js';
+import { formatCount, formatList, plural } from '../format/numbers.js';
 import type { Entry, State } from '../lab/answers.js';
 import { usePoll } from '../lab/poll.js';
-import { LogIn, needsLogIn } from '../parts/log-in.js';
-import { count, listed, plural } from '../words/numbers.js';
 
-const shown = 40;
-/** Entries that a filter looks through. */
-const searched = 400;
-const lookMs = 500;
-/** The newest entries are always on their way somewhere. */
-const settling = 8;
+const PAGE_SIZE = 40;
+/** Number of entries that the filter searches. */
+const SEARCH_SIZE = 400;
+const POLL_INTERVAL_MS = 500;
+/** Number of newest entries that may still be replicating, and so do not count as missing. */
+const IN_FLIGHT_ENTRIES = 8;
 
 export function Log({ members }: State) {
-  const isHeld = useSignal(false);
-  /** Entries older than this index; null: the end. */
+  const isPaused = useSignal(false);
+  /** Show the entries before this index. Null follows the tail. */
   const before = useSignal<number | null>(null);
   const filter = useSignal('');
-  const wanted = filter.value.trim().toLowerCase();
-  const limit = wanted === '' ? shown : searched;
+  const search = filter.value.trim().toLowerCase();
+  const limit = search === '' ? PAGE_SIZE : SEARCH_SIZE;
   const path = `/lab/log?limit=${limit}${before.value === null ? '' : `&before=${before.value}`}`;
-  const { answer, error } = usePoll<{ entries: readonly Entry[] }>(isHeld.value ? null : path, lookMs).value;
-  const entries = answer?.entries ?? [];
+  const { data, error } = usePoll<{ entries: readonly Entry[] }>(isPaused.value ? null : path, POLL_INTERVAL_MS).value;
+  const entries = data?.entries ?? [];
   const names = members.map(({ name }) => name);
   if (needsLogIn(error)) return <LogIn what="the log" />;
-  /** Those that stand below another one of their index. */
-  const seconds = new Set(entries.filter(({ index }, at) => entries[at - 1]?.index === index));
-  const kept = entries.filter(entry => !seconds.has(entry));
-  /** The entries that begin a term. */
-  const turns = new Set(kept.filter(({ term }, at) => kept[at + 1] !== undefined && kept[at + 1]?.term !== term));
-  const found = entries.filter(({ type, text }) => `${type} ${text}`.toLowerCase().includes(wanted));
+  /** Entries that have the same index as the row above. */
+  const duplicates = new Set(entries.filter(({ index }, at) => entries[at - 1]?.index === index));
+  const primary = entries.filter(entry => !duplicates.has(entry));
+  /** The first entry of each term. */
+  const termStarts = new Set(
+    primary.filter(({ term }, at) => primary[at + 1] !== undefined && primary[at + 1]?.term !== term),
+  );
+  const found = entries.filter(({ type, text }) => `${type} ${text}`.toLowerCase().includes(search));
   return (
     <>
       <div class="title">
@@ -55,20 +57,20 @@ export function Log({ members }: State) {
             Older entries
           </button>
           {before.value === null ? (
-            <button type="button" aria-pressed={isHeld.value} onClick={() => (isHeld.value = !isHeld.value)}>
-              {isHeld.value ? 'Follow the end' : 'Hold still'}
+            <button type="button" aria-pressed={isPaused.value} onClick={() => (isPaused.value = !isPaused.value)}>
+              {isPaused.value ? 'Follow' : 'Pause'}
             </button>
           ) : (
             <button type="button" onClick={() => (before.value = null)}>
-              Back to the end
+              Latest entries
             </button>
           )}
         </div>
       </div>
-      <p class="why">
-        {before.value !== null && `Entries before ${count(before.value)}. `}
-        {answer === null ? (error?.message ?? '') : verdictOf(entries, kept, names)}
-        {wanted !== '' && ` ${count(found.length)} of ${plural(entries.length, 'entry', 'entries')} match.`}
+      <p class="details">
+        {before.value !== null && `Entries before ${formatCount(before.value)}. `}
+        {data === null ? (error?.message ?? '') : describeLogs(entries, primary, names)}
+        {search !== '' && ` ${formatCount(found.length)} of ${plural(entries.length, 'entry', 'entries')} match.`}
       </p>
       <div class="wide">
         <table class="log">
@@ -89,7 +91,7 @@ export function Log({ members }: State) {
                 Request
               </th>
               <th scope="col">
-                <span class="unseen">Content</span>
+                <span class="visually-hidden">Content</span>
               </th>
             </tr>
           </thead>
@@ -98,8 +100,8 @@ export function Log({ members }: State) {
               <EntryRow
                 key={`${entry.index} ${entry.term}`}
                 entry={entry}
-                isSecond={seconds.has(entry)}
-                isTurn={turns.has(entry)}
+                isDuplicate={duplicates.has(entry)}
+                isTermStart={termStarts.has(entry)}
                 names={names}
               />
             ))}
@@ -110,54 +112,56 @@ export function Log({ members }: State) {
   );
 }
 
-function verdictOf(entries: readonly Entry[], kept: readonly Entry[], names: readonly string[]): string {
-  if (kept.length < entries.length) {
+function describeLogs(entries: readonly Entry[], primary: readonly Entry[], names: readonly string[]): string {
+  if (primary.length < entries.length) {
     return (
-      'The members disagree. Where an index stands twice, only the entry that a majority has stays; ' +
-      'the other is discarded when its member is back.'
+      'The logs have diverged. Where an index appears twice, only the entry on a majority is kept; ' +
+      'the other is discarded when its member reconnects.'
     );
   }
-  const settled = kept[settling];
-  const lacking = settled === undefined ? [] : names.filter(name => !settled.members.includes(name));
-  if (lacking.length === 0) return 'Every member has the same entries at the same places.';
-  const lack = lacking.length === 1 ? 'lacks' : 'lack';
-  return `${listed(lacking)} ${lack} the newest entries and will get them from the leader as soon as possible.`;
+  const settled = primary[IN_FLIGHT_ENTRIES];
+  const lagging = settled === undefined ? [] : names.filter(name => !settled.members.includes(name));
+  if (lagging.length === 0) return 'All members have the same log.';
+  const auxiliary = lagging.length === 1 ? 'is' : 'are';
+  return `${formatList(lagging)} ${auxiliary} missing the latest entries, which the leader will replicate as soon as possible.`;
 }
 
 interface EntryRowProps {
   readonly entry: Entry;
   /** The row above has the same index. */
-  readonly isSecond: boolean;
-  readonly isTurn: boolean;
+  readonly isDuplicate: boolean;
+  readonly isTermStart: boolean;
   readonly names: readonly string[];
 }
 
-function EntryRow({ entry, isSecond, isTurn, names }: EntryRowProps) {
+function EntryRow({ entry, isDuplicate, isTermStart, names }: EntryRowProps) {
   const { index, term, type, text, members, committed, discarded } = entry;
-  const isGone = members.length === 0;
-  const isStray = committed.length === 0 && (isGone || isSecond);
-  const look = (name: string): readonly [kind: string, says: string] => {
-    if (committed.includes(name)) return ['committed', 'has it committed'];
-    if (members.includes(name)) return [isStray ? 'stray' : 'pending', 'has it, not committed'];
-    if (discarded.includes(name)) return ['dropped', 'has discarded it'];
-    return [isStray ? '' : 'missing', 'does not have it'];
+  const isDiscarded = members.length === 0;
+  const isDivergent = committed.length === 0 && (isDiscarded || isDuplicate);
+  const describeCell = (name: string): readonly [kind: string, label: string] => {
+    if (committed.includes(name)) return ['committed', 'has committed this entry'];
+    if (members.includes(name)) return [isDivergent ? 'divergent' : 'pending', 'has this entry, uncommitted'];
+    if (discarded.includes(name)) return ['dropped', 'has discarded this entry'];
+    return [isDivergent ? '' : 'missing', 'does not have this entry'];
   };
   return (
-    <tr class={[isStray && 'stray', isGone && 'gone', isTurn && 'turn'].filter(Boolean).join(' ')}>
-      <td class="number">{isSecond ? '' : count(index)}</td>
+    <tr
+      class={[isDivergent && 'divergent', isDiscarded && 'gone', isTermStart && 'term-start'].filter(Boolean).join(' ')}
+    >
+      <td class="number">{isDuplicate ? '' : formatCount(index)}</td>
       <td class="number">{term}</td>
       {names.map(name => {
-        const [kind, says] = look(name);
+        const [kind, label] = describeCell(name);
         return (
           <td key={name} class="mark">
-            <i class={`run ${kind}`} role="img" aria-label={`${name} ${says}`} />
+            <i class={`run ${kind}`} role="img" aria-label={`${name} ${label}`} />
           </td>
         );
       })}
       <td class="type">{type}</td>
       <td class="text">
         <code>{text}</code>
-        {isGone && <em> discarded by {listed(discarded)}</em>}
+        {isDiscarded && <em> discarded by {formatList(discarded)}</em>}
       </td>
     </tr>
   );

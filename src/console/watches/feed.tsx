@@ -1,31 +1,38 @@
-/** Changes below a prefix as they come, newest first. */
+/** A live feed of the changes under a prefix, newest first. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import { LogInFirst, needsLogIn } from '../components/log-in.js';
+import { formatField, formatKey } from '../format/names.js';
+import { formatCount } from '../format/numbers.js';
 import type { Change, Events } from '../lab/answers.js';
-import { listen, Refusal, user } from '../lab/ask.js';
-import { LogInFirst, needsLogIn } from '../parts/log-in.js';
-import { shown, shownName } from '../words/names.js';
-import { count } from '../words/numbers.js';
+import { ApiError, listen, user } from '../lab/api.js';
 
-const rows = 15;
-/** Until somebody who types has finished a word. */
-const typingMs = 250;
-/** Before a stream that ended is opened again. */
-const againMs = 1000;
+const ROWS_MAX = 15;
+/** Debounce delay for the prefix input. */
+const DEBOUNCE_MS = 250;
+/** Delay before a closed stream is reopened. */
+const RECONNECT_MS = 1000;
 
-/** Tells changes until their watch ends, as it does when the state goes back. Resolves with the refusal, if that is why. */
-async function follow(prefix: string, hear: (change: Change) => void, over: AbortSignal): Promise<Refusal | null> {
+/**
+ * Streams changes until the watch stops, as it does when a checkpoint is restored. Resolves with the error if the
+ * request was rejected.
+ */
+async function follow(
+  prefix: string,
+  onChange: (change: Change) => void,
+  disposed: AbortSignal,
+): Promise<ApiError | null> {
   const ended = new AbortController();
-  const heard = <Name extends keyof Events>(event: Name, data: Events[Name]): void => {
+  const onEvent = <Name extends keyof Events>(event: Name, data: Events[Name]): void => {
     if (event !== 'change') return;
-    hear(data as Change);
+    onChange(data as Change);
     if ((data as Change).type === 'end') ended.abort();
   };
-  const either = AbortSignal.any([over, ended.signal]);
+  const either = AbortSignal.any([disposed, ended.signal]);
   try {
-    await listen(`/lab/events?${new URLSearchParams({ changes: prefix })}`, heard, either);
+    await listen(`/lab/events?${new URLSearchParams({ changes: prefix })}`, onEvent, either);
   } catch (error) {
-    if (error instanceof Refusal) return error;
+    if (error instanceof ApiError) return error;
   }
   return null;
 }
@@ -33,54 +40,54 @@ async function follow(prefix: string, hear: (change: Change) => void, over: Abor
 export function Feed() {
   const prefix = useSignal('');
   const changes = useSignal<readonly Change[]>([]);
-  /** Why nothing comes. */
-  const problem = useSignal<Error | null>(null);
-  const wanted = prefix.value;
+  /** The error that prevents the feed from updating. */
+  const errorMessage = useSignal<Error | null>(null);
+  const watchedPrefix = prefix.value;
   useEffect(() => {
     changes.value = [];
-    problem.value = null;
-    const over = new AbortController();
-    const hear = (change: Change): void => {
-      // Of several ends the last one is told.
-      changes.value = [change, ...changes.value.filter(({ type }) => type !== 'end')].slice(0, rows);
+    errorMessage.value = null;
+    const disposed = new AbortController();
+    const onChange = (change: Change): void => {
+      // Keep only the latest `end` event.
+      changes.value = [change, ...changes.value.filter(({ type }) => type !== 'end')].slice(0, ROWS_MAX);
     };
-    const typed = setTimeout(async () => {
+    const timer = setTimeout(async () => {
       for (;;) {
-        const refusal = await follow(wanted, hear, over.signal);
-        if (over.signal.aborted) return;
-        problem.value = refusal;
-        await new Promise(resolve => setTimeout(resolve, againMs));
+        const apiError = await follow(watchedPrefix, onChange, disposed.signal);
+        if (disposed.signal.aborted) return;
+        errorMessage.value = apiError;
+        await new Promise(resolve => setTimeout(resolve, RECONNECT_MS));
       }
-    }, typingMs);
+    }, DEBOUNCE_MS);
     return () => {
-      clearTimeout(typed);
-      over.abort();
+      clearTimeout(timer);
+      disposed.abort();
     };
-  }, [wanted, changes, problem, user.value]);
+  }, [watchedPrefix, changes, errorMessage, user.value]);
   return (
     <section aria-label="Changes">
       <div class="title">
-        <h2>Changes as they come</h2>
+        <h2>Live changes</h2>
         <input
           type="search"
           aria-label="Prefix to watch"
-          placeholder="Every key"
+          placeholder="All keys"
           spellcheck={false}
-          value={wanted}
+          value={watchedPrefix}
           onInput={event => (prefix.value = event.currentTarget.value)}
         />
       </div>
-      {needsLogIn(problem.value) ? (
-        <LogInFirst what="what changes" />
-      ) : problem.value !== null ? (
-        <p role="alert">{problem.value.message}</p>
+      {needsLogIn(errorMessage.value) ? (
+        <LogInFirst what="live changes" />
+      ) : errorMessage.value !== null ? (
+        <p role="alert">{errorMessage.value.message}</p>
       ) : changes.value.length === 0 ? (
-        <p class="empty">Nothing has changed {wanted !== '' && `below “${wanted}” `}yet.</p>
+        <p class="empty">No changes {watchedPrefix !== '' && `under “${watchedPrefix}” `}yet.</p>
       ) : (
         <table class="feed">
           <tbody>
             {changes.value.map(change => (
-              <ChangeRow key={change.type === 'end' ? 'end' : `${change.revision} ${shownName(change)}`} {...change} />
+              <ChangeRow key={change.type === 'end' ? 'end' : `${change.revision} ${formatKey(change)}`} {...change} />
             ))}
           </tbody>
         </table>
@@ -100,11 +107,11 @@ function ChangeRow(change: Change) {
   const { type, revision, value, value64 } = change;
   return (
     <tr>
-      <td class="number">{count(revision)}</td>
+      <td class="number">{formatCount(revision)}</td>
       <td>
-        <code>{shownName(change)}</code>
+        <code>{formatKey(change)}</code>
       </td>
-      <td class="text">{type === 'delete' ? 'deleted' : <code>{shown(value, value64)}</code>}</td>
+      <td class="text">{type === 'delete' ? 'deleted' : <code>{formatField(value, value64)}</code>}</td>
     </tr>
   );
 }

@@ -1,32 +1,32 @@
-/** Leases: the time that is left, the keys that go with them. */
+/** The leases, with their remaining TTL and attached keys. */
 
 import { formatCommand } from '../../lab/actions.js';
+import { LogInFirst, needsLogIn } from '../components/log-in.js';
+import { formatDuration, plural } from '../format/numbers.js';
 import type { Lease } from '../lab/answers.js';
 import { usePoll } from '../lab/poll.js';
-import { act, busy } from '../lab/store.js';
-import { LogInFirst, needsLogIn } from '../parts/log-in.js';
-import { duration, plural } from '../words/numbers.js';
+import { pendingActions, runAction } from '../lab/store.js';
 
-const lookMs = 1000;
+const POLL_INTERVAL_MS = 1000;
 
 export function Leases() {
-  const { answer, error } = usePoll<{ leases: readonly Lease[] }>('/lab/leases?keyLimit=1', lookMs).value;
+  const { data, error } = usePoll<{ leases: readonly Lease[] }>('/lab/leases?keyLimit=1', POLL_INTERVAL_MS).value;
   if (needsLogIn(error)) {
     return (
       <section aria-label="Leases">
         <h2>Leases</h2>
-        <LogInFirst what="its leases" />
+        <LogInFirst what="leases" />
       </section>
     );
   }
-  if (answer === null) return error === null ? null : <p role="alert">Leases: {error.message}</p>;
-  const { leases } = answer;
+  if (data === null) return error === null ? null : <p role="alert">Leases: {error.message}</p>;
+  const { leases } = data;
   return (
     <section aria-label="Leases">
       <h2>{leases.length === 0 ? 'No leases' : plural(leases.length, 'lease')}</h2>
       {leases.length === 0 ? (
         <p class="empty">
-          <code>kvorum lease grant 60</code> makes one. Keys that are put with it go when it ends.
+          Create one with <code>kvorum lease grant 60</code>. Attached keys are deleted when it expires.
         </p>
       ) : (
         <div class="wide">
@@ -35,9 +35,9 @@ export function Leases() {
               <tr>
                 <th scope="col">Keys</th>
                 <th scope="col">Lease</th>
-                <th scope="col">Time left</th>
+                <th scope="col">Remaining TTL</th>
                 <th scope="col">
-                  <span class="unseen">Do</span>
+                  <span class="visually-hidden">Actions</span>
                 </th>
               </tr>
             </thead>
@@ -69,16 +69,16 @@ function LeaseRow({ lease: { id, ttl, grantedTtl, keys, keyCount = keys.length }
         <span class="bar">
           <i class="run committed" style={{ width: `${Math.min(100, (Math.max(0, ttl) / grantedTtl) * 100)}%` }} />
         </span>
-        {duration(ttl)} of {duration(grantedTtl)}
+        {formatDuration(ttl)} of {formatDuration(grantedTtl)}
       </td>
       <td>
         <button
           type="button"
           class="quiet"
           title={line}
-          disabled={busy.value.has(line)}
+          disabled={pendingActions.value.has(line)}
           aria-label={`Revoke lease ${id}`}
-          onClick={() => void act('revoke', { lease: id })}
+          onClick={() => void runAction('revoke', { lease: id })}
         >
           Revoke
         </button>

@@ -1,25 +1,25 @@
-/** Open watches: their range, since when, and what they have not been sent yet. */
+/** The open watches, with their range, start revision and lag. */
 
+import { formatField, formatKey } from '../format/names.js';
+import { formatCount, plural } from '../format/numbers.js';
 import type { Watcher } from '../lab/answers.js';
 import { usePoll } from '../lab/poll.js';
-import { shown, shownName } from '../words/names.js';
-import { count, plural } from '../words/numbers.js';
 
-const lookMs = 1000;
-/** Events behind that fill the bar, at least: two late events are no alarm. */
-const behindMin = 50;
+const POLL_INTERVAL_MS = 1000;
+/** Minimum lag that fills the bar, so that a lag of a few events does not look alarming. */
+const LAG_SCALE_MIN = 50;
 
 export function Watchers({ revision }: { revision: number }) {
-  const { answer } = usePoll<{ watchers: readonly Watcher[] }>('/lab/watchers', lookMs).value;
-  if (answer === null) return null;
-  const { watchers } = answer;
-  const most = Math.max(behindMin, ...watchers.map(({ behind }) => behind));
+  const { data } = usePoll<{ watchers: readonly Watcher[] }>('/lab/watchers', POLL_INTERVAL_MS).value;
+  if (data === null) return null;
+  const { watchers } = data;
+  const lagScale = Math.max(LAG_SCALE_MIN, ...watchers.map(({ behind }) => behind));
   return (
     <section aria-label="Watches">
-      <h2>{watchers.length === 0 ? 'Nobody watches' : plural(watchers.length, 'watch', 'watches')}</h2>
+      <h2>{watchers.length === 0 ? 'No watches' : plural(watchers.length, 'watch', 'watches')}</h2>
       {watchers.length === 0 ? (
         <p class="empty">
-          Try <code>kvorum watch --prefix users/</code> in a terminal: it appears here with what it has been sent.
+          Run <code>kvorum watch --prefix users/</code> in a terminal to see a watch and its lag here.
         </p>
       ) : (
         <div class="wide">
@@ -30,30 +30,33 @@ export function Watchers({ revision }: { revision: number }) {
                 <th scope="col">Client</th>
                 <th scope="col">Member</th>
                 <th scope="col" class="number">
-                  From revision
+                  Start revision
                 </th>
-                <th scope="col">Not delivered yet</th>
+                <th scope="col">Lag</th>
               </tr>
             </thead>
             <tbody>
               {watchers.map((watcher, at) => (
-                <tr key={`${watcher.client} ${rangeOf(watcher)} ${at}`}>
+                <tr key={`${watcher.client} ${formatRange(watcher)} ${at}`}>
                   <td>
-                    <code>{rangeOf(watcher)}</code>
+                    <code>{formatRange(watcher)}</code>
                   </td>
                   <td>{watcher.client}</td>
                   <td>{watcher.member}</td>
                   <td class="number">
                     {watcher.startRevision === 0 || watcher.startRevision > revision
                       ? 'now'
-                      : count(watcher.startRevision)}
+                      : formatCount(watcher.startRevision)}
                   </td>
                   <td class="meter">
                     {watcher.behind === 0 ? (
                       'none'
                     ) : (
                       <>
-                        <i class="run stray" style={{ width: `${Math.max(6, (watcher.behind / most) * 80)}px` }} />
+                        <i
+                          class="run divergent"
+                          style={{ width: `${Math.max(6, (watcher.behind / lagScale) * 80)}px` }}
+                        />
                         {plural(watcher.behind, 'event')}
                       </>
                     )}
@@ -68,11 +71,11 @@ export function Watchers({ revision }: { revision: number }) {
   );
 }
 
-function rangeOf(watcher: Watcher): string {
+function formatRange(watcher: Watcher): string {
   const { key, key64, prefix, prefix64, from, from64, to, to64 } = watcher;
-  if (key !== undefined || key64 !== undefined) return shownName(watcher);
-  if (prefix === '') return 'every key';
-  if (prefix !== undefined || prefix64 !== undefined) return `${shown(prefix, prefix64)}…`;
-  const end = to === undefined && to64 === undefined ? 'on' : `to ${shown(to, to64)}`;
-  return `from ${shown(from, from64)} ${end}`;
+  if (key !== undefined || key64 !== undefined) return formatKey(watcher);
+  if (prefix === '') return 'all keys';
+  if (prefix !== undefined || prefix64 !== undefined) return `${formatField(prefix, prefix64)}…`;
+  const end = to === undefined && to64 === undefined ? 'on' : `to ${formatField(to, to64)}`;
+  return `from ${formatField(from, from64)} ${end}`;
 }

@@ -1,4 +1,4 @@
-/** Who watches what and how far behind, which lease holds which keys for how long, and what a prefix does right now. */
+/** The Watches and leases view: watchers with their lag, leases with their keys, and a live feed of changes. */
 import type { State } from '../lab/answers.js';
 import { Feed } from './feed.js';
 import { Leases } from './leases.js';

@@ -1,42 +1,42 @@
-/** A live plot of the last minutes, with what was done where it was done. */
+/** A live chart of the last two minutes, annotated with actions. */
 import { useEffect, useRef } from 'preact/hooks';
 import type uPlot from 'uplot';
 import type { Writes } from '../lab/answers.js';
 import { writes } from '../lab/store.js';
-import type { Series } from './looks.js';
+import type { Series } from './chart.js';
 
-const shownSeconds = 120;
-const height = 170;
+const WINDOW_SECONDS = 120;
+const HEIGHT = 170;
 
 interface PlotProps {
   readonly title: string;
   readonly series: readonly Series[];
-  /** A write takes a millisecond or, while there is no leader, a second: only a logarithmic scale shows both. */
+  /** Latency ranges from a millisecond to a second during an election. Only a logarithmic scale shows both. */
   readonly isLogarithmic?: boolean;
 }
 
 export function Plot({ title, series, isLogarithmic = false }: PlotProps) {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot>(undefined);
-  const data = dataOf(writes.value.slice(-shownSeconds), series);
+  const data = toColumns(writes.value.slice(-WINDOW_SECONDS), series);
   const latest = useRef(data);
   latest.current = data;
 
   useEffect(() => {
     const element = box.current as HTMLDivElement;
-    let isOver = false;
-    let watcher: ResizeObserver | undefined;
-    // A third of all code: it comes with the first plot.
-    void import('./looks.js').then(({ draw }) => {
-      if (isOver) return;
-      const size = () => ({ width: element.clientWidth, height });
+    let isDisposed = false;
+    let observer: ResizeObserver | undefined;
+    // uPlot is a third of the console's code, so it is loaded with the first chart.
+    void import('./chart.js').then(({ draw }) => {
+      if (isDisposed) return;
+      const size = () => ({ width: element.clientWidth, height: HEIGHT });
       plot.current = draw(element, size(), series, isLogarithmic, latest.current);
-      watcher = new ResizeObserver(() => plot.current?.setSize(size()));
-      watcher.observe(element);
+      observer = new ResizeObserver(() => plot.current?.setSize(size()));
+      observer.observe(element);
     });
     return () => {
-      isOver = true;
-      watcher?.disconnect();
+      isDisposed = true;
+      observer?.disconnect();
       plot.current?.destroy();
     };
   }, []);
@@ -52,8 +52,8 @@ export function Plot({ title, series, isLogarithmic = false }: PlotProps) {
   );
 }
 
-/** Seconds before now, and a column for each series. */
-function dataOf(rows: readonly Writes[], series: readonly Series[]): uPlot.AlignedData {
+/** Returns uPlot's columns: seconds relative to the latest sample, followed by one column per series. */
+function toColumns(rows: readonly Writes[], series: readonly Series[]): uPlot.AlignedData {
   const now = rows.at(-1)?.at ?? 0;
   return [rows.map(({ at }) => (at - now) / 1000), ...series.map(([name]) => rows.map(row => row[name]))];
 }

@@ -1,46 +1,49 @@
-/** How fast writes are, where their time goes, and what happened when it changed. */
-import type { Writes as Figures, State } from '../lab/answers.js';
-import { type StageName, stageNames } from '../lab/answers.js';
+/** The Writes view: throughput, latency and time per stage, annotated with actions. */
+
+import { formatCount, formatMs } from '../format/numbers.js';
+import type { State, Writes as WriteSample } from '../lab/answers.js';
+import { STAGE_NAMES, type StageName } from '../lab/answers.js';
 import { writes } from '../lab/store.js';
-import { count, milliseconds } from '../words/numbers.js';
 import { Plot } from './plot.js';
 
-const stages: Readonly<Record<StageName, string>> = {
-  queue: 'waits for the leader’s turn',
-  propose: 'becomes an entry',
-  persist: 'written to the leader’s log',
-  commit: 'until a majority has it',
-  apply: 'changes the store',
-  reply: 'answered',
+const STAGE_DESCRIPTIONS: Readonly<Record<StageName, string>> = {
+  queue: 'wait in the leader’s queue',
+  propose: 'create the log entry',
+  persist: 'write to the leader’s WAL',
+  commit: 'replicate to a quorum',
+  apply: 'apply to the store',
+  reply: 'send the response',
 };
-/** Single seconds jump. */
-const meanSeconds = 10;
+/** Stage times are averaged over this many seconds, because single samples are noisy. */
+const MEAN_SECONDS = 10;
 
 export function Writes({ leader }: State) {
-  const now = writes.value.at(-1);
-  if (now === undefined) {
+  const latest = writes.value.at(-1);
+  if (latest === undefined) {
     return (
       <>
         <h1>Writes</h1>
-        <p class="why">The first figures come within a second.</p>
+        <p class="details">Waiting for the first sample.</p>
       </>
     );
   }
-  const { puts, p50Ms, p99Ms, failed } = now;
+  const { puts, p50Ms, p99Ms, failed } = latest;
   return (
     <>
-      <h1>{leader === null ? 'Writes wait for a leader' : `${count(Math.round(puts ?? 0))} writes a second`}</h1>
-      <p class="why">
-        {puts === 0 && 'Nobody writes. kvorum bench put makes a load, kvorum put a single write.'}
-        {p50Ms !== null &&
-          p99Ms !== null &&
-          `Half take less than ${milliseconds(p50Ms)}, all but one in a hundred less than ${milliseconds(p99Ms)}.`}
-        {failed !== null && failed > 0 && ` ${count(failed)} failed in the last second.`}
+      <h1>
+        {leader === null
+          ? 'Writes are waiting for a leader'
+          : `${formatCount(Math.round(puts ?? 0))} writes per second`}
+      </h1>
+      <p class="details">
+        {puts === 0 && 'No writes. Generate load with kvorum bench put, or write one key with kvorum put.'}
+        {p50Ms !== null && p99Ms !== null && `Latency: p50 ${formatMs(p50Ms)}, p99 ${formatMs(p99Ms)}.`}
+        {failed !== null && failed > 0 && ` ${formatCount(failed)} failed in the last second.`}
       </p>
-      <Stages recent={writes.value.slice(-meanSeconds)} />
-      <Plot title="Writes a second" series={[['puts', 'writes']]} />
+      <Stages recent={writes.value.slice(-MEAN_SECONDS)} />
+      <Plot title="Writes per second" series={[['puts', 'writes']]} />
       <Plot
-        title="Time of a write, ms"
+        title="Write latency (ms)"
         series={[
           ['p50Ms', 'p50'],
           ['p99Ms', 'p99'],
@@ -51,27 +54,27 @@ export function Writes({ leader }: State) {
   );
 }
 
-function Stages({ recent }: { recent: readonly Figures[] }) {
+function Stages({ recent }: { recent: readonly WriteSample[] }) {
   const known = recent.map(({ stages: times }) => times);
   if (known.length === 0) return null;
   const mean = (name: StageName | 'fsync'): number => known.reduce((sum, times) => sum + times[name], 0) / known.length;
-  const total = stageNames.reduce((sum, name) => sum + mean(name), 0);
+  const total = STAGE_NAMES.reduce((sum, name) => sum + mean(name), 0);
   return (
     <section class="stages" aria-label="Stages of a write">
-      <h2>Where the average write spends {milliseconds(total)}</h2>
+      <h2>Mean write latency by stage: {formatMs(total)} in total</h2>
       <ol>
-        {stageNames.map(name => (
+        {STAGE_NAMES.map(name => (
           <li key={name}>
             <b>{name}</b>
-            <span>{stages[name]}</span>
+            <span>{STAGE_DESCRIPTIONS[name]}</span>
             <span class="bar">
               <i class="run committed" style={{ width: `${(mean(name) / (total || 1)) * 100}%` }} />
             </span>
-            <span class="number">{milliseconds(mean(name))}</span>
+            <span class="number">{formatMs(mean(name))}</span>
           </li>
         ))}
       </ol>
-      <p class="empty">Of it, syncs of the leader’s disk take {milliseconds(mean('fsync'))}.</p>
+      <p class="empty">Of this, fsync on the leader takes {formatMs(mean('fsync'))}.</p>
     </section>
   );
 }

@@ -1,40 +1,40 @@
-/** With etcd's auth on, what keys hold is shown as one of its users may see it. */
+/** The login form. With etcd auth enabled, the console shows only the data that the user may read. */
 import { useSignal } from '@preact/signals';
-import { logIn, Refusal } from '../lab/ask.js';
+import { ApiError, logIn } from '../lab/api.js';
 import { linkTo } from './route.js';
 
-export const needsLogIn = (error: Error | null): boolean => error instanceof Refusal && error.code === 'login';
+export const needsLogIn = (error: Error | null): boolean => error instanceof ApiError && error.code === 'login';
 
-/** Where the form would be in the way. */
+/** A link to the login form, for sections that are too small for the form. */
 export function LogInFirst({ what }: LogInProps) {
   return (
     <p class="empty">
-      This cluster has users. <a href={linkTo('keys')}>Log in</a> to see {what}.
+      Authentication is enabled. <a href={linkTo('keys')}>Log in</a> to see {what}.
     </p>
   );
 }
 
 interface LogInProps {
-  /** What it is for: `keys` */
+  /** The data that requires the login, such as `keys`. */
   readonly what: string;
 }
 
 export function LogIn({ what }: LogInProps) {
-  const problem = useSignal<string | null>(null);
+  const errorMessage = useSignal<string | null>(null);
   const submit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
     const fields = new FormData(event.currentTarget as HTMLFormElement);
     try {
       await logIn(String(fields.get('user')), String(fields.get('password')));
     } catch (error) {
-      problem.value = (error as Error).message;
+      errorMessage.value = (error as Error).message;
     }
   };
   return (
     <>
       <h1>Log in to see {what}</h1>
-      <p class="why">
-        This cluster has users. What is shown is what yours may read; the page forgets you when it closes.
+      <p class="details">
+        Authentication is enabled. The console shows what your user may read, and logs you out when the page closes.
       </p>
       <form class="log-in" onSubmit={submit}>
         <label>
@@ -45,7 +45,7 @@ export function LogIn({ what }: LogInProps) {
           Password
           <input name="password" type="password" autocomplete="current-password" required />
         </label>
-        {problem.value !== null && <p role="alert">{problem.value}</p>}
+        {errorMessage.value !== null && <p role="alert">{errorMessage.value}</p>}
         <button type="submit">Log in</button>
       </form>
     </>

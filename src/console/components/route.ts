@@ -1,5 +1,5 @@
 /**
- * Where on the page one is. It stands in the address, so that reloading, going back and a bookmark lead there again.
+ * Hash-based routing, so that reloading, the back button and bookmarks restore the view.
  *
  *     #/keys?prefix=users/&key=users/000001  ->  { view: 'keys', query: { prefix, key } }
  */
@@ -10,15 +10,15 @@ export interface Route {
   readonly query: Readonly<Record<string, string>>;
 }
 
-function read(): Route {
+function parseRoute(): Route {
   const [view = '', query = ''] = location.hash.replace(/^#\/?/, '').split('?');
   return { view, query: Object.fromEntries(new URLSearchParams(query)) };
 }
 
-export const route = signal<Route>(read());
+export const route = signal<Route>(parseRoute());
 
 addEventListener('hashchange', () => {
-  route.value = read();
+  route.value = parseRoute();
 });
 
 export function linkTo(view: string, query: Route['query'] = {}): string {
@@ -26,8 +26,8 @@ export function linkTo(view: string, query: Route['query'] = {}): string {
   return `#/${view}${text === '' ? '' : `?${text}`}`;
 }
 
-/** Goes there without a step in the browser's history: what is typed is no place that one goes back to. */
+/** Navigates without adding a history entry, so that the back button does not replay typing. */
 export function replaceRoute(view: string, query: Route['query']): void {
   history.replaceState(null, '', linkTo(view, query));
-  route.value = read();
+  route.value = parseRoute();
 }

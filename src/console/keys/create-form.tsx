@@ -1,10 +1,10 @@
-/** A new key. One that exists is not touched. */
+/** The form for creating a key. It never overwrites an existing key. */
 import { useSignal } from '@preact/signals';
-import { linkTo } from '../parts/route.js';
+import { linkTo } from '../components/route.js';
 import { save } from './save.js';
 
-export function Creator({ prefix, onSaved }: { prefix: string; onSaved: () => void }) {
-  const problem = useSignal<string | null>(null);
+export function CreateKeyForm({ prefix, onSaved }: { prefix: string; onSaved: () => void }) {
+  const errorMessage = useSignal<string | null>(null);
   const submit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
     const fields = new FormData(event.currentTarget as HTMLFormElement);
@@ -13,9 +13,9 @@ export function Creator({ prefix, onSaved }: { prefix: string; onSaved: () => vo
       if (await save({ key }, 0, String(fields.get('value')))) {
         location.hash = linkTo('keys', { prefix, key });
         onSaved();
-      } else problem.value = 'There is such a key already. Choose another name, or edit that one.';
+      } else errorMessage.value = 'This key already exists. Choose another name, or edit the existing key.';
     } catch (error) {
-      problem.value = (error as Error).message;
+      errorMessage.value = (error as Error).message;
     }
   };
   return (
@@ -29,7 +29,7 @@ export function Creator({ prefix, onSaved }: { prefix: string; onSaved: () => vo
         Value
         <textarea name="value" rows={6} spellcheck={false} />
       </label>
-      {problem.value !== null && <p role="alert">{problem.value}</p>}
+      {errorMessage.value !== null && <p role="alert">{errorMessage.value}</p>}
       <div class="row">
         <button type="submit">Save</button>
         <a class="button quiet" href={linkTo('keys', { prefix })}>

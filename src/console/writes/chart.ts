@@ -1,15 +1,15 @@
-/** How plots look: the page's two inks, lines named at their ends, and what was done as marks. */
+/** Draws the charts: the page's two colors, a label at the end of each line, and actions as annotations. */
 import uPlot from 'uplot';
 import { marks, writes } from '../lab/store.js';
 
 export type Series = readonly [name: 'puts' | 'p50Ms' | 'p99Ms', label: string];
 
-const font = '13px Atkinson, system-ui, sans-serif';
-const lineHeight = 16;
-/** Rows of words above a plot; marks that find no room have only their line. */
-const markRows = 3;
+const FONT = '13px Atkinson, system-ui, sans-serif';
+const LINE_HEIGHT = 16;
+/** Number of rows for annotation labels. An annotation whose label does not fit is drawn as a line only. */
+const MARK_ROWS = 3;
 
-const inkOf = (name: string): string => getComputedStyle(document.documentElement).getPropertyValue(name).trim();
+const readColor = (name: string): string => getComputedStyle(document.documentElement).getPropertyValue(name).trim();
 
 export function draw(
   element: HTMLElement,
@@ -18,11 +18,11 @@ export function draw(
   isLogarithmic: boolean,
   data: uPlot.AlignedData,
 ): uPlot {
-  // Read at each drawing: the system may turn dark meanwhile.
+  // Read the colors on every draw, because the color scheme may change.
   const axis: uPlot.Axis = {
-    stroke: () => inkOf('--faint'),
-    font,
-    grid: { stroke: () => inkOf('--line'), width: 1 },
+    stroke: () => readColor('--faint'),
+    font: FONT,
+    grid: { stroke: () => readColor('--line'), width: 1 },
     ticks: { show: false },
   };
   const scale: uPlot.Scale = isLogarithmic
@@ -48,12 +48,12 @@ export function draw(
       {},
       ...series.map(([, label], at) => ({
         label,
-        stroke: () => inkOf(at === 0 ? '--agreed' : '--ink'),
+        stroke: () => readColor(at === 0 ? '--accent' : '--foreground'),
         width: 1.5,
         points: { show: false },
       })),
     ],
-    hooks: { draw: [drawMarks, plot => drawNames(plot, series)] },
+    hooks: { draw: [drawMarks, plot => drawLabels(plot, series)] },
   };
   return new uPlot(options, data, element);
 }
@@ -61,53 +61,53 @@ export function draw(
 const decades = (_: uPlot, splits: number[]): (number | null)[] =>
   splits.map(at => (Number.isInteger(Math.round(Math.log10(at) * 1e6) / 1e6) ? at : null));
 
-/** What was done, and who came to lead, where it happened. */
+/** Draws the actions and leader changes at the time when they occurred. */
 function drawMarks(plot: uPlot): void {
   const { ctx, bbox } = plot;
   const ratio = devicePixelRatio;
   const now = writes.value.at(-1)?.at ?? 0;
-  const [ink, ground, line] = [inkOf('--ink'), inkOf('--ground'), inkOf('--faint')];
+  const [foreground, background, line] = [readColor('--foreground'), readColor('--background'), readColor('--faint')];
   ctx.save();
   ctx.textAlign = 'left';
   ctx.textBaseline = 'alphabetic';
-  ctx.font = font.replace('13', `${13 * ratio}`);
-  const seen = marks.value
+  ctx.font = FONT.replace('13', `${13 * ratio}`);
+  const visible = marks.value
     .map(({ at, text }) => ({ x: Math.round(plot.valToPos((at - now) / 1000, 'x', true)), text }))
     .filter(({ x }) => x >= bbox.left && x <= bbox.left + bbox.width);
   ctx.fillStyle = line;
-  for (const { x } of seen) ctx.fillRect(x, bbox.top, ratio, bbox.height);
-  // Words stand over the lines, on ground of their own.
-  const free = new Array<number>(markRows).fill(0);
-  for (const { x, text } of seen) {
+  for (const { x } of visible) ctx.fillRect(x, bbox.top, ratio, bbox.height);
+  // Draw the labels over the lines, on an opaque background.
+  const free = new Array<number>(MARK_ROWS).fill(0);
+  for (const { x, text } of visible) {
     const width = ctx.measureText(text).width;
     const from = Math.min(x + 4 * ratio, bbox.left + bbox.width + 50 * ratio - width);
     const row = free.findIndex(edge => edge <= from);
     if (row === -1) continue;
     free[row] = from + width + 10 * ratio;
-    const top = bbox.top + row * lineHeight * ratio;
-    ctx.fillStyle = ground;
-    ctx.fillRect(from - 2 * ratio, top, width + 4 * ratio, lineHeight * ratio);
-    ctx.fillStyle = ink;
+    const top = bbox.top + row * LINE_HEIGHT * ratio;
+    ctx.fillStyle = background;
+    ctx.fillRect(from - 2 * ratio, top, width + 4 * ratio, LINE_HEIGHT * ratio);
+    ctx.fillStyle = foreground;
     ctx.fillText(text, from, top + 12 * ratio);
   }
   ctx.restore();
 }
 
-/** Each line is named at its end, so that nobody has to match colours. */
-function drawNames({ ctx, data, valToPos, bbox }: uPlot, series: readonly Series[]): void {
+/** Labels each line at its end, so that no color legend is needed. */
+function drawLabels({ ctx, data, valToPos, bbox }: uPlot, series: readonly Series[]): void {
   const ratio = devicePixelRatio;
   ctx.save();
   ctx.textAlign = 'left';
   ctx.textBaseline = 'middle';
-  ctx.font = font.replace('13', `${13 * ratio}`);
+  ctx.font = FONT.replace('13', `${13 * ratio}`);
   let lowest = Number.POSITIVE_INFINITY;
   series.forEach(([, label], at) => {
     const last = (data[at + 1] as (number | null)[]).findLast(value => value !== null);
     if (last == null) return;
-    // The later a series, the higher it lies: p99 above p50.
-    const y = Math.min(valToPos(last, 'y', true), lowest - lineHeight * ratio);
+    // Later series have higher values: p99 is above p50.
+    const y = Math.min(valToPos(last, 'y', true), lowest - LINE_HEIGHT * ratio);
     lowest = y;
-    ctx.fillStyle = inkOf(at === 0 ? '--agreed' : '--ink');
+    ctx.fillStyle = readColor(at === 0 ? '--accent' : '--foreground');
     ctx.fillText(label, bbox.left + bbox.width + 8 * ratio, y);
   });
   ctx.restore();

@@ -1,16 +1,16 @@
-/** Where members and links stand: in a circle, in a box of 1000 by 800. */
+/** Positions of the members and links: on a circle, in a 1000 by 800 box. */
 import type { Link, Member } from '../lab/answers.js';
 
-export interface Place {
+export interface Position {
   readonly x: number;
   readonly y: number;
 }
 
-export type Places = ReadonlyMap<string, Place>;
+export type Positions = ReadonlyMap<string, Position>;
 
-export function placesOf(members: readonly Member[]): Places {
+export function layOutMembers(members: readonly Member[]): Positions {
   const radius = members.length === 1 ? 0 : 300;
-  // A triangle's middle is not the middle of its box.
+  // The center of a triangle is below the center of its bounding box.
   const middle = members.length === 3 ? 470 : 400;
   return new Map(
     members.map(({ name }, at) => {
@@ -20,34 +20,38 @@ export function placesOf(members: readonly Member[]): Places {
   );
 }
 
-export const placeOf = (places: Places, name: string): Place => places.get(name) ?? { x: 500, y: 400 };
+export const positionOf = (positions: Positions, name: string): Position => positions.get(name) ?? { x: 500, y: 400 };
 
-export const percent = ({ x, y }: Place) => ({ left: `${x / 10}%`, top: `${y / 8}%` });
+export const toPercent = ({ x, y }: Position) => ({ left: `${x / 10}%`, top: `${y / 8}%` });
 
-/** Where a link's words stand: in the middle of a side; of a diagonal, before it crosses another. */
-export function wordsPlace(from: string, to: string, places: Places): Place {
-  const names = [...places.keys()];
+/** Positions a link's label: at the middle of a side, or on a diagonal before it crosses another diagonal. */
+export function labelPosition(from: string, to: string, positions: Positions): Position {
+  const names = [...positions.keys()];
   const apart = Math.abs(names.indexOf(from) - names.indexOf(to));
   const part = apart === 1 || apart === names.length - 1 ? 0.5 : 0.34;
-  const [a, b] = [placeOf(places, from), placeOf(places, to)];
+  const [a, b] = [positionOf(positions, from), positionOf(positions, to)];
   return { x: a.x + (b.x - a.x) * part, y: a.y + (b.y - a.y) * part };
 }
 
-/** Both directions between two members as one. */
-export interface Pair {
+/** The two directed links between two members, combined. */
+export interface LinkPair {
   readonly from: string;
   readonly to: string;
   readonly isCut: boolean;
   readonly delayMs: number;
   readonly dropPermille: number;
   readonly roundTripMs: number | null;
-  /** Both ends are up and nothing cuts them off. */
-  readonly carries: boolean;
-  /** It carries the leader's word. */
-  readonly leads: boolean;
+  /** True if both members are running and the link is not cut. */
+  readonly isActive: boolean;
+  /** True if the link is active and one of its ends is the leader. */
+  readonly isLeaderLink: boolean;
 }
 
-export function pairsOf(links: readonly Link[], members: readonly Member[], leader: string | null): readonly Pair[] {
+export function pairLinks(
+  links: readonly Link[],
+  members: readonly Member[],
+  leader: string | null,
+): readonly LinkPair[] {
   const up = new Set(members.filter(({ state }) => state === 'running').map(({ name }) => name));
   const order = members.map(({ name }) => name);
   return links
@@ -56,13 +60,13 @@ export function pairsOf(links: readonly Link[], members: readonly Member[], lead
       const { from, to } = link;
       const back = links.find(other => other.from === to && other.to === from) ?? link;
       const isCut = link.cut || back.cut;
-      const carries = !isCut && up.has(from) && up.has(to);
+      const isActive = !isCut && up.has(from) && up.has(to);
       return {
         from,
         to,
         isCut,
-        carries,
-        leads: carries && (from === leader || to === leader),
+        isActive,
+        isLeaderLink: isActive && (from === leader || to === leader),
         delayMs: Math.max(link.delayMs, back.delayMs),
         dropPermille: Math.max(link.dropPermille, back.dropPermille),
         roundTripMs: link.roundTripMs ?? back.roundTripMs,

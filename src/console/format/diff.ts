@@ -1,17 +1,16 @@
-/** What changed between two texts, line by line. */
+/** A line-based diff of two texts. */
 
 export type Line = readonly [sign: '=' | '-' | '+', text: string];
 
-/** Lines to compare; of longer texts all lines stand as removed, then as added. */
-const linesMax = 2000;
+/** Size limit for the comparison. For longer texts, all lines are shown as removed and then as added. */
+const LINES_MAX = 2000;
 
-/** Lines of both texts in order, by their longest common subsequence. */
-export function changes(before: string, after: string): readonly Line[] {
+/** Returns the lines of both texts in order, aligned by their longest common subsequence. */
+export function diffLines(before: string, after: string): readonly Line[] {
   const [a, b] = [before.split('\n'), after.split('\n')];
-  if (a.length * b.length > linesMax ** 2) {
+  if (a.length * b.length > LINES_MAX ** 2) {
     return [...a.map((line): Line => ['-', line]), ...b.map((line): Line => ['+', line])];
   }
-  /** Common lines of a from i and b from j on. */
   const width = b.length + 1;
   const common = new Uint16Array((a.length + 1) * width);
   const at = (i: number, j: number): number => common[i * width + j] as number;

@@ -1,0 +1,70 @@
+/** A button that runs a lab action, and shows the equivalent line of test code below its label. */
+import { signal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
+import { type ActionName, type AnyBody, formatCommand } from '../../lab/actions.js';
+import { formatActionLine, LANGUAGES, type Language } from '../format/recording.js';
+import { pendingActions, runAction } from '../lab/store.js';
+
+const LANGUAGE_STORAGE_KEY = 'kvorum.language';
+
+/** The language in which actions are shown, on buttons and in the recording. */
+export const language = signal<Language>(
+  LANGUAGES.find(name => name === localStorage.getItem(LANGUAGE_STORAGE_KEY)) ?? 'Shell',
+);
+
+export function setLanguage(selected: Language): void {
+  language.value = selected;
+  localStorage.setItem(LANGUAGE_STORAGE_KEY, selected);
+}
+
+interface ActionButtonProps {
+  readonly action: ActionName;
+  readonly body?: AnyBody;
+  readonly disabled?: boolean;
+  readonly children: ComponentChildren;
+}
+
+export function ActionButton({ action, body = {}, disabled = false, children }: ActionButtonProps) {
+  const isBusy = pendingActions.value.has(formatCommand(action, body));
+  const lines = LANGUAGES.map(name => formatActionLine(name, action, body)).join('\n');
+  return (
+    <button
+      type="button"
+      class="action"
+      title={lines}
+      disabled={disabled || isBusy}
+      aria-busy={isBusy}
+      onClick={() => void runAction(action, body)}
+    >
+      <span class="name">
+        {children}
+        {isBusy && ' …'}
+      </span>
+      <code>{formatActionLine(language.value, action, body)}</code>
+    </button>
+  );
+}
+
+interface AmountPickerProps {
+  readonly label: string;
+  readonly value: number;
+  readonly options: readonly (readonly [value: number, text: string])[];
+  readonly onSelect: (value: number) => void;
+  readonly children: ComponentChildren;
+}
+
+/** An action button with a drop-down for its amount. */
+export function AmountPicker({ label, value, options, onSelect, children }: AmountPickerProps) {
+  return (
+    <div class="amount">
+      {children}
+      <select aria-label={label} value={value} onChange={event => onSelect(Number(event.currentTarget.value))}>
+        {options.map(([amount, text]) => (
+          <option key={amount} value={amount}>
+            {text}
+          </option>
+        ))}
+      </select>
+    </div>
+  );
+}

@@ -1,0 +1,90 @@
+/** Value formats, diffs and the encoding of edited values. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { decodeBase64, encodeBase64 } from '../../../src/console/format/bytes.js';
+import { diffLines } from '../../../src/console/format/diff.js';
+import { formatValue, toEditorText, toStoredText } from '../../../src/console/format/values.js';
+
+const field = (number: number, value: Uint8Array | string): Buffer => {
+  const bytes = Buffer.from(value);
+  assert.ok(bytes.length < 128, 'the length fits in one byte');
+  return Buffer.concat([Buffer.from([number * 8 + 2, bytes.length]), bytes]);
+};
+
+const formatAs = (value: Uint8Array | string, name: string): string | undefined =>
+  formatValue(Buffer.from(value)).find(form => form.name === name)?.text;
+
+test('formatValue returns the applicable formats, most specific first', () => {
+  const names = (value: Uint8Array | string): string[] => formatValue(Buffer.from(value)).map(({ name }) => name);
+  assert.deepEqual(names('{"a":1}'), ['JSON', 'Text', 'Hex']);
+  assert.deepEqual(names('{"a":'), ['Text', 'Hex']);
+  assert.deepEqual(names('12'), ['Text', 'Hex']);
+  assert.deepEqual(names(Buffer.from([0xff, 0])), ['Hex']);
+  assert.equal(formatAs(Buffer.from([0xff, 0x41]), 'Hex'), `0000  ff 41${' '.repeat(42)}  .A`);
+});
+
+test('JSON is indented without changing its numbers or key order', () => {
+  const usual = { b: [1, { c: '}, "x": [' }], empty: {}, none: [], n: null, s: 'a\\"b' };
+  assert.equal(formatAs(JSON.stringify(usual), 'JSON'), JSON.stringify(usual, null, 2));
+  assert.equal(
+    formatAs('{"2":12345678901234567890,"1":1.0}', 'JSON'),
+    '{\n  "2": 12345678901234567890,\n  "1": 1.0\n}',
+  );
+});
+
+test('a Kubernetes object is shown with its kind and metadata', () => {
+  const metadata = Buffer.concat([
+    field(1, 'web-1'),
+    field(3, 'shop'),
+    field(11, Buffer.concat([field(1, 'app'), field(2, 'web')])),
+  ]);
+  const type = Buffer.concat([field(1, 'v1'), field(2, 'Pod')]);
+  const object = Buffer.concat([field(1, metadata), field(2, field(7, 'image:latest'))]);
+  const stored = Buffer.concat([Buffer.from('k8s\0'), field(1, type), field(2, object)]);
+  const lines = ['apiVersion: v1', 'kind: Pod', 'metadata:', '  name: web-1', '  namespace: shop'];
+  assert.equal(
+    formatAs(stored, 'Object'),
+    [...lines, '  labels:', '    app: web', '', 'Strings in other fields:', '  image:latest'].join('\n'),
+  );
+  assert.equal(formatAs(stored.subarray(0, 20), 'Object'), undefined, 'a truncated object is not decoded');
+});
+
+test('compact JSON stays compact after an edit, and large numbers are not rounded', () => {
+  const stored = '{"id":1,"note":"a  b\\" c"}';
+  const edited = toEditorText(stored).replace('1', '12345678901234567890');
+  assert.equal(toStoredText(edited, stored), '{"id":12345678901234567890,"note":"a  b\\" c"}');
+  const own = '{\n\t"id": 1 }';
+  assert.equal(toEditorText(own), own);
+  assert.equal(toStoredText(`${own}\n`, own), `${own}\n`);
+  assert.equal(toStoredText('{ "id":', stored), '{ "id":', 'invalid JSON is stored unchanged');
+  const large = '12345678901234567890';
+  assert.equal(
+    toEditorText(`{"id":${large}}`),
+    `{"id":${large}}`,
+    'a number that JSON.parse would round is left alone',
+  );
+});
+
+test('base64 encoding round-trips large and non-ASCII values', () => {
+  const bytes = Uint8Array.from({ length: 100_000 }, (_, at) => at % 251);
+  assert.deepEqual(decodeBase64(encodeBase64(bytes)), bytes);
+  assert.equal(encodeBase64('grün'), Buffer.from('grün').toString('base64'));
+});
+
+test('diffLines keeps every line of both texts in order', () => {
+  const [before, after] = ['a\nb\nc\nd', 'a\nc\nx\nd\ne'];
+  const lines = diffLines(before, after);
+  assert.deepEqual(
+    lines.map(([sign, line]) => sign + line),
+    ['=a', '-b', '=c', '+x', '=d', '+e'],
+  );
+  const long = Array.from({ length: 3000 }, (_, at) => `line ${at}`).join('\n');
+  const all = diffLines(long, `${long}\nmore`);
+  assert.equal(
+    all
+      .filter(([sign]) => sign !== '+')
+      .map(([, line]) => line)
+      .join('\n'),
+    long,
+  );
+});
