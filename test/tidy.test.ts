@@ -49,7 +49,13 @@ const walls: Record<string, readonly string[]> = {
   'src/load': ['src/load', 'src/http2', 'src/wire', 'src/base'],
   'src/lab': ['src/lab', 'src/host', 'src/client', 'src/transport', 'src/wire', 'src/runtime', 'src/base'],
   // What the lab can do stands in tables that browsers load, too.
-  'src/console': ['src/console', 'src/lab/actions.ts', 'src/lab/queries.ts', 'src/lab/fields.ts'],
+  'src/console': [
+    'src/console',
+    'src/lab/actions.ts',
+    'src/lab/queries.ts',
+    'src/lab/fields.ts',
+    'src/lab/responses.ts',
+  ],
   'src/loader': ['src/loader'],
   'src/testing': ['src/testing', 'src/runtime', 'src/base'],
   'src/cli': [

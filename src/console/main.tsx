@@ -11,17 +11,17 @@
  */
 import { signal } from '@preact/signals';
 import { type ComponentType, render } from 'preact';
+import type { ClusterState } from '../lab/responses.js';
 import { Cluster } from './cluster/cluster.js';
 import { Recorder } from './cluster/recorder.js';
 import { linkTo, route } from './components/route.js';
 import { formatCount } from './format/numbers.js';
-import type { State } from './lab/answers.js';
 import { logOut, user } from './lab/api.js';
 import { connection, errorMessage, state } from './lab/store.js';
 
 interface View {
   readonly title: string;
-  readonly load: () => Promise<ComponentType<State>>;
+  readonly load: () => Promise<ComponentType<ClusterState>>;
 }
 
 /** The first view is in the main bundle; the others are loaded on demand. */
@@ -33,7 +33,10 @@ const VIEWS: Readonly<Record<string, View>> = {
   writes: { title: 'Writes', load: async () => (await import('./writes/writes.js')).Writes },
 };
 
-const currentView = signal<{ readonly name: string; readonly View: ComponentType<State> }>({ name: '', View: Cluster });
+const currentView = signal<{ readonly name: string; readonly View: ComponentType<ClusterState> }>({
+  name: '',
+  View: Cluster,
+});
 
 route.subscribe(async ({ view }) => {
   const name = Object.hasOwn(VIEWS, view) ? view : '';

@@ -9,8 +9,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Timer } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
-import type { ClusterState, MemberState } from './state.js';
-import type { Writes } from './writes.js';
+import type { ClusterState, LabEventListener, LabEvents, MemberState, RaftEvent, WriteSample } from './responses.js';
 
 /** Interval at which shared memory is polled. */
 const POLL_INTERVAL_MS = 50;
@@ -18,25 +17,23 @@ const POLL_INTERVAL_MS = 50;
 const STATE_INTERVAL_MS = 250;
 const WRITES_INTERVAL_MS = 1_000;
 
-export type Send = (event: string, data: unknown) => void;
-
 export class Events {
   readonly #state: () => ClusterState;
-  readonly #writes: () => Writes | undefined;
-  readonly #listeners = new Set<Send>();
+  readonly #writes: () => WriteSample | undefined;
+  readonly #listeners = new Set<LabEventListener>();
   #timer: Timer | undefined;
   #lastState: ClusterState | undefined;
   #lastStateMs = 0;
   #lastWritesMs = 0;
   #members = new Map<string, MemberState>();
 
-  constructor(state: () => ClusterState, writes: () => Writes | undefined) {
+  constructor(state: () => ClusterState, writes: () => WriteSample | undefined) {
     this.#state = state;
     this.#writes = writes;
   }
 
   /** Sends the current state and all later events to `send`. Returns a function that unsubscribes. */
-  subscribe(send: Send): () => void {
+  subscribe(send: LabEventListener): () => void {
     const state = this.#state();
     if (this.#listeners.size === 0) this.#startPolling(state);
     this.#listeners.add(send);
@@ -47,7 +44,7 @@ export class Events {
     };
   }
 
-  emit(event: string, data: unknown): void {
+  emit<Name extends keyof LabEvents>(event: Name, data: LabEvents[Name]): void {
     for (const send of this.#listeners) send(event, data);
   }
 
@@ -84,7 +81,7 @@ export class Events {
   /** Emits an event for each new vote and role change. Returns true if there was one. */
   #emitRaftEvents({ members }: ClusterState): boolean {
     let changed = false;
-    const emit = (data: object): void => {
+    const emit = (data: Omit<RaftEvent, 'at'>): void => {
       changed = true;
       this.emit('raft', { at: realClock.wallMs(), ...data });
     };

@@ -9,6 +9,7 @@ import { decodeField, encodeField, formatLeaseId } from './encoding.js';
 import { LabError } from './error.js';
 import { clampLimit, PageBudget } from './page-budget.js';
 import type { QueryParams } from './queries.js';
+import type { Folder, HistoryPage, KeyItem, KeyPage, Revision } from './responses.js';
 import { queryMember } from './state.js';
 
 /** A longer key is shortened for `next`, so that it fits in a URL. */
@@ -16,14 +17,14 @@ const NEXT_BYTES_MAX = 1_000;
 const BATCH_KEYS_MAX = 64;
 
 /** Lists the keys with a prefix. Keys that share a folder, up to the next delimiter, become one item with a count. */
-export async function listKeys(client: EtcdClient, params: QueryParams<'keys'>): Promise<object> {
+export async function listKeys(client: EtcdClient, params: QueryParams<'keys'>): Promise<KeyPage> {
   const prefix = decodeField('prefix', params.prefix, params.prefix64) ?? Buffer.alloc(0);
   const delimiter = Buffer.from(params.delimiter ?? '/');
   const limit = clampLimit(params.limit);
   const { count, revision } = await client.getAll({ prefix }, { countOnly: true, serializable: true });
   const readOptions = { revision, serializable: true };
   const end = prefixEnd(prefix);
-  const items: object[] = [];
+  const items: (KeyItem | Folder)[] = [];
   const start = decodeField('from', params.from, params.from64) ?? prefix;
   let from: Uint8Array | undefined = compareBytes(start, prefix) < 0 ? prefix : start;
   const budget = new PageBudget(encodeField('prefix', prefix));
@@ -88,7 +89,7 @@ export async function readHistory(
   member: MemberSupervisor,
   compactRevision: number,
   params: QueryParams<'history'>,
-): Promise<object> {
+): Promise<HistoryPage> {
   const key = decodeField('key', params.key, params.key64);
   if (key === undefined || key.length === 0) throw new LabError(400, 'key', 'missing key; use /lab/history?key=NAME');
   // This read also checks that the user has permission to read the key.
@@ -109,14 +110,6 @@ export async function readHistory(
     page.revisions.push(item);
   }
   return page;
-}
-
-interface Revision {
-  readonly type: 'put' | 'delete';
-  readonly revision: number;
-  readonly version: number;
-  /** The value in base64. */
-  readonly value?: string;
 }
 
 /**

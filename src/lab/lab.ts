@@ -19,7 +19,7 @@ import {
 import { Checkpoints } from './checkpoints.js';
 import { encodeField } from './encoding.js';
 import { LabError, toLabError } from './error.js';
-import { Events, type Send } from './events.js';
+import { Events } from './events.js';
 import { type AnyBody, mapMembers, resolveRateAliases, validateBody } from './fields.js';
 import { HistogramWindows } from './histogram-windows.js';
 import { listKeys, readHistory } from './keys.js';
@@ -28,7 +28,8 @@ import { readLog } from './log.js';
 import { buildOpenApi } from './openapi.js';
 import { clampLimit } from './page-budget.js';
 import { isQuery, parseQuery, QUERIES, type QueryName, type QueryParams } from './queries.js';
-import { type ClusterState, findMember, findServingMember, type LabContext, listMembers, readState } from './state.js';
+import type { ClusterState, LabEventListener } from './responses.js';
+import { findMember, findServingMember, type LabContext, listMembers, readState } from './state.js';
 import { listLeases, listWatchers } from './watchers.js';
 import { WriteSampler } from './writes.js';
 
@@ -132,7 +133,7 @@ export class Lab {
    * Sends cluster events to `send` until the returned function is called. If `changes` is a key prefix, also sends
    * every change of a key with that prefix.
    */
-  async subscribe(send: Send, changes: string | null, requester: RequestContext): Promise<() => void> {
+  async subscribe(send: LabEventListener, changes: string | null, requester: RequestContext): Promise<() => void> {
     const watch = changes === null ? undefined : (await this.#clientFor(requester)).watch({ prefix: changes });
     // Wait for the watch first, so that a permission error fails the request before the event stream starts.
     await watch?.created;
@@ -176,7 +177,7 @@ export class Lab {
 }
 
 /** Forwards the events of a watch until the watch stops. */
-async function forwardChanges(watch: Watch, send: Send): Promise<void> {
+async function forwardChanges(watch: Watch, send: LabEventListener): Promise<void> {
   try {
     for await (const { type, kv, revision } of watch) {
       const value = type === 'put' ? encodeField('value', kv.valueBytes.subarray(0, VALUE_BYTES_MAX)) : {};

@@ -3,16 +3,11 @@ import type { Cluster } from '../host/cluster/cluster.js';
 import { StartError } from '../host/start-error.js';
 import { LabError } from './error.js';
 import type { QueryParams } from './queries.js';
+import type { Leader } from './responses.js';
 import { findMember } from './state.js';
 
 const TIMEOUT_MS_DEFAULT = 10_000;
 const TIMEOUT_MS_MAX = 600_000;
-
-export interface Leader {
-  readonly leader: string;
-  readonly term: number;
-  readonly endpoint: string;
-}
 
 /** Waits for a leader that matches the query. Rejects with LabError on timeout. */
 export async function waitForLeader(

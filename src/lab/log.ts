@@ -11,30 +11,13 @@ import { type LogSummaryView, readLogSummary } from '../transport/log-summary.js
 import { Scalar } from '../transport/metric-cells.js';
 import { describeEntry } from './entry-text.js';
 import { PageBudget } from './page-budget.js';
+import type { LogEntryInfo, LogPage } from './responses.js';
 import { queryMember } from './state.js';
-
-export interface LogEntryInfo {
-  readonly index: number;
-  readonly term: number;
-  /** etcd's name of the request, or `unknown` if no running member has the entry. */
-  readonly type: string;
-  readonly text: string;
-  readonly members: readonly string[];
-  readonly committed: readonly string[];
-  /** Members that had the entry until a new leader overwrote it. */
-  readonly discarded: readonly string[];
-}
 
 interface Log {
   readonly member: MemberSupervisor;
   readonly summary: LogSummaryView;
   readonly commitIndex: number;
-}
-
-interface LogPage {
-  readonly entries: readonly LogEntryInfo[];
-  /** The `before` of the next page. */
-  readonly next?: number;
 }
 
 /** Returns the last `limit` indexes below `before`, or as many as fit in a page. */

@@ -15,6 +15,7 @@ import { checkCredentials, checkHost } from './access.js';
 import { LabError, toLabError } from './error.js';
 import type { AnyBody } from './fields.js';
 import { Lab, type RequestContext } from './lab.js';
+import type { LabEventListener } from './responses.js';
 import { findServingMember } from './state.js';
 import { serveStaticFile } from './static-files.js';
 
@@ -109,7 +110,7 @@ async function serveEvents(
 ): Promise<void> {
   const early: string[] = [];
   let dropped = 0;
-  const sendEvent = (event: string, data: unknown): void => {
+  const sendEvent: LabEventListener = (event, data) => {
     const format = (): string => `event: ${event}\ndata: ${JSON.stringify(data)}\n\n`;
     if (!response.headersSent) early.push(format());
     else if (dropped === 0 && response.writableLength < UNSENT_BYTES_MAX) response.write(format());

@@ -12,6 +12,7 @@ import { PeerHistogram, Scalar } from '../transport/metric-cells.js';
 import type { Checkpoints } from './checkpoints.js';
 import { LabError } from './error.js';
 import type { HistogramWindows } from './histogram-windows.js';
+import type { ClusterState, LinkState, MemberRole, MemberState } from './responses.js';
 
 /** The cluster and the lab state that actions operate on. */
 export interface LabContext {
@@ -19,55 +20,6 @@ export interface LabContext {
   readonly checkpoints: Checkpoints;
   /** Total time by which the clock has been advanced. */
   advancedSeconds: number;
-}
-
-export type MemberRole = 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'learner';
-
-export interface MemberState {
-  readonly name: string;
-  readonly id: string;
-  readonly endpoint: string;
-  readonly state: 'running' | 'paused' | 'down';
-  /** Null if the member is down. */
-  readonly role: MemberRole | null;
-  readonly term: number;
-  /** The leader that this member follows. */
-  readonly leader: string | null;
-  /** The member that it voted for in `voteTerm`. */
-  readonly vote: string | null;
-  readonly voteTerm: number;
-  readonly lastIndex: number;
-  readonly commitIndex: number;
-  readonly appliedIndex: number;
-  /** The tail of the log, as runs of entries with the same term. */
-  readonly terms: readonly (readonly [firstIndex: number, term: number])[];
-  /** Entries that a new leader has recently overwritten. */
-  readonly discarded: readonly (readonly [index: number, term: number])[];
-}
-
-export interface LinkState {
-  readonly from: string;
-  readonly to: string;
-  readonly cut: boolean;
-  readonly delayMs: number;
-  /** Fraction of messages that are dropped, from 0 to 1. */
-  readonly dropRate: number;
-  /** @deprecated Use `dropRate`. */
-  readonly dropPermille: number;
-  readonly roundTripMs: number | null;
-}
-
-export interface ClusterState {
-  readonly leader: string | null;
-  readonly quorum: number;
-  readonly revision: number;
-  readonly compactRevision: number;
-  readonly keys: number;
-  /** Name of the latest checkpoint. */
-  readonly checkpoint: string | null;
-  readonly clock: { readonly advancedSeconds: number };
-  readonly members: readonly MemberState[];
-  readonly links: readonly LinkState[];
 }
 
 const ROLE_NAMES: ReadonlyMap<number, MemberRole> = new Map([

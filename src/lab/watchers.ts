@@ -7,13 +7,14 @@ import type { WatcherView } from '../transport/control.js';
 import { encodeField, formatLeaseId, parseLeaseId } from './encoding.js';
 import { clampLimit, PageBudget } from './page-budget.js';
 import type { QueryParams } from './queries.js';
+import type { Lease, LeasePage, WatchedRange, Watcher, WatcherPage } from './responses.js';
 import { queryMember } from './state.js';
 
 /** Returns a page of the watchers of all responding members, ordered by decreasing lag. */
 export async function listWatchers(
   members: readonly MemberSupervisor[],
   params: QueryParams<'watchers'>,
-): Promise<object> {
+): Promise<WatcherPage> {
   const { from = 0 } = params;
   const end = from + clampLimit(params.limit);
   const perMember = await Promise.all(
@@ -24,7 +25,7 @@ export async function listWatchers(
   );
   const all = perMember.flat().sort((left, right) => right.view.behind - left.view.behind);
   const budget = new PageBudget();
-  const watchers: object[] = [];
+  const watchers: Watcher[] = [];
   for (const { member, view } of all.slice(from, end)) {
     const watcher = describeWatcher(member, view);
     if (!budget.take(watcher)) break;
@@ -34,7 +35,7 @@ export async function listWatchers(
   return { watchers, ...(next < all.length ? { next } : {}) };
 }
 
-function describeWatcher({ name, handle }: MemberSupervisor, view: WatcherView): object {
+function describeWatcher({ name, handle }: MemberSupervisor, view: WatcherView): Watcher {
   const { streamId, startRevision, revision, behind } = view;
   const peer = handle.port.peerOf(streamId);
   const client = peer === undefined ? 'this process' : `${peer.address}:${peer.port}`;
@@ -42,7 +43,7 @@ function describeWatcher({ name, handle }: MemberSupervisor, view: WatcherView):
 }
 
 /** Describes the watched range as a key, a prefix, or a start and an end. */
-function describeRange({ key, rangeEnd }: WatcherView): object {
+function describeRange({ key, rangeEnd }: WatcherView): WatchedRange {
   if (rangeEnd.length === 0) return encodeField('key', key);
   // A watch on the empty prefix starts at the lowest possible key.
   const prefix = key.length === 1 && key[0] === 0 ? key.subarray(1) : key;
@@ -51,13 +52,13 @@ function describeRange({ key, rangeEnd }: WatcherView): object {
 }
 
 /** Returns a page of the leases, by id. `keysFrom` applies to the lease `from`. */
-export async function listLeases(client: EtcdClient, params: QueryParams<'leases'>): Promise<object> {
+export async function listLeases(client: EtcdClient, params: QueryParams<'leases'>): Promise<LeasePage> {
   const from = params.from === undefined ? 0n : BigInt(`0x${params.from}`);
   const unsigned = (await client.leases()).map(id => BigInt.asUintN(64, id));
   const ids = unsigned.filter(id => id >= from).sort((a, b) => (a < b ? -1 : 1));
   const limit = clampLimit(params.limit);
   const budget = new PageBudget();
-  const leases: object[] = [];
+  const leases: Lease[] = [];
   for (const id of ids) {
     if (leases.length === limit) return { leases, next: formatLeaseId(id) };
     const lease = await readLease(client, formatLeaseId(id), id === from ? (params.keysFrom ?? 0) : 0, params.keyLimit);
@@ -69,7 +70,12 @@ export async function listLeases(client: EtcdClient, params: QueryParams<'leases
 }
 
 /** Returns a lease with as many of its keys as fit in a page; undefined if it has expired. */
-async function readLease(client: EtcdClient, id: string, keysFrom: number, keyLimit = Infinity) {
+async function readLease(
+  client: EtcdClient,
+  id: string,
+  keysFrom: number,
+  keyLimit = Infinity,
+): Promise<Lease | undefined> {
   const lease = await client.leaseTimeToLive(parseLeaseId(id), { keys: true });
   if (lease === undefined) return undefined;
   const { ttlSeconds: ttl, grantedTtlSeconds: grantedTtl, keyBytes } = lease;

@@ -3,6 +3,7 @@ import type { Cluster } from '../host/cluster/cluster.js';
 import { realClock } from '../runtime/real-clock.js';
 import { Histogram, Scalar } from '../transport/metric-cells.js';
 import type { HistogramWindows, WindowStats } from './histogram-windows.js';
+import type { WriteSample } from './responses.js';
 import { findLeader } from './state.js';
 
 const STAGES = {
@@ -14,19 +15,7 @@ const STAGES = {
   reply: Histogram.writeReply,
   /** The part of `persist` that is spent in fsync. */
   fsync: Histogram.walFsyncFine,
-} as const;
-
-export interface Writes {
-  readonly at: number;
-  /** Puts per second. Null in the first sample after a leader change. */
-  readonly puts: number | null;
-  readonly failed: number | null;
-  /** Latency from the host's ring to the response. Null if there were no writes. */
-  readonly p50Ms: number | null;
-  readonly p99Ms: number | null;
-  /** Mean time per stage in milliseconds. */
-  readonly stages: Readonly<Record<keyof typeof STAGES, number>>;
-}
+} as const satisfies Record<keyof WriteSample['stages'], unknown>;
 
 interface Counters {
   /** The member and the incarnation that the counters belong to. */
@@ -46,7 +35,7 @@ export class WriteSampler {
   }
 
   /** Takes a sample. Returns undefined if there is no leader. */
-  read(cluster: Cluster): Writes | undefined {
+  read(cluster: Cluster): WriteSample | undefined {
     const member = findLeader(cluster);
     if (member === undefined) return undefined;
     const { metrics, starts } = member.handle;
@@ -75,7 +64,7 @@ export class WriteSampler {
       failed: previous === undefined ? null : now.failed - previous.failed,
       p50Ms: isIdle ? null : total.p50Ms,
       p99Ms: isIdle ? null : total.p99Ms,
-      stages: Object.fromEntries(means) as Writes['stages'],
+      stages: Object.fromEntries(means) as WriteSample['stages'],
     };
   }
 }

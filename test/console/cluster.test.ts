@@ -45,12 +45,12 @@ test('the console works by keyboard, fits a narrow window and follows the system
   const browser = await openBrowser(t);
   if (browser === undefined) return;
   const { page, complaints } = await openPage(browser, lab.url);
-  const link = page.getByRole('button', { name: /^Link between m1 and m2/ });
+  const link = page.getByRole('button', { name: /^LinkState between m1 and m2/ });
   await link.focus();
   await page.keyboard.press('Enter');
   await page.getByRole('button', { name: 'Link between m1 and m2, cut: reconnect it' }).waitFor();
   await page.keyboard.press('Enter');
-  await page.getByRole('button', { name: /^Link between m1 and m2, .*: cut it$/ }).waitFor();
+  await page.getByRole('button', { name: /^LinkState between m1 and m2, .*: cut it$/ }).waitFor();
   await page.getByRole('radio', { name: 'Shell' }).focus();
   await page.keyboard.press('ArrowRight');
   await page.getByText('cluster.heal();').first().waitFor();

@@ -5,6 +5,7 @@ import { get, type IncomingMessage } from 'node:http';
 import { after, test } from 'node:test';
 import { Cluster } from '../../src/host/cluster/cluster.js';
 import { PAGE_BYTES_MAX } from '../../src/lab/page-budget.js';
+import type { Lease } from '../../src/lab/responses.js';
 import { openLab } from '../../src/lab/server.js';
 import { requestLab } from './lab-request.js';
 
@@ -87,12 +88,6 @@ test('watchers splits long keys into pages', async () => {
 });
 
 test("leases splits the leases and a single lease's keys into pages", async () => {
-  interface Lease {
-    readonly id: string;
-    readonly keys: readonly string[];
-    readonly keyCount?: number;
-    readonly nextKeys?: number;
-  }
   const expected = [longKeys('a/'), longKeys('b/').slice(0, 4), []];
   for (const [at, keys] of expected.entries()) {
     const lease = await client.leaseGrant({ ttlSeconds: 600, id: BigInt(at + 1) });

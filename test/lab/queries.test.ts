@@ -4,7 +4,7 @@ import { after, test } from 'node:test';
 import { connect } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';
-import type { LogEntryInfo } from '../../src/lab/log.js';
+import type { LogEntryInfo } from '../../src/lab/responses.js';
 import { openLab } from '../../src/lab/server.js';
 import { requestLab } from './lab-request.js';
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { Cluster } from '../../src/host/cluster/cluster.js';
+import type { ClusterState, Leader } from '../../src/lab/responses.js';
 import { openLab } from '../../src/lab/server.js';
-import type { ClusterState } from '../../src/lab/state.js';
 import { requestLab } from './lab-request.js';
 
 const cluster = await Cluster.start();
@@ -18,11 +18,6 @@ const request = async <Value>(path: string, post?: unknown): Promise<Value> => {
   assert.equal(status, 200, JSON.stringify(body));
   return body as Value;
 };
-interface Leader {
-  readonly leader: string;
-  readonly term: number;
-  readonly endpoint: string;
-}
 
 test('after the leader is killed, state reports it as down and leader waits for its successor', async () => {
   const before = await request<Leader>('/lab/leader');

@@ -1,12 +1,12 @@
 /** The Cluster view: a status summary, the members and their links, their actions, and their logs side by side. */
 
+import type { ClusterState } from '../../lab/responses.js';
 import { summarize } from '../format/summary.js';
-import type { State } from '../lab/answers.js';
 import { Inspector } from './inspector.js';
 import { Lanes } from './lanes.js';
 import { Ring } from './ring.js';
 
-export function Cluster(state: State) {
+export function Cluster(state: ClusterState) {
   const { title, details } = summarize(state);
   return (
     <>

@@ -1,13 +1,13 @@
 /** Details and actions for the selected member or link. */
 import { useSignal } from '@preact/signals';
+import type { ClusterState, MemberState } from '../../lab/responses.js';
 import { ActionButton, AmountPicker } from '../components/action.js';
 import { formatCount, formatMs } from '../format/numbers.js';
 import { findFollowers } from '../format/summary.js';
-import type { Member, State } from '../lab/answers.js';
 import { selected } from '../lab/store.js';
 import { pairLinks } from './layout.js';
 
-export function Inspector(state: State) {
+export function Inspector(state: ClusterState) {
   const { members, leader } = state;
   const target = selected.value ?? leader;
   if (typeof target === 'object' && target !== null)
@@ -16,7 +16,7 @@ export function Inspector(state: State) {
   return member === undefined ? null : <MemberInspector state={state} member={member} />;
 }
 
-function MemberInspector({ state: { leader, links, members }, member }: { state: State; member: Member }) {
+function MemberInspector({ state: { leader, links, members }, member }: { state: ClusterState; member: MemberState }) {
   const { name, state: status, role, endpoint, lastIndex, commitIndex, appliedIndex } = member;
   const isCut = links.some(({ from, to, cut }) => cut && (from === name || to === name));
   const leaderState = members.find(other => other.name === leader);
@@ -122,12 +122,20 @@ function DiskActions({ member }: { member: string }) {
 const LINK_DELAYS = [50, 200, 1000].map(ms => [ms, formatMs(ms).replace('.0', '')] as const);
 const DROP_RATES = [50, 200, 500].map(permille => [permille, `${permille / 10}%`] as const);
 
-function LinkInspector({ state: { links, members, leader }, from, to }: { state: State; from: string; to: string }) {
+function LinkInspector({
+  state: { links, members, leader },
+  from,
+  to,
+}: {
+  state: ClusterState;
+  from: string;
+  to: string;
+}) {
   const ms = useSignal(200);
   const permille = useSignal(200);
   const pair = pairLinks(links, members, leader).find(other => other.from === from && other.to === to);
   if (pair === undefined) return null;
-  const { isCut, delayMs, dropPermille, roundTripMs } = pair;
+  const { isCut, delayMs, dropRate, roundTripMs } = pair;
   const ends = { from, to };
   return (
     <section class="inspector" aria-label={`Link between ${from} and ${to}`}>
@@ -139,7 +147,7 @@ function LinkInspector({ state: { links, members, leader }, from, to }: { state:
         <dd>{isCut ? 'link is cut' : formatMs(roundTripMs)}</dd>
       </dl>
       <div class="actions">
-        {(isCut || delayMs > 0 || dropPermille > 0) && (
+        {(isCut || delayMs > 0 || dropRate > 0) && (
           <ActionButton action="reconnect" body={ends}>
             Reconnect
           </ActionButton>
@@ -168,7 +176,7 @@ function LinkInspector({ state: { links, members, leader }, from, to }: { state:
           <ActionButton
             action="drop"
             body={{ ...ends, permille: permille.value }}
-            disabled={dropPermille === permille.value}
+            disabled={dropRate === permille.value / 1000}
           >
             Drop messages
           </ActionButton>

@@ -5,8 +5,8 @@
  *     m2  ███████████████╱╱                 behind, with two entries that are not in the leader's log
  */
 
+import type { ClusterState, MemberState } from '../../lab/responses.js';
 import { formatCount } from '../format/numbers.js';
-import type { Member, State } from '../lab/answers.js';
 import { splitLog } from './segments.js';
 
 /** Possible numbers of visible entries. When the logs reach the right edge, the view scrolls by a quarter. */
@@ -24,7 +24,7 @@ const span = (from: number, to: number, scale: Scale) => ({
   width: `${((to - from) / scale.size) * 100}%`,
 });
 
-function computeScale(members: readonly Member[]): Scale {
+function computeScale(members: readonly MemberState[]): Scale {
   const ends = members.map(({ lastIndex }) => lastIndex);
   const last = Math.max(...ends);
   const lag = last - Math.min(...ends);
@@ -32,7 +32,7 @@ function computeScale(members: readonly Member[]): Scale {
   return { start: Math.max(0, Math.ceil((last + 1) / (size / 4)) * (size / 4) - size), size, last };
 }
 
-export function Lanes({ members, leader }: State) {
+export function Lanes({ members, leader }: ClusterState) {
   const scale = computeScale(members);
   const { start, size } = scale;
   const leaderState = members.find(({ name }) => name === leader);
@@ -88,7 +88,15 @@ export function Lanes({ members, leader }: State) {
   );
 }
 
-function Lane({ member, leaderState, scale }: { member: Member; leaderState: Member | undefined; scale: Scale }) {
+function Lane({
+  member,
+  leaderState,
+  scale,
+}: {
+  member: MemberState;
+  leaderState: MemberState | undefined;
+  scale: Scale;
+}) {
   const { name, lastIndex, commitIndex } = member;
   const discarded = member.discarded.filter(([index]) => index >= scale.start);
   const uncommitted = lastIndex - commitIndex;

@@ -1,5 +1,5 @@
 /** Positions of the members and links: on a circle, in a 1000 by 800 box. */
-import type { Link, Member } from '../lab/answers.js';
+import type { LinkState, MemberState } from '../../lab/responses.js';
 
 export interface Position {
   readonly x: number;
@@ -8,7 +8,7 @@ export interface Position {
 
 export type Positions = ReadonlyMap<string, Position>;
 
-export function layOutMembers(members: readonly Member[]): Positions {
+export function layOutMembers(members: readonly MemberState[]): Positions {
   const radius = members.length === 1 ? 0 : 300;
   // The center of a triangle is below the center of its bounding box.
   const middle = members.length === 3 ? 470 : 400;
@@ -39,7 +39,7 @@ export interface LinkPair {
   readonly to: string;
   readonly isCut: boolean;
   readonly delayMs: number;
-  readonly dropPermille: number;
+  readonly dropRate: number;
   readonly roundTripMs: number | null;
   /** True if both members are running and the link is not cut. */
   readonly isActive: boolean;
@@ -48,8 +48,8 @@ export interface LinkPair {
 }
 
 export function pairLinks(
-  links: readonly Link[],
-  members: readonly Member[],
+  links: readonly LinkState[],
+  members: readonly MemberState[],
   leader: string | null,
 ): readonly LinkPair[] {
   const up = new Set(members.filter(({ state }) => state === 'running').map(({ name }) => name));
@@ -68,7 +68,7 @@ export function pairLinks(
         isActive,
         isLeaderLink: isActive && (from === leader || to === leader),
         delayMs: Math.max(link.delayMs, back.delayMs),
-        dropPermille: Math.max(link.dropPermille, back.dropPermille),
+        dropRate: Math.max(link.dropRate, back.dropRate),
         roundTripMs: link.roundTripMs ?? back.roundTripMs,
       };
     });

@@ -1,17 +1,17 @@
 /** The sidebar: cluster-wide actions, and the recorded actions as a test that can be copied. */
 import { useSignal } from '@preact/signals';
+import type { ClusterState } from '../../lab/responses.js';
 import { ActionButton, AmountPicker, language, setLanguage } from '../components/action.js';
 import { RadioGroup } from '../components/radio-group.js';
 import { formatDuration } from '../format/numbers.js';
 import { describeOutcome, formatEventLine, isOutcome, LANGUAGES } from '../format/recording.js';
 import { generateTest } from '../format/test-file.js';
-import type { State } from '../lab/answers.js';
 import { errorMessage, recording } from '../lab/store.js';
 
 const MEMBERS_MAX = 7;
 const ADVANCE_OPTIONS = [10, 60, 600, 3600].map(seconds => [seconds, formatDuration(seconds)] as const);
 
-export function Recorder(state: State) {
+export function Recorder(state: ClusterState) {
   return (
     <aside class="recorder" aria-label="Whole cluster">
       <ClusterActions {...state} />
@@ -26,9 +26,9 @@ export function Recorder(state: State) {
   );
 }
 
-function ClusterActions({ links, checkpoint, clock, members }: State) {
+function ClusterActions({ links, checkpoint, clock, members }: ClusterState) {
   const seconds = useSignal(60);
-  const hasLinkFaults = links.some(({ cut, delayMs, dropPermille }) => cut || delayMs > 0 || dropPermille > 0);
+  const hasLinkFaults = links.some(({ cut, delayMs, dropRate }) => cut || delayMs > 0 || dropRate > 0);
   const facts = [
     clock.advancedSeconds > 0 && `The clock is ${formatDuration(clock.advancedSeconds)} ahead.`,
     checkpoint !== null && `The latest checkpoint is ${checkpoint}.`,
@@ -69,7 +69,7 @@ function ClusterActions({ links, checkpoint, clock, members }: State) {
 /** How long the button shows "Copied". */
 const COPIED_MS = 1500;
 
-function Recording({ members }: State) {
+function Recording({ members }: ClusterState) {
   const copied = useSignal(false);
   const events = recording.value;
   if (events.length === 0) {

@@ -4,9 +4,9 @@
  */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import type { ClusterState, MemberState } from '../../lab/responses.js';
 import { formatMs } from '../format/numbers.js';
 import { findFollowers } from '../format/summary.js';
-import type { Member, State } from '../lab/answers.js';
 import { runAction, selected, votes } from '../lab/store.js';
 import {
   type LinkPair,
@@ -19,7 +19,7 @@ import {
   toPercent,
 } from './layout.js';
 
-export function Ring(state: State) {
+export function Ring(state: ClusterState) {
   const { members, links, leader, quorum } = state;
   const positions = layOutMembers(members);
   const pairs = pairLinks(links, members, leader);
@@ -59,7 +59,7 @@ export function Ring(state: State) {
 }
 
 interface MemberButtonProps {
-  readonly member: Member;
+  readonly member: MemberState;
   readonly position: Position;
   /** True if the member is connected to a leader that has a quorum. */
   readonly follows: boolean;
@@ -89,8 +89,8 @@ function MemberButton({ member: { name, state, role, term }, position, follows, 
 }
 
 function LinkButton({ pair, position }: { pair: LinkPair; position: Position }) {
-  const { from, to, isCut, isActive, delayMs, dropPermille, roundTripMs } = pair;
-  const faults = [delayMs > 0 && `+${delayMs} ms`, dropPermille > 0 && `${dropPermille / 10}% dropped`]
+  const { from, to, isCut, isActive, delayMs, dropRate, roundTripMs } = pair;
+  const faults = [delayMs > 0 && `+${delayMs} ms`, dropRate > 0 && `${Math.round(dropRate * 1000) / 10}% dropped`]
     .filter(Boolean)
     .join(', ');
   const text = isCut ? 'cut' : faults || (isActive ? formatMs(roundTripMs) : 'idle');

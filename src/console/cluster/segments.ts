@@ -1,5 +1,5 @@
 /** Splits a member's log into segments of entries with the same status. */
-import type { Member, Run } from '../lab/answers.js';
+import type { IndexAndTerm, MemberState } from '../../lab/responses.js';
 
 export interface Segment {
   readonly from: number;
@@ -9,11 +9,11 @@ export interface Segment {
   readonly kind: 'committed' | 'pending' | 'divergent';
 }
 
-const termAt = (runs: readonly Run[], index: number): number | undefined =>
+const termAt = (runs: readonly IndexAndTerm[], index: number): number | undefined =>
   runs.findLast(([first]) => first <= index)?.[1];
 
 /** Returns the segments from index `start` on. `leaderState` is undefined if there is no leader. */
-export function splitLog(member: Member, leaderState: Member | undefined, start: number): readonly Segment[] {
+export function splitLog(member: MemberState, leaderState: MemberState | undefined, start: number): readonly Segment[] {
   const { terms, lastIndex, commitIndex } = member;
   const edges = [
     start,

@@ -1,5 +1,5 @@
 /** Key names, which the lab sends as text or in base64. */
-import type { KeyName } from '../lab/answers.js';
+import type { KeyName } from '../../lab/responses.js';
 import { decodeBase64, encodeBase64, escapeBytes } from './bytes.js';
 
 /** Formats a key for display. */

@@ -3,7 +3,7 @@
  *
  *     summarize(state) -> { title: 'm1 leads term 3', details: ['Elected with the votes of m1 and m3.', …] }
  */
-import type { Link, Member, State } from '../lab/answers.js';
+import type { ClusterState, LinkState, MemberState } from '../../lab/responses.js';
 import { formatList, plural } from './numbers.js';
 
 export interface Summary {
@@ -11,7 +11,7 @@ export interface Summary {
   readonly details: readonly string[];
 }
 
-export function summarize({ leader, quorum, members, links }: State): Summary {
+export function summarize({ leader, quorum, members, links }: ClusterState): Summary {
   const leaderState = members.find(({ name }) => name === leader);
   if (leaderState === undefined) return describeNoLeader(members, quorum);
   const following = findFollowers(leaderState, members, links);
@@ -33,10 +33,10 @@ export function summarize({ leader, quorum, members, links }: State): Summary {
 
 /** Returns the leader and the followers that it can still reach. */
 export function findFollowers(
-  leaderState: Member,
-  members: readonly Member[],
-  links: readonly Link[],
-): readonly Member[] {
+  leaderState: MemberState,
+  members: readonly MemberState[],
+  links: readonly LinkState[],
+): readonly MemberState[] {
   const isCut = (name: string): boolean =>
     links.some(({ from, to, cut }) => cut && [from, to].includes(leaderState.name) && [from, to].includes(name));
   return members.filter(
@@ -52,7 +52,11 @@ function describeTolerance(tolerated: number, members: number): string {
 }
 
 /** Describes a leader that has lost its quorum but has not stepped down yet. */
-function describeLostQuorum(leaderState: Member, members: readonly Member[], following: readonly Member[]): Summary {
+function describeLostQuorum(
+  leaderState: MemberState,
+  members: readonly MemberState[],
+  following: readonly MemberState[],
+): Summary {
   const others = members
     .filter(member => member.state === 'running' && !following.includes(member))
     .map(({ name }) => name);
@@ -61,7 +65,7 @@ function describeLostQuorum(leaderState: Member, members: readonly Member[], fol
   return { title: `${leaderState.name} has lost its quorum`, details };
 }
 
-function describeNoLeader(members: readonly Member[], quorum: number): Summary {
+function describeNoLeader(members: readonly MemberState[], quorum: number): Summary {
   const up = members.filter(({ state }) => state === 'running');
   const waiting = `An election needs ${quorum} of ${members.length} members. Writes block until then.`;
   if (up.length >= quorum) {
@@ -73,7 +77,11 @@ function describeNoLeader(members: readonly Member[], quorum: number): Summary {
   return { title: 'No leader', details: [waiting, `To recover, ${remedies.join(' or ')}.`] };
 }
 
-function describeProblem(member: Member, leaderState: Member, links: readonly Link[]): string | undefined {
+function describeProblem(
+  member: MemberState,
+  leaderState: MemberState,
+  links: readonly LinkState[],
+): string | undefined {
   const { name, state, role, term, leader, lastIndex, commitIndex } = member;
   if (name === leaderState.name) return undefined;
   if (state === 'down') return `${name} is down.`;

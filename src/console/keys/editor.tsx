@@ -1,9 +1,9 @@
 /** The value editor. It saves only if the key has not been modified since it was read. */
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
+import type { KeyName } from '../../lab/responses.js';
 import { formatKey } from '../format/names.js';
 import { toEditorText, toStoredText } from '../format/values.js';
-import type { KeyName } from '../lab/answers.js';
 import { save } from './save.js';
 
 interface EditorProps {

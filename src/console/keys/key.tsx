@@ -1,13 +1,13 @@
 /** One key and its history: every revision since the last compaction, including deletions, with a diff. */
 import { useSignal } from '@preact/signals';
 import { useCallback, useEffect } from 'preact/hooks';
+import type { HistoryPage, KeyName, Revision } from '../../lab/responses.js';
 import { RadioGroup } from '../components/radio-group.js';
 import { decodeBase64 } from '../format/bytes.js';
 import { diffLines } from '../format/diff.js';
 import { formatKey, toKeyQuery } from '../format/names.js';
 import { formatCount } from '../format/numbers.js';
 import { formatValue, type ValueFormat } from '../format/values.js';
-import type { History, KeyName, Revision } from '../lab/answers.js';
 import { request } from '../lab/api.js';
 import { Editor } from './editor.js';
 import { save } from './save.js';
@@ -18,7 +18,7 @@ interface KeyProps {
 }
 
 export function Key({ name, onSaved }: KeyProps) {
-  const history = useSignal<History | null>(null);
+  const history = useSignal<HistoryPage | null>(null);
   const errorMessage = useSignal<string | null>(null);
   /** The displayed revision and the base of the diff. By default, the newest revision and its predecessor. */
   const selected = useSignal<number | undefined>(undefined);
@@ -28,7 +28,7 @@ export function Key({ name, onSaved }: KeyProps) {
   const path = `/lab/history?${new URLSearchParams(toKeyQuery(name))}`;
   const load = useCallback(async () => {
     try {
-      history.value = await request<History>(path);
+      history.value = await request<HistoryPage>(path);
       errorMessage.value = null;
     } catch (error) {
       errorMessage.value = (error as Error).message;
@@ -39,7 +39,7 @@ export function Key({ name, onSaved }: KeyProps) {
   const loadOlder = async (): Promise<void> => {
     const newer = history.value;
     try {
-      const older = await request<History>(`${path}&before=${newer?.next}`);
+      const older = await request<HistoryPage>(`${path}&before=${newer?.next}`);
       if (newer !== null && history.value === newer) {
         history.value = { ...older, revisions: [...newer.revisions, ...older.revisions] };
       }

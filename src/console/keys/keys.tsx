@@ -5,11 +5,11 @@
  */
 import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import type { Folder, KeyItem, KeyPage } from '../../lab/responses.js';
 import { LogIn, needsLogIn } from '../components/log-in.js';
 import { linkTo, replaceRoute, route } from '../components/route.js';
 import { formatField, formatKey, parseKeyQuery, toKeyQuery } from '../format/names.js';
 import { formatCount, plural } from '../format/numbers.js';
-import type { Folder, KeyItem, KeyPage } from '../lab/answers.js';
 import { request, user } from '../lab/api.js';
 import { CreateKeyForm } from './create-form.js';
 import { Key } from './key.js';

@@ -1,8 +1,8 @@
 /** Compare-and-swap writes: an etcd transaction that succeeds only if the key is unchanged since it was read. */
 
+import type { KeyName } from '../../lab/responses.js';
 import { encodeBase64 } from '../format/bytes.js';
 import { toGatewayKey } from '../format/names.js';
-import type { KeyName } from '../lab/answers.js';
 import { request } from '../lab/api.js';
 import { record } from '../lab/store.js';
 

@@ -4,7 +4,7 @@
  *     printed URL #token ──> session storage (removed from the URL) ──> Authorization header of every request
  */
 import { signal } from '@preact/signals';
-import type { Events } from './answers.js';
+import type { LabEventListener, LabEvents } from '../../lab/responses.js';
 
 const TOKEN_STORAGE_KEY = 'kvorum.token';
 
@@ -58,10 +58,8 @@ export function logOut(): void {
   user.value = null;
 }
 
-type Listener = <Name extends keyof Events>(event: Name, data: Events[Name]) => void;
-
 /** Streams server-sent events until `signal` aborts or the server closes. EventSource cannot send the token header. */
-export async function listen(path: string, onEvent: Listener, signal: AbortSignal): Promise<void> {
+export async function listen(path: string, onEvent: LabEventListener, signal: AbortSignal): Promise<void> {
   const response = await fetch(path, { headers, signal });
   if (!response.ok || response.body === null) throw await parseError(response);
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
@@ -73,7 +71,7 @@ export async function listen(path: string, onEvent: Listener, signal: AbortSigna
     rest = blocks.pop() as string;
     for (const block of blocks) {
       const [, event, data] = /^event: (.*)\ndata: (.*)$/m.exec(block) ?? [];
-      if (event !== undefined && data !== undefined) onEvent(event as keyof Events, JSON.parse(data));
+      if (event !== undefined && data !== undefined) onEvent(event as keyof LabEvents, JSON.parse(data));
     }
   }
 }

@@ -5,16 +5,16 @@
  */
 import { signal } from '@preact/signals';
 import { type ActionName, type AnyBody, formatCommand } from '../../lab/actions.js';
+import type { ActionEvent, ClusterState, LabEvents, WriteSample } from '../../lab/responses.js';
 import { appendEvent, type RecordedEvent } from '../format/recording.js';
-import type { ActionEvent, Events, State, Writes } from './answers.js';
 import { ApiError, listen, request } from './api.js';
 
 /** The cluster state. Null until the first event. */
-export const state = signal<State | null>(null);
+export const state = signal<ClusterState | null>(null);
 /** `refused` means that the lab rejected the token. */
 export const connection = signal<'connecting' | 'live' | 'lost' | 'refused'>('connecting');
 /** Write statistics for the last minutes, one sample per second. */
-export const writes = signal<readonly Writes[]>([]);
+export const writes = signal<readonly WriteSample[]>([]);
 /** Recorded actions and their outcomes, oldest first. */
 export const recording = signal<readonly RecordedEvent[]>([]);
 /** Actions and leader changes, as annotations for the charts. */
@@ -71,7 +71,7 @@ function mark(text: string, at = Date.now()): void {
   marks.value = [...marks.value.slice(1 - MARKS_MAX), { at, text }];
 }
 
-const HANDLERS: { readonly [Name in keyof Events]?: (data: Events[Name]) => void } = {
+const HANDLERS: { readonly [Name in keyof LabEvents]?: (data: LabEvents[Name]) => void } = {
   state(next) {
     const before = state.value;
     state.value = next;
@@ -91,7 +91,7 @@ const HANDLERS: { readonly [Name in keyof Events]?: (data: Events[Name]) => void
       votes.value = votes.value.filter(other => other !== vote);
     }, VOTE_ANIMATION_MS);
   },
-  lab({ phase, id, at, verb: action, body, expired, expiredCount, member }: ActionEvent) {
+  lab({ phase, id, at = Date.now(), verb: action, body, expired, expiredCount, member }: ActionEvent) {
     if (phase === 'begun') {
       const { leader = null, members = [] } = state.value ?? {};
       record({ kind: 'action', id, at, action, body, leader, members: members.map(({ name }) => name) });
@@ -121,7 +121,7 @@ async function connect(): Promise<void> {
   isConnecting = true;
   for (let attempt = 0; !document.hidden && connection.value !== 'refused'; attempt += 1) {
     stream = new AbortController();
-    const onEvent = <Name extends keyof Events>(event: Name, data: Events[Name]): void => {
+    const onEvent = <Name extends keyof LabEvents>(event: Name, data: LabEvents[Name]): void => {
       attempt = 0;
       connection.value = 'live';
       HANDLERS[event]?.(data);

@@ -3,9 +3,9 @@
  * two entries.
  */
 import { useSignal } from '@preact/signals';
+import type { ClusterState, LogEntryInfo, LogPage } from '../../lab/responses.js';
 import { LogIn, needsLogIn } from '../components/log-in.js';
 import { formatCount, formatList, plural } from '../format/numbers.js';
-import type { Entry, State } from '../lab/answers.js';
 import { usePoll } from '../lab/poll.js';
 
 const PAGE_SIZE = 40;
@@ -15,7 +15,7 @@ const POLL_INTERVAL_MS = 500;
 /** Number of newest entries that may still be replicating, and so do not count as missing. */
 const IN_FLIGHT_ENTRIES = 8;
 
-export function Log({ members }: State) {
+export function Log({ members }: ClusterState) {
   const isPaused = useSignal(false);
   /** Show the entries before this index. Null follows the tail. */
   const before = useSignal<number | null>(null);
@@ -23,7 +23,7 @@ export function Log({ members }: State) {
   const search = filter.value.trim().toLowerCase();
   const limit = search === '' ? PAGE_SIZE : SEARCH_SIZE;
   const path = `/lab/log?limit=${limit}${before.value === null ? '' : `&before=${before.value}`}`;
-  const { data, error } = usePoll<{ entries: readonly Entry[] }>(isPaused.value ? null : path, POLL_INTERVAL_MS).value;
+  const { data, error } = usePoll<LogPage>(isPaused.value ? null : path, POLL_INTERVAL_MS).value;
   const entries = data?.entries ?? [];
   const names = members.map(({ name }) => name);
   if (needsLogIn(error)) return <LogIn what="the log" />;
@@ -112,7 +112,11 @@ export function Log({ members }: State) {
   );
 }
 
-function describeLogs(entries: readonly Entry[], primary: readonly Entry[], names: readonly string[]): string {
+function describeLogs(
+  entries: readonly LogEntryInfo[],
+  primary: readonly LogEntryInfo[],
+  names: readonly string[],
+): string {
   if (primary.length < entries.length) {
     return (
       'The logs have diverged. Where an index appears twice, only the entry on a majority is kept; ' +
@@ -127,7 +131,7 @@ function describeLogs(entries: readonly Entry[], primary: readonly Entry[], name
 }
 
 interface EntryRowProps {
-  readonly entry: Entry;
+  readonly entry: LogEntryInfo;
   /** The row above has the same index. */
   readonly isDuplicate: boolean;
   readonly isTermStart: boolean;

@@ -1,10 +1,10 @@
 /** A live feed of the changes under a prefix, newest first. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import type { ChangeEvent, LabEvents } from '../../lab/responses.js';
 import { LogInFirst, needsLogIn } from '../components/log-in.js';
 import { formatField, formatKey } from '../format/names.js';
 import { formatCount } from '../format/numbers.js';
-import type { Change, Events } from '../lab/answers.js';
 import { ApiError, listen, user } from '../lab/api.js';
 
 const ROWS_MAX = 15;
@@ -19,14 +19,14 @@ const RECONNECT_MS = 1000;
  */
 async function follow(
   prefix: string,
-  onChange: (change: Change) => void,
+  onChange: (change: ChangeEvent) => void,
   disposed: AbortSignal,
 ): Promise<ApiError | null> {
   const ended = new AbortController();
-  const onEvent = <Name extends keyof Events>(event: Name, data: Events[Name]): void => {
+  const onEvent = <Name extends keyof LabEvents>(event: Name, data: LabEvents[Name]): void => {
     if (event !== 'change') return;
-    onChange(data as Change);
-    if ((data as Change).type === 'end') ended.abort();
+    onChange(data as ChangeEvent);
+    if ((data as ChangeEvent).type === 'end') ended.abort();
   };
   const either = AbortSignal.any([disposed, ended.signal]);
   try {
@@ -39,7 +39,7 @@ async function follow(
 
 export function Feed() {
   const prefix = useSignal('');
-  const changes = useSignal<readonly Change[]>([]);
+  const changes = useSignal<readonly ChangeEvent[]>([]);
   /** The error that prevents the feed from updating. */
   const errorMessage = useSignal<Error | null>(null);
   const watchedPrefix = prefix.value;
@@ -47,7 +47,7 @@ export function Feed() {
     changes.value = [];
     errorMessage.value = null;
     const disposed = new AbortController();
-    const onChange = (change: Change): void => {
+    const onChange = (change: ChangeEvent): void => {
       // Keep only the latest `end` event.
       changes.value = [change, ...changes.value.filter(({ type }) => type !== 'end')].slice(0, ROWS_MAX);
     };
@@ -96,7 +96,7 @@ export function Feed() {
   );
 }
 
-function ChangeRow(change: Change) {
+function ChangeRow(change: ChangeEvent) {
   if (change.type === 'end') {
     return (
       <tr>

@@ -1,16 +1,16 @@
 /** The leases, with their remaining TTL and attached keys. */
 
 import { formatCommand } from '../../lab/actions.js';
+import type { Lease, LeasePage } from '../../lab/responses.js';
 import { LogInFirst, needsLogIn } from '../components/log-in.js';
 import { formatDuration, plural } from '../format/numbers.js';
-import type { Lease } from '../lab/answers.js';
 import { usePoll } from '../lab/poll.js';
 import { pendingActions, runAction } from '../lab/store.js';
 
 const POLL_INTERVAL_MS = 1000;
 
 export function Leases() {
-  const { data, error } = usePoll<{ leases: readonly Lease[] }>('/lab/leases?keyLimit=1', POLL_INTERVAL_MS).value;
+  const { data, error } = usePoll<LeasePage>('/lab/leases?keyLimit=1', POLL_INTERVAL_MS).value;
   if (needsLogIn(error)) {
     return (
       <section aria-label="Leases">

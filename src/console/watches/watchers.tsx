@@ -1,8 +1,8 @@
 /** The open watches, with their range, start revision and lag. */
 
+import type { Watcher, WatcherPage } from '../../lab/responses.js';
 import { formatField, formatKey } from '../format/names.js';
 import { formatCount, plural } from '../format/numbers.js';
-import type { Watcher } from '../lab/answers.js';
 import { usePoll } from '../lab/poll.js';
 
 const POLL_INTERVAL_MS = 1000;
@@ -10,7 +10,7 @@ const POLL_INTERVAL_MS = 1000;
 const LAG_SCALE_MIN = 50;
 
 export function Watchers({ revision }: { revision: number }) {
-  const { data } = usePoll<{ watchers: readonly Watcher[] }>('/lab/watchers', POLL_INTERVAL_MS).value;
+  const { data } = usePoll<WatcherPage>('/lab/watchers', POLL_INTERVAL_MS).value;
   if (data === null) return null;
   const { watchers } = data;
   const lagScale = Math.max(LAG_SCALE_MIN, ...watchers.map(({ behind }) => behind));

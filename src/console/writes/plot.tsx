@@ -1,7 +1,7 @@
 /** A live chart of the last two minutes, annotated with actions. */
 import { useEffect, useRef } from 'preact/hooks';
 import type uPlot from 'uplot';
-import type { Writes } from '../lab/answers.js';
+import type { WriteSample } from '../../lab/responses.js';
 import { writes } from '../lab/store.js';
 import type { Series } from './chart.js';
 
@@ -53,7 +53,7 @@ export function Plot({ title, series, isLogarithmic = false }: PlotProps) {
 }
 
 /** Returns uPlot's columns: seconds relative to the latest sample, followed by one column per series. */
-function toColumns(rows: readonly Writes[], series: readonly Series[]): uPlot.AlignedData {
+function toColumns(rows: readonly WriteSample[], series: readonly Series[]): uPlot.AlignedData {
   const now = rows.at(-1)?.at ?? 0;
   return [rows.map(({ at }) => (at - now) / 1000), ...series.map(([name]) => rows.map(row => row[name]))];
 }

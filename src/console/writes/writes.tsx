@@ -1,8 +1,7 @@
 /** The Writes view: throughput, latency and time per stage, annotated with actions. */
 
+import type { ClusterState, StageName, WriteSample } from '../../lab/responses.js';
 import { formatCount, formatMs } from '../format/numbers.js';
-import type { State, Writes as WriteSample } from '../lab/answers.js';
-import { STAGE_NAMES, type StageName } from '../lab/answers.js';
 import { writes } from '../lab/store.js';
 import { Plot } from './plot.js';
 
@@ -14,10 +13,11 @@ const STAGE_DESCRIPTIONS: Readonly<Record<StageName, string>> = {
   apply: 'apply to the store',
   reply: 'send the response',
 };
+const STAGE_NAMES = Object.keys(STAGE_DESCRIPTIONS) as StageName[];
 /** Stage times are averaged over this many seconds, because single samples are noisy. */
 const MEAN_SECONDS = 10;
 
-export function Writes({ leader }: State) {
+export function Writes({ leader }: ClusterState) {
   const latest = writes.value.at(-1);
   if (latest === undefined) {
     return (

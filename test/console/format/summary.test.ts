@@ -2,14 +2,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { summarize } from '../../../src/console/format/summary.js';
-import type { Link, Member, State } from '../../../src/console/lab/answers.js';
+import type { ClusterState, LinkState, MemberState } from '../../../src/lab/responses.js';
 
 const names = ['m1', 'm2', 'm3'];
 
 /** Returns the state of three members with leader m1 in term 2, with per-member overrides and cut links. */
-function cluster(changes: Readonly<Record<string, Partial<Member>>> = {}, cut: readonly string[] = []): State {
+function cluster(
+  changes: Readonly<Record<string, Partial<MemberState>>> = {},
+  cut: readonly string[] = [],
+): ClusterState {
   const members = names.map(
-    (name): Member => ({
+    (name): MemberState => ({
       name,
       id: name,
       endpoint: 'http://127.0.0.1:2379',
@@ -31,10 +34,11 @@ function cluster(changes: Readonly<Record<string, Partial<Member>>> = {}, cut: r
     names
       .filter(to => to !== from)
       .map(
-        (to): Link => ({
+        (to): LinkState => ({
           from,
           to,
           delayMs: 0,
+          dropRate: 0,
           dropPermille: 0,
           roundTripMs: 1,
           cut: cut.includes(`${from} ${to}`) || cut.includes(`${to} ${from}`),
@@ -55,7 +59,7 @@ function cluster(changes: Readonly<Record<string, Partial<Member>>> = {}, cut: r
   };
 }
 
-const summaryText = (state: State): string => {
+const summaryText = (state: ClusterState): string => {
   const { title, details } = summarize(state);
   return [`${title}:`, ...details].join(' ');
 };
@@ -72,12 +76,12 @@ test('the summary names the leader, its voters and the number of tolerated failu
 });
 
 test('the summary reports a disconnected member with uncommitted entries, and a stale leader', () => {
-  const isolated: Partial<Member> = { role: 'pre-candidate', leader: null, lastIndex: 12, commitIndex: 9 };
+  const isolated: Partial<MemberState> = { role: 'pre-candidate', leader: null, lastIndex: 12, commitIndex: 9 };
   assert.match(
     summaryText(cluster({ m3: isolated }, ['m1 m3', 'm2 m3'])),
     /m3 is disconnected from the leader, is campaigning without success and has 3 uncommitted entries\./,
   );
-  const stale: Partial<Member> = { role: 'leader', leader: 'm3', term: 1 };
+  const stale: Partial<MemberState> = { role: 'leader', leader: 'm3', term: 1 };
   assert.match(summaryText(cluster({ m3: stale })), /m3 is a stale leader of term 1\./);
 });
 
@@ -90,7 +94,7 @@ test('the summary reports a lost quorum before the leader steps down', () => {
 });
 
 test('the summary explains how to recover when there is no leader', () => {
-  const down: Partial<Member> = { state: 'down', role: null, leader: null };
+  const down: Partial<MemberState> = { state: 'down', role: null, leader: null };
   assert.equal(
     summaryText(cluster({ m1: down, m2: { ...down, state: 'paused' }, m3: { leader: null } })),
     'No leader: An election needs 2 of 3 members. Writes block until then. To recover, start m1 or resume m2.',

@@ -1,0 +1,240 @@
+/**
+ * The JSON responses and events of the lab API, shared by the server and the console. This module has types only.
+ *
+ * A byte string has two fields, of which one is present: `name` if it is valid UTF-8, and otherwise `name64` in base64.
+ */
+import type { ActionName, AnyBody } from './actions.js';
+
+export type MemberRole = 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'learner';
+
+/** A log index and a term. */
+export type IndexAndTerm = readonly [index: number, term: number];
+
+export interface MemberState {
+  readonly name: string;
+  readonly id: string;
+  readonly endpoint: string;
+  readonly state: 'running' | 'paused' | 'down';
+  /** Null if the member is down. */
+  readonly role: MemberRole | null;
+  readonly term: number;
+  /** The leader that this member follows. */
+  readonly leader: string | null;
+  /** The member that it voted for in `voteTerm`. */
+  readonly vote: string | null;
+  readonly voteTerm: number;
+  readonly lastIndex: number;
+  readonly commitIndex: number;
+  readonly appliedIndex: number;
+  /** The tail of the log, as the first index of each term. */
+  readonly terms: readonly IndexAndTerm[];
+  /** Entries that a new leader has recently overwritten. */
+  readonly discarded: readonly IndexAndTerm[];
+}
+
+export interface LinkState {
+  readonly from: string;
+  readonly to: string;
+  readonly cut: boolean;
+  readonly delayMs: number;
+  /** Fraction of messages that are dropped, from 0 to 1. */
+  readonly dropRate: number;
+  /** @deprecated Use `dropRate`. */
+  readonly dropPermille: number;
+  readonly roundTripMs: number | null;
+}
+
+export interface ClusterState {
+  readonly leader: string | null;
+  readonly quorum: number;
+  readonly revision: number;
+  readonly compactRevision: number;
+  readonly keys: number;
+  /** Name of the latest checkpoint. */
+  readonly checkpoint: string | null;
+  readonly clock: { readonly advancedSeconds: number };
+  readonly members: readonly MemberState[];
+  readonly links: readonly LinkState[];
+}
+
+export interface LogEntryInfo {
+  readonly index: number;
+  readonly term: number;
+  /** etcd's name of the request, or `unknown` if no running member has the entry. */
+  readonly type: string;
+  readonly text: string;
+  readonly members: readonly string[];
+  readonly committed: readonly string[];
+  /** Members that had the entry until a new leader overwrote it. */
+  readonly discarded: readonly string[];
+}
+
+export interface LogPage {
+  readonly entries: readonly LogEntryInfo[];
+  /** The `before` of the next page. */
+  readonly next?: number;
+}
+
+export interface KeyName {
+  readonly key?: string;
+  readonly key64?: string;
+}
+
+interface PrefixName {
+  readonly prefix?: string;
+  readonly prefix64?: string;
+}
+
+export interface KeyItem extends KeyName {
+  readonly version: number;
+  readonly modRevision: number;
+  /** ID of the attached lease, in hexadecimal. */
+  readonly lease?: string;
+}
+
+/** All keys that share a prefix up to the next delimiter, as one item. */
+export interface Folder extends PrefixName {
+  readonly count: number;
+}
+
+export interface KeyPage extends PrefixName {
+  /** Number of keys with the prefix, on all pages. */
+  readonly count: number;
+  readonly revision: number;
+  readonly items: readonly (KeyItem | Folder)[];
+  /** The `from` of the next page. */
+  readonly next?: string;
+  readonly next64?: string;
+}
+
+export interface Revision {
+  readonly type: 'put' | 'delete';
+  readonly revision: number;
+  readonly version: number;
+  /** The value in base64. Absent for a deletion. */
+  readonly value?: string;
+}
+
+export interface HistoryPage extends KeyName {
+  readonly compactRevision: number;
+  readonly revisions: readonly Revision[];
+  /** The `before` of the next page. */
+  readonly next?: number | undefined;
+}
+
+/** A single key, a prefix, or a range from `from` to `to`. Without `to` the range is open-ended. */
+export interface WatchedRange extends KeyName, PrefixName {
+  readonly from?: string;
+  readonly from64?: string;
+  readonly to?: string;
+  readonly to64?: string;
+}
+
+export interface Watcher extends WatchedRange {
+  readonly client: string;
+  readonly member: string;
+  readonly startRevision: number;
+  readonly revision: number;
+  /** Number of revisions that have not been delivered yet. */
+  readonly behind: number;
+}
+
+export interface WatcherPage {
+  readonly watchers: readonly Watcher[];
+  /** The `from` of the next page. */
+  readonly next?: number;
+}
+
+export interface Lease {
+  readonly id: string;
+  readonly ttl: number;
+  readonly grantedTtl: number;
+  readonly keys: readonly string[];
+  /** Total number of attached keys. Present if `keys` is incomplete. */
+  readonly keyCount?: number;
+  /** The `keysFrom` of the next page of keys. */
+  readonly nextKeys?: number;
+}
+
+export interface LeasePage {
+  readonly leases: readonly Lease[];
+  /** The `from` of the next page. */
+  readonly next?: string;
+}
+
+export interface Leader {
+  readonly leader: string;
+  readonly term: number;
+  readonly endpoint: string;
+}
+
+export type StageName = 'queue' | 'propose' | 'persist' | 'commit' | 'apply' | 'reply';
+
+export interface WriteSample {
+  readonly at: number;
+  /** Puts per second. Null in the first sample after a leader change. */
+  readonly puts: number | null;
+  readonly failed: number | null;
+  /** Latency from the host's ring to the response. Null if there were no writes. */
+  readonly p50Ms: number | null;
+  readonly p99Ms: number | null;
+  /** Mean time per stage in milliseconds. `fsync` is a part of `persist`. */
+  readonly stages: Readonly<Record<StageName | 'fsync', number>>;
+}
+
+/** A change of a key, or `end` with the reason why no further changes follow. */
+export type ChangeEvent =
+  | (KeyName & {
+      readonly type: 'put' | 'delete';
+      readonly revision: number;
+      readonly value?: string;
+      readonly value64?: string;
+    })
+  | { readonly type: 'end'; readonly message: string };
+
+/** The progress of an action from any client. Which optional fields are present depends on the phase and the action. */
+export interface ActionEvent {
+  readonly id: number;
+  readonly phase: 'begun' | 'done' | 'failed';
+  readonly verb: ActionName;
+  readonly body: AnyBody;
+  /** In `begun`: the start time, and the action as a shell command and as TypeScript. */
+  readonly at?: number;
+  readonly cli?: string;
+  readonly ts?: string;
+  /** In `done`: the duration. */
+  readonly tookMs?: number;
+  /** In `done` of `advance`: the IDs of the expired leases. */
+  readonly expired?: readonly string[];
+  /** Total number of expired leases. Present if `expired` is truncated. */
+  readonly expiredCount?: number;
+  /** In `done` of `add`: the name of the new member. */
+  readonly member?: string;
+  /** In `failed`: the error message. */
+  readonly message?: string;
+}
+
+export interface RaftEvent {
+  readonly at: number;
+  readonly type: 'vote' | 'role';
+  readonly member: string;
+  readonly term: number;
+  /** In `vote`: the candidate. */
+  readonly for?: string;
+  /** In `role`: the member's new role and state. */
+  readonly role?: MemberState['role'];
+  readonly state?: MemberState['state'];
+}
+
+/** The events of `GET /lab/events`, by name. */
+export interface LabEvents {
+  state: ClusterState;
+  raft: RaftEvent;
+  lab: ActionEvent;
+  writes: WriteSample;
+  change: ChangeEvent;
+  /** Number of events that were dropped because the reader was too slow. */
+  dropped: { readonly count: number };
+}
+
+export type LabEventListener = <Name extends keyof LabEvents>(event: Name, data: LabEvents[Name]) => void;
