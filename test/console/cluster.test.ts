@@ -26,7 +26,7 @@ test('the Cluster view shows three members, and a new leader after the links of 
     await page.getByRole('button', { name: new RegExp(`^Link between ${from} and ${to}, .*: cut it$`) }).click();
     await page.getByRole('button', { name: `Link between ${from} and ${to}, cut: reconnect it` }).waitFor();
   }
-  const heading = page.getByRole('heading', { level: 1, name: /isLeaderLink term/ }).filter({ hasNotText: old });
+  const heading = page.getByRole('heading', { level: 1, name: /leads term/ }).filter({ hasNotText: old });
   const [, next] = /^(m\d) leads/.exec((await heading.textContent()) ?? '') ?? [];
   assert.notEqual(next, undefined);
   assert.notEqual(next, old);
@@ -45,12 +45,12 @@ test('the console works by keyboard, fits a narrow window and follows the system
   const browser = await openBrowser(t);
   if (browser === undefined) return;
   const { page, complaints } = await openPage(browser, lab.url);
-  const link = page.getByRole('button', { name: /^LinkState between m1 and m2/ });
+  const link = page.getByRole('button', { name: /^Link between m1 and m2/ });
   await link.focus();
   await page.keyboard.press('Enter');
   await page.getByRole('button', { name: 'Link between m1 and m2, cut: reconnect it' }).waitFor();
   await page.keyboard.press('Enter');
-  await page.getByRole('button', { name: /^LinkState between m1 and m2, .*: cut it$/ }).waitFor();
+  await page.getByRole('button', { name: /^Link between m1 and m2, .*: cut it$/ }).waitFor();
   await page.getByRole('radio', { name: 'Shell' }).focus();
   await page.keyboard.press('ArrowRight');
   await page.getByText('cluster.heal();').first().waitFor();

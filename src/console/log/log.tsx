@@ -127,7 +127,7 @@ function describeLogs(
   const lagging = settled === undefined ? [] : names.filter(name => !settled.members.includes(name));
   if (lagging.length === 0) return 'All members have the same log.';
   const auxiliary = lagging.length === 1 ? 'is' : 'are';
-  return `${formatList(lagging)} ${auxiliary} missing the latest entries, which the leader will replicate as soon as possible.`;
+  return `${formatList(lagging)} ${auxiliary} missing the latest entries. The leader will send them when it can.`;
 }
 
 interface EntryRowProps {
