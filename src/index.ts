@@ -113,8 +113,10 @@ export type {
 export type {
   ClusterOptions,
   ClusterTlsOptions,
+  ConnectionLimitOptions,
   EdgeOptions,
   Founder,
+  InitialMember,
   LogFormat,
   LogLevel,
 } from './host/config/options.js';

@@ -6,6 +6,7 @@ export { KvorumError } from './base/errors.js';
 export { didYouMean } from './base/nearest.js';
 export type { Channel, ClientStream } from './client/channel.js';
 export { ClosedError, createClient, type EtcdClient } from './client/client.js';
+export { MEMBER_DEFAULTS } from './host/config/defaults.js';
 export { inProcessClient } from './host/endpoint/in-process.js';
 export { SERVER_CONTEXT } from './host/member/call.js';
 export { MemberPort, type PortEvents } from './host/member/port.js';

@@ -1,30 +1,29 @@
-/**
- * `kvorum --help`: what there is, and the flags that most people need; `--help-all`: every flag of `start`.
- */
-import { commonFlags, flagGroups, variableOf } from './flags.js';
-import { type FlagTable, type Row, sections } from './help.js';
+/** The help of `kvorum start`: `--help` lists the commands and the common flags, `--help-all` lists every flag. */
+import { describeFlag, placeholderOf, START_FLAG_GROUPS, START_FLAGS, variableOf } from './flag-table.js';
+import { type FlagTable, type Row, sections, wrapped } from './help.js';
 
-const commands: readonly Row[] = [
+const COMMANDS: readonly Row[] = [
   ['start', 'run a cluster until Ctrl-C; the default'],
-  ['exec', 'run a command beside a cluster of its own'],
+  ['exec', 'run a command against a temporary cluster'],
   ['get, put, del, txn', 'read and write keys, as etcdctl does'],
-  ['watch, lease, lock', 'the same of changes, leases and locks'],
+  ['watch, lease, lock', 'watch keys, manage leases and acquire locks'],
   ['member', 'list, add, remove, promote, replace and recover members'],
-  ['snapshot', 'save, check and restore snapshots, of etcd too'],
-  ['lab', 'break and mend a cluster that was started with --lab'],
-  ['move-out', 'move to etcd on machines of its own'],
-  ['bench', 'measure a cluster, or compare two'],
+  ['snapshot', 'save, check and restore snapshots of kvorum or etcd'],
+  ['lab', 'inject faults into a cluster started with --lab'],
+  ['move-out', 'migrate to a multi-machine etcd cluster'],
+  ['bench', 'benchmark a cluster, or compare two'],
   ['dashboards', 'write files for Prometheus and Grafana'],
 ];
 
-export function startHelp(isWhole: boolean): string {
-  const groups = Object.entries(flagGroups).map(([title, flags]): readonly [string, Row[]] => [
+export function startHelp(showAll: boolean): string {
+  const groups = Object.entries(START_FLAG_GROUPS).map(([title, flags]): readonly [string, Row[]] => [
     title,
     flags
-      .filter(({ name }) => isWhole || commonFlags.includes(name))
-      .map(({ name, placeholder, help }) => [`--${name} ${placeholder}`.trimEnd(), help]),
+      .filter(({ common }) => showAll || common)
+      .map(spec => [`--${spec.flag} ${placeholderOf(spec)}`.trimEnd(), describeFlag(spec)]),
   ]);
   const common: readonly [string, Row[]] = ['Flags', groups.flatMap(([, rows]) => rows)];
+  const withoutVariable = START_FLAGS.filter(({ noVariable }) => noVariable).map(({ flag }) => `--${flag}`);
   return [
     'usage: kvorum [start] [flags]',
     '       kvorum COMMAND --help',
@@ -34,19 +33,22 @@ export function startHelp(isWhole: boolean): string {
     '  kvorum                         # three members, data in kvorum.data',
     '  kvorum --ephemeral --port 0    # temporary data, free ports',
     '  kvorum exec -- go test ./...   # a cluster for as long as a command runs',
-    ...sections(isWhole ? groups : [['Commands', commands], common]),
+    ...sections(showAll ? groups : [['Commands', COMMANDS], common]),
     '',
-    `Every flag is also an environment variable: --data-dir is ${variableOf('data-dir')}.`,
+    ...wrapped(
+      `Flags can be set by environment variables (--data-dir is ${variableOf('data-dir')}), except ${withoutVariable.join(', ')}.`,
+      80,
+    ),
     '',
   ].join('\n');
 }
 
-/** The flags of `start` for the help text of a verb that takes them, too, less those that it explains itself. */
+/** Returns the flags of `start` for the help of a subcommand that also accepts them, except those in `explained`. */
 export function startFlags(explained: FlagTable): Record<string, FlagTable> {
-  const tables = Object.entries(flagGroups).map(([title, flags]) => {
-    const rest = flags.filter(({ name }) => !Object.hasOwn(explained, name));
+  const tables = Object.entries(START_FLAG_GROUPS).map(([title, flags]) => {
+    const rest = flags.filter(({ flag }) => !Object.hasOwn(explained, flag));
     const table: FlagTable = Object.fromEntries(
-      rest.map(({ name, placeholder, help }) => [name, { type: 'string', placeholder, help }]),
+      rest.map(spec => [spec.flag, { type: 'string', placeholder: placeholderOf(spec), help: describeFlag(spec) }]),
     );
     return [title, table] as const;
   });

@@ -1,18 +1,18 @@
-/** Checks the names and the types of options where the compiler did not. Their ranges are checked where they are used. */
+/** Checks the names and types of options at run time, for callers without a type checker. */
 import { didYouMean } from '../base/nearest.js';
 import { invalidOption } from './start-error.js';
 
 const TYPES = {
-  number: { wanted: 'a number', accepts: (value: unknown) => typeof value === 'number' },
-  string: { wanted: 'a string', accepts: (value: unknown) => typeof value === 'string' },
-  boolean: { wanted: 'true or false', accepts: (value: unknown) => typeof value === 'boolean' },
-  object: { wanted: 'an object', accepts: isOptionsObject },
-  numbers: { wanted: 'an array of numbers', accepts: (value: unknown) => isArrayOf(value, 'number') },
-  strings: { wanted: 'an array of strings', accepts: (value: unknown) => isArrayOf(value, 'string') },
-  objects: { wanted: 'an array of objects', accepts: (value: unknown) => isArrayOf(value, 'object') },
+  number: { expected: 'a number', accepts: (value: unknown) => typeof value === 'number' },
+  string: { expected: 'a string', accepts: (value: unknown) => typeof value === 'string' },
+  boolean: { expected: 'true or false', accepts: (value: unknown) => typeof value === 'boolean' },
+  object: { expected: 'an object', accepts: isOptionsObject },
+  numbers: { expected: 'an array of numbers', accepts: (value: unknown) => isArrayOf(value, 'number') },
+  strings: { expected: 'an array of strings', accepts: (value: unknown) => isArrayOf(value, 'string') },
+  objects: { expected: 'an array of objects', accepts: (value: unknown) => isArrayOf(value, 'object') },
 } as const;
 
-type OptionType = keyof typeof TYPES;
+export type OptionType = keyof typeof TYPES;
 
 /** The type of each option, or the types of which it may have one. */
 export type OptionTypes<Options = Record<string, unknown>> = {
@@ -33,8 +33,8 @@ export function checkOptionTypes(options: object, types: OptionTypes, prefix = '
     }
     const allowed = [types[name] ?? []].flat().map(type => TYPES[type]);
     if (value === null || allowed.some(({ accepts }) => accepts(value))) continue;
-    const wanted = allowed.map(type => type.wanted).join(' or ');
-    throw invalidOption(`${prefix}${name} must be ${wanted}, not ${describeValue(value)}`);
+    const expected = allowed.map(type => type.expected).join(' or ');
+    throw invalidOption(`${prefix}${name} must be ${expected}, not ${describeValue(value)}`);
   }
 }
 

@@ -8,7 +8,7 @@
  * are timers of their own, never part of a turn or a drain.
  */
 import { Prng } from '../base/prng.js';
-import { createLink, KvorumError } from '../internal.js';
+import { createLink, KvorumError, MEMBER_DEFAULTS } from '../internal.js';
 import type { MemberLimits } from '../member/open.js';
 import { Member } from '../member/server/member.js';
 import { isShortage, StorageError } from '../member/store/storage-error.js';
@@ -18,7 +18,6 @@ import {
   type MemberBoot,
   type MemberIdentity,
   type MemberSettings,
-  memberDefaults,
   type PeerConnection,
   Role,
 } from '../transport/control.js';
@@ -81,7 +80,7 @@ export class SimulatedCluster {
   constructor(options: ClusterOptions) {
     const { seed, settings } = options;
     this.#options = options;
-    this.settings = { ...memberDefaults, ...settings };
+    this.settings = { ...MEMBER_DEFAULTS, ...settings };
     this.#seeds = new Prng(seed);
     this.#durations = new Prng(seed + 1_000_003);
     this.time = new VirtualTime(seed + 2_000_003);

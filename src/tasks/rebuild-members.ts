@@ -4,10 +4,12 @@
  * No leader or candidate is running. If the members that open are a majority, the most recent of their logs has every
  * committed entry and the highest of their terms covers every election, so the copies forget nothing.
  */
+
+import { MEMBER_DEFAULTS } from '../host/config/defaults.js';
 import { forkMember, type OpenMember, openMember } from '../member/open.js';
 import { classifyOpenFailure } from '../member/store/damage.js';
 import { lmdbDisk } from '../member/store/lmdb-disk.js';
-import { type MemberBoot, memberDefaults, StatusCells } from '../transport/control.js';
+import { type MemberBoot, StatusCells } from '../transport/control.js';
 import { isDamagedFilesError } from '../transport/damaged-files.js';
 import { DiskFaultCells } from '../transport/disk-faults.js';
 import { createDoorbell } from '../transport/doorbell.js';
@@ -62,7 +64,7 @@ function bootOf({ clusterId, id, name, directory }: StoredMember): MemberBoot {
     founding: [],
     directory,
     mayFound: false,
-    settings: memberDefaults,
+    settings: MEMBER_DEFAULTS,
     session: 0n,
     incarnation: 1,
     startTimeMs: 0,

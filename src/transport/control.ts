@@ -57,7 +57,7 @@ export const grpcOverheadBytes = 512 * 1024;
 /** The default of --quota-backend-bytes. */
 export const quotaBytesDefault = 2 * 1024 * 1024 * 1024;
 
-/** The settings every member thread gets; names and defaults as etcd's flags (server-config). */
+/** The settings of a member. Their defaults and ranges are declared in host/config/schema.ts. */
 export interface MemberSettings {
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;
@@ -92,29 +92,6 @@ export interface MemberSettings {
   /** False for --ephemeral, whose directory is removed on exit, and for --unsafe-no-fsync: no fsync. */
   readonly durable: boolean;
 }
-
-/** The defaults of all settings, which are etcd's. An option of the same name replaces them (host/resolve-options.ts). */
-export const memberDefaults: MemberSettings = {
-  heartbeatIntervalMs: 100,
-  electionTimeoutMs: 1_000,
-  snapshotCount: 10_000,
-  snapshotCatchUpEntries: 5_000,
-  maxTxnOps: 128,
-  maxRequestBytes: 1_572_864,
-  quotaBackendBytes: 0,
-  watchProgressNotifyIntervalMs: 600_000,
-  leaseCheckpointIntervalMs: 0,
-  strictReconfigCheck: true,
-  autoCompaction: { mode: 'periodic', retention: 0 },
-  corruptCheckIntervalMs: 0,
-  compactHashCheckIntervalMs: 0,
-  stopGrpcServiceOnDefrag: false,
-  initialCorruptCheck: false,
-  authToken: 'simple',
-  authTokenTtlSeconds: 300,
-  maxLearners: 1,
-  durable: true,
-};
 
 /** How long a request may wait for Raft: 5 s and two election timeouts, as in etcd. */
 export function requestTimeoutMs({ electionTimeoutMs }: Pick<MemberSettings, 'electionTimeoutMs'>): number {

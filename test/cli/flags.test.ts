@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOptions, evenSizeWarning, flags, readFlags, unknownVariables } from '../../src/cli/flags.js';
+import { START_FLAGS } from '../../src/cli/flag-table.js';
+import { clusterOptions, evenSizeWarning, readFlags, unknownVariables } from '../../src/cli/flags.js';
 import { tlsOptionsOf } from '../../src/cli/tls.js';
-import { clusterFlags, tlsFlags } from '../../src/host/config/option-names.js';
+import { OPTIONS, type OptionSpecs, TLS_OPTIONS } from '../../src/host/config/schema.js';
 
 test('flags in all of etcd’s spellings', () => {
   const values = readFlags(['--members', '5', '-data-dir=x', '--ephemeral=false', '--log-level', 'warn'], {});
@@ -41,8 +42,11 @@ test('bad flags say what to write instead', () => {
   assert.throws(() => readFlags(['--client-urls', 'x'], {}), /did you mean --listen-client-urls/);
   assert.throws(() => readFlags(['--members'], {}), /--members needs a value/);
   assert.throws(() => readFlags(['extra'], {}), /unexpected argument extra/);
-  assert.throws(() => clusterOptions(readFlags(['--members=three'], {}), []), /--members is a whole number/);
-  assert.throws(() => clusterOptions(readFlags(['--log-level=loud'], {}), []), /--log-level loud is not one of/);
+  assert.throws(() => clusterOptions(readFlags(['--members=three'], {}), []), /--members must be an integer/);
+  assert.throws(
+    () => clusterOptions(readFlags(['--log-level=loud'], {}), []),
+    /--log-level must be one of .*, got loud/,
+  );
   assert.throws(() => clusterOptions(readFlags(['--ephemeral=maybe'], {}), []), /true or false/);
 });
 
@@ -63,22 +67,22 @@ test('durations and feature gates are Go’s and etcd’s', () => {
   const read = (...args: string[]) => clusterOptions(readFlags(args, {}), [1, 2, 3]);
   const intervalMs = (text: string) => read(`--watch-progress-notify-interval=${text}`).watchProgressNotifyIntervalMs;
   assert.deepEqual(['100ms', '1m30s', '2h', '1.5s', '0'].map(intervalMs), [100, 90_000, 7_200_000, 1_500, 0]);
-  assert.throws(() => intervalMs('5'), /is a duration like 500ms, 10s or 1m30s, not 5/);
-  assert.throws(() => intervalMs('5s!'), /is a duration/);
+  assert.throws(() => intervalMs('5'), /must be a duration such as 500ms, 10s or 1m30s, got 5/);
+  assert.throws(() => intervalMs('5s!'), /must be a duration/);
   assert.equal(read('--feature-gates=AllBeta=false,LeaseCheckpoint=true').leaseCheckpoint, true);
   assert.equal(read('--feature-gates=LeaseCheckpoint=false').leaseCheckpoint, false);
   assert.equal(read('--feature-gates=AllAlpha=true').leaseCheckpoint, true);
   assert.equal(read('--feature-gates=LeaseCheckpoint=false,AllAlpha=true').leaseCheckpoint, false);
   assert.equal(read('--feature-gates=StopGRPCServiceOnDefrag=true').stopGrpcServiceOnDefrag, true);
   assert.throws(() => read('--feature-gates=Nonsense=true'), /unrecognized feature gate: Nonsense/);
-  assert.throws(() => read('--feature-gates=LeaseCheckpoint'), /LeaseCheckpoint is true or false, not empty/);
+  assert.throws(() => read('--feature-gates=LeaseCheckpoint'), /LeaseCheckpoint must be true or false, got no value/);
 });
 
 test('every flag reaches an option, under one name', () => {
-  const known = new Set<string | undefined>(Object.values({ ...clusterFlags, ...tlsFlags }));
-  const others = flags.map(({ name }) => name).filter(name => !known.has(name));
+  const known = new Set(Object.values({ ...OPTIONS, ...TLS_OPTIONS } as OptionSpecs).map(({ flag }) => flag));
+  const others = START_FLAGS.map(({ flag }) => flag).filter(name => !known.has(name));
   assert.deepEqual(others, ['feature-gates', 'lab', 'help', 'help-all', 'version']);
-  const names = flags.map(({ name }) => name);
+  const names = START_FLAGS.map(({ flag }) => flag);
   assert.deepEqual(
     [...known].filter(name => name !== undefined && !names.includes(name)),
     [],

@@ -8,7 +8,7 @@ import { benchCommand } from '../../src/cli/bench/bench.js';
 import { controlCommand } from '../../src/cli/control/verbs.js';
 import { dashboardsCommand } from '../../src/cli/dashboards.js';
 import { execCommand } from '../../src/cli/exec.js';
-import { flags } from '../../src/cli/flags.js';
+import { START_FLAGS } from '../../src/cli/flag-table.js';
 import { labCommand } from '../../src/cli/lab.js';
 import { memberCommand } from '../../src/cli/member.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
@@ -51,7 +51,7 @@ test('every help text fits 80 columns, with a usage line and three examples', as
 test('--help-all has every flag, --help those that most people need', () => {
   const whole = startHelp(true);
   assert.deepEqual(
-    flags.filter(({ name }) => !whole.includes(`--${name}`)),
+    START_FLAGS.filter(({ flag }) => !whole.includes(`--${flag}`)),
     [],
   );
   assert.ok(startHelp(false).split('\n').length < 45);

@@ -48,7 +48,7 @@ test('ports that were asked for are taken or refused', async t => {
   const refusal = { message: new RegExp(`^127\\.0\\.0\\.1:${taken} is in use; stop what listens there or choose`) };
   await assert.rejects(start('--members=1', `--port=${taken}`), refusal);
   await assert.rejects(start(`--listen-client-urls=http://127.0.0.1:${taken}`), refusal);
-  assert.throws(() => start('--port=0', '--listen-client-urls=http://127.0.0.1:0'), /exclude each other/);
+  assert.throws(() => start('--port=0', '--listen-client-urls=http://127.0.0.1:0'), /mutually exclusive/);
 });
 
 test('port 0 stands for all members', async () => {

@@ -115,7 +115,14 @@ async function flagsOfTheCommand(): Promise<Set<string>> {
 
 /** What users write in objects: interface -> the pages that explain its members. */
 const optionTypes = [
-  ...['ClusterOptions', 'EdgeOptions', 'ClusterTlsOptions', 'AddMemberOptions', 'LinkFaults', 'ClusterMember'],
+  ...[
+    'ClusterOptions',
+    'ConnectionLimitOptions',
+    'ClusterTlsOptions',
+    'AddMemberOptions',
+    'LinkFaults',
+    'ClusterMember',
+  ],
   ...[
     'ConnectOptions',
     'TlsOptions',
@@ -130,7 +137,8 @@ const optionTypes = [
 
 test('every option is documented', () => {
   const sources = readdirSync(join(packageRoot, 'src'), { recursive: true, encoding: 'utf8' })
-    .filter(name => name.endsWith('.ts'))
+    // The simulator has an internal interface that is also named ClusterOptions.
+    .filter(name => name.endsWith('.ts') && name !== join('simulator', 'cluster.ts'))
     .map(name => readFileSync(join(packageRoot, 'src', name), 'utf8'))
     .join('\n');
   const named = new Set([...everything.matchAll(/`[^`\n]+`/g)].flatMap(([code]) => code.match(/\w+/g) ?? []));

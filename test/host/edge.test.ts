@@ -6,12 +6,13 @@ import { networkInterfaces } from 'node:os';
 import { test } from 'node:test';
 import { clusterOptions, readFlags } from '../../src/cli/flags.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';
-import { connectionsOf, edgeLimits, isLoopback } from '../../src/host/config/connection-limits.js';
+import { connectionLimits, connectionsPerListener, isLoopback } from '../../src/host/config/connection-limits.js';
+import { resolveOptions } from '../../src/host/resolve-options.js';
 import { StartError } from '../../src/host/start-error.js';
 import { FrameType, settingsOf } from '../http2/peer.js';
 import { Attacker } from './abuse/attacker.js';
 
-const { connectionsMax, ...defaults } = edgeLimits({}, 3, 3);
+const { connectionsMax, ...defaults } = connectionLimits({}, 3, 3);
 
 test('defaults are etcd’s', () => {
   assert.deepEqual(defaults, {
@@ -25,7 +26,7 @@ test('defaults are etcd’s', () => {
 
 test('flags become limits; 0 is what it is to etcd', () => {
   const limitsOf = (...args: string[]) => {
-    const { connectionsMax: _, ...limits } = edgeLimits(clusterOptions(readFlags(args, {}), []), 1, 1);
+    const { connectionsMax: _, ...limits } = connectionLimits(clusterOptions(readFlags(args, {}), []), 1, 1);
     return limits;
   };
   assert.deepEqual(
@@ -49,25 +50,25 @@ test('flags become limits; 0 is what it is to etcd', () => {
 });
 
 test('refusals name the option', () => {
-  const refused = (options: Parameters<typeof edgeLimits>[0], message: RegExp) =>
+  const refused = (options: Parameters<typeof connectionLimits>[0], message: RegExp) =>
     assert.throws(
-      () => edgeLimits(options, 1, 1),
+      () => resolveOptions(options),
       error => error instanceof StartError && message.test(error.message),
     );
-  refused({ maxConcurrentStreams: -1 }, /maxConcurrentStreams must be a whole number from 0 to 4294967295, not -1/);
+  refused({ maxConcurrentStreams: -1 }, /maxConcurrentStreams must be an integer from 0 to 4294967295, got -1/);
   refused({ maxConcurrentStreams: 2 ** 32 }, /maxConcurrentStreams/);
-  refused({ grpcKeepaliveMinTimeMs: -1 }, /grpcKeepaliveMinTimeMs must be a time of 0ms or more, not -1ms/);
+  refused({ grpcKeepaliveMinTimeMs: -1 }, /grpcKeepaliveMinTimeMs must be at least 0s, got -1ms/);
   refused({ grpcKeepaliveTimeoutMs: Number.NaN }, /grpcKeepaliveTimeoutMs/);
 });
 
 test('connections leave files for the stores', () => {
-  assert.equal(connectionsOf(1_024, 1, 1), 874);
-  assert.equal(connectionsOf(1_024, 3, 3), 291);
-  assert.equal(connectionsOf(1_024, 7, 14), 53);
-  assert.equal(connectionsOf(153, 3, 3), 1);
-  assert.equal(connectionsOf(Number.POSITIVE_INFINITY, 3, 3), Number.POSITIVE_INFINITY);
+  assert.equal(connectionsPerListener(1_024, 1, 1), 874);
+  assert.equal(connectionsPerListener(1_024, 3, 3), 291);
+  assert.equal(connectionsPerListener(1_024, 7, 14), 53);
+  assert.equal(connectionsPerListener(153, 3, 3), 1);
+  assert.equal(connectionsPerListener(Number.POSITIVE_INFINITY, 3, 3), Number.POSITIVE_INFINITY);
   assert.throws(
-    () => connectionsOf(152, 3, 3),
+    () => connectionsPerListener(152, 3, 3),
     /^StartError: file descriptor limit of this process is too low; please set higher: it is 152 \(ulimit -n\), and/,
   );
 });

@@ -4,18 +4,25 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { connect, type Founder, startCluster } from 'kvorum';
+import {
+  type ConnectionLimitOptions,
+  connect,
+  type EdgeOptions,
+  type Founder,
+  type InitialMember,
+  startCluster,
+} from 'kvorum';
 import { startTestCluster } from '../support/cluster.js';
 import { ownDirectory } from '../support/server-process.js';
 
-const defaultMember: Founder = {
+const defaultMember: InitialMember = {
   name: 'default',
   peerUrls: ['http://localhost:2380'],
   listenClientUrls: ['http://127.0.0.1:0'],
 };
 
 test('a member by name has the id that etcd gives it', async context => {
-  const cluster = await startTestCluster(context, { founders: [defaultMember] });
+  const cluster = await startTestCluster(context, { initialMembers: [defaultMember] });
   assert.deepEqual(
     cluster.members.map(({ name, id }) => [name, id]),
     [['default', '8e9e05c52164694d']],
@@ -29,7 +36,7 @@ test('a member is served at each of its client URLs, and lists them', async cont
   context.after(remove);
   const socket = `unix://${join(path, 'etcd.sock')}`;
   const listenClientUrls = ['http://127.0.0.1:0', 'HTTP://LocalHost:0', socket];
-  const cluster = await startTestCluster(context, { founders: [{ ...defaultMember, listenClientUrls }] });
+  const cluster = await startTestCluster(context, { initialMembers: [{ ...defaultMember, listenClientUrls }] });
   const [member] = await cluster.client().memberList();
   const urls = member?.clientUrls ?? [];
   assert.equal(urls.length, 3);
@@ -49,9 +56,9 @@ test('a taken further address is told, and the first one is free again', async c
   const other = await startTestCluster(context, { members: 1 });
   const [taken] = other.endpoints as [string];
   const free = taken.replace(/\d+$/, port => String(Number(port) - 1));
-  const founders = [{ ...defaultMember, listenClientUrls: [free, taken] }];
-  await assert.rejects(startCluster({ founders }), { code: 'KVORUM_ADDRESS_IN_USE' });
-  await startTestCluster(context, { founders: [{ ...defaultMember, listenClientUrls: [free] }] });
+  const initialMembers = [{ ...defaultMember, listenClientUrls: [free, taken] }];
+  await assert.rejects(startCluster({ initialMembers }), { code: 'KVORUM_ADDRESS_IN_USE' });
+  await startTestCluster(context, { initialMembers: [{ ...defaultMember, listenClientUrls: [free] }] });
 });
 
 test('names need not be folders, and data that were not synced outlive the process', async context => {
@@ -61,7 +68,7 @@ test('names need not be folders, and data that were not synced outlive the proce
     const options = {
       dataDir: join(path, String(name.length)),
       unsafeNoFsync: true,
-      founders: [{ ...defaultMember, name }],
+      initialMembers: [{ ...defaultMember, name }],
     };
     const first = await startCluster(options);
     await first.client().put('kept', name);
@@ -75,18 +82,24 @@ test('names need not be folders, and data that were not synced outlive the proce
 });
 
 test('what cannot be is refused in one line', async () => {
-  const refused = (founders: Founder[], reason: RegExp) => assert.rejects(startCluster({ founders }), reason);
-  await refused([{ ...defaultMember, peerUrls: ['localhost:2380'] }], /localhost:2380 are no peer URLs of default/);
-  await refused([defaultMember, { ...defaultMember, name: 'other' }], /needs a name and peer URLs of its own/);
+  const refused = (initialMembers: InitialMember[], reason: RegExp) =>
+    assert.rejects(startCluster({ initialMembers }), reason);
+  await refused(
+    [{ ...defaultMember, peerUrls: ['localhost:2380'] }],
+    /invalid peer URLs of member default: localhost:2380/,
+  );
+  await refused([defaultMember, { ...defaultMember, name: 'other' }], /must have a unique name and unique peer URLs/);
   await refused([{ ...defaultMember, listenClientUrls: [] }], /listenClientUrls of member default is empty/);
 });
 
 test('a founding member may come later than the others', async context => {
-  const founders = ['a', 'b', 'c'].map((name, at) => ({
-    ...{ name, peerUrls: [`http://127.0.0.1:${3000 + at}`], listenClientUrls: ['http://127.0.0.1:0'] },
-    startsLater: name === 'b',
+  const initialMembers = ['a', 'b', 'c'].map((name, at) => ({
+    name,
+    peerUrls: [`http://127.0.0.1:${3000 + at}`],
+    listenClientUrls: ['http://127.0.0.1:0'],
+    autoStart: name !== 'b',
   }));
-  const cluster = await startTestCluster(context, { founders });
+  const cluster = await startTestCluster(context, { initialMembers });
   await cluster.client().put('greeting', 'hello');
   const [, late] = cluster.members;
   assert.deepEqual(
@@ -96,4 +109,30 @@ test('a founding member may come later than the others', async context => {
   await late?.start();
   await using client = connect({ endpoints: [late?.endpoint as string] });
   assert.equal((await client.get('greeting'))?.value, 'hello');
+});
+
+test('the deprecated names founders, startsLater, Founder and EdgeOptions still work', async context => {
+  const founders: Founder[] = ['a', 'b', 'c'].map((name, at) => ({
+    ...defaultMember,
+    name,
+    peerUrls: [`http://127.0.0.1:${3000 + at}`],
+    startsLater: name === 'b',
+  }));
+  const limits: EdgeOptions = { maxConcurrentStreams: 7 } satisfies ConnectionLimitOptions;
+  const cluster = await startTestCluster(context, { founders, ...limits });
+  assert.deepEqual(
+    cluster.members.map(({ running }) => running),
+    [true, false, true],
+  );
+  await assert.rejects(startCluster({ founders, initialMembers: founders }), { code: 'KVORUM_INVALID_OPTION' });
+});
+
+test('a fork keeps the names of initialMembers and listens on other ports', async context => {
+  const cluster = await startTestCluster(context, { initialMembers: [defaultMember] });
+  await using fork = await cluster.fork();
+  assert.deepEqual(
+    fork.members.map(({ name }) => name),
+    ['default'],
+  );
+  assert.notDeepEqual(fork.endpoints, cluster.endpoints);
 });

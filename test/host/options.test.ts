@@ -56,10 +56,7 @@ test('auth: etcd’s three flags', () => {
   const ttl = (seconds: number): number =>
     resolveOptions({ authTokenTtlSeconds: seconds }).settings.authTokenTtlSeconds;
   assert.deepEqual([ttl(0), ttl(7)], [300, 7]);
-  assert.match(
-    refusal({ authTokenTtlSeconds: -1 }),
-    /authTokenTtlSeconds must be a whole number of at least 1, not -1/,
-  );
+  assert.match(refusal({ authTokenTtlSeconds: -1 }), /authTokenTtlSeconds must be an integer of at least 1, got -1/);
   assert.match(refusal({ authToken: 'jwt' }), /authToken: invalid auth signature method/);
   for (const bcryptCost of [3, 32, 4.5]) assert.match(refusal({ bcryptCost }), /bcryptCost .* from 4 to 31/);
 });
@@ -87,7 +84,7 @@ test('etcd’s own refusals keep etcd’s text', () => {
 });
 
 test('other refusals name the option and a way out', () => {
-  assert.match(refusal({ members: 0 }), /members .*; use 3/);
+  assert.match(refusal({ members: 0 }), /members .*; the default is 3/);
   assert.match(refusal({ members: 8 }), /members/);
   assert.match(refusal({ ephemeral: true, dataDir: 'x' }), /ephemeral and dataDir/);
   assert.match(refusal({ members: 3, listenClientUrls: ['http://127.0.0.1:1'] }), /names 1 URLs for 3 members/);

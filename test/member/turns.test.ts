@@ -7,6 +7,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { encodePut, encodeRange } from '../../src/client/kv-requests.js';
+import { MEMBER_DEFAULTS } from '../../src/host/config/defaults.js';
 import { AlarmAction, AlarmType } from '../../src/member/apply/alarms.js';
 import { TURN_BYTES_MAX } from '../../src/member/calls/fair-reads.js';
 import { decodeMessage, MessageEncoder } from '../../src/member/raft/codec.js';
@@ -15,14 +16,7 @@ import { type Entry, EntryType, entryBytes, MessageType } from '../../src/member
 import { Member } from '../../src/member/server/member.js';
 import { lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js';
 import { bytesPerTurn, recordsPerTurn, weightPerTurn } from '../../src/member/turn-limits.js';
-import {
-  alarmBit,
-  Cell,
-  type MemberBoot,
-  type MemberSettings,
-  memberDefaults,
-  StatusCells,
-} from '../../src/transport/control.js';
+import { alarmBit, Cell, type MemberBoot, type MemberSettings, StatusCells } from '../../src/transport/control.js';
 import { createDoorbell, Doorbell } from '../../src/transport/doorbell.js';
 import { EnvelopeKind, FLAG_END } from '../../src/transport/envelope.js';
 import { createLink, type LinkBuffers } from '../../src/transport/layout.js';
@@ -35,7 +29,7 @@ import { Method } from '../../src/wire/methods.js';
 import { decode, encode, type MessageInput } from '../../src/wire/schema.js';
 import { temporaryDirectory } from './log/support.js';
 
-const settings: MemberSettings = { ...memberDefaults, durable: false };
+const settings: MemberSettings = { ...MEMBER_DEFAULTS, durable: false };
 const names = ['m1', 'm2', 'm3'];
 const founding = names.map((name, at) => ({ id: BigInt(at + 1), name, peerUrls: [`http://${name}`], clientUrls: [] }));
 const [self, leader] = [founding[0] as (typeof founding)[0], founding[1] as (typeof founding)[0]];

@@ -9,7 +9,8 @@ import { parseDurationMs } from '../../host/config/duration.js';
 import { invalidOption } from '../../host/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { settingIn } from '../arguments.js';
-import { type FlagValues, flags as kvorumFlags, variableOf } from '../flags.js';
+import { describeFlag, START_FLAGS, variableOf } from '../flag-table.js';
+import type { FlagValues } from '../flags.js';
 import { type EtcdFlag, findFlag, gateFlags } from './flags.js';
 
 /** A command line that etcd answers with its usage and exit code 2. */
@@ -21,12 +22,16 @@ export class UsageError extends Error {
 export const hostVerb = 'host-members';
 
 /** kvorum's own flags, which etcd does not have. */
-export const ownFlags: readonly EtcdFlag[] = kvorumFlags
-  .filter(({ name }) => findFlag(name) === undefined && !name.startsWith('help'))
-  .map(({ name, kind, help }) => ({ name, kind, help, initial: '', does: 'honour' }));
+export const ownFlags: readonly EtcdFlag[] = START_FLAGS.filter(
+  ({ flag }) => findFlag(flag) === undefined && !flag.startsWith('help'),
+).map(spec => ({ name: spec.flag, kind: spec.kind, help: describeFlag(spec), initial: '', does: 'honour' }));
 
 const aboutItself: readonly EtcdFlag[] = ['help', 'h'].map(name => ({
-  ...{ name, kind: 'boolean', initial: 'false', does: 'honour', help: '' },
+  name,
+  kind: 'boolean',
+  initial: 'false',
+  does: 'honour',
+  help: '',
 }));
 
 /** Images say in ETCD_VERSION what is in them, and a container beside a service `etcd` has its address in ETCD_PORT. */

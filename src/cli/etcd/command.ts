@@ -6,7 +6,8 @@ import { basename } from 'node:path';
 import { MemberThreads } from '../../host/member/thread.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
 import { settingIn } from '../arguments.js';
-import { type FlagValues, variableOf } from '../flags.js';
+import { variableOf } from '../flag-table.js';
+import type { FlagValues } from '../flags.js';
 import { addVariables, hostVerb, isTrue, readArguments, UsageError } from './command-line.js';
 import { type Settings, settingsOf } from './settings.js';
 

@@ -1,11 +1,13 @@
 /**
- * Every flag of etcd, what it does here, and its default as etcd's help shows it.
+ * Every flag of etcd, with its default as etcd's help shows it. Flags that `kvorum start` also has come from the option
+ * schema; only their differences are stated here. A flag is handled in one of four ways:
  *
- *     honour    it means what it means to etcd
- *     ignore    taken in silence: nothing here could differ
- *     warn      taken, and named in a warning: etcd would do something that is missing here
- *     refuse    there is another way, which the message names
+ *     honor     it has the same meaning as in etcd
+ *     ignore    it is accepted silently, because it could make no difference
+ *     warn      it is accepted with a warning, because kvorum lacks the feature
+ *     reject    it is an error, whose message names the alternative
  */
+import { findStartFlag, formatDefault, type StartFlag } from '../flag-table.js';
 
 /** `list`: items between commas; `urls`: such a list of URLs; `choice`: one of `choices`. */
 export type Kind = 'text' | 'number' | 'duration' | 'boolean' | 'list' | 'urls' | 'choice';
@@ -28,6 +30,12 @@ const warn = (...rows: readonly Row[]) => rows.map(row => flagOf(row, 'warn'));
 const refuse = (text: string, ...rows: readonly Row[]) =>
   rows.map(row => flagOf(row, { refuse: `--${row[0]}${text}` }));
 
+/** Declares a flag of `kvorum start` as a flag of etcd. */
+function shared(name: string, differences: Partial<EtcdFlag> = {}): EtcdFlag {
+  const spec = findStartFlag(name) as StartFlag;
+  return { name, kind: spec.kind, initial: formatDefault(spec), does: 'honour', help: spec.help, ...differences };
+}
+
 function flagOf([name, kind, initial, help]: Row, does: EtcdFlag['does']): EtcdFlag {
   if (typeof kind === 'string') return { name, kind, initial, does, help };
   return { name, kind: 'choice', choices: kind, initial, does, help };
@@ -41,31 +49,33 @@ export const flagGroups: Readonly<Record<string, readonly EtcdFlag[]>> = {
   Member: [
     ...honour(
       ['name', 'text', 'default', 'name of this member'],
-      ['data-dir', 'text', `\${name}.etcd`, 'where its data lives'],
-      ['snapshot-count', 'number', '10000', 'entries between compactions of the log'],
-      ['snapshot-catchup-entries', 'number', '5000', 'entries that are kept for slow members'],
-      ['heartbeat-interval', 'number', '100', 'milliseconds between heartbeats'],
-      ['election-timeout', 'number', '1000', 'milliseconds without a leader before an election'],
       ['listen-peer-urls', 'urls', 'http://localhost:2380', 'checked; nothing listens there'],
-      ['listen-client-urls', 'urls', 'http://localhost:2379', 'where clients are served: http, https, unix or unixs'],
       ['listen-client-http-urls', 'urls', '', 'where clients are served besides'],
-      [
-        'quota-backend-bytes',
-        'number',
-        '0',
-        'size of the store that raises the alarm NOSPACE; 0: 2 GiB, negative: none',
-      ],
-      ['max-txn-ops', 'number', '128', 'operations in one transaction'],
-      ['max-request-bytes', 'number', '1572864', 'largest write'],
-      ['max-concurrent-streams', 'number', '4294967295', 'calls one connection may have at a time'],
-      ['grpc-keepalive-min-time', 'duration', '5s', 'a client that pings more often is disconnected'],
-      ['grpc-keepalive-interval', 'duration', '2h', 'a client silent for so long is pinged; 0: never'],
-      ['grpc-keepalive-timeout', 'duration', '20s', 'how long such a ping may stay unanswered'],
-      ['watch-progress-notify-interval', 'duration', '0s', 'how often a quiet watcher hears of the revision; 0: 10m'],
-      ['feature-gates', 'text', '', 'NAME=true,…'],
       ['config-file', 'text', '', 'YAML file with the flags; all other flags and variables are ignored then'],
       ['version', 'boolean', 'false', 'print the release that is followed'],
     ),
+    shared('data-dir', { initial: `\${name}.etcd` }),
+    shared('snapshot-count'),
+    shared('snapshot-catchup-entries'),
+    shared('heartbeat-interval'),
+    shared('election-timeout'),
+    shared('listen-client-urls', {
+      kind: 'urls',
+      initial: 'http://localhost:2379',
+      help: 'URLs to listen on for clients: http, https, unix or unixs',
+    }),
+    shared('quota-backend-bytes'),
+    shared('max-txn-ops'),
+    shared('max-request-bytes'),
+    shared('max-concurrent-streams'),
+    shared('grpc-keepalive-min-time'),
+    shared('grpc-keepalive-interval'),
+    shared('grpc-keepalive-timeout'),
+    shared('watch-progress-notify-interval', {
+      initial: '0s',
+      help: 'interval of progress notifications to idle watchers; 0: 10m',
+    }),
+    shared('feature-gates'),
     ...warn(
       ['wal-dir', 'text', '', 'the log is kept in the data directory'],
       ['memory-mlock', 'boolean', 'false', 'no memory is locked'],
@@ -89,13 +99,17 @@ export const flagGroups: Readonly<Record<string, readonly EtcdFlag[]>> = {
       ['initial-advertise-peer-urls', 'urls', 'http://localhost:2380', "this member's peer URLs: they enter its id"],
       ['initial-cluster', 'text', `\${name}=http://localhost:2380`, 'NAME=URL,…: members of a new cluster'],
       ['initial-cluster-state', ['new', 'existing'], 'new', 'existing is for members that have data'],
-      ['initial-cluster-token', 'text', 'etcd-cluster', 'enters the ids of cluster and members'],
-      ['advertise-client-urls', 'urls', 'http://localhost:2379', 'what this member tells clients'],
-      ['strict-reconfig-check', 'boolean', 'true', 'refuse membership changes that could cost the quorum'],
-      ['max-learners', 'number', '1', 'learners at a time'],
-      ['auto-compaction-mode', 'text', 'periodic', 'periodic or revision'],
-      ['auto-compaction-retention', 'text', '0', 'history that is kept: hours, a duration or revisions; 0: everything'],
     ),
+    shared('initial-cluster-token'),
+    shared('advertise-client-urls', {
+      kind: 'urls',
+      initial: 'http://localhost:2379',
+      help: 'client URLs that this member publishes',
+    }),
+    shared('strict-reconfig-check'),
+    shared('max-learners'),
+    shared('auto-compaction-mode'),
+    shared('auto-compaction-retention'),
     ...refuse(
       elsewhere,
       ['discovery-endpoints', 'list', '', 'refused: members are in one process'],
@@ -121,21 +135,19 @@ export const flagGroups: Readonly<Record<string, readonly EtcdFlag[]>> = {
     ),
   ],
   Security: [
-    ...honour(
-      ['cert-file', 'text', '', 'certificate of the client endpoints, PEM'],
-      ['key-file', 'text', '', 'its key'],
-      ['client-cert-auth', 'boolean', 'false', 'require a certificate from every client'],
-      ['client-crl-file', 'text', '', 'list of revoked client certificates'],
-      ['client-cert-allowed-hostname', 'list', '', 'only accept client certificates for one of these names'],
-      ['trusted-ca-file', 'text', '', 'authorities that sign client certificates, PEM'],
-      ['auto-tls', 'boolean', 'false', 'make certificates, kept in the data directory'],
-      ['self-signed-cert-validity', 'number', '1', 'years that those are valid'],
-      ['cipher-suites', 'list', '', "TLS 1.2 suites by Go's names"],
-      ['tls-min-version', 'text', 'TLS1.2', 'TLS1.2 or TLS1.3'],
-      ['tls-max-version', 'text', '', 'TLS1.2 or TLS1.3'],
-      ['cors', 'list', '*', 'web origins whose scripts may use the HTTP API'],
-      ['host-whitelist', 'list', '*', 'hosts that a cleartext HTTP request may be for'],
-    ),
+    shared('cert-file'),
+    shared('key-file'),
+    shared('client-cert-auth'),
+    shared('client-crl-file'),
+    shared('client-cert-allowed-hostname'),
+    shared('trusted-ca-file'),
+    shared('auto-tls'),
+    shared('self-signed-cert-validity'),
+    shared('cipher-suites'),
+    shared('tls-min-version'),
+    shared('tls-max-version'),
+    shared('cors', { initial: '*', help: 'web origins that may use the HTTP API' }),
+    shared('host-whitelist'),
     ...ignore(
       ['client-cert-file', 'text', '', 'the server is nobody’s client'],
       ['client-key-file', 'text', '', 'the server is nobody’s client'],
@@ -154,24 +166,13 @@ export const flagGroups: Readonly<Record<string, readonly EtcdFlag[]>> = {
       ['peer-skip-client-san-verification', 'boolean', 'false', 'no peer connection to protect'],
     ),
   ],
-  Auth: honour(
-    ['auth-token', 'text', 'simple', 'simple, or jwt,sign-method=RS256,pub-key=FILE,…'],
-    ['bcrypt-cost', 'number', '10', 'cost of hashing a password, 4 to 31'],
-    ['auth-token-ttl', 'number', '300', 'seconds a simple token lives after its last use'],
-  ),
+  Auth: [shared('auth-token'), shared('bcrypt-cost'), shared('auth-token-ttl')],
   'Profiling and Monitoring': [
-    ...honour(
-      ['metrics', 'text', 'basic', 'basic, or extensive: with how long calls take'],
-      ['listen-metrics-urls', 'urls', '', 'where metrics and health checks are besides'],
-      ['enable-grpc-gateway', 'boolean', 'true', 'the JSON API under /v3/'],
-      ['corrupt-check-time', 'duration', '0s', "how often the members' hashes are compared; 0: never"],
-      [
-        'compact-hash-check-time',
-        'duration',
-        '1m0s',
-        'how often those of compactions are, with the gate CompactHashCheck',
-      ],
-    ),
+    shared('metrics'),
+    shared('listen-metrics-urls', { kind: 'urls', help: 'additional URLs for /metrics and health checks' }),
+    shared('enable-grpc-gateway'),
+    shared('corrupt-check-time'),
+    shared('compact-hash-check-time', { initial: '1m0s' }),
     ...warn(
       ['enable-pprof', 'boolean', 'false', 'there are no profiles of Go'],
       ['enable-distributed-tracing', 'boolean', 'false', 'nothing is traced'],
@@ -189,12 +190,10 @@ export const flagGroups: Readonly<Record<string, readonly EtcdFlag[]>> = {
     ),
   ],
   Logging: [
-    ...honour(
-      ['log-level', 'text', 'info', 'debug, info, warn, error, panic or fatal'],
-      ['log-format', 'text', 'json', 'json or console'],
-      ['log-outputs', 'list', 'default', 'stderr, stdout or files'],
-      ['logger', 'text', 'zap', 'zap is the only one'],
-    ),
+    ...honour(['logger', 'text', 'zap', 'zap is the only one']),
+    shared('log-level'),
+    shared('log-format', { initial: 'json' }),
+    shared('log-outputs'),
     ...warn(
       ['enable-log-rotation', 'boolean', 'false', 'log files are not rotated'],
       [
@@ -206,10 +205,10 @@ export const flagGroups: Readonly<Record<string, readonly EtcdFlag[]>> = {
     ),
   ],
   'Unsafe feature': [
-    ...honour(['unsafe-no-fsync', 'boolean', 'false', 'sync nothing: data survive the end of the process only']),
+    shared('unsafe-no-fsync'),
     ...refuse(
       ": use 'kvorum snapshot restore FILE --data-dir DIR --members 1', or after a lost quorum 'kvorum member recover --data-dir DIR'",
-      [...(['force-new-cluster', 'boolean', 'false', 'refused: see kvorum member recover'] as const)],
+      ['force-new-cluster', 'boolean', 'false', 'refused: see kvorum member recover'],
     ),
   ],
 };

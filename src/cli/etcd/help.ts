@@ -22,7 +22,7 @@ export function helpText(): string {
   const groups = [...Object.entries(flagGroups), ['kvorum', ownFlags] as const];
   const texts = groups.map(([title, flags]) => `${title}:\n${flags.map(flagText).join('')}`);
   return `${usage}\n${texts.join('\n')}
-Every flag of etcd is also an environment variable: --data-dir is ETCD_DATA_DIR.\n`;
+Flags can be set by environment variables (--data-dir is ETCD_DATA_DIR), except --port, --help and --version.\n`;
 }
 
 function flagText({ name, initial, help }: EtcdFlag): string {

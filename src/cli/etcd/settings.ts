@@ -3,13 +3,15 @@
  */
 
 import type { ClusterOptions } from '../../host/config/options.js';
+import { OPTIONS } from '../../host/config/schema.js';
 import { peekDescription } from '../../host/data/description.js';
 import { checkEtcdFiles, hasDefaultMembership, pendingEtcdRestore } from '../../host/data/etcd-files.js';
 import type { EtcdIdentity } from '../../host/data/etcd-wal.js';
 import { defaultClientPorts } from '../../host/resolve-options.js';
 import { invalidOption } from '../../host/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
-import { clusterOptions, type FlagValues, flags as kvorumFlags } from '../flags.js';
+import { findStartFlag } from '../flag-table.js';
+import { clusterOptions, type FlagValues } from '../flags.js';
 import { isTrue } from './command-line.js';
 import { currentFlags, findFlag } from './flags.js';
 
@@ -44,7 +46,7 @@ export function settingsOf(values: FlagValues): Settings {
   const isAlone = known?.standsFor !== undefined || known?.members.length === 1;
   if (!own.has('members')) own.set('members', String(known === undefined || isAlone ? 1 : known.members.length));
   const options = clusterOptions(own, defaultClientPorts);
-  const token = known?.token ?? options.token ?? 'etcd-cluster';
+  const token = known?.token ?? options.token ?? OPTIONS.token.default;
   const common = { warnings, ...(restored && { restored }) };
   if (options.members !== 1) return { options: { ...options, token }, ...common };
   const { members, ports, nextFreePorts, listenClientUrls, advertiseClientUrls, listenMetricsUrls, ...others } =
@@ -80,13 +82,9 @@ function clientUrls(port: string | undefined, listen: string[], advertise: strin
 
 /** The flags that `kvorum start` has, with etcd's defaults and without those that say the default. */
 function kvorumValues(values: FlagValues): FlagValues {
-  const known = new Set(kvorumFlags.map(({ name }) => name));
-  const own: FlagValues = new Map([...values].filter(([name, value]) => known.has(name) && value !== ''));
-  for (const [name, initial] of [
-    ['cors', '*'],
-    ['log-format', 'json'],
-  ] as const) {
-    if (!own.has(name)) own.set(name, initial);
+  const own: FlagValues = new Map([...values].filter(([name, value]) => findStartFlag(name) && value !== ''));
+  for (const name of ['cors', 'log-format']) {
+    if (!own.has(name)) own.set(name, findFlag(name)?.initial ?? '');
   }
   if (own.get('snapshot-count') === '0') own.delete('snapshot-count');
   const outputs = own.get('log-outputs');

@@ -13,6 +13,7 @@ import type { MemberSupervisor } from './supervisor.js';
 /** Options that only apply to the original cluster. */
 const NOT_INHERITED: ReadonlySet<string> = new Set([
   'members',
+  'initialMembers',
   'founders',
   'dataDir',
   'ephemeral',
@@ -35,8 +36,12 @@ export function forkedOptions(options: ClusterOptions, resolved: ResolvedOptions
   const isSecure = resolved.secureAdded;
   const shared = Object.entries(options).filter(([name]) => !NOT_INHERITED.has(name) && (name !== 'tls' || isSecure));
   const listenClientUrls = [`${isSecure ? 'https' : 'http'}://127.0.0.1:0`];
-  const founders = options.founders?.map(({ name, peerUrls }) => ({ name, peerUrls, listenClientUrls }));
-  const members = founders === undefined ? { members: resolved.members } : { founders };
+  const initialMembers = (options.initialMembers ?? options.founders)?.map(({ name, peerUrls }) => ({
+    name,
+    peerUrls,
+    listenClientUrls,
+  }));
+  const members = initialMembers === undefined ? { members: resolved.members } : { initialMembers };
   return { ...Object.fromEntries(shared), ...members };
 }
 

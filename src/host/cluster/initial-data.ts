@@ -15,7 +15,11 @@ import { invalidOption, StartError } from '../start-error.js';
 export function withRestoredMemberCount(options: ClusterOptions): ClusterOptions {
   // The options have not been validated yet.
   if (typeof options?.dataDir !== 'string') return options;
-  if ((options.members ?? options.founders ?? options.listenClientUrls ?? options.ports) !== undefined) return options;
+  if (
+    (options.members ?? options.initialMembers ?? options.founders ?? options.listenClientUrls ?? options.ports) !==
+    undefined
+  )
+    return options;
   const members = restoredMemberCount(options.dataDir);
   return members === undefined ? options : { ...options, members };
 }

@@ -1,19 +1,18 @@
-/** Durations as Go writes them. */
+/** Durations in Go's syntax. */
 
-const unitMs: Readonly<Record<string, number>> = {
-  h: 3_600_000,
-  m: 60_000,
-  s: 1_000,
-  ms: 1,
-  us: 1e-3,
-  µs: 1e-3,
-  ns: 1e-6,
-};
+const UNIT_MS = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1, us: 1e-3, µs: 1e-3, ns: 1e-6 } as const;
 
-/** Milliseconds of `100ms`, `1m30s` or `1.5h`; 0 needs no unit. Undefined if the text is not a duration. */
+/** Parses `100ms`, `1m30s` or `1.5h` into milliseconds; 0 needs no unit. Returns undefined for any other text. */
 export function parseDurationMs(text: string): number | undefined {
   if (text === '0') return 0;
   const parts = [...text.matchAll(/(\d+(?:\.\d+)?)(ms|us|µs|ns|h|m|s)/g)];
   if (parts.length === 0 || parts.map(([part]) => part).join('') !== text) return undefined;
-  return parts.reduce((sum, [, number, unit]) => sum + Number(number) * (unitMs[unit as string] as number), 0);
+  return parts.reduce((sum, [, number, unit]) => sum + Number(number) * UNIT_MS[unit as keyof typeof UNIT_MS], 0);
+}
+
+/** Formats a duration in the largest unit that divides it: `2h`, `90s`, `100ms`. */
+export function formatDuration(durationMs: number): string {
+  if (durationMs === 0) return '0s';
+  const unit = (['h', 'm', 's'] as const).find(each => durationMs % UNIT_MS[each] === 0) ?? 'ms';
+  return `${durationMs / UNIT_MS[unit]}${unit}`;
 }

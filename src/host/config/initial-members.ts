@@ -1,39 +1,41 @@
-/**
- * The founding members with their names, peer URLs and client URLs. They can be given one by one, as with etcd's flags.
- * Otherwise they are m1, m2, … with one client URL each.
- */
+/** Validates the option `initialMembers`. Without it, the members are m1, m2, … with one client URL each. */
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { invalidOption } from '../start-error.js';
 import { type ListenAddress, parseClientUrl, parseMetricsUrl } from './listen-address.js';
 import { nameOf } from './option-names.js';
-import type { Founder } from './options.js';
+import type { InitialMember } from './options.js';
 
-/** The settings of a founding member. */
-export interface FoundingMember {
+/** The settings of a member of the initial cluster. */
+export interface ResolvedMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** Its additional client addresses. */
+  /** The client addresses after the first one. */
   readonly further: readonly ListenAddress[];
-  /** Undefined if it publishes the addresses where it listens. */
+  /** The published client URLs; undefined if the member publishes its listen addresses. */
   readonly advertise: readonly string[] | undefined;
-  /** Its addresses for metrics; undefined if the cluster's apply. */
+  /** The metrics addresses; undefined if the cluster's option applies. */
   readonly metrics?: readonly ListenAddress[] | undefined;
   /** The cluster starts without this member. */
   readonly startsLater?: boolean;
 }
 
-/** The members given by name. Throws StartError. */
-export function namedFounders(founders: readonly Founder[]): FoundingMember[] {
+/** Validates the members and parses their URLs. Throws StartError. */
+export function resolveInitialMembers(members: readonly InitialMember[]): ResolvedMember[] {
   const names = new Set<string>();
   const urls = new Set<string>();
-  return founders.map(founder => {
-    const { name, listenClientUrls: listen, advertiseClientUrls: advertise, startsLater = false } = founder;
-    const peerUrls = canonicalPeerUrls(founder.peerUrls);
+  return members.map(member => {
+    const { name, listenClientUrls: listen, advertiseClientUrls: advertise } = member;
+    const autoStart = member.autoStart ?? !member.startsLater;
+    const peerUrls = canonicalPeerUrls(member.peerUrls);
     if (peerUrls === undefined) {
-      throw invalidOption(`${founder.peerUrls.join(',')} are no peer URLs of ${name}; write http://127.0.0.1:2380`);
+      throw invalidOption(
+        `invalid peer URLs of member ${name}: ${member.peerUrls.join(',')}; write http://127.0.0.1:2380`,
+      );
     }
     if (name === '' || names.has(name) || peerUrls.some(url => urls.has(url))) {
-      throw invalidOption(`member ${name || 'without a name'}: each needs a name and peer URLs of its own`);
+      throw invalidOption(
+        `member ${name || 'without a name'}: each member must have a unique name and unique peer URLs`,
+      );
     }
     names.add(name);
     for (const url of peerUrls) urls.add(url);
@@ -45,8 +47,8 @@ export function namedFounders(founders: readonly Founder[]): FoundingMember[] {
       peerUrls,
       further,
       advertise,
-      metrics: founder.listenMetricsUrls?.map(parseMetricsUrl),
-      startsLater,
+      metrics: member.listenMetricsUrls?.map(parseMetricsUrl),
+      startsLater: !autoStart,
     };
   });
 }

@@ -20,11 +20,11 @@ export interface ListenAddress {
   readonly orNextFree?: boolean;
 }
 
-/** The options with such URLs. */
+/** The options that hold client URLs. */
 export type UrlOption = 'listenClientUrls' | 'advertiseClientUrls' | 'listenMetricsUrls';
 
-/** The longest path of a unix socket. Node would silently cut off the rest. */
-const pathBytesMax = process.platform === 'linux' ? 107 : 103;
+/** The longest path of a unix socket. Node would silently truncate a longer one. */
+const PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
 
 /** Parses a client URL. Throws StartError. */
 export function parseClientUrl(text: string, option: UrlOption = 'listenClientUrls'): ListenAddress {
@@ -43,7 +43,7 @@ export function parseClientUrl(text: string, option: UrlOption = 'listenClientUr
 export function parseMetricsUrl(text: string): ListenAddress {
   const address = parseClientUrl(text, 'listenMetricsUrls');
   if (!address.secure) return address;
-  throw invalidOption(`${nameOf('listenMetricsUrls')} are http URLs; what they show is no secret`);
+  throw invalidOption(`${nameOf('listenMetricsUrls')} must be http URLs, got ${text}; metrics are not served over TLS`);
 }
 
 /** Throws StartError if the port is invalid. `text` is what the user wrote. */
@@ -56,25 +56,25 @@ export function checkedPort(address: ListenAddress, text: string, option: UrlOpt
 }
 
 /** Throws StartError if two addresses are equal. */
-export function refuseTwice(addresses: readonly ListenAddress[], option: UrlOption | 'ports'): void {
+export function rejectDuplicates(addresses: readonly ListenAddress[], option: UrlOption | 'ports'): void {
   const seen = new Set<string>();
   for (const address of addresses) {
-    const place = placeOf(address);
-    const isOne = address.path !== undefined || address.port !== 0;
-    if (isOne && seen.has(place)) {
-      throw invalidOption(`${nameOf(option)} names ${place} twice; each member needs an address of its own`);
+    const label = placeOf(address);
+    const isFixed = address.path !== undefined || address.port !== 0;
+    if (isFixed && seen.has(label)) {
+      throw invalidOption(`${nameOf(option)} names ${label} twice; each member needs a unique address`);
     }
-    seen.add(place);
+    seen.add(label);
   }
 }
 
-/** The URL of an address. */
+/** Formats an address as a URL. */
 export function urlOf({ host, port, path, secure }: ListenAddress): string {
   if (path !== undefined) return `${secure ? 'unixs' : 'unix'}://${path}`;
   return `${secure ? 'https' : 'http'}://${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
 
-/** An address in the form used by messages. */
+/** Formats an address for a message: `host:port`, or the path of a unix socket. */
 export function placeOf({ host, port, path }: ListenAddress): string {
   return path ?? `${host}:${port}`;
 }
@@ -86,9 +86,9 @@ function socketAddress(escaped: string, secure: boolean, text: string, option: U
   } catch {
     // A `%` in the name that is not an escape.
   }
-  if (Buffer.byteLength(path) > pathBytesMax) {
+  if (Buffer.byteLength(path) > PATH_BYTES_MAX) {
     throw invalidOption(
-      `${nameOf(option)}: ${text} is too long for a unix socket; choose a path of ${pathBytesMax} bytes`,
+      `${nameOf(option)}: ${text} is too long for a unix socket; choose a path of ${PATH_BYTES_MAX} bytes`,
     );
   }
   return { host: 'localhost', port: 0, path, secure };

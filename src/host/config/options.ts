@@ -1,210 +1,353 @@
-/**
- * The options of a cluster with their types, and the command-line flag of each.
- *
- * Each part of the host takes its options from here and checks them; options.ts combines the results. If an option is
- * missing in one of the tables below, the code does not compile.
- */
+/** The public types of the cluster options. The compiler checks them against schema.ts, and a test their defaults. */
 import type { ConnectOptions } from '../../client/connect.js';
 
-export const logLevels = ['debug', 'info', 'warn', 'error', 'panic', 'fatal', 'silent'] as const;
-export type LogLevel = (typeof logLevels)[number];
+export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'panic', 'fatal', 'silent'] as const;
+/** The minimum severity of the messages that are logged. `silent` disables the log. */
+export type LogLevel = (typeof LOG_LEVELS)[number];
 
-/** `json` writes a JSON object per line, as etcd does; `console` is for people. */
-export const logFormats = ['json', 'console'] as const;
-export type LogFormat = (typeof logFormats)[number];
+export const LOG_FORMATS = ['json', 'console'] as const;
+/** The format of the log: `json` writes one JSON object per line, as etcd does; `console` is human-readable. */
+export type LogFormat = (typeof LOG_FORMATS)[number];
 
-export const threadChoices = ['each', 'one'] as const;
-
-export interface ClusterOptions extends EdgeOptions {
-  /** Number of members, 1 to 7; default 3. */
+/**
+ * The options of `startCluster`. Durations are numbers in the unit that the name states.
+ *
+ * @example
+ * await using cluster = await startCluster({ members: 5, dataDir: 'data', electionTimeoutMs: 2_000 });
+ */
+export interface ClusterOptions extends ConnectionLimitOptions {
+  /**
+   * Number of members, 1 to 7. If omitted, the length of `listenClientUrls` or `ports` takes precedence over the
+   * default.
+   * @default 3
+   */
   readonly members?: number;
   /**
-   * `each` (the default): every member has a thread. `one`: all members share a thread, which starts faster and takes
-   * less memory; a member that is busy or waits for its disk then holds up the others.
+   * Thread layout. With `each`, every member has its own thread. With `one`, all members share a thread, which starts
+   * faster and uses less memory, but a member that is busy or waits for its disk blocks the others.
+   * @default 'each'
    */
-  readonly threads?: (typeof threadChoices)[number];
-  /** The directory for the data, which survives restarts. Without it the cluster is ephemeral. */
+  readonly threads?: 'each' | 'one';
+  /** Directory for the data, which survives restarts. Without it, the cluster is ephemeral. */
   readonly dataDir?: string;
-  /** Use a temporary directory that is removed on close, and do not sync writes to disk. */
+  /**
+   * Whether to use a temporary directory that is removed on close, without fsync. Implied if `dataDir` is omitted, and
+   * cannot be combined with it.
+   * @default false
+   */
   readonly ephemeral?: boolean;
   /**
-   * etcd's --unsafe-no-fsync: writes are not synced. The data survives the end of the process but not a crash of the
-   * machine.
+   * Whether to disable fsync. The data then survives a crash of the process, but not of the machine.
+   * @default false
    */
   readonly unsafeNoFsync?: boolean;
   /**
-   * Keep the process alive until the cluster is closed, as for a server. By default (false) the process ends when it
-   * has nothing else to do and no call is pending, and the cluster ends with it.
+   * Whether the cluster keeps the process alive until it is closed, like a server. Otherwise the process exits when it
+   * has no other work and no call is pending, and the cluster stops with it.
+   * @default false
    */
   readonly keepProcessAlive?: boolean;
-  /** Start a new cluster from a snapshot file of kvorum or etcd. `dataDir` must not have a cluster yet. */
+  /** Snapshot file of kvorum or etcd to restore a new cluster from. `dataDir` must not contain a cluster yet. */
   readonly fromSnapshot?: string;
   /**
-   * Start a new cluster from the present state of a running server, kvorum or etcd: its URL, or the options of
-   * `connect`. Ignored if `dataDir` already has a cluster.
+   * Running server (kvorum or etcd) whose current state a new cluster starts with: its URL, or the options of
+   * `connect`. Ignored if `dataDir` already contains a cluster.
    */
   readonly from?: string | ConnectOptions;
-  /** The directory for scheduled backups; default: no backups. */
+  /** Directory for scheduled backups. Without it, no backups are made. */
   readonly backupDir?: string;
-  /** The time between two backups; default one hour, at least one second. */
+  /**
+   * Interval between backups, at least 1000. Requires `backupDir`.
+   * @default 3_600_000
+   */
   readonly backupIntervalMs?: number;
-  /** How many backups are kept; default 24. */
+  /**
+   * Number of backups to retain. Requires `backupDir`.
+   * @default 24
+   */
   readonly backupRetention?: number;
-  /** The client port of each member on 127.0.0.1; 0 means a free one, which is also the default. */
+  /** Client port of each member on 127.0.0.1. 0 selects a free port, which is also the default. */
   readonly ports?: readonly number[];
-  /** If one of `ports` is in use, take the next free one; default false. */
+  /**
+   * Whether to use the next free port if one of `ports` is in use.
+   * @default false
+   */
   readonly nextFreePorts?: boolean;
   /**
-   * The client URL of each member (http://host:port, https://host:port), or one with port 0 for all; replaces `ports`.
+   * Client URL of each member (`http`, `https`, `unix` or `unixs`), or a single URL with port 0 for all members.
+   * Replaces `ports`.
    */
   readonly listenClientUrls?: readonly string[];
-  /** The client URL that each member publishes; default: where it listens. */
+  /** Client URL that each member publishes. By default, a member publishes the URL that it listens on. */
   readonly advertiseClientUrls?: readonly string[];
   /**
-   * The members with names and addresses of their own, as with etcd's flags. Replaces `members`, `ports` and the URLs
-   * above.
+   * Members with explicit names and addresses, as with etcd's `--initial-cluster`. Replaces `members`, `ports`,
+   * `listenClientUrls` and `advertiseClientUrls`.
    */
-  readonly founders?: readonly Founder[];
+  readonly initialMembers?: readonly InitialMember[];
   /**
-   * TLS for all client endpoints, or with `listenClientUrls` for those with https. `true` makes certificates
-   * (`Cluster.tls`).
+   * Members with explicit names and addresses.
+   * @deprecated Use {@link ClusterOptions.initialMembers}.
+   */
+  readonly founders?: readonly InitialMember[];
+  /**
+   * TLS for all client endpoints or, with `listenClientUrls`, for those with `https`. `true` generates certificates,
+   * which `cluster.tls` returns.
+   * @default false
    */
   readonly tls?: boolean | ClusterTlsOptions;
-  /** etcd's --initial-cluster-token, which determines the ids of cluster and members. Default `etcd-cluster`. */
+  /**
+   * Initial cluster token, which determines the IDs of the cluster and its members.
+   * @default 'etcd-cluster'
+   */
   readonly token?: string;
+  /**
+   * Interval between the leader's heartbeats.
+   * @default 100
+   */
   readonly heartbeatIntervalMs?: number;
+  /**
+   * Time without a leader before a follower starts an election: at least 5 heartbeat intervals, at most 50000.
+   * @default 1_000
+   */
   readonly electionTimeoutMs?: number;
-  /** After how many applied entries the log is compacted; default 10000. */
+  /**
+   * Number of applied entries after which the Raft log is compacted.
+   * @default 10_000
+   */
   readonly snapshotCount?: number;
-  /** How many compacted entries are kept for slow followers; default 5000. */
+  /**
+   * Number of entries that are retained for slow followers after a log compaction.
+   * @default 5_000
+   */
   readonly snapshotCatchUpEntries?: number;
+  /**
+   * Maximum number of operations in a transaction.
+   * @default 128
+   */
   readonly maxTxnOps?: number;
+  /**
+   * Maximum size of a write request.
+   * @default 1_572_864
+   */
   readonly maxRequestBytes?: number;
-  /** etcd's --quota-backend-bytes: 0 means the default of 2 GiB, a negative number no quota. */
+  /**
+   * Store size that raises the NOSPACE alarm. 0 means 2 GiB, and a negative number disables the quota.
+   * @default 0
+   */
   readonly quotaBackendBytes?: number;
-  /** etcd's --watch-progress-notify-interval; default 10 minutes, at least 100 ms. */
+  /**
+   * Interval of progress notifications to idle watchers that request them, at least 100. 0 selects the default.
+   * @default 600_000
+   */
   readonly watchProgressNotifyIntervalMs?: number;
-  /** Replicate the remaining time of long leases, so that a new leader does not restart them. Default false. */
+  /**
+   * Whether to replicate the remaining TTL of long leases, so that a new leader does not reset it (etcd's feature gate
+   * LeaseCheckpoint).
+   * @default false
+   */
   readonly leaseCheckpoint?: boolean;
-  /** Refuse membership changes that could cost the quorum; default true, as in etcd. */
+  /**
+   * Whether to reject membership changes that could cause quorum loss.
+   * @default true
+   */
   readonly strictReconfigCheck?: boolean;
-  /** etcd's --max-learners: the most learners at a time; default 1. */
+  /**
+   * Maximum number of learners at a time.
+   * @default 1
+   */
   readonly maxLearners?: number;
   /**
-   * Start a thread on a free port for a member that a client has added (`etcdctl member add`); default true. Otherwise
-   * that member stays "unstarted", as in etcd until its process is started. `addMember` always starts its member.
+   * Whether to start a member that a client adds (`etcdctl member add`), on a free port. Otherwise the member stays
+   * "unstarted", as in etcd before its process is started. `addMember` always starts its member.
+   * @default true
    */
   readonly startAddedMembers?: boolean;
-  /** etcd's --auto-compaction-mode; default `periodic`. */
+  /**
+   * Whether `autoCompactionRetention` is a time or a number of revisions.
+   * @default 'periodic'
+   */
   readonly autoCompactionMode?: 'periodic' | 'revision';
-  /** etcd's --auto-compaction-retention: hours or a duration like `30m`, or revisions; default `0`, never. */
+  /**
+   * History that auto-compaction retains: hours or a duration such as `30m`, or a number of revisions. `0` disables
+   * auto-compaction.
+   * @default '0'
+   */
   readonly autoCompactionRetention?: string;
-  /** etcd's --corrupt-check-time: how often the leader compares the members' hashes; default 0, never. */
+  /**
+   * Interval at which the leader compares the members' hashes. 0 disables the check.
+   * @default 0
+   */
   readonly corruptCheckIntervalMs?: number;
   /**
-   * etcd's gate CompactHashCheck: the leader compares the hashes that members compute during compactions. Default
-   * false.
+   * Whether the leader compares the hashes that members compute during compactions (etcd's feature gate
+   * CompactHashCheck).
+   * @default false
    */
   readonly compactHashCheck?: boolean;
-  /** etcd's --compact-hash-check-time: how often these hashes are compared; default one minute. */
+  /**
+   * Interval of the check that `compactHashCheck` enables.
+   * @default 60_000
+   */
   readonly compactHashCheckIntervalMs?: number;
-  /** etcd's gate StopGRPCServiceOnDefrag: gRPC health reports NOT_SERVING during a defragmentation. Default false. */
+  /**
+   * Whether gRPC health reports NOT_SERVING during defragmentation (etcd's feature gate StopGRPCServiceOnDefrag).
+   * @default false
+   */
   readonly stopGrpcServiceOnDefrag?: boolean;
-  /** etcd's gate InitialCorruptCheck: a starting member compares its hash with the others'. Default false. */
+  /**
+   * Whether a starting member compares its hash with its peers' (etcd's feature gate InitialCorruptCheck).
+   * @default false
+   */
   readonly initialCorruptCheck?: boolean;
-  /** The web origins whose scripts may use the HTTP API, `*` for any; default none, unlike etcd, which allows any. */
+  /**
+   * Web origins whose scripts may use the HTTP API. `*` allows any origin, which is etcd's default.
+   * @default []
+   */
   readonly cors?: readonly string[];
-  /** The host names allowed in HTTP requests without TLS; default any. */
+  /**
+   * Host names allowed in HTTP requests without TLS. `*` allows any name.
+   * @default ['*']
+   */
   readonly hostWhitelist?: readonly string[];
-  /** `extensive` adds the durations of calls to the metrics; default `basic`. */
+  /**
+   * Level of detail of the metrics. `extensive` adds latency histograms of calls.
+   * @default 'basic'
+   */
   readonly metrics?: 'basic' | 'extensive';
   /**
-   * An additional URL for each member that only serves its metrics and health checks. An added member gets one on the
+   * Additional URL for each member that serves only its metrics and health checks. An added member gets one on the
    * first member's host, with a free port that it keeps.
    */
   readonly listenMetricsUrls?: readonly string[];
-  /** etcd's JSON gateway under /v3/; default true. */
+  /**
+   * Whether to serve etcd's JSON gateway under `/v3/`.
+   * @default true
+   */
   readonly enableGrpcGateway?: boolean;
-  /** etcd's --auth-token: `simple` (default), or `jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m`. */
+  /**
+   * Type of auth tokens: `simple`, or `jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m`.
+   * @default 'simple'
+   */
   readonly authToken?: string;
-  /** etcd's --auth-token-ttl: how many seconds after its last use a simple token expires; default 300. */
+  /**
+   * Time after its last use at which a simple token expires. 0 selects the default.
+   * @default 300
+   */
   readonly authTokenTtlSeconds?: number;
-  /** etcd's --bcrypt-cost of passwords, 4 to 31; default 10. */
+  /**
+   * bcrypt cost of password hashes, 4 to 31.
+   * @default 10
+   */
   readonly bcryptCost?: number;
-  /** `debug`, `info`, `warn`, `error` or `silent`; default `warn` for the library, `info` for the command. */
+  /**
+   * Minimum severity of the messages that are logged. The commands default to `info`.
+   * @default 'warn'
+   */
   readonly logLevel?: LogLevel;
-  /** etcd's --log-format; default `console` for terminals, `json` for everything else. */
+  /** Format of the log. The default is `console` on a terminal and `json` otherwise. */
   readonly logFormat?: LogFormat;
-  /** etcd's --log-outputs: `stderr`, `stdout` or file paths; default stderr. */
+  /**
+   * Destinations of the log: `stderr`, `stdout` or file paths. As in etcd, `default` means stderr.
+   * @default ['default']
+   */
   readonly logOutputs?: readonly string[];
 }
 
-/** The limits for clients, named as in etcd. Durations are in milliseconds. */
-export interface EdgeOptions {
+/** The limits of client connections, named after etcd's flags. */
+export interface ConnectionLimitOptions {
   /**
-   * etcd's --max-concurrent-streams: the most concurrent calls of a connection; the default, 4294967295, is also meant
-   * by 0.
+   * Maximum number of concurrent calls per connection. 0 selects the default.
+   * @default 4_294_967_295
    */
   readonly maxConcurrentStreams?: number;
   /**
-   * etcd's --grpc-keepalive-min-time: a client that pings more often gets too_many_pings and is disconnected; default
-   * 5000. As in etcd, 0 means gRPC's own default of 5 minutes.
+   * Minimum interval between a client's pings. A client without TLS that pings more often receives `too_many_pings`
+   * and is disconnected. As in etcd, 0 means gRPC's own default of 5 minutes.
+   * @default 5_000
    */
   readonly grpcKeepaliveMinTimeMs?: number;
   /**
-   * etcd's --grpc-keepalive-interval: a connection that is silent for this long is pinged; default 2 hours, 0 for
-   * never.
+   * Idle time after which the server pings a client. 0 disables these pings.
+   * @default 7_200_000
    */
   readonly grpcKeepaliveIntervalMs?: number;
   /**
-   * etcd's --grpc-keepalive-timeout: how long to wait for the answer to such a ping; default 20000, which is also meant
-   * by 0.
+   * Time to wait for the response to a keepalive ping. 0 selects the default.
+   * @default 20_000
    */
   readonly grpcKeepaliveTimeoutMs?: number;
 }
 
-/** etcd's TLS flags for client endpoints, with the same names. */
+/** @deprecated Use {@link ConnectionLimitOptions}. */
+export type EdgeOptions = ConnectionLimitOptions;
+
+/** The TLS options of the client endpoints, named after etcd's flags. */
 export interface ClusterTlsOptions {
-  /**
-   * PEM files of the server's certificate, followed by its intermediates, and of its key. Read again when they change.
-   */
+  /** PEM file with the server certificate, followed by its intermediates. Reloaded when it changes. */
   readonly certFile?: string;
+  /** PEM file with the private key of the server certificate. Reloaded when it changes. */
   readonly keyFile?: string;
-  /** PEM file of the authorities whose client certificates are accepted. If given, every client needs a certificate. */
+  /** PEM file with the CAs whose client certificates are accepted. If set, every client needs a certificate. */
   readonly trustedCaFile?: string;
-  /** Require a certificate from every client. Default: if `trustedCaFile` is given. */
+  /** Whether every client needs a certificate. Implied by `trustedCaFile`. */
   readonly clientCertAuth?: boolean;
-  /** A revocation list (DER or PEM) of client certificates that are no longer accepted. */
+  /** Revocation list (DER or PEM) for client certificates. */
   readonly clientCrlFile?: string;
-  /** Only accept client certificates for one of these host names or addresses. */
+  /** Host names or addresses, one of which a client certificate must be valid for. By default, any is accepted. */
   readonly clientCertAllowedHostname?: readonly string[];
   /**
-   * Make an authority, a server certificate and a client certificate, and keep them in the data directory. Default: if
-   * neither `certFile` nor `keyFile` is given.
+   * Whether to generate a CA, a server certificate and a client certificate in the data directory. Enabled by default
+   * if neither `certFile` nor `keyFile` is set.
    */
   readonly autoTls?: boolean;
-  /** How many years certificates made by kvorum are valid; default 1. */
+  /**
+   * Validity of generated certificates, in years.
+   * @default 1
+   */
   readonly selfSignedCertValidity?: number;
-  /** The cipher suites of TLS 1.2, by Go's names; default: all secure ones. */
+  /** TLS 1.2 cipher suites, by Go's names. By default, all AEAD suites with ECDHE are enabled. */
   readonly cipherSuites?: readonly string[];
-  /** `TLS1.2` (the default) or `TLS1.3`. */
+  /**
+   * Minimum protocol version: `TLS1.2` or `TLS1.3`.
+   * @default 'TLS1.2'
+   */
   readonly tlsMinVersion?: string;
-  /** `TLS1.2` or `TLS1.3`; default: the newest version. */
+  /** Maximum protocol version: `TLS1.2` or `TLS1.3`. The default is the newest version. */
   readonly tlsMaxVersion?: string;
 }
 
-/** A founding member with its own name and addresses. */
-export interface Founder {
-  /** Must be unique. */
+/**
+ * A member of the initial cluster, with an explicit name and addresses.
+ *
+ * @example
+ * await using cluster = await startCluster({
+ *   initialMembers: [{ name: 'infra0', peerUrls: ['http://127.0.0.1:2380'], listenClientUrls: ['http://127.0.0.1:0'] }],
+ * });
+ */
+export interface InitialMember {
+  /** Name of the member, unique in the cluster. */
   readonly name: string;
-  /** They determine the member's id, as in etcd; nothing listens there. */
+  /** Peer URLs, which determine the member's ID as in etcd. Nothing listens on them. */
   readonly peerUrls: readonly string[];
-  /** Where it listens: any number of TCP ports or unix sockets. The first is its `endpoint`. */
+  /** URLs to listen on: any number of TCP ports or unix sockets. The first one is the member's `endpoint`. */
   readonly listenClientUrls: readonly string[];
-  /** The client URLs that it publishes; default: where it listens. */
+  /** Client URLs that the member publishes. By default, it publishes the URLs that it listens on. */
   readonly advertiseClientUrls?: readonly string[];
-  /** Additional URLs that only serve its metrics and health checks; replaces the cluster's `listenMetricsUrls`. */
+  /** Additional URLs that serve only metrics and health checks. Replaces the cluster's `listenMetricsUrls`. */
   readonly listenMetricsUrls?: readonly string[];
-  /** The member stays down until its `start` is called; default false. The others must be a majority. */
+  /**
+   * Whether the member starts with the cluster. If false, it stays down until its `start()` is called, and the other
+   * members must form a majority.
+   * @default true
+   */
+  readonly autoStart?: boolean;
+  /**
+   * Whether the member stays down until its `start()` is called. Ignored if `autoStart` is set.
+   * @deprecated Use `autoStart: false`.
+   */
   readonly startsLater?: boolean;
 }
+
+/** @deprecated Use {@link InitialMember}. */
+export type Founder = InitialMember;

@@ -1,84 +1,33 @@
-/** The type of each option of a cluster, for callers without a type checker. */
+/** Validates the names, types and ranges of options against the schema. */
+import {
+  checkOptionTypes,
+  describeValue,
+  isOptionsObject,
+  type OptionType,
+  type OptionTypes,
+} from '../option-types.js';
+import { invalidOption, StartError } from '../start-error.js';
+import { formatDuration } from './duration.js';
+import { nameOf } from './option-names.js';
+import type { OptionSpec, ValueKind } from './option-spec.js';
+import type { ClusterOptions, InitialMember } from './options.js';
+import { OPTIONS, type OptionSpecs, TLS_OPTIONS } from './schema.js';
 
-import { checkOptionTypes, describeValue, isOptionsObject, type OptionTypes } from '../option-types.js';
-import { StartError } from '../start-error.js';
-import type { ClusterOptions, ClusterTlsOptions, Founder } from './options.js';
-
-const CLUSTER_TYPES: OptionTypes<ClusterOptions> = {
-  members: 'number',
-  threads: 'string',
-  dataDir: 'string',
-  ephemeral: 'boolean',
-  unsafeNoFsync: 'boolean',
-  keepProcessAlive: 'boolean',
-  fromSnapshot: 'string',
-  from: ['string', 'object'],
-  backupDir: 'string',
-  backupIntervalMs: 'number',
-  backupRetention: 'number',
-  ports: 'numbers',
-  nextFreePorts: 'boolean',
-  listenClientUrls: 'strings',
-  advertiseClientUrls: 'strings',
-  founders: 'objects',
-  tls: ['boolean', 'object'],
-  token: 'string',
-  heartbeatIntervalMs: 'number',
-  electionTimeoutMs: 'number',
-  snapshotCount: 'number',
-  snapshotCatchUpEntries: 'number',
-  maxTxnOps: 'number',
-  maxRequestBytes: 'number',
-  quotaBackendBytes: 'number',
-  watchProgressNotifyIntervalMs: 'number',
-  leaseCheckpoint: 'boolean',
-  strictReconfigCheck: 'boolean',
-  maxLearners: 'number',
-  startAddedMembers: 'boolean',
-  autoCompactionMode: 'string',
-  autoCompactionRetention: ['string', 'number'],
-  corruptCheckIntervalMs: 'number',
-  compactHashCheck: 'boolean',
-  compactHashCheckIntervalMs: 'number',
-  stopGrpcServiceOnDefrag: 'boolean',
-  initialCorruptCheck: 'boolean',
-  cors: 'strings',
-  hostWhitelist: 'strings',
-  metrics: 'string',
-  listenMetricsUrls: 'strings',
-  enableGrpcGateway: 'boolean',
-  authToken: 'string',
-  authTokenTtlSeconds: 'number',
-  bcryptCost: 'number',
-  logLevel: 'string',
-  logFormat: 'string',
-  logOutputs: 'strings',
-  maxConcurrentStreams: 'number',
-  grpcKeepaliveMinTimeMs: 'number',
-  grpcKeepaliveIntervalMs: 'number',
-  grpcKeepaliveTimeoutMs: 'number',
+const TYPE_BY_KIND: Readonly<Record<ValueKind, OptionType>> = {
+  text: 'string',
+  number: 'number',
+  duration: 'number',
+  boolean: 'boolean',
+  list: 'strings',
 };
 
-const TLS_TYPES: OptionTypes<ClusterTlsOptions> = {
-  certFile: 'string',
-  keyFile: 'string',
-  trustedCaFile: 'string',
-  clientCertAuth: 'boolean',
-  clientCrlFile: 'string',
-  clientCertAllowedHostname: 'strings',
-  autoTls: 'boolean',
-  selfSignedCertValidity: 'number',
-  cipherSuites: 'strings',
-  tlsMinVersion: 'string',
-  tlsMaxVersion: 'string',
-};
-
-const FOUNDER_TYPES: OptionTypes<Founder> = {
+const INITIAL_MEMBER_TYPES: OptionTypes<InitialMember> = {
   name: 'string',
   peerUrls: 'strings',
   listenClientUrls: 'strings',
   advertiseClientUrls: 'strings',
   listenMetricsUrls: 'strings',
+  autoStart: 'boolean',
   startsLater: 'boolean',
 };
 
@@ -88,7 +37,44 @@ export function checkClusterOptionTypes(options: ClusterOptions): void {
     const message = `expected options, as in startCluster({ members: 3 }), not ${describeValue(options)}`;
     throw new StartError('KVORUM_INVALID_ARGUMENT', message);
   }
-  checkOptionTypes(options, CLUSTER_TYPES);
-  if (isOptionsObject(options.tls)) checkOptionTypes(options.tls, TLS_TYPES, 'tls.');
-  for (const founder of options.founders ?? []) checkOptionTypes(founder, FOUNDER_TYPES, 'founders.');
+  checkOptionTypes(options, typesOf(OPTIONS));
+  if (isOptionsObject(options.tls)) checkOptionTypes(options.tls, typesOf(TLS_OPTIONS), 'tls.');
+  for (const name of ['initialMembers', 'founders'] as const) {
+    for (const member of options[name] ?? []) checkOptionTypes(member, INITIAL_MEMBER_TYPES, `${name}.`);
+  }
+}
+
+/** Throws StartError for an option that is out of range or is not one of its choices. */
+export function checkOptionValues(options: ClusterOptions): void {
+  for (const [name, spec] of Object.entries(OPTIONS) as [keyof ClusterOptions, OptionSpec][]) {
+    if (options[name] !== undefined) checkValue(nameOf(name), spec, options[name]);
+  }
+}
+
+/** Throws StartError if `value` violates the range or the choices of `spec`. The message calls the option `name`. */
+export function checkValue(name: string, spec: OptionSpec, value: unknown): void {
+  const expected = findViolation(spec, value);
+  if (expected === undefined) return;
+  if (spec.etcdError !== undefined) throw invalidOption(spec.etcdError(name, value));
+  const isDuration = spec.kind === 'duration';
+  const fallback = isDuration ? formatDuration(spec.default as number) : spec.default;
+  const remedy = spec.choices === undefined ? `; the default is ${fallback}` : '';
+  throw invalidOption(`${name} must be ${expected}, got ${value}${isDuration ? 'ms' : ''}${remedy}`);
+}
+
+/** Returns the requirement that `value` violates, or undefined if it is valid. */
+function findViolation({ kind, choices, min, max, fractional }: OptionSpec, value: unknown): string | undefined {
+  if (choices !== undefined) return choices.includes(value) ? undefined : `one of ${choices.join(', ')}`;
+  if (min === undefined || typeof value !== 'number') return undefined;
+  const isInRange = Number.isFinite(value) && value >= min && value <= (max ?? value);
+  if (isInRange && (fractional || Number.isSafeInteger(value))) return undefined;
+  if (kind === 'duration') return isInRange ? 'an integer number of milliseconds' : `at least ${formatDuration(min)}`;
+  if (max !== undefined) return `an integer from ${min} to ${max}`;
+  return Number.isFinite(min) ? `an integer of at least ${min}` : 'an integer';
+}
+
+function typesOf(specs: OptionSpecs): OptionTypes {
+  return Object.fromEntries(
+    Object.entries(specs).map(([name, { kind, types }]) => [name, types ?? TYPE_BY_KIND[kind]]),
+  );
 }

@@ -3,6 +3,7 @@
  */
 import type { Logger } from 'pino';
 import type { ClusterTlsOptions } from '../config/options.js';
+import { TLS_OPTIONS } from '../config/schema.js';
 import { invalidOption } from '../start-error.js';
 import { autoTls, type ClientCredentials } from './auto.js';
 import { TlsContexts, type TlsFiles } from './contexts.js';
@@ -30,7 +31,9 @@ export async function openTls(
     throw invalidOption(`KeyFile and CertFile must both be present[key: ${keyFile}, cert: ${certFile}]`);
   }
   if (isGiven && options.autoTls === true) logger.warn('ignoring client auto TLS since certs given');
-  const generated = isGiven ? undefined : await autoTls(directory, hosts, options.selfSignedCertValidity ?? 1);
+  const generated = isGiven
+    ? undefined
+    : await autoTls(directory, hosts, options.selfSignedCertValidity ?? TLS_OPTIONS.selfSignedCertValidity.default);
   const files: TlsFiles = {
     ...(generated?.server ?? { certFile, keyFile }),
     trustedCaFile: trustedCaFile ?? (options.clientCertAuth === true ? generated?.caFile : undefined),

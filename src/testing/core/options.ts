@@ -37,13 +37,14 @@ export function withTemporaryData(options: ClusterOptions, path: string | undefi
 export function withSamePorts(options: ClusterOptions, endpoints: readonly string[]): ClusterOptions {
   const ports = endpoints.map(url => Number(/:(\d+)$/.exec(url)?.[1] ?? 0));
   const pin = (url: string, at: number): string => url.replace(/:0+\/?$/, `:${ports[at]}`);
-  const { founders, listenClientUrls: urls } = options;
-  if (founders !== undefined) {
-    const pinned = founders.map(({ listenClientUrls: [first = '', ...others], ...founder }, at) => ({
-      ...founder,
+  const { founders, initialMembers = founders, ...rest } = options;
+  const urls = options.listenClientUrls;
+  if (initialMembers !== undefined) {
+    const pinned = initialMembers.map(({ listenClientUrls: [first = '', ...others], ...member }, at) => ({
+      ...member,
       listenClientUrls: [pin(first, at), ...others],
     }));
-    return { ...options, founders: pinned };
+    return { ...rest, initialMembers: pinned };
   }
   if (urls === undefined) return { ...options, ports };
   return { ...options, listenClientUrls: ports.map((_, at) => pin(urls[at] ?? urls[0] ?? '', at)) };
@@ -53,6 +54,7 @@ export function withSamePorts(options: ClusterOptions, endpoints: readonly strin
 export function withFreePorts(options: ClusterOptions): ClusterOptions {
   const {
     founders,
+    initialMembers = founders,
     ports,
     listenClientUrls,
     listenMetricsUrls,
@@ -64,13 +66,13 @@ export function withFreePorts(options: ClusterOptions): ClusterOptions {
   } = options;
   const free = (url = ''): string => `${/^(https|unixs):/.test(url) ? 'https' : 'http'}://127.0.0.1:0`;
   const shared = { ...rest, ...(listenMetricsUrls && { listenMetricsUrls: listenMetricsUrls.map(free) }) };
-  if (founders !== undefined) {
-    const moved = founders.map(({ name, peerUrls, listenClientUrls: [first] }) => ({
+  if (initialMembers !== undefined) {
+    const moved = initialMembers.map(({ name, peerUrls, listenClientUrls: [first] }) => ({
       name,
       peerUrls,
       listenClientUrls: [free(first)],
     }));
-    return { ...shared, founders: moved };
+    return { ...shared, initialMembers: moved };
   }
   if (listenClientUrls !== undefined) return { ...shared, listenClientUrls: listenClientUrls.map(free) };
   return ports === undefined ? shared : { ...shared, ports: ports.map(() => 0) };

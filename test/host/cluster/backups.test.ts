@@ -153,6 +153,6 @@ test('settings that make no sense are refused with a word about what does', asyn
     });
   await refused({ backupIntervalMs: 60_000 }, /need a backupDir/);
   await refused({ backupDir: base, backupIntervalMs: 10 }, /backupIntervalMs must be at least 1s/);
-  await refused({ backupDir: base, backupRetention: 0 }, /backupRetention must be a whole number of files/);
+  await refused({ backupDir: base, backupRetention: 0 }, /backupRetention must be an integer of at least 1/);
   await refused({ backupDir: '/proc/nothing' }, /cannot write backups to \/proc\/nothing/);
 });
