@@ -4,11 +4,11 @@
  */
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { bootstrapIds } from '../../host/cluster/initial-description.js';
 import type { Founder } from '../../host/config/options.js';
 import { peekDescription } from '../../host/data/description.js';
 import { MemberProcess } from '../../host/processes/member-process.js';
 import { StartError } from '../../host/start-error.js';
-import { bootstrapIds } from '../../wire/ids.js';
 import { watchNpm } from '../npm-parent.js';
 import { stopOnSignals } from '../start.js';
 import { hostVerb } from './command-line.js';

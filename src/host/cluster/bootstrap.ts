@@ -2,7 +2,7 @@
 import type { Logger } from 'pino';
 import { realClock } from '../../runtime/real-clock.js';
 import type { MemberIdentity } from '../../transport/control.js';
-import { bootstrapIds } from '../../wire/ids.js';
+import { bootstrapIds } from '../../transport/derived-ids.js';
 import { type ListenAddress, parseClientUrl } from '../config/listen-address.js';
 import { nameOf } from '../config/option-names.js';
 import type { ClusterDescription } from '../data/description.js';

@@ -1,7 +1,8 @@
 /** The data with which a new cluster starts: a snapshot file, a running server, or the output of etcd's restore. */
 import { existsSync, rmdirSync } from 'node:fs';
 import type { Logger } from 'pino';
-import { idToHex, initialMemberId } from '../../wire/ids.js';
+import { initialMemberId } from '../../transport/derived-ids.js';
+import { idToHex } from '../../wire/ids.js';
 import { nameOf } from '../config/option-names.js';
 import type { ClusterOptions } from '../config/options.js';
 import { peekDescription } from '../data/description.js';

@@ -1,7 +1,10 @@
 /** The description of the cluster that a start's options would create. */
-import { bootstrapIds, idToHex } from '../../wire/ids.js';
+import { bootstrapIds } from '../../transport/derived-ids.js';
+import { idToHex } from '../../wire/ids.js';
 import type { ClusterDescription } from '../data/description.js';
 import type { ResolvedOptions } from '../resolve-options.js';
+
+export { bootstrapIds };
 
 /** Returns the description after every initial member has created its store. */
 export function initialDescription({ founders, token }: ResolvedOptions): Omit<ClusterDescription, 'formatVersion'> {

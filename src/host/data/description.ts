@@ -1,10 +1,10 @@
 /** `cluster.json`, which describes the cluster of a data directory, and the check that the members' files match it. */
+import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { currentFolder, decodeStamp, FORMAT_VERSION, STAMP_FILE, type Stamp, stampFault } from '../../base/format.js';
-import { sha1 } from '../../base/sha1.js';
-import { bootstrapIds } from '../../wire/ids.js';
+import { bootstrapIds } from '../../transport/derived-ids.js';
 import { nameOf } from '../config/option-names.js';
 import { StartError } from '../start-error.js';
 import {
@@ -217,7 +217,7 @@ export function memberFolderName(name: string): string {
   const isPlain =
     /^[\w-][\w.-]{0,63}$/.test(name) &&
     !['lock', 'tls', DESCRIPTION_FILE, `${DESCRIPTION_FILE}.new`, COPY_FILE].includes(name);
-  return isPlain ? name : `member.${Buffer.from(sha1(Buffer.from(name))).toString('hex')}`;
+  return isPlain ? name : `member.${createHash('sha1').update(name).digest('hex')}`;
 }
 
 /** Reads the identity header of a member's files; undefined if it is missing or damaged. */

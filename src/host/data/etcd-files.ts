@@ -7,9 +7,9 @@
  * The output of `etcdctl snapshot restore` can be imported (restore.ts). A directory that an etcd has run on cannot: its
  * log may hold writes that the database lacks, and the user may have named it by mistake.
  */
+import { createHash } from 'node:crypto';
 import { closeSync, existsSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { sha1 } from '../../base/sha1.js';
 import { StartError } from '../start-error.js';
 import { peekDescription } from './description.js';
 import { type EtcdIdentity, parseRestoredWal } from './etcd-wal.js';
@@ -54,7 +54,7 @@ export function restoredMemberCount(dataDir: string): number | undefined {
 /** Returns a digest of etcd's database that changes with every commit, and the file's modification time. */
 export function fingerprintEtcdDatabase(dataDir: string): { readonly digest: string; readonly modifiedMs: number } {
   const path = etcdDatabasePath(dataDir);
-  const digest = Buffer.from(sha1(readHead(path, DATABASE_HEAD_BYTES))).toString('hex');
+  const digest = createHash('sha1').update(readHead(path, DATABASE_HEAD_BYTES)).digest('hex');
   return { digest, modifiedMs: Math.floor(statSync(path).mtimeMs) };
 }
 

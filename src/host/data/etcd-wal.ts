@@ -9,7 +9,8 @@
  * the database next to it.
  */
 import { crc32c } from '../../base/crc32c.js';
-import { clusterIdOf, idToHex } from '../../wire/ids.js';
+import { clusterIdOf } from '../../transport/derived-ids.js';
+import { idToHex } from '../../wire/ids.js';
 import { ProtoError, ProtoReader, WireType } from '../../wire/proto.js';
 
 /** A member of a restored cluster. Ids are hexadecimal. */

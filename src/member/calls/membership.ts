@@ -10,8 +10,8 @@
  * retried, because a second copy could be a second change. As in etcd, its call waits until the client cancels it.
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
+import { addedMemberId } from '../../transport/derived-ids.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
-import { addedMemberId } from '../../wire/ids.js';
 import { Method } from '../../wire/methods.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { decode, encode } from '../../wire/schema.js';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { bytesToHex, utf8Decode } from '../../../src/base/bytes.js';
 import { bootstrapLog } from '../../../src/member/membership/bootstrap.js';
-import { bootstrapIds } from '../../../src/wire/ids.js';
+import { bootstrapIds } from '../../../src/transport/derived-ids.js';
 import { decode, encode } from '../../../src/wire/schema.js';
 
 const PEER_URLS = [['http://h1:2380'], ['http://h2:2380'], ['http://h3:2380']];
