@@ -1,80 +1,58 @@
 /**
- * The cluster: bootstraps or opens the data directory, starts a thread for each member, supervises them, opens their
- * endpoints, and stops everything.
+ * The public API of a cluster, which the library, the CLI and the lab use.
  *
  *     start:  threads load | lock directory -> bind endpoints -> open members in parallel -> one campaigns -> ready
  *     close:  endpoints send GOAWAY -> members commit and stop -> lock released
  *
- * `startCluster` of the library, the command and the lab use this class. Each of the other files here has one part of
- * it: the members of this host (membership.ts), one running member (supervisor.ts), the rings between members (mesh.ts),
- * faults on them (partitions.ts), the leader and its quorum (topology.ts), checkpoints.ts, advance.ts and backups.ts.
- *
- * Endpoints are bound before anything is written, so that a port in use leaves no half-created cluster behind.
+ * The other files here implement its parts: acquiring resources (open.ts), membership changes (membership.ts), one
+ * running member (supervisor.ts), the rings (mesh.ts, ring-reader.ts), link faults (partitions.ts), the leader and its
+ * quorum (topology.ts), checkpoints.ts, advance.ts and backups.ts.
  */
 import { type InspectOptions, inspect } from 'node:util';
 import type { Logger } from 'pino';
 import type { CallOptions } from '../../client/channel.js';
-import { ClosedError, type EtcdClient, EtcdError } from '../../client/client.js';
-import { nextRound } from '../../runtime/clock.js';
-import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
+import { ClosedError, type EtcdClient } from '../../client/client.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { MemberIdentity } from '../../transport/control.js';
-import { createDoorbell, Doorbell, type DoorbellBuffer } from '../../transport/doorbell.js';
+import { createDoorbell } from '../../transport/doorbell.js';
 import type { Faults as PermilleFaults } from '../../transport/faults.js';
 import { DISTURB_SYNTAX, LINK_FAULT_SYNTAX, type LinkFaults } from '../../transport/link-faults.js';
-import { GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
-import { type HostAuth, prepareAuth } from '../auth/host-auth.js';
+import type { HostAuth } from '../auth/host-auth.js';
 import { principalOf } from '../auth/principals.js';
 import { exposureWarning } from '../config/connection-limits.js';
 import type { ClusterOptions } from '../config/options.js';
-import { DataDirectory } from '../data/directory.js';
-import { temporaryPath } from '../data/temporary.js';
-import { Endpoint } from '../endpoint/endpoint.js';
+import type { DataDirectory } from '../data/directory.js';
+import type { Endpoint } from '../endpoint/endpoint.js';
 import { inProcessClient } from '../endpoint/in-process.js';
-import { type Log, openLog } from '../logger.js';
+import type { Log } from '../logger.js';
 import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
-import { type HandleCallbacks, MemberHandle } from '../member/handle.js';
 import type { MemberPort } from '../member/port.js';
 import { type SavedSnapshot, SnapshotFailure, saveSnapshot } from '../member/snapshots.js';
 import { MemberThreads } from '../member/thread.js';
 import { describeValue } from '../option-types.js';
-import { awaited, clusterOpened, holdProcess, releaseProcess } from '../process.js';
-import { type BackupSettings, type ResolvedOptions, resolveOptions, unusedTlsWarnings } from '../resolve-options.js';
+import { awaited, holdProcess, releaseProcess } from '../process.js';
+import type { BackupSettings, ResolvedOptions } from '../resolve-options.js';
 import { StartError } from '../start-error.js';
 import type { ClientCredentials } from '../tls/auto.js';
-import type { OpenTls } from '../tls/open.js';
-import { V8Tuning } from '../v8-tuning.js';
 import { type AdvanceOptions, type AdvanceResult, ClusterClock } from './advance.js';
 import { checkNoArgument, checkOptionsArgument, checkTimeout, findMember, invalidArgument } from './arguments.js';
-import { Backups, prepareBackups } from './backups.js';
-import {
-  type BootstrapResult,
-  bootstrapOrReopen,
-  openEndpointTls,
-  portsInUseWarning,
-  resolveMemberAddresses,
-} from './bootstrap.js';
+import { Backups } from './backups.js';
 import { type Checkpoint, Checkpoints } from './checkpoints.js';
+import { createSupervisor } from './create-supervisor.js';
 import { DamageReport } from './damage-report.js';
 import { forkedOptions, forkStores } from './fork.js';
-import { prepareInitialData, withRestoredMemberCount } from './initial-data.js';
-import { initialDescription } from './initial-description.js';
 import { LabRequests } from './lab-requests.js';
 import { type AddMemberOptions, MembershipManager } from './membership.js';
 import { Mesh } from './mesh.js';
+import { type ClusterParts, deferredMembers, type ForkParent, openCluster } from './open.js';
 import { Partitions } from './partitions.js';
 import { Replacer } from './replacer.js';
 import { ResourceScope } from './resource-scope.js';
+import { RingReader } from './ring-reader.js';
 import { startMembers } from './start-members.js';
-import {
-  CLOSE_GRACE_MS,
-  type ClusterMember,
-  type MemberRef,
-  MemberSupervisor,
-  type SupervisorCallbacks,
-} from './supervisor.js';
+import { CLOSE_GRACE_MS, type ClusterMember, type MemberRef, MemberSupervisor } from './supervisor.js';
 import { Topology } from './topology.js';
 
 export type { LinkFaults } from '../../transport/link-faults.js';
@@ -130,7 +108,7 @@ export class Cluster {
   readonly #supervisors: readonly MemberSupervisor[];
   readonly #damage: DamageReport;
   readonly #partitions: Partitions;
-  readonly #doorbell: Doorbell;
+  readonly #ringReader: RingReader;
   readonly #mesh: Mesh;
   readonly #topology: Topology;
   readonly #labRequests: LabRequests;
@@ -142,7 +120,6 @@ export class Cluster {
   #closed: () => void;
   #backups: Backups | undefined;
   #closing: Promise<void> | undefined;
-  #draining: Promise<void> = Promise.resolve();
 
   private constructor({ directory, options, resolved, auth, bootstrap, tls, log, threads, closed }: ClusterParts) {
     this.#closed = closed;
@@ -167,7 +144,7 @@ export class Cluster {
     this.#damage = new DamageReport(membership, directory);
     this.#mesh = mesh;
     this.#partitions = new Partitions(mesh, membership.members);
-    this.#doorbell = new Doorbell(hostDoorbell);
+    this.#ringReader = new RingReader(hostDoorbell, membership.members, () => this.closed);
     this.logger = logger;
     this.#log = log;
     this.tls = tls?.credentials;
@@ -201,66 +178,21 @@ export class Cluster {
     return awaited(Cluster.#start(options, threads));
   }
 
-  static async #start(options: ClusterOptions, threads: MemberThreads, parent?: ForkParent): Promise<Cluster> {
-    const { resolved, log } = await resolveSettings(options, threads, parent?.log);
-    const { logger } = log;
-    const deferred = resolved.founders.filter(({ startsLater }) => startsLater === true);
-    threads.load(resolved.members - deferred.length);
-    const ephemeral = resolved.dataDir === undefined;
-    const path = resolved.dataDir ?? temporaryPath();
-    const endpoints: Endpoint[] = [];
-    let directory: DataDirectory | undefined;
-    let closed = (): void => {};
-    let discardRestore: (() => void) | undefined;
-    try {
-      if (resolved.backup !== undefined) prepareBackups(resolved.backup);
-      const auth = await prepareAuth(resolved.auth, logger);
-      discardRestore = await prepareInitialData(options, resolved, path, logger);
-      directory = DataDirectory.open(path, { ephemeral });
-      closed = clusterOpened(() => {
-        if (ephemeral) directory?.close();
-      });
-      if (directory.warning !== undefined) logger.warn(directory.warning);
-      await parent?.fill(directory);
-      const repaired = directory.repair(initialDescription(resolved));
-      if (repaired !== undefined) logger.warn(repaired);
-      const memberAddresses = resolveMemberAddresses(resolved, directory.describe());
-      const addresses = memberAddresses.map(({ address }) => address);
-      const tls = await openEndpointTls(resolved, addresses, directory, logger);
-      for (const warning of unusedTlsWarnings(options, resolved)) logger.warn(warning);
-      const { settings, http } = resolved;
-      for (const { address, metrics, further } of memberAddresses) {
-        endpoints.push(await Endpoint.bind(address, settings, http, auth, tls, metrics, further));
-      }
-      const moved = portsInUseWarning(addresses, endpoints);
-      if (moved !== undefined) logger.warn(moved);
-      const bootstrap = bootstrapOrReopen(directory, resolved, endpoints);
-      const cluster = new Cluster({ directory, options, resolved, auth, bootstrap, tls, log, threads, closed });
-      const starting = cluster.#supervisors.filter(member => !deferred.some(({ name }) => name === member.name));
+  static #start(options: ClusterOptions, threads: MemberThreads, parent?: ForkParent): Promise<Cluster> {
+    return openCluster(options, threads, parent, async parts => {
+      const { resolved, bootstrap } = parts;
+      const deferred = deferredMembers(resolved);
+      const cluster = new Cluster(parts);
+      const starting = cluster.#supervisors.filter(member => !deferred.includes(member.name));
       await cluster.#boot(starting);
       await threads.abandon();
       if (deferred.length === 0) cluster.#membership.markBootstrapped();
       cluster.#replacer.watchRequests();
-      if (cluster.insecureListenerWarning !== undefined) logger.warn(cluster.insecureListenerWarning);
+      if (cluster.insecureListenerWarning !== undefined) cluster.logger.warn(cluster.insecureListenerWarning);
       if (resolved.backup !== undefined) cluster.#startBackups(resolved.backup, bootstrap.description.clusterId);
       if (options.keepProcessAlive === true) cluster.#keepProcessAlive();
       return cluster;
-    } catch (error) {
-      await threads.abandon();
-      for (const endpoint of endpoints) await endpoint.close(0);
-      directory?.close();
-      closed();
-      log.close();
-      // The restored data were never used. They are removed, so that the same call can be repeated.
-      if (endpoints.length < resolved.listen.length) discardRestore?.();
-      const isFull = (error as NodeJS.ErrnoException).code === 'ENOSPC';
-      throw isFull
-        ? new StartError(
-            'KVORUM_NO_SPACE',
-            `no space left on the disk of ${path}; make room there, or keep the data elsewhere`,
-          )
-        : error;
-    }
+    });
   }
 
   /** The client URLs, one for each member, in the order of the members. */
@@ -620,7 +552,7 @@ export class Cluster {
   }
 
   async #boot(members: readonly MemberSupervisor[]): Promise<void> {
-    this.#draining = this.#drainLoop();
+    this.#ringReader.start();
     try {
       await startMembers(members, this.#damage, this.#topology, this.#membership);
     } catch (error) {
@@ -628,31 +560,6 @@ export class Cluster {
       await this.#stopMembers();
       throw error instanceof StartError ? error : new StartError('KVORUM_START_FAILED', (error as Error).message);
     }
-  }
-
-  /**
-   * The loop of the main thread's end of all rings. One doorbell wakes it; it handles a limited batch, then sockets
-   * have a turn.
-   */
-  async #drainLoop(): Promise<void> {
-    const tuning = new V8Tuning(() => this.#ringBytes());
-    while (this.#closing === undefined || this.#supervisors.some(member => member.handle.running)) {
-      keepNodeTicksRunning();
-      let more = false;
-      for (const { handle } of this.#supervisors) {
-        more = handle.port.drain() || more;
-        handle.port.flush();
-      }
-      const nowMs = realClock.nowMs();
-      tuning.round(nowMs);
-      // With a doorbell that rings all the time there is no sleep, so the event loop gets a round for the sockets.
-      await ((more ? undefined : this.#doorbell.wait(IDLE_WAIT_MS, nowMs)) ?? nextRound(realClock));
-    }
-  }
-
-  #ringBytes(): number {
-    const counts = this.#supervisors.map(({ handle }) => handle.port.ringBytes);
-    return counts.reduce((sum, { toMember, fromMember }) => sum + toMember + fromMember, 0);
   }
 
   #preferredPort(): MemberPort {
@@ -688,98 +595,7 @@ export class Cluster {
   async #stopMembers(): Promise<void> {
     this.#closing ??= Promise.resolve();
     await Promise.all(this.#supervisors.map(member => member.shutDown()));
-    this.#doorbell.wake();
-    await this.#draining;
-    this.#doorbell.close();
+    await this.#ringReader.close();
     this.#mesh.close();
-  }
-}
-
-/** The longest sleep of the drain loop if nothing rings. */
-const IDLE_WAIT_MS = 500;
-
-/** The parts of the original cluster that a fork uses. */
-interface ForkParent {
-  /** The fork logs to the same outputs, whose paths may no longer exist. */
-  readonly log: Log;
-  readonly fill: (directory: DataDirectory) => Promise<void>;
-}
-
-interface ClusterParts {
-  readonly directory: DataDirectory;
-  readonly options: ClusterOptions;
-  readonly resolved: ResolvedOptions;
-  readonly auth: HostAuth;
-  readonly bootstrap: BootstrapResult;
-  readonly tls: OpenTls | undefined;
-  readonly log: Log;
-  readonly threads: MemberThreads;
-  /** Must be called when the data directory is closed. */
-  readonly closed: () => void;
-}
-
-interface MemberContext {
-  readonly directory: DataDirectory;
-  readonly resolved: ResolvedOptions;
-  readonly bootstrap: BootstrapResult;
-  readonly mesh: Mesh;
-  readonly hostDoorbell: DoorbellBuffer;
-  readonly clockOffset: SharedArrayBuffer;
-  readonly logger: Logger;
-  readonly membership: MembershipManager;
-  readonly damage: DamageReport;
-  readonly replacer: Replacer;
-  readonly threads: MemberThreads;
-}
-
-/** Creates a member and adds it to the mesh. Its thread is started later. */
-function createSupervisor(context: MemberContext, identity: MemberIdentity, endpoint: Endpoint): MemberSupervisor {
-  const { directory, resolved, bootstrap, mesh, hostDoorbell, clockOffset, logger, membership, threads } = context;
-  const { description } = bootstrap;
-  const isInitial = bootstrap.identities.some(({ id }) => id === identity.id);
-  const known = membership.description.added?.find(({ id }) => id === identity.id.toString(16));
-  const position = mesh.join(identity.id);
-  const bootConfig = {
-    position,
-    session: bootstrap.session,
-    clusterId: bootstrap.clusterId,
-    identity,
-    founding: isInitial ? bootstrap.identities : [],
-    directory: directory.memberDirectory(identity.name),
-    settings: resolved.settings,
-    mayFound: !(isInitial ? description.complete : known?.complete === true),
-    doorbell: mesh.doorbell(position),
-    hostDoorbell,
-    clockOffset,
-    peers: () => mesh.peersOf(position),
-  };
-  const callbacks: SupervisorCallbacks = {
-    gone: () => {
-      for (const { handle } of membership.members) if (handle.position !== position) handle.port.peerGone(position);
-    },
-    members: (appliedIndex: number, list: Uint8Array) => membership.onMemberTable(identity.id, appliedIndex, list),
-    describeDamage: () => context.damage.errorFor(member).message,
-    replaceMember: (name: string) => {
-      const target = findMember(membership.members, name);
-      if (target !== member) return context.replacer.replace(target);
-      // The member's endpoint would close before the response.
-      throw new EtcdError(GrpcCode.FailedPrecondition, `member ${name} cannot replace itself; call another member`);
-    },
-  };
-  const createHandle = (all: HandleCallbacks) => new MemberHandle(bootConfig, threads, all);
-  const member: MemberSupervisor = new MemberSupervisor(identity, endpoint, logger, callbacks, createHandle);
-  for (const { handle } of membership.members) handle.connect(mesh.between(handle.position, position));
-  membership.members.push(member);
-  return member;
-}
-
-/** Validates the options and opens the log. If that fails, `threads` are released before the error is thrown. */
-async function resolveSettings(options: ClusterOptions, threads: MemberThreads, shared: Log | undefined) {
-  try {
-    const resolved = resolveOptions(withRestoredMemberCount(options));
-    return { resolved, log: shared?.share() ?? openLog(resolved.log) };
-  } catch (error) {
-    await threads.abandon();
-    throw error;
   }
 }

@@ -1,0 +1,78 @@
+/** Wires a new member into its cluster: boot config, links to the other members, and callbacks. */
+import type { Logger } from 'pino';
+import { EtcdError } from '../../client/client.js';
+import type { MemberIdentity } from '../../transport/control.js';
+import type { DoorbellBuffer } from '../../transport/doorbell.js';
+import { GrpcCode } from '../../wire/errors.js';
+import type { DataDirectory } from '../data/directory.js';
+import type { Endpoint } from '../endpoint/endpoint.js';
+import { type HandleCallbacks, MemberHandle } from '../member/handle.js';
+import type { MemberThreads } from '../member/thread.js';
+import type { ResolvedOptions } from '../resolve-options.js';
+import { findMember } from './arguments.js';
+import type { BootstrapResult } from './bootstrap.js';
+import type { DamageReport } from './damage-report.js';
+import type { MembershipManager } from './membership.js';
+import type { Mesh } from './mesh.js';
+import type { Replacer } from './replacer.js';
+import { MemberSupervisor, type SupervisorCallbacks } from './supervisor.js';
+
+/** The parts of the cluster that a member needs. */
+export interface MemberContext {
+  readonly directory: DataDirectory;
+  readonly resolved: ResolvedOptions;
+  readonly bootstrap: BootstrapResult;
+  readonly mesh: Mesh;
+  readonly hostDoorbell: DoorbellBuffer;
+  readonly clockOffset: SharedArrayBuffer;
+  readonly logger: Logger;
+  readonly membership: MembershipManager;
+  readonly damage: DamageReport;
+  readonly replacer: Replacer;
+  readonly threads: MemberThreads;
+}
+
+/** Creates a member and adds it to the mesh. Its thread is started later. */
+export function createSupervisor(
+  context: MemberContext,
+  identity: MemberIdentity,
+  endpoint: Endpoint,
+): MemberSupervisor {
+  const { directory, resolved, bootstrap, mesh, hostDoorbell, clockOffset, logger, membership, threads } = context;
+  const { description } = bootstrap;
+  const isInitial = bootstrap.identities.some(({ id }) => id === identity.id);
+  const known = membership.description.added?.find(({ id }) => id === identity.id.toString(16));
+  const position = mesh.join(identity.id);
+  const bootConfig = {
+    position,
+    session: bootstrap.session,
+    clusterId: bootstrap.clusterId,
+    identity,
+    founding: isInitial ? bootstrap.identities : [],
+    directory: directory.memberDirectory(identity.name),
+    settings: resolved.settings,
+    mayFound: !(isInitial ? description.complete : known?.complete === true),
+    doorbell: mesh.doorbell(position),
+    hostDoorbell,
+    clockOffset,
+    peers: () => mesh.peersOf(position),
+  };
+  const callbacks: SupervisorCallbacks = {
+    gone: () => {
+      for (const { handle } of membership.members) if (handle.position !== position) handle.port.peerGone(position);
+    },
+    members: (appliedIndex: number, list: Uint8Array) => membership.onMemberTable(identity.id, appliedIndex, list),
+    describeDamage: () => context.damage.errorFor(member).message,
+    replaceMember: (name: string) => {
+      const target = findMember(membership.members, name);
+      if (target !== member) return context.replacer.replace(target);
+      // The member's endpoint would close before the response.
+      throw new EtcdError(GrpcCode.FailedPrecondition, `member ${name} cannot replace itself; call another member`);
+    },
+  };
+  const createHandle = (all: HandleCallbacks) => new MemberHandle(bootConfig, threads, all);
+  const member: MemberSupervisor = new MemberSupervisor(identity, endpoint, logger, callbacks, createHandle);
+  for (const { handle } of membership.members) handle.connect(mesh.between(handle.position, position));
+  membership.members.push(member);
+  return member;
+}

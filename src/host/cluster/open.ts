@@ -1,0 +1,123 @@
+/**
+ * Acquires the resources of a cluster, and releases them if its start fails.
+ *
+ *     validate options -> restore initial data -> lock directory -> bind endpoints -> bootstrap or reopen
+ *
+ * Endpoints are bound before the description is written, so that a port in use leaves no half-created cluster behind.
+ */
+import { type HostAuth, prepareAuth } from '../auth/host-auth.js';
+import type { ClusterOptions } from '../config/options.js';
+import { DataDirectory } from '../data/directory.js';
+import { temporaryPath } from '../data/temporary.js';
+import { Endpoint } from '../endpoint/endpoint.js';
+import { type Log, openLog } from '../logger.js';
+import type { MemberThreads } from '../member/thread.js';
+import { clusterOpened } from '../process.js';
+import { type ResolvedOptions, resolveOptions, unusedTlsWarnings } from '../resolve-options.js';
+import { StartError } from '../start-error.js';
+import type { OpenTls } from '../tls/open.js';
+import { prepareBackups } from './backups.js';
+import {
+  type BootstrapResult,
+  bootstrapOrReopen,
+  openEndpointTls,
+  portsInUseWarning,
+  resolveMemberAddresses,
+} from './bootstrap.js';
+import { prepareInitialData, withRestoredMemberCount } from './initial-data.js';
+import { initialDescription } from './initial-description.js';
+
+/** The parts of the original cluster that a fork uses. */
+export interface ForkParent {
+  /** The fork logs to the same outputs, whose paths may no longer exist. */
+  readonly log: Log;
+  readonly fill: (directory: DataDirectory) => Promise<void>;
+}
+
+/** The resources that a cluster takes ownership of. */
+export interface ClusterParts {
+  readonly directory: DataDirectory;
+  readonly options: ClusterOptions;
+  readonly resolved: ResolvedOptions;
+  readonly auth: HostAuth;
+  readonly bootstrap: BootstrapResult;
+  readonly tls: OpenTls | undefined;
+  readonly log: Log;
+  readonly threads: MemberThreads;
+  /** Must be called when the data directory is closed. */
+  readonly closed: () => void;
+}
+
+/** Acquires the resources and passes them to `start`. Releases them if either step fails. Rejects with StartError. */
+export async function openCluster<Result>(
+  options: ClusterOptions,
+  threads: MemberThreads,
+  parent: ForkParent | undefined,
+  start: (parts: ClusterParts) => Promise<Result>,
+): Promise<Result> {
+  const { resolved, log } = await resolveSettings(options, threads, parent?.log);
+  const { logger } = log;
+  threads.load(resolved.members - deferredMembers(resolved).length);
+  const ephemeral = resolved.dataDir === undefined;
+  const path = resolved.dataDir ?? temporaryPath();
+  const endpoints: Endpoint[] = [];
+  let directory: DataDirectory | undefined;
+  let closed = (): void => {};
+  let discardRestore: (() => void) | undefined;
+  try {
+    if (resolved.backup !== undefined) prepareBackups(resolved.backup);
+    const auth = await prepareAuth(resolved.auth, logger);
+    discardRestore = await prepareInitialData(options, resolved, path, logger);
+    directory = DataDirectory.open(path, { ephemeral });
+    closed = clusterOpened(() => {
+      if (ephemeral) directory?.close();
+    });
+    if (directory.warning !== undefined) logger.warn(directory.warning);
+    await parent?.fill(directory);
+    const repaired = directory.repair(initialDescription(resolved));
+    if (repaired !== undefined) logger.warn(repaired);
+    const memberAddresses = resolveMemberAddresses(resolved, directory.describe());
+    const addresses = memberAddresses.map(({ address }) => address);
+    const tls = await openEndpointTls(resolved, addresses, directory, logger);
+    for (const warning of unusedTlsWarnings(options, resolved)) logger.warn(warning);
+    const { settings, http } = resolved;
+    for (const { address, metrics, further } of memberAddresses) {
+      endpoints.push(await Endpoint.bind(address, settings, http, auth, tls, metrics, further));
+    }
+    const moved = portsInUseWarning(addresses, endpoints);
+    if (moved !== undefined) logger.warn(moved);
+    const bootstrap = bootstrapOrReopen(directory, resolved, endpoints);
+    return await start({ directory, options, resolved, auth, bootstrap, tls, log, threads, closed });
+  } catch (error) {
+    await threads.abandon();
+    for (const endpoint of endpoints) await endpoint.close(0);
+    directory?.close();
+    closed();
+    log.close();
+    // The restored data were never used. They are removed, so that the same call can be repeated.
+    if (endpoints.length < resolved.listen.length) discardRestore?.();
+    const isFull = (error as NodeJS.ErrnoException).code === 'ENOSPC';
+    throw isFull
+      ? new StartError(
+          'KVORUM_NO_SPACE',
+          `no space left on the disk of ${path}; make room there, or keep the data elsewhere`,
+        )
+      : error;
+  }
+}
+
+/** Returns the names of the initial members that do not start with the cluster. */
+export function deferredMembers(resolved: ResolvedOptions): string[] {
+  return resolved.founders.filter(({ startsLater }) => startsLater === true).map(({ name }) => name);
+}
+
+/** Validates the options and opens the log. If that fails, `threads` are released before the error is thrown. */
+async function resolveSettings(options: ClusterOptions, threads: MemberThreads, shared: Log | undefined) {
+  try {
+    const resolved = resolveOptions(withRestoredMemberCount(options));
+    return { resolved, log: shared?.share() ?? openLog(resolved.log) };
+  } catch (error) {
+    await threads.abandon();
+    throw error;
+  }
+}
