@@ -9,7 +9,7 @@ import { ClosedError, GrpcCode, KvorumError, type KvorumErrorCode, StartError, s
 import { followerOf, startTestCluster, temporaryDirectory } from '../../support/cluster.js';
 import { packageRoot } from '../../support/package-root.js';
 
-/** A value that the type checker would not allow. */
+/** Bypasses the type checker for an invalid argument. */
 const wrong = (value: unknown): never => value as never;
 
 test('waitForLeader returns the next leader right after a partition, and fails without a quorum', async t => {

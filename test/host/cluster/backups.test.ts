@@ -1,6 +1,4 @@
-/**
- * Scheduled backups: on time, whole, kept as many as wanted; nothing else in their directory is touched.
- */
+/** Scheduled backups: timing, integrity and retention. Other files in their directory are not touched. */
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -15,7 +13,7 @@ import type { SavedSnapshot } from '../../../src/host/member/snapshots.js';
 import { checkSnapshot } from '../../../src/snapshot/check.js';
 import { SnapshotFile } from '../../../src/snapshot/file.js';
 
-/** Backups to come keep no process alive, by design. */
+/** Scheduled backups do not keep the process alive, by design. */
 const keepAlive = setInterval(() => {}, 1_000);
 after(() => clearInterval(keepAlive));
 
@@ -28,10 +26,10 @@ afterEach(() => rmSync(base, { recursive: true, force: true }));
 const clusterId = 'abc123';
 
 /**
- * Backups whose files are their numbers; `made(n)` resolves when the n-th was made or has failed, and at once behind it: on
- * a slow machine several are due at once.
+ * Schedules fake backups whose content is their number. `waitForAttempt(n)` resolves right after the n-th has succeeded
+ * or failed; it must not be later, because on a slow machine several are due at once.
  */
-function scheduled(intervalMs: number, retention: number, failures: ReadonlySet<number> = new Set()) {
+function scheduleBackups(intervalMs: number, retention: number, failures: ReadonlySet<number> = new Set()) {
   const logged: { msg: string }[] = [];
   const logger = pino({ level: 'info' }, { write: (line: string) => void logged.push(JSON.parse(line)) });
   let count = 0;
@@ -49,23 +47,23 @@ function scheduled(intervalMs: number, retention: number, failures: ReadonlySet<
     return { bytes: 1, records: 1, revision: count, version: '' } as SavedSnapshot;
   };
   const backups = new Backups({ directory: base, intervalMs, retention }, clusterId, save, logger);
-  const made = async (number: number) => {
+  const waitForAttempt = async (number: number) => {
     while (ended < number) await once(events, 'ended');
   };
-  return { backups, made, logged, count: () => count };
+  return { backups, waitForAttempt, logged, count: () => count };
 }
 
-test('the newest files stay, others are not touched, half ones of a killed process are gone', async () => {
-  const half = `kvorum-${clusterId}-20200101T000000.000Z.db.part`;
+test('Backups keeps the newest files, removes the partial files of a killed process, and ignores others', async () => {
+  const partial = `kvorum-${clusterId}-20200101T000000.000Z.db.part`;
   const foreign = [
     'kvorum-other-20200101T000000.000Z.db',
     'notes.txt',
     'kvorum-abc123-x.db',
     'kvorum-abc123-x.db.part',
   ];
-  for (const name of [half, ...foreign]) writeFileSync(join(base, name), '');
-  const { backups, made, logged } = scheduled(5, 3);
-  await made(6);
+  for (const name of [partial, ...foreign]) writeFileSync(join(base, name), '');
+  const { backups, waitForAttempt, logged } = scheduleBackups(5, 3);
+  await waitForAttempt(6);
   await backups.stop();
   const names = readdirSync(base);
   for (const name of foreign) assert.ok(names.includes(name), name);
@@ -75,31 +73,31 @@ test('the newest files stay, others are not touched, half ones of a killed proce
   assert.ok(logged.filter(({ msg }) => msg === 'backup saved').length >= 6);
 });
 
-test('one that failed is tried again, and costs no old one', async () => {
-  const { backups, made, logged } = scheduled(5, 1, new Set([2, 3]));
-  await made(3);
+test('a failed backup is retried and removes no older backup', async () => {
+  const { backups, waitForAttempt, logged } = scheduleBackups(5, 1, new Set([2, 3]));
+  await waitForAttempt(3);
   assert.equal(readdirSync(base).length, 1);
-  await made(4);
+  await waitForAttempt(4);
   await backups.stop();
   const failed = logged.filter(({ msg }) => msg === 'backup failed');
   assert.equal(failed.length, 2);
   assert.equal(readdirSync(base).length, 1);
 });
 
-test('a restart waits for what is left of the interval', async () => {
+test('after a restart, the first backup waits for the rest of the interval', async () => {
   const recent = new Date(Date.now() - 1_000).toISOString().replace(/[-:]/g, '');
   writeFileSync(join(base, `kvorum-${clusterId}-${recent}.db`), '');
-  const early = scheduled(60_000, 3);
+  const early = scheduleBackups(60_000, 3);
   await delay(20);
   await early.backups.stop();
   assert.equal(early.count(), 0);
-  const due = scheduled(1_000, 3);
-  await due.made(1);
+  const due = scheduleBackups(1_000, 3);
+  await due.waitForAttempt(1);
   await due.backups.stop();
   assert.equal(due.count(), 1);
 });
 
-test('a cluster writes whole snapshots of itself', async () => {
+test('a cluster with backupDir writes valid snapshots and reports them in its metrics', async () => {
   const cluster = await startCluster({
     dataDir: join(base, 'data'),
     backupDir: join(base, 'backups', 'deep'),
@@ -110,7 +108,7 @@ test('a cluster writes whole snapshots of itself', async () => {
   try {
     for (let at = 0; at < 100; at += 1) await cluster.client().put(`k${at}`, 'v');
     const saved = () => readdirSync(join(base, 'backups', 'deep')).filter(name => name.endsWith('.db'));
-    // Of two that are new, one has begun behind the last put.
+    // Of two new backups, one has started after the last put.
     const early = saved();
     while (saved().filter(name => !early.includes(name)).length < 2) await delay(20);
     // A file appears before it is counted, and a slow machine has written ten or more by now.
@@ -144,15 +142,15 @@ test('a cluster writes whole snapshots of itself', async () => {
   await restored.close();
 });
 
-test('settings that make no sense are refused with a word about what does', async () => {
-  const refused = (options: object, words: RegExp) =>
+test('startCluster rejects invalid backup options with a remedy', async () => {
+  const assertRejected = (options: object, expected: RegExp) =>
     assert.rejects(startCluster({ ...options, logLevel: 'silent' }), (error: Error) => {
       assert.ok(error instanceof StartError, error.stack);
-      assert.match(error.message, words);
+      assert.match(error.message, expected);
       return true;
     });
-  await refused({ backupIntervalMs: 60_000 }, /need a backupDir/);
-  await refused({ backupDir: base, backupIntervalMs: 10 }, /backupIntervalMs must be at least 1s/);
-  await refused({ backupDir: base, backupRetention: 0 }, /backupRetention must be an integer of at least 1/);
-  await refused({ backupDir: '/proc/nothing' }, /cannot write backups to \/proc\/nothing/);
+  await assertRejected({ backupIntervalMs: 60_000 }, /need a backupDir/);
+  await assertRejected({ backupDir: base, backupIntervalMs: 10 }, /backupIntervalMs must be at least 1s/);
+  await assertRejected({ backupDir: base, backupRetention: 0 }, /backupRetention must be an integer of at least 1/);
+  await assertRejected({ backupDir: '/proc/nothing' }, /cannot write backups to \/proc\/nothing/);
 });

@@ -1,6 +1,4 @@
-/**
- * What a closed cluster leaves behind in its process: threads for the next one, and nothing else.
- */
+/** A closed cluster leaves pooled threads in its process, and nothing else. */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync } from 'node:fs';
 import { test } from 'node:test';
@@ -12,7 +10,7 @@ import { type Cluster, startCluster } from 'kvorum';
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
-/** In a function of its own, whose variables are gone when it has returned. */
+/** A separate function, so that its variables are unreachable after it returns. */
 async function useCluster(): Promise<WeakRef<Cluster>> {
   const cluster = await startCluster({ logLevel: 'silent' });
   await cluster.client().put('k', 'v');
@@ -20,9 +18,9 @@ async function useCluster(): Promise<WeakRef<Cluster>> {
   return new WeakRef(cluster);
 }
 
-test('a closed cluster is freed, and its rings with it', async () => {
+test('a closed cluster and its rings are garbage-collected', async () => {
   const closed = await useCluster();
-  // What its sockets and threads still had to say comes in the next rounds of the event loop.
+  // The last events of its sockets and threads arrive in the next iterations of the event loop.
   for (let round = 0; round < 1_000 && closed.deref() !== undefined; round += 1) {
     await delay(20);
     collectGarbage();
@@ -30,7 +28,7 @@ test('a closed cluster is freed, and its rings with it', async () => {
   assert.equal(closed.deref(), undefined);
 });
 
-test('clusters one after the other use the same threads, and leave nothing to each other', async context => {
+test('consecutive clusters reuse their threads, share no data and leak no descriptors', async context => {
   let threads = 0;
   const count = (): void => {
     threads += 1;
@@ -43,10 +41,10 @@ test('clusters one after the other use the same threads, and leave nothing to ea
   for (let round = 0; round < 10; round += 1) {
     const cluster = await startCluster({ logLevel: 'silent' });
     const client = cluster.client();
-    assert.equal(await client.get('of the last one'), undefined);
-    const { revision } = await client.put('of the last one', 'value');
+    assert.equal(await client.get('previous'), undefined);
+    const { revision } = await client.put('previous', 'value');
     assert.equal(revision, 2);
-    // A thread whose member was killed is not used again.
+    // A thread whose member was killed is not reused.
     if (round === 1) await cluster.members.find(member => member !== cluster.leader())?.kill();
     await cluster.close();
     assert.equal(existsSync(cluster.dataDir), false);
@@ -56,6 +54,6 @@ test('clusters one after the other use the same threads, and leave nothing to ea
     }
   }
   assert.equal(threads, threadsBefore);
-  assert.ok(threadsBefore <= 4, `three, and one for that which was killed: ${threadsBefore}`);
+  assert.ok(threadsBefore <= 4, `three threads, plus one for the killed member: ${threadsBefore}`);
   assert.ok(descriptors() <= descriptorsBefore, `${descriptors()} descriptors, ${descriptorsBefore} before`);
 });

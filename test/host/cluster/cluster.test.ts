@@ -1,6 +1,4 @@
-/**
- * Clusters of real threads, through the library: what survives a restart, what a member's death does to the others.
- */
+/** Clusters with real threads, through the library: restarts, and the effect of a member's death on the others. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
@@ -22,7 +20,7 @@ async function isListening(endpoint: string): Promise<boolean> {
   });
 }
 
-test('a new cluster serves, and its ids are those etcd would compute', async t => {
+test('a new cluster has three members and a leader, and removes its temporary directory on close', async t => {
   const cluster = await startTestCluster(t);
   assert.equal(cluster.endpoints.length, 3);
   assert.equal(new Set(cluster.endpoints).size, 3);
@@ -36,7 +34,7 @@ test('a new cluster serves, and its ids are those etcd would compute', async t =
   assert.equal(existsSync(cluster.dataDir), false, 'ephemeral');
 });
 
-test('the client’s errors are etcd’s, by class, code and text', async t => {
+test("the in-process client rejects with etcd's error code and text, or with the signal's reason", async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   await assert.rejects(cluster.client().put('', 'v'), (error: Error) => {
     assert.ok(error instanceof EtcdError);
@@ -48,7 +46,7 @@ test('the client’s errors are etcd’s, by class, code and text', async t => {
   await assert.rejects(cluster.client().get('k', { signal }), /changed my mind/);
 });
 
-test('what was written before a close is there after it, at its revision', async t => {
+test('a write keeps its revision across a close and a restart', async t => {
   const base = temporaryDirectory(t);
   const dataDir = join(base, 'data');
   const first = await startTestCluster(t, { dataDir });
@@ -61,14 +59,14 @@ test('what was written before a close is there after it, at its revision', async
 });
 
 for (const members of [1, 2, 5]) {
-  test(`${members} members`, async t => {
+  test(`a cluster of ${members} members serves writes`, async t => {
     const cluster = await startTestCluster(t, { members });
     await cluster.client().put('k', 'v');
     assert.equal((await cluster.client().memberList()).length, members);
   });
 }
 
-test('a stopped member’s endpoint is closed; started again it catches up on the same endpoint', async t => {
+test('a stopped member closes its endpoint, and catches up on the same endpoint after start()', async t => {
   const cluster = await startTestCluster(t, {}, { compareHashes: true });
   const member = followerOf(cluster);
   const { endpoint } = member;
@@ -83,20 +81,20 @@ test('a stopped member’s endpoint is closed; started again it catches up on th
   assert.equal(health.status, 200, 'a linearizable read through the restarted member');
 });
 
-test('a killed leader is replaced, and nothing acknowledged is lost', async t => {
+test('a killed leader is replaced without losing an acknowledged write', async t => {
   const base = temporaryDirectory(t);
   const cluster = await startTestCluster(t, { dataDir: join(base, 'data') }, { compareHashes: true });
   for (let at = 0; at < 50; at++) await cluster.client().put(`k${at}`, 'v');
-  const former = cluster.leader() as ClusterMember;
-  await former.kill();
+  const previous = cluster.leader() as ClusterMember;
+  await previous.kill();
   await cluster.client().put('after', 'v');
-  assert.notEqual(cluster.leader(), former);
+  assert.notEqual(cluster.leader(), previous);
   assert.equal((await cluster.client().getAll({ prefix: 'k' })).kvs.length, 50);
-  await former.start();
-  assert.equal((await fetch(`${former.endpoint}/health`)).status, 200);
+  await previous.start();
+  assert.equal((await fetch(`${previous.endpoint}/health`)).status, 200);
 });
 
-test('every member can be taken down and brought back in turn', async t => {
+test('the cluster serves writes while each member in turn is killed and restarted', async t => {
   const cluster = await startTestCluster(t, {}, { compareHashes: true });
   for (const [at, member] of cluster.members.entries()) {
     await member.kill();
@@ -106,14 +104,14 @@ test('every member can be taken down and brought back in turn', async t => {
   assert.equal((await cluster.client().getAll({ prefix: 'while' })).kvs.length, 3);
 });
 
-test('close is idempotent and the cluster disposes itself', async t => {
+test('close() and asyncDispose are idempotent', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   await Promise.all([cluster.close(), cluster.close()]);
   await cluster[Symbol.asyncDispose]();
   await assert.rejects(cluster.client().get('k'), ClosedError);
 });
 
-test('a start that cannot work leaves nothing running', async t => {
+test('a failed start rejects with StartError and does not affect a running cluster', async t => {
   const base = temporaryDirectory(t);
   writeFileSync(join(base, 'file'), '');
   await assert.rejects(startCluster({ dataDir: join(base, 'file') }), StartError);
@@ -124,7 +122,7 @@ test('a start that cannot work leaves nothing running', async t => {
   await cluster.client().put('still', 'fine');
 });
 
-test('a member’s directory of another cluster is refused with the reason', async t => {
+test('startCluster rejects a member directory from another cluster', async t => {
   const base = temporaryDirectory(t);
   const a = await startTestCluster(t, { members: 1, dataDir: join(base, 'a'), token: 'a' });
   await a.close();
@@ -155,7 +153,7 @@ test('a member whose directory is lost does not start empty under its old id', a
   await assert.rejects(again.member('m2').start(), { code: 'KVORUM_MEMBER_DAMAGED' });
 });
 
-test('a closed cluster ends its clients’ watches, leases and waiting locks, and refuses what comes after', async t => {
+test("close() fails the clients' watches, leases, pending locks and later calls", async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   const client = cluster.client();
   const watch = client.watch('a');
@@ -165,20 +163,20 @@ test('a closed cluster ends its clients’ watches, leases and waiting locks, an
   const waiting = cluster.client().lock('jobs');
   const ended = Promise.all([
     assert.rejects(async () => {
-      for await (const _event of watch) assert.fail('nothing happened to a');
+      for await (const _event of watch) assert.fail('unexpected event');
     }, ClosedError),
     assert.rejects(waiting),
   ]);
   await cluster.close();
   await ended;
-  // Comes with the next renewal, if the process lives as long: a listener does not keep it alive.
+  // The loss is detected at the next renewal. A listener does not keep the process alive until then.
   const alive = setInterval(() => {}, 1_000);
   for (const { lost } of [lock, lease]) if (!lost.aborted) await once(lost, 'abort');
   clearInterval(alive);
   await assert.rejects(client.put('a', 'b'), ClosedError);
 });
 
-test('closing one client leaves the others alone', async t => {
+test('closing one client does not affect the others', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   const closed = cluster.client();
   const watch = closed.watch('a');

@@ -22,7 +22,7 @@ export async function stoppedCluster(options: ClusterOptions = {}): Promise<stri
   return dataDir;
 }
 
-/** Empties a write-ahead file of each of the members. */
+/** Empties a WAL file of each of the members. */
 export function damage(dataDir: string, ...names: string[]): void {
   for (const name of names) truncateSync(join(dataDir, name, 'wal-0'), 0);
 }

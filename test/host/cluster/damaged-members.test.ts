@@ -20,8 +20,8 @@ import { followerOf, leaderOf, startTestCluster, until } from '../../support/clu
 import { assertIntact, damage, newDirectory, previousFiles, stoppedCluster } from './damage.js';
 
 const DAMAGES: Readonly<Record<string, (dataDir: string) => void>> = {
-  'an empty write-ahead file': dataDir => damage(dataDir, 'm2'),
-  'a damaged stamp': dataDir => writeFileSync(join(dataDir, 'm2', 'stamp'), 'x'),
+  'an empty WAL file': dataDir => damage(dataDir, 'm2'),
+  'a damaged identity header': dataDir => writeFileSync(join(dataDir, 'm2', 'stamp'), 'x'),
   'a missing folder': dataDir => rmSync(join(dataDir, 'm2'), { recursive: true }),
   'a file in place of its folder': dataDir => {
     rmSync(join(dataDir, 'm2'), { recursive: true });
@@ -152,7 +152,7 @@ test('automatic restarts end when a member finds damage', async t => {
   const options = { dataDir: await stoppedCluster(), electionTimeoutMs: 10_000 };
   const cluster = await startTestCluster(t, options);
   const member = followerOf(cluster) as MemberSupervisor;
-  // The member dies of its disk, and the automatic restart finds the damage.
+  // The failed sync kills the member, and the automatic restart finds the damage.
   writeFileSync(join(options.dataDir, member.name, 'stamp'), '');
   member.disk({ failNextSync: true });
   await Promise.all([until(() => member.damage !== undefined), cluster.client().put('k', 'v')]);

@@ -1,4 +1,4 @@
-/** Faults start and stop when they are told to. */
+/** Injected faults take effect and are cleared when requested. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:http2';
@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { type ClusterMember, GrpcCode } from 'kvorum';
 import { Prng } from '../../../src/base/prng.js';
 import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
-import { call, clientFor } from '../maintenance/stage.js';
+import { call, clientFor } from '../maintenance/calls.js';
 
 /** Longer than any test may take, so a delay that does not end fails the test. */
 const FOREVER_MS = 2 ** 30;

@@ -1,4 +1,4 @@
-/** A member that comes back under load catches up in bounded turns: real threads, counted by the member itself. */
+/** A member that restarts under load catches up in bounded turns. Uses real threads and the member's own metrics. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { type ClusterMember, connect, startCluster } from 'kvorum';
 import { scrape } from '../../support/exposition.js';
 
-test('what a member missed is written in bounded pieces', async context => {
+test('a restarted member appends the entries that it missed in bounded batches', async context => {
   const directory = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
   context.after(() => rmSync(directory, { recursive: true, force: true }));
   const dataDir = join(directory, 'data');
@@ -22,12 +22,12 @@ test('what a member missed is written in bounded pieces', async context => {
     await Promise.all(Array.from({ length: 1_000 }, (_, at) => client.put(`key-${from + at}`, value)));
   }
   await follower.start();
-  const there = connect({ endpoints: [follower.endpoint] });
-  // A linearizable read: answered when the member has applied what the others have.
-  assert.equal((await there.get(`key-${missed - 1}`))?.value.length, value.length);
-  await there.close();
+  const followerClient = connect({ endpoints: [follower.endpoint] });
+  // A linearizable read completes when the member has caught up.
+  assert.equal((await followerClient.get(`key-${missed - 1}`))?.value.length, value.length);
+  await followerClient.close();
   const metrics = await scrape(follower.endpoint);
   const writes = (upTo: string): number => metrics.value(`kvorum_turn_entries_bucket{le="${upTo}"}`);
-  assert.ok(metrics.value('kvorum_turn_entries_sum') >= missed, 'they came as entries');
+  assert.ok(metrics.value('kvorum_turn_entries_sum') >= missed, 'the member caught up by log entries');
   assert.equal(writes('+Inf') - writes('4096'), 0, 'no write of more than 4096 entries');
 });

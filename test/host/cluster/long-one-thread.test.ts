@@ -1,14 +1,16 @@
-/** The tests of whole clusters once more, unchanged, with `threads: 'one'`. */
+/** Runs the cluster tests again, unchanged, with `threads: 'one'`. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
-const files = [
+const FILES = [
   ...['backups', 'long-catch-up', 'cluster', 'membership', 'partitions'].map(name => `host/cluster/${name}`),
   ...['checkpoints', 'clock', 'disks', 'fork'].map(name => `host/lab/${name}`),
   ...['auth/cluster', 'leases/leases', 'maintenance/maintenance', 'member/snapshots'].map(name => `host/${name}`),
-  ...['client/failover', 'client/lock', 'client/watch'],
+  'client/failover',
+  'client/lock',
+  'client/watch',
 ];
 
 const hooks = new URL('../../support/one-thread-hooks.js', import.meta.url).href;
@@ -17,7 +19,7 @@ const preload = `data:text/javascript,${encodeURIComponent(code)}`;
 // Without the variable the child reports as text, not to a runner.
 const { NODE_TEST_CONTEXT: _, SEEDS: __, ...env } = process.env;
 
-for (const name of files) {
+for (const name of FILES) {
   test(name, () => {
     const file = fileURLToPath(new URL(`../../${name}.test.js`, import.meta.url));
     const flags = ['--import', preload, '--test-reporter=spec', file];

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Mesh } from '../../../src/host/cluster/mesh.js';
 
-test('every two members share the two links of their pair, seen from both ends', () => {
+test('Mesh gives both members of a pair the same two links', () => {
   const mesh = new Mesh();
   const positions = [11n, 22n, 33n].map(id => mesh.join(id));
   assert.deepEqual(positions, [0, 1, 2]);
@@ -14,7 +14,7 @@ test('every two members share the two links of their pair, seen from both ends',
   assert.equal(fromFirst.doorbell, mesh.doorbell(2));
 });
 
-test('who leaves is nobody’s peer, and its position is never given again', () => {
+test("Mesh.leave removes the member's links, and its position is not reused", () => {
   const mesh = new Mesh();
   for (const id of [11n, 22n, 33n]) mesh.join(id);
   mesh.leave(1);

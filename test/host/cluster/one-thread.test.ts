@@ -1,4 +1,4 @@
-/** Members that share a thread end, fail and stand still one by one. long-one-thread.test.ts has everything else. */
+/** Members that share a thread stop, fail and pause independently. long-one-thread.test.ts covers the rest. */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, renameSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
@@ -12,7 +12,7 @@ process.on('worker', () => {
   threads += 1;
 });
 
-/** The files below a directory that this process has open; none where the system does not tell. */
+/** Returns the files below `directory` that this process has open; none without /proc. */
 async function openFiles(directory: string): Promise<string[]> {
   const table = '/proc/self/fd';
   const links = existsSync(table) ? readdirSync(table).map(name => join(table, name)) : [];
@@ -21,13 +21,13 @@ async function openFiles(directory: string): Promise<string[]> {
   return paths.filter(path => path.startsWith(directory));
 }
 
-async function assertAlike(cluster: Cluster): Promise<void> {
+async function assertEqualHashes(cluster: Cluster): Promise<void> {
   const hashes = await cluster.hashes();
   assert.equal(hashes.size, cluster.members.length);
   assert.equal(new Set(hashes.values()).size, 1);
 }
 
-test('one thread runs the members of a cluster, whatever befalls them, and then those of the next', async t => {
+test('one thread runs all members through kills, pauses and additions, and is reused by the next cluster', async t => {
   const dataDir = temporaryDirectory(t);
   const cluster = await startTestCluster(t, { threads: 'one', dataDir, strictReconfigCheck: false });
   const client = cluster.client();
@@ -43,7 +43,7 @@ test('one thread runs the members of a cluster, whatever befalls them, and then 
   await client.put('k', '3');
   paused.resume();
   await cluster.addMember();
-  await assertAlike(cluster);
+  await assertEqualHashes(cluster);
   await cluster.close();
   assert.deepEqual(await openFiles(dataDir), []);
   const next = await startTestCluster(t, { threads: 'one', dataDir });
@@ -51,7 +51,7 @@ test('one thread runs the members of a cluster, whatever befalls them, and then 
   assert.equal(threads, 1);
 });
 
-test('a member that dies of its disk, or cannot start, takes no other with it', async t => {
+test('a member that has a disk failure or cannot start does not affect others in its thread', async t => {
   const dataDir = temporaryDirectory(t);
   const cluster = await startTestCluster(t, { threads: 'one', dataDir, electionTimeoutMs: 10_000 });
   const [leader, follower] = [leaderOf(cluster), followerOf(cluster)];
@@ -65,10 +65,10 @@ test('a member that dies of its disk, or cannot start, takes no other with it', 
   assert.deepEqual(await openFiles(join(dataDir, follower.name)), []);
   renameSync(`${file}.away`, file);
   await follower.start();
-  await assertAlike(cluster);
+  await assertEqualHashes(cluster);
   assert.equal(cluster.leader(), leader);
 });
 
-test('another choice of threads is refused with a word', async () => {
+test('startCluster rejects an invalid threads option', async () => {
   await assert.rejects(startCluster({ threads: 1 as never }), { code: 'KVORUM_INVALID_OPTION' });
 });

@@ -1,46 +1,43 @@
-/**
- * Members of a running cluster that are cut off from each other, hear each other badly, or stand still: through the
- * library, with real threads.
- */
+/** Partitions, link faults and pauses in a running cluster, through the library and with real threads. */
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { type Cluster, type ClusterMember, connect, type EtcdClient, StartError } from 'kvorum';
 import { followerOf, leaderOf, startTestCluster, until } from '../../support/cluster.js';
 import { scrape } from '../../support/exposition.js';
-import { call, clientFor } from '../maintenance/stage.js';
+import { call, clientFor } from '../maintenance/calls.js';
 
 /** An isolated leader steps down soon. */
-const quick = { heartbeatIntervalMs: 50, electionTimeoutMs: 500 };
+const FAST_ELECTIONS = { heartbeatIntervalMs: 50, electionTimeoutMs: 500 };
 
-/** A client of one member alone. */
+/** Returns a client that only connects to one member. */
 function clientOf(t: TestContext, { endpoint }: ClusterMember): EtcdClient {
   const client = connect({ endpoints: [endpoint] });
   t.after(() => client.close());
   return client;
 }
 
-/** Resolves with the leader once it is another one. */
-async function leaderAfter(cluster: Cluster, former: ClusterMember): Promise<ClusterMember> {
-  await until(() => ![undefined, former].includes(cluster.leader()));
+/** Resolves with the leader once it differs from `previous`. */
+async function leaderAfter(cluster: Cluster, previous: ClusterMember): Promise<ClusterMember> {
+  await until(() => ![undefined, previous].includes(cluster.leader()));
   return leaderOf(cluster);
 }
 
-/** Every member's HashKV at the newest revision, once all have come so far. */
+/** Returns every member's HashKV at the newest revision, once all have reached it. */
 async function hashes(t: TestContext, { members }: Cluster): Promise<unknown[]> {
   const clients = await Promise.all(members.map(member => clientFor(t, member)));
   let revision = 0n;
-  // Who answered for the last write has it, and nobody has more.
+  // The member that acknowledged the last write has it, and no member has a later one.
   await until(async () => {
     const states = await Promise.all(clients.map(client => call(client, 'Maintenance/Status')));
     const revisions = states.map(({ header }) => (header as { revision: bigint }).revision);
     revision = revisions[0] as bigint;
-    return isOneValue(revisions);
+    return areAllEqual(revisions);
   });
-  const answers = await Promise.all(clients.map(client => call(client, 'Maintenance/HashKV', { revision })));
-  return answers.map(({ hash }) => hash);
+  const responses = await Promise.all(clients.map(client => call(client, 'Maintenance/HashKV', { revision })));
+  return responses.map(({ hash }) => hash);
 }
 
-function isOneValue(values: readonly unknown[]): boolean {
+function areAllEqual(values: readonly unknown[]): boolean {
   return new Set(values).size === 1;
 }
 
@@ -48,33 +45,33 @@ async function hasLeader(member: ClusterMember): Promise<boolean> {
   return (await scrape(member.endpoint)).value('etcd_server_has_leader') === 1;
 }
 
-// Two at a time: much of it is waiting for elections.
+// Two at a time, because the tests mostly wait for elections.
 describe('partitions and pauses', { concurrency: 2 }, () => {
-  test('a leader that is cut off steps down and reads nothing stale; the others go on; healed, all are alike', async t => {
-    const cluster = await startTestCluster(t, quick);
+  test('a partitioned leader steps down, serves no stale linearizable read, and converges after heal()', async t => {
+    const cluster = await startTestCluster(t, FAST_ELECTIONS);
     await cluster.client().put('k', 'old');
-    const former = leaderOf(cluster);
-    cluster.partition([former]);
-    const isolated = clientOf(t, former);
-    // It still believes that it leads; nobody confirms it.
+    const previous = leaderOf(cluster);
+    cluster.partition([previous]);
+    const isolated = clientOf(t, previous);
+    // It still believes that it leads, but no quorum confirms that.
     const timeoutMs = 1_500;
     const failed = Promise.all([
       assert.rejects(isolated.get('k', { timeoutMs })),
       assert.rejects(isolated.put('lost', 'v', { timeoutMs })),
     ]);
-    await leaderAfter(cluster, former);
+    await leaderAfter(cluster, previous);
     await cluster.client().put('k', 'new');
-    await until(async () => !(await hasLeader(former)));
-    assert.equal((await isolated.get('k', { serializable: true }))?.value, 'old', 'what it has');
+    await until(async () => !(await hasLeader(previous)));
+    assert.equal((await isolated.get('k', { serializable: true }))?.value, 'old', 'its local state');
     await failed;
     cluster.heal();
     assert.equal((await isolated.get('k'))?.value, 'new');
     assert.equal(await isolated.get('lost'), undefined);
-    assert.ok(isOneValue(await hashes(t, cluster)));
+    assert.ok(areAllEqual(await hashes(t, cluster)));
   });
 
-  test('without a part that has a quorum nobody leads; one partition takes the place of another', async t => {
-    const cluster = await startTestCluster(t, quick);
+  test('there is no leader unless a group has a quorum, and a partition replaces the previous one', async t => {
+    const cluster = await startTestCluster(t, FAST_ELECTIONS);
     const [a, b, c] = cluster.members as [ClusterMember, ClusterMember, ClusterMember];
     cluster.partition([a], [b]);
     await until(() => cluster.leader() === undefined);
@@ -85,11 +82,11 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
     await until(async () => (await hasLeader(a)) && !(await hasLeader(c)));
     cluster.heal();
     await until(() => hasLeader(c));
-    assert.ok(isOneValue(await hashes(t, cluster)));
+    assert.ok(areAllEqual(await hashes(t, cluster)));
   });
 
-  test('who is added while the cluster is cut in two is on the side of those who are in no group', async t => {
-    const cluster = await startTestCluster(t, { ...quick, strictReconfigCheck: false });
+  test('a member that is added during a partition joins the unlisted members', async t => {
+    const cluster = await startTestCluster(t, { ...FAST_ELECTIONS, strictReconfigCheck: false });
     const cut = followerOf(cluster);
     cluster.partition([cut]);
     const added = await cluster.addMember();
@@ -97,18 +94,18 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
     assert.equal((await clientOf(t, added).get('k'))?.value, 'v');
     assert.equal(await clientOf(t, cut).get('k', { serializable: true }), undefined);
     cluster.heal();
-    assert.ok(isOneValue(await hashes(t, cluster)));
+    assert.ok(areAllEqual(await hashes(t, cluster)));
   });
 
-  test('a way can be cut, slow or lossy in one direction; what is no fault is refused', async t => {
-    const cluster = await startTestCluster(t, quick);
+  test('setLinkFaults cuts, delays or drops messages in one direction, and rejects invalid faults', async t => {
+    const cluster = await startTestCluster(t, FAST_ELECTIONS);
     const leader = leaderOf(cluster);
     const follower = followerOf(cluster);
     const client = clientOf(t, follower);
     cluster.setLinkFaults(leader, follower, { cut: true });
     await cluster.client().put('k', 'v');
     assert.equal(await client.get('k', { serializable: true }), undefined);
-    assert.equal(cluster.leader(), leader, 'a member that is deaf deposes nobody');
+    assert.equal(cluster.leader(), leader, 'a member that receives nothing does not depose the leader');
     cluster.setLinkFaults(leader, follower, { dropRate: 0.3, duplicateRate: 0.2, reorderRate: 0.2 });
     await Promise.all(Array.from({ length: 200 }, (_, at) => cluster.client().put(`k${at}`, 'v')));
     await until(
@@ -116,11 +113,11 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
     );
     const delayMs = 150;
     cluster.setLinkFaults(leader, follower, { minDelayMs: delayMs });
-    const askedMs = performance.now();
+    const startMs = performance.now();
     await client.get('k');
-    assert.ok(performance.now() - askedMs >= delayMs, 'the leader’s word came late');
+    assert.ok(performance.now() - startMs >= delayMs, 'the read index was delayed');
     cluster.heal();
-    assert.ok(isOneValue(await hashes(t, cluster)));
+    assert.ok(areAllEqual(await hashes(t, cluster)));
 
     assert.throws(() => cluster.setLinkFaults(leader, leader, {}), StartError);
     assert.throws(() => cluster.setLinkFaults(leader, follower, { drop: 10 } as object), /did you mean dropRate\?$/);
@@ -129,51 +126,51 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
       code: 'KVORUM_INVALID_OPTION',
     });
     assert.throws(() => cluster.partition([leader], [leader]), { code: 'KVORUM_INVALID_ARGUMENT' });
-    const { members: strangers } = await startTestCluster(t, { members: 1 });
-    assert.throws(() => cluster.partition(strangers), { code: 'KVORUM_UNKNOWN_MEMBER' });
+    const { members: foreignMembers } = await startTestCluster(t, { members: 1 });
+    assert.throws(() => cluster.partition(foreignMembers), { code: 'KVORUM_UNKNOWN_MEMBER' });
   });
 
-  test('a paused member waits, the others go on; resumed it has everything', async t => {
-    const cluster = await startTestCluster(t, quick);
+  test('a paused member holds its requests while the others serve, and catches up after resume()', async t => {
+    const cluster = await startTestCluster(t, FAST_ELECTIONS);
     const paused = followerOf(cluster);
     const client = clientOf(t, paused);
     await paused.pause();
     await paused.pause();
     assert.deepEqual([paused.paused, paused.running], [true, true]);
-    let isAnswered = false;
+    let hasResponded = false;
     const read = client.get('k').finally(() => {
-      isAnswered = true;
+      hasResponded = true;
     });
     for (let at = 0; at < 50; at += 1) await cluster.client().put('k', String(at));
-    assert.equal(isAnswered, false);
+    assert.equal(hasResponded, false);
     paused.resume();
     assert.equal((await read)?.value, '49');
     assert.equal(paused.paused, false);
-    assert.ok(isOneValue(await hashes(t, cluster)));
+    assert.ok(areAllEqual(await hashes(t, cluster)));
   });
 
-  test('a paused leader is replaced; resumed it follows, and knows that a lease ran out meanwhile', async t => {
-    const cluster = await startTestCluster(t, quick);
-    const former = leaderOf(cluster);
+  test('a paused leader is replaced, and after resume() follows and sees that a lease has expired', async t => {
+    const cluster = await startTestCluster(t, FAST_ELECTIONS);
+    const previous = leaderOf(cluster);
     const client = cluster.client();
     const { id } = await client.leaseGrant({ ttlSeconds: 1 });
     await client.put('leased', 'v', { lease: id });
     await client.put('k', 'old');
-    await former.pause();
-    const next = await leaderAfter(cluster, former);
+    await previous.pause();
+    const next = await leaderAfter(cluster, previous);
     await client.put('k', 'new');
     await until(async () => (await clientOf(t, next).get('leased')) === undefined);
-    former.resume();
-    const resumed = clientOf(t, former);
+    previous.resume();
+    const resumed = clientOf(t, previous);
     assert.equal((await resumed.get('k'))?.value, 'new', 'linearizable');
     assert.equal(await resumed.get('leased', { serializable: true }), undefined);
     assert.equal(await resumed.leaseTimeToLive(id), undefined);
-    assert.equal((await scrape(former.endpoint)).value('etcd_server_is_leader'), 0);
-    assert.ok(isOneValue(await hashes(t, cluster)));
+    assert.equal((await scrape(previous.endpoint)).value('etcd_server_is_leader'), 0);
+    assert.ok(areAllEqual(await hashes(t, cluster)));
   });
 
-  test('a paused member can be stopped, killed, removed and closed; one that is down cannot be paused', async t => {
-    const cluster = await startTestCluster(t, { ...quick, strictReconfigCheck: false });
+  test('a paused member can be stopped, killed, removed and closed; a stopped one cannot be paused', async t => {
+    const cluster = await startTestCluster(t, { ...FAST_ELECTIONS, strictReconfigCheck: false });
     const [leader, follower] = [leaderOf(cluster), followerOf(cluster)];
     await follower.pause();
     await follower.kill();

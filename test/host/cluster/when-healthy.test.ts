@@ -5,7 +5,7 @@ import { retryUntilHealthy } from '../../../src/host/cluster/when-healthy.js';
 import { GrpcCode } from '../../../src/wire/errors.js';
 
 const unhealthy = new EtcdError(GrpcCode.Unavailable, 'etcdserver: unhealthy cluster');
-const late = new EtcdError(GrpcCode.DeadlineExceeded, 'context deadline exceeded');
+const timeout = new EtcdError(GrpcCode.DeadlineExceeded, 'context deadline exceeded');
 
 /** A change that fails with each of `errors` in turn, and is then accepted. */
 function attempts(errors: Error[], deadlineMs = Number.POSITIVE_INFINITY): Promise<string> {
@@ -15,14 +15,14 @@ function attempts(errors: Error[], deadlineMs = Number.POSITIVE_INFINITY): Promi
   });
 }
 
-test('a refusal that passes is tried again until the deadline, and nothing else is', async () => {
+test('retryUntilHealthy retries only transient errors, until the deadline', async () => {
   assert.equal(await attempts([unhealthy, unhealthy]), 'accepted');
   await assert.rejects(attempts([unhealthy], 0), unhealthy);
-  await assert.rejects(attempts([late]), late);
+  await assert.rejects(attempts([timeout]), timeout);
 });
 
-test('a last attempt that runs out of time still says why the others were refused', async () => {
-  await assert.rejects(attempts([unhealthy, late]), {
+test('a timeout of the last attempt includes the reason why earlier ones were rejected', async () => {
+  await assert.rejects(attempts([unhealthy, timeout]), {
     code: GrpcCode.DeadlineExceeded,
     message: 'context deadline exceeded; until then: etcdserver: unhealthy cluster',
   });

@@ -22,7 +22,7 @@ const description = {
   complete: false,
 };
 
-test('a founded directory tells its cluster again', () => {
+test('a recorded description is read back after the directory is reopened', () => {
   const directory = DataDirectory.open(join(base, 'data'), { ephemeral: false });
   assert.equal(directory.describe(), undefined);
   directory.record(description);
@@ -32,7 +32,7 @@ test('a founded directory tells its cluster again', () => {
   again.close();
 });
 
-test('a second host is refused while the first lives', () => {
+test('DataDirectory.open rejects a directory that is locked', () => {
   const directory = DataDirectory.open(base, { ephemeral: false });
   assert.throws(
     () => DataDirectory.open(base, { ephemeral: false }),
@@ -46,7 +46,7 @@ test('a second host is refused while the first lives', () => {
   assert.deepEqual(readdirSync(base), []);
 });
 
-test('the lock of a dead process is taken over, that of a reused process id too', async () => {
+test('a stale lock is taken over if its process is dead or its process id was reused', async () => {
   const child = spawn(process.execPath, ['-e', '']);
   await once(child, 'exit');
   writeFileSync(join(base, 'lock'), `${child.pid} 12345\n`);
@@ -55,7 +55,7 @@ test('the lock of a dead process is taken over, that of a reused process id too'
   if (existsSync('/proc/self/stat')) DataDirectory.open(base, { ephemeral: false }).close();
 });
 
-test('a newer format and a damaged description are refused with the reason', () => {
+test('describe() rejects a newer format and a damaged description', () => {
   writeFileSync(join(base, 'cluster.json'), JSON.stringify({ formatVersion: 99 }));
   const directory = DataDirectory.open(base, { ephemeral: false });
   assert.throws(() => directory.describe(), { code: 'KVORUM_DATA_DIR_MISMATCH' });
@@ -64,7 +64,7 @@ test('a newer format and a damaged description are refused with the reason', () 
   directory.close();
 });
 
-test('an ephemeral directory goes with its host', () => {
+test('an ephemeral directory is removed on close', () => {
   const path = join(base, 'ephemeral');
   const directory = DataDirectory.open(path, { ephemeral: true });
   directory.record(description);
@@ -72,12 +72,12 @@ test('an ephemeral directory goes with its host', () => {
   assert.equal(existsSync(path), false);
 });
 
-test('a path that cannot be a directory is refused', () => {
+test('DataDirectory.open rejects a path that cannot be a directory', () => {
   writeFileSync(join(base, 'file'), '');
   assert.throws(() => DataDirectory.open(join(base, 'file', 'x'), { ephemeral: false }), StartError);
 });
 
-test('the description is synced before it gets its name', t => {
+test('the description is synced before it is renamed', t => {
   const path = join(base, 'data');
   const directory = DataDirectory.open(path, { ephemeral: false });
   const synced: string[] = [];

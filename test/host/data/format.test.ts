@@ -1,6 +1,6 @@
 /**
- * Data of the first release, and of releases to come. The file beside this one holds a data directory that commit 290981f
- * wrote (each file's bytes in base64): three members, killed while they served.
+ * Compatibility with data of the first release and of future releases. format-1.json.gz holds a data directory in
+ * format 1 (each file's bytes in base64): three members that were killed while serving.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -24,8 +24,8 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-/** Every file with its bytes and the time of its last change. */
-function everything(): Map<string, string> {
+/** Returns the modification time and content of every file. */
+function readAllFiles(): Map<string, string> {
   const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
   const files = names.filter(name => statSync(join(directory, name)).isFile());
   return new Map(
@@ -36,12 +36,12 @@ function everything(): Map<string, string> {
   );
 }
 
-function restamp(member: string, change: Partial<Stamp>): void {
+function rewriteStamp(member: string, change: Partial<Stamp>): void {
   const file = join(directory, member, 'stamp');
   writeFileSync(file, encodeStamp({ ...(decodeStamp(readFileSync(file), file) as Stamp), ...change }));
 }
 
-test('a data directory of the first release opens whole, and stays one', async () => {
+test('a data directory of the first release opens with all data, and keeps its layout and format', async () => {
   const layout = readdirSync(directory, { recursive: true }).sort();
   for (let start = 1; start <= 2; start += 1) {
     await using cluster = await startCluster({ members: 3, dataDir: directory });
@@ -69,22 +69,22 @@ test('a data directory of the first release opens whole, and stays one', async (
 });
 
 test('a newer format in one member rejects the start before any member is written to', async () => {
-  restamp('m3', { formatVersion: 2 });
-  const before = everything();
+  rewriteStamp('m3', { formatVersion: 2 });
+  const before = readAllFiles();
   await assert.rejects(startCluster({ members: 3, dataDir: directory }), {
     code: 'KVORUM_DATA_DIR_MISMATCH',
     message: /m3 was written in format 2, newer than format 1 of this version: use the version that/,
   });
-  assert.deepEqual(everything(), before);
+  assert.deepEqual(readAllFiles(), before);
 });
 
-test('the stamp of another member keeps only that member down', async () => {
-  restamp('m3', { memberId: 5n });
+test('the identity header of another member keeps only that member down', async () => {
+  rewriteStamp('m3', { memberId: 5n });
   await using cluster = await startCluster({ members: 3, dataDir: directory, logLevel: 'silent' });
   assert.match(cluster.member('m3').damage ?? '', /m3 belongs to member 5, not to member 628170c800dbcee/);
 });
 
-test('before older files are migrated, the directory refuses releases that only know the older format', () => {
+test('upgradeFormatVersion records the current format before older files are migrated', () => {
   const file = join(directory, 'cluster.json');
   writeFileSync(file, readFileSync(file, 'utf8').replace('"formatVersion": 1', '"formatVersion": 0'));
   const opened = DataDirectory.open(directory, { ephemeral: false });

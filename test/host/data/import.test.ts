@@ -30,7 +30,7 @@ function restored(name: string, file = snapshot): string {
   return join(root, name);
 }
 
-test('the WAL parser accepts the records of a restore, and rejects any changed, missing or further record', () => {
+test('the WAL parser accepts the records of a restore, and rejects any changed, missing or extra record', () => {
   const { clusterId, id, name, peerUrls } = RESTORED;
   assert.deepEqual(parseRestoredWal(RESTORED_WAL), { clusterId, memberId: id, members: [{ id, name, peerUrls }] });
   for (let length = 0; length < RESTORED_WAL.length - 2; length++) {
@@ -97,7 +97,7 @@ test('an import keeps the revision and the compaction of --bump-revision with --
   assert.equal((await client.put('next', '')).revision, 1_003);
 });
 
-test('a restore with a further WAL record or file is left unchanged', async () => {
+test('a restore with an extra WAL record or file is left unchanged', async () => {
   const appended = restored('appended');
   writeFileSync(join(appended, WAL_PATH), Buffer.concat([RESTORED_WAL, RESTORED_WAL.subarray(-24)]));
   const opened = restored('opened');

@@ -1,6 +1,6 @@
 /**
- * Who may use a data directory, with real processes that are killed. A process in another container is one whose lock
- * names a process id that leads nowhere here, or to somebody else.
+ * The data directory lock, with real processes that are killed. A process in another container is simulated by a lock
+ * whose process id is unused here or belongs to another process.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -25,8 +25,8 @@ afterEach(async () => {
   rmSync(base, { recursive: true, force: true });
 });
 
-/** A process that has opened the directory and keeps it. */
-async function owner(path: string, ephemeral = false): Promise<ChildProcess> {
+/** Starts a process that opens the directory and keeps it locked. */
+async function startOwner(path: string, ephemeral = false): Promise<ChildProcess> {
   const program = `
     const { DataDirectory } = await import(${JSON.stringify(module)});
     DataDirectory.open(${JSON.stringify(path)}, { ephemeral: ${ephemeral} });
@@ -47,7 +47,7 @@ async function kill(child: ChildProcess): Promise<void> {
   await once(child, 'exit');
 }
 
-async function endedProcessId(): Promise<number> {
+async function exitedProcessId(): Promise<number> {
   const child = spawn(process.execPath, ['--version'], { stdio: 'ignore' });
   await once(child, 'exit');
   return child.pid as number;
@@ -56,9 +56,9 @@ async function endedProcessId(): Promise<number> {
 const open = (): DataDirectory => DataDirectory.open(base, { ephemeral: false });
 const lock = (): string => join(base, 'lock');
 
-test('a living owner is respected though its process id means nothing here', async () => {
-  const other = await owner(base);
-  const written = `${await endedProcessId()} 1 3f2a9c\n`;
+test('the lock of a running owner holds even if its process id is unknown here', async () => {
+  const other = await startOwner(base);
+  const written = `${await exitedProcessId()} 1 3f2a9c\n`;
   writeFileSync(lock(), written);
   assert.throws(open, /^StartError: data directory .* is in use by process \d+ of host 3f2a9c; stop that kvorum or/);
   assert.equal(readFileSync(lock(), 'utf8'), written);
@@ -67,7 +67,7 @@ test('a living owner is respected though its process id means nothing here', asy
   assert.deepEqual(readdirSync(base), []);
 });
 
-test('a killed owner is forgotten though its process id is now that of the next one, as in a container', async () => {
+test("a stale lock is taken over even if it has this process's id, as in a container", async () => {
   const directory = open();
   const written = readFileSync(lock(), 'utf8');
   directory.close();
@@ -76,8 +76,8 @@ test('a killed owner is forgotten though its process id is now that of the next 
   open().close();
 });
 
-test("an older kvorum's lock holds while its process lives, and no longer", async () => {
-  const other = await owner(join(base, 'elsewhere'));
+test("an older kvorum's lock holds until its process exits", async () => {
+  const other = await startOwner(join(base, 'elsewhere'));
   rmSync(join(base, 'elsewhere'), { recursive: true });
   writeFileSync(lock(), `${other.pid} \n`);
   assert.throws(open, new RegExp(`in use by process ${other.pid};`));
@@ -86,7 +86,7 @@ test("an older kvorum's lock holds while its process lives, and no longer", asyn
   open().close();
 });
 
-test("nobody removes somebody else's lock", () => {
+test('close() does not remove a lock file that another process has created', () => {
   const directory = open();
   renameSync(lock(), `${lock()}.away`);
   writeFileSync(lock(), '1 1\n');
@@ -94,7 +94,7 @@ test("nobody removes somebody else's lock", () => {
   assert.equal(readFileSync(lock(), 'utf8'), '1 1\n');
 });
 
-test('where the file system knows no locks the process id decides, and the operator is told', async t => {
+test('without flock support the process id decides, and the directory has a warning', async t => {
   t.mock.method(koffi, 'load', () => ({ func: () => () => -1 }));
   t.mock.method(koffi, 'errno', () => koffi.os.errno.ENOLCK);
   const directory = open();

@@ -15,7 +15,7 @@ import { ownDirectory } from '../../support/server-process.js';
 
 const DAMAGED = 'm2';
 const SECTOR_BYTES = 512;
-/** Enough records for an index image. */
+/** Enough records for an index snapshot. */
 const KEYS_PER_PHASE = 5_100;
 /** Part of a value that the second phase writes. Damage to it only shows when the record is read. */
 const MARKER = 'value-7650-';
@@ -132,7 +132,7 @@ function cellsOfFolder(path: string, olderFolder: string | undefined): Cell[] {
   return [...cells, { path, damage: 'older copy', apply: replace }];
 }
 
-/** Returns a path without the parts that change with time: the generation of a state and the checksum of an image. */
+/** Returns a path without its variable parts: the generation of a state and the checksum of an index snapshot. */
 function roleOf(path: string): string {
   return path.replace(/state-\d+/, 'state-N').replace(/index-\w+$/, 'index-X');
 }

@@ -1,4 +1,4 @@
-/** What killed processes leave in the directory for temporary files, and what the next process makes of it. */
+/** The cleanup of temporary directories that killed processes have left. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,8 +10,8 @@ import { sweepTemporaryDirectories } from '../../../src/host/data/temporary.js';
 
 const modules = new URL('../../../src/host/data/', import.meta.url).href;
 
-/** A process that has made a directory with something in it and keeps it. `name`: undefined for a temporary one. */
-async function owner(name?: string): Promise<{ readonly child: ChildProcess; readonly path: string }> {
+/** Starts a process that creates, fills and locks a directory. Without `name`, the directory is temporary. */
+async function startOwner(name?: string): Promise<{ readonly child: ChildProcess; readonly path: string }> {
   const program = `
     import { tmpdir } from 'node:os';
     import { mkdirSync } from 'node:fs';
@@ -34,26 +34,26 @@ async function kill(child: ChildProcess): Promise<void> {
   await once(child, 'exit');
 }
 
-test('the next start removes what killed processes left, and nothing else', async t => {
-  const former = process.env.TMPDIR;
+test('sweepTemporaryDirectories removes only the temporary directories of killed processes', async t => {
+  const previous = process.env.TMPDIR;
   const base = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
   process.env.TMPDIR = base;
   t.after(() => {
-    if (former === undefined) delete process.env.TMPDIR;
-    else process.env.TMPDIR = former;
+    if (previous === undefined) delete process.env.TMPDIR;
+    else process.env.TMPDIR = previous;
     rmSync(base, { recursive: true, force: true });
   });
-  const living = await owner();
-  t.after(() => kill(living.child));
-  const killed = [await owner(), await owner()];
-  const kept = await owner('kvorum-data');
-  for (const { child } of [...killed, kept]) await kill(child);
+  const running = await startOwner();
+  t.after(() => kill(running.child));
+  const killed = [await startOwner(), await startOwner()];
+  const permanent = await startOwner('kvorum-data');
+  for (const { child } of [...killed, permanent]) await kill(child);
   mkdirSync(join(base, 'kvorum-of-a-user'));
   writeFileSync(join(base, 'kvorum-notes.txt'), 'mine');
   assert.equal(readdirSync(base).length, 6);
 
   await sweepTemporaryDirectories();
   for (const { path } of killed) assert.equal(existsSync(path), false, path);
-  for (const { path } of [living, kept]) assert.ok(existsSync(join(path, 'm1/log')), path);
+  for (const { path } of [running, permanent]) assert.ok(existsSync(join(path, 'm1/log')), path);
   assert.equal(readdirSync(base).length, 4);
 });

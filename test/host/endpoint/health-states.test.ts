@@ -8,7 +8,7 @@ import { type ClusterMember, connect } from 'kvorum';
 import { decode, encode } from '../../../src/wire/schema.js';
 import { followerOf, leaderOf, startTestCluster, until } from '../../support/cluster.js';
 import { scrape } from '../../support/exposition.js';
-import { call, clientFor, idOf } from '../maintenance/stage.js';
+import { call, clientFor, idOf } from '../maintenance/calls.js';
 
 const HEALTHY = '200 {"health":"true","reason":""}';
 const NO_LEADER = '503 {"health":"false","reason":"RAFT NO LEADER"}\n';

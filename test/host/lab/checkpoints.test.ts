@@ -1,18 +1,18 @@
 /**
- * Checkpoints of real clusters: everything is as it was, on every member, whatever happened to members in between; and
- * whoever watched hears that it is so.
+ * Checkpoints of real clusters: a restore returns every member to the saved state, whatever faults occurred in between,
+ * and watchers are notified.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type Cluster, type ClusterMember, CompactedError, connect, type EtcdClient, StartError } from 'kvorum';
 import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
-import { call, clientFor } from '../maintenance/stage.js';
+import { call, clientFor } from '../maintenance/calls.js';
 
-const quick = { heartbeatIntervalMs: 50, electionTimeoutMs: 500, bcryptCost: 4 };
+const FAST_OPTIONS = { heartbeatIntervalMs: 50, electionTimeoutMs: 500, bcryptCost: 4 };
 
-/** What clients can see of a state: keys with all their revisions, leases, users, roles, alarms. */
-async function sight(client: EtcdClient): Promise<unknown> {
+/** Reads the state that clients can see: keys with their revisions, leases, users, roles, alarms. */
+async function readState(client: EtcdClient): Promise<unknown> {
   const { kvs, revision } = await client.getAll({ prefix: '' });
   const leases = (await client.leases()).sort();
   const users = await Promise.all((await client.user.list()).map(async name => [name, await client.user.get(name)]));
@@ -20,7 +20,7 @@ async function sight(client: EtcdClient): Promise<unknown> {
   return { kvs, revision, leases, users, roles: await client.role.list(), errors };
 }
 
-/** The members' HashKV at a revision, each told once. */
+/** Returns the distinct HashKV values of the members at a revision. */
 async function hashesOf(t: TestContext, { members }: Cluster, revision: number): Promise<unknown[]> {
   const hashes = members.map(async member => {
     const { hash } = await call(await clientFor(t, member), 'Maintenance/HashKV', { revision: BigInt(revision) });
@@ -29,8 +29,8 @@ async function hashesOf(t: TestContext, { members }: Cluster, revision: number):
   return [...new Set(await Promise.all(hashes))];
 }
 
-/** Everything that a test may leave behind. */
-async function makeAMess(client: EtcdClient): Promise<void> {
+/** Makes every kind of change that a test may leave behind. */
+async function changeEverything(client: EtcdClient): Promise<void> {
   for (let at = 0; at < 20; at += 1) await client.put(`mess/${at}`, 'x'.repeat(at));
   await client.put('kept', 'changed');
   await client.delete('deleted');
@@ -43,7 +43,7 @@ async function makeAMess(client: EtcdClient): Promise<void> {
   await client.role.add('other');
 }
 
-async function furnish(client: EtcdClient): Promise<void> {
+async function populate(client: EtcdClient): Promise<void> {
   await client.put('kept', 'first');
   await client.put('kept', 'second');
   await client.put('gone', 'x');
@@ -56,25 +56,29 @@ async function furnish(client: EtcdClient): Promise<void> {
   await client.user.grantRole('ann', 'reader');
 }
 
-test('keys, revisions, leases, users and roles are as they were, on every member, as often as is wanted', async t => {
+test('restore() repeatedly returns keys, revisions, leases, users and roles to the checkpoint on every member', async t => {
   const cluster = await startTestCluster(t, { bcryptCost: 4 });
   const client = cluster.client();
-  await furnish(client);
-  const before = await sight(client);
+  await populate(client);
+  const before = await readState(client);
   const checkpoint = await cluster.checkpoint();
   const file = join(temporaryDirectory(t), 'snapshot.db');
-  assert.equal((await cluster.snapshot(file)).revision, checkpoint.revision, 'a snapshot file knows nothing of it');
+  assert.equal(
+    (await cluster.snapshot(file)).revision,
+    checkpoint.revision,
+    'a checkpoint does not change the revision',
+  );
   const hashes = await hashesOf(t, cluster, checkpoint.revision);
   assert.equal(hashes.length, 1);
   for (let round = 0; round < 2; round += 1) {
-    await makeAMess(client);
-    // A compaction is answered and obeyed, but nothing is lost by it.
+    await changeEverything(client);
+    // A compaction succeeds and takes effect, but the checkpoint loses nothing.
     const { revision } = await client.put('last', 'word');
     if (round > 0) await client.compact(revision - 2, { physical: true });
     await checkpoint.restore();
-    assert.deepEqual(await sight(client), before);
+    assert.deepEqual(await readState(client), before);
     assert.deepEqual(await hashesOf(t, cluster, checkpoint.revision), hashes);
-    assert.equal((await client.get('kept', { revision: 2 }))?.value, 'first', 'history is there');
+    assert.equal((await client.get('kept', { revision: 2 }))?.value, 'first', 'the history is restored');
     assert.deepEqual((await client.leaseTimeToLive({ id: 77n }, { keys: true }))?.keys, ['leased']);
   }
   const { revision } = await client.put('kept', 'third');
@@ -82,7 +86,7 @@ test('keys, revisions, leases, users and roles are as they were, on every member
   assert.equal((await client.get('kept'))?.version, 3);
 });
 
-test('one in another: restoring the outer one ends the inner one, which says so; a released one is gone', async t => {
+test('restoring an earlier checkpoint releases later ones, and a released one cannot be restored', async t => {
   const cluster = await startTestCluster(t);
   const client = cluster.client();
   await client.put('k', 'outer');
@@ -94,15 +98,15 @@ test('one in another: restoring the outer one ends the inner one, which says so;
   assert.equal((await client.get('k'))?.value, 'inner');
   await outer.restore();
   assert.equal((await client.get('k'))?.value, 'outer');
-  const isGone = (error: unknown): boolean =>
+  const isReleased = (error: unknown): boolean =>
     error instanceof StartError && error.code === 'KVORUM_CHECKPOINT_RELEASED';
-  await assert.rejects(inner.restore(), isGone);
+  await assert.rejects(inner.restore(), isReleased);
   await outer.release();
-  await assert.rejects(outer.restore(), isGone);
+  await assert.rejects(outer.restore(), isReleased);
 });
 
-test('leases have the time that they had left, whoever leads, and when every member has been restarted since', async t => {
-  const cluster = await startTestCluster(t, quick);
+test('restore() returns leases to their remaining TTL, even after every member has restarted', async t => {
+  const cluster = await startTestCluster(t, FAST_OPTIONS);
   const client = cluster.client();
   const { id } = await client.leaseGrant({ ttlSeconds: 100_000 });
   await cluster.advance({ seconds: 90_000 });
@@ -118,9 +122,9 @@ test('leases have the time that they had left, whoever leads, and when every mem
   }
 });
 
-test('compactions remove what they left for a checkpoint once that is released, or its process is gone', async t => {
+test('compacted space is freed once the checkpoint is released or its cluster has restarted', async t => {
   const dataDir = temporaryDirectory(t);
-  const bytesOf = async (cluster: Cluster) => (await cluster.client().status()).dbSizeInUseBytes;
+  const bytesInUse = async (cluster: Cluster) => (await cluster.client().status()).dbSizeInUseBytes;
   const fill = async (client: EtcdClient) => {
     const value = 'x'.repeat(50_000);
     for (let round = 0; round < 40; round += 1) await client.put('k', value);
@@ -129,51 +133,51 @@ test('compactions remove what they left for a checkpoint once that is released, 
   const first = await startTestCluster(t, { dataDir, members: 1 });
   const kept = await first.checkpoint();
   await first.client().compact(await fill(first.client()), { physical: true });
-  assert.ok((await bytesOf(first)) > 1_500_000, 'all values are there');
+  assert.ok((await bytesInUse(first)) > 1_500_000, 'the checkpoint retains all values');
   await kept.release();
-  await until(async () => (await bytesOf(first)) < 1_000_000);
+  await until(async () => (await bytesInUse(first)) < 1_000_000);
   await first.checkpoint();
   await first.client().compact(await fill(first.client()), { physical: true });
   await first.close();
   const second = await startTestCluster(t, { dataDir, members: 1 });
-  await until(async () => (await bytesOf(second)) < 1_000_000);
+  await until(async () => (await bytesInUse(second)) < 1_000_000);
   assert.equal((await second.client().get('k'))?.value, 'small');
 });
 
-test('watches are canceled with the revision from which they may go on, that of a client that was away, too', async t => {
+test('restore() cancels watches with the revision to resume from, also at a member that was down', async t => {
   const cluster = await startTestCluster(t);
   const client = cluster.client();
   await client.put('k', '1');
   const checkpoint = await cluster.checkpoint();
-  const awayFrom = followerOf(cluster);
+  const stoppedMember = followerOf(cluster);
   const watches = cluster.members
-    .filter(member => member !== awayFrom)
+    .filter(member => member !== stoppedMember)
     .map(({ endpoint }) => {
       const remote = connect({ endpoints: [endpoint] });
       t.after(() => remote.close());
       return remote.watch('k');
     });
   await Promise.all(watches.map(watch => watch.created));
-  const away = cluster
-    .client({ member: awayFrom })
+  const stoppedWatch = cluster
+    .client({ member: stoppedMember })
     .watch('k', { startRevision: checkpoint.revision + 1 })
     [Symbol.asyncIterator]();
-  await client.put('k', 'of the lost future');
-  assert.equal((await away.next()).value?.kv.value, 'of the lost future');
-  const isTold = (error: unknown): boolean =>
+  await client.put('k', 'rolled back');
+  assert.equal((await stoppedWatch.next()).value?.kv.value, 'rolled back');
+  const isCanceled = (error: unknown): boolean =>
     error instanceof CompactedError && error.compactRevision === checkpoint.revision + 1;
-  const heard = watches.map(async watch => {
+  const received = watches.map(async watch => {
     const values: unknown[] = [];
     await assert.rejects(async () => {
       for await (const { kv } of watch) values.push(kv.value);
-    }, isTold);
+    }, isCanceled);
     return values;
   });
-  await awayFrom.stop();
+  await stoppedMember.stop();
   await checkpoint.restore();
-  for (const values of await Promise.all(heard)) assert.deepEqual(values, ['of the lost future']);
-  await awayFrom.start();
-  await assert.rejects(away.next(), isTold);
+  for (const values of await Promise.all(received)) assert.deepEqual(values, ['rolled back']);
+  await stoppedMember.start();
+  await assert.rejects(stoppedWatch.next(), isCanceled);
   const again = client.watch('k', { startRevision: checkpoint.revision + 1 });
   await again.created;
   await client.put('k', 'new');
@@ -183,7 +187,7 @@ test('watches are canceled with the revision from which they may go on, that of 
   }
 });
 
-test('a full database is as empty as it was: the alarm is gone, and there is room again', async t => {
+test('restore() clears the NOSPACE alarm and frees the space', async t => {
   const cluster = await startTestCluster(t, { quotaBackendBytes: 2_000_000 });
   const client = cluster.client();
   await client.put('k', 'v');
@@ -205,39 +209,39 @@ test('a full database is as empty as it was: the alarm is gone, and there is roo
   assert.deepEqual((await client.status()).errors, []);
 });
 
-test('members that are killed, stopped, paused or cut off go back as the others do', { timeout: 600_000 }, async t => {
-  const cluster = await startTestCluster(t, quick);
+test('members that are killed, stopped, paused or partitioned are restored too', { timeout: 600_000 }, async t => {
+  const cluster = await startTestCluster(t, FAST_OPTIONS);
   const client = cluster.client();
-  await furnish(client);
-  const before = await sight(client);
+  await populate(client);
+  const before = await readState(client);
   const checkpoint = await cluster.checkpoint();
-  const scenes: readonly [string, (member: ClusterMember) => unknown, (member: ClusterMember) => unknown][] = [
+  const faults: readonly [string, (member: ClusterMember) => unknown, (member: ClusterMember) => unknown][] = [
     ['killed', member => member.kill(), member => member.start()],
     ['stopped', member => member.stop(), member => member.start()],
     ['paused', member => member.pause(), member => member.resume()],
-    ['cut off', member => cluster.partition([member]), () => cluster.heal()],
+    ['partitioned', member => cluster.partition([member]), () => cluster.heal()],
   ];
-  for (const [name, part, join] of scenes) {
-    for (const isBack of [true, false]) {
+  for (const [name, inject, recover] of faults) {
+    for (const recoversFirst of [true, false]) {
       const follower = followerOf(cluster);
-      await makeAMess(client);
-      await part(follower);
+      await changeEverything(client);
+      await inject(follower);
       await client.put('without', name);
-      if (isBack) await join(follower);
+      if (recoversFirst) await recover(follower);
       await checkpoint.restore();
-      if (!isBack) await join(follower);
-      assert.deepEqual(await sight(client), before, name);
-      // Reads of each member are linearizable: it has followed.
+      if (!recoversFirst) await recover(follower);
+      assert.deepEqual(await readState(client), before, name);
+      // The read is linearizable, so the member has caught up.
       const remote = connect({ endpoints: [follower.endpoint] });
-      assert.deepEqual(await sight(remote), before, `${name}, asked itself`);
+      assert.deepEqual(await readState(remote), before, `${name}, read at that member`);
       remote.close();
       assert.equal((await hashesOf(t, cluster, checkpoint.revision)).length, 1, name);
     }
   }
 });
 
-test('the leader dies during a restore: it happens once', { timeout: 600_000 }, async t => {
-  const cluster = await startTestCluster(t, quick);
+test('a restore is applied once if the leader dies during it', { timeout: 600_000 }, async t => {
+  const cluster = await startTestCluster(t, FAST_OPTIONS);
   const client = cluster.client();
   await client.put('k', 'before');
   const checkpoint = await cluster.checkpoint();
@@ -253,13 +257,13 @@ test('the leader dies during a restore: it happens once', { timeout: 600_000 }, 
     leader.resume();
     await leader.start();
     const remote = connect({ endpoints: [leader.endpoint] });
-    assert.equal((await remote.get('k'))?.value, 'stays', 'what was sent twice counts once');
+    assert.equal((await remote.get('k'))?.value, 'stays', 'a retried restore is applied once');
     remote.close();
     await checkpoint.restore();
   }
 });
 
-test('members added since are removed; without a member that was removed since, the restore is refused', async t => {
+test('restore() removes members that were added since, and is rejected if one was removed', async t => {
   const cluster = await startTestCluster(t);
   const client = cluster.client();
   const checkpoint = await cluster.checkpoint();

@@ -1,6 +1,6 @@
 /**
- * Time that passes at once on real clusters: what nobody holds expires, in its order and with its events; what a client
- * holds, in any language and through any member, lives. Nobody loses the leadership over it.
+ * `advance()` on real clusters: abandoned leases expire in order and with their events. Leases that a client keeps
+ * alive survive, in any language and through any member. The leader does not change.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -12,10 +12,10 @@ import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js
 import { controlPatience } from '../../support/patience.js';
 import { requirePeer, requirePython } from '../../support/peers.js';
 
-/** On a busy machine, too, nobody leads but the first and whom it makes its successor: with another all TTLs begin anew. */
-const steady = { heartbeatIntervalMs: 100, electionTimeoutMs: 5_000 } as const;
+/** Prevents unplanned elections even on a busy machine, because a new leader resets all TTLs. */
+const STABLE_LEADER = { heartbeatIntervalMs: 100, electionTimeoutMs: 5_000 } as const;
 
-/** The keys of the next deletions that a watch tells, with their revisions. */
+/** Returns the keys and revisions of the next deletions that a watch reports. */
 async function deletions(watch: Watch, count: number): Promise<[key: string, revision: number][]> {
   const found: [string, number][] = [];
   for await (const { type, kv } of watch) {
@@ -25,14 +25,14 @@ async function deletions(watch: Watch, count: number): Promise<[key: string, rev
   return found;
 }
 
-async function putOn(client: EtcdClient, key: string, ttlSeconds: number): Promise<bigint> {
+async function putWithLease(client: EtcdClient, key: string, ttlSeconds: number): Promise<bigint> {
   const { id } = await client.leaseGrant({ ttlSeconds });
   await client.put(key, 'v', { lease: { id } });
   return id;
 }
 
-test('ten minutes pass: forgotten leases expire in their order, held ones live', async t => {
-  const cluster = await startTestCluster(t, steady);
+test('advance() expires abandoned leases in order, and renews those that are kept alive', async t => {
+  const cluster = await startTestCluster(t, STABLE_LEADER);
   const client = cluster.client();
   const watch = client.watch({ prefix: '' });
   await watch.created;
@@ -42,10 +42,10 @@ test('ten minutes pass: forgotten leases expire in their order, held ones live',
   t.after(() => follower.close());
   const heldElsewhere = await follower.lease({ ttlSeconds: 60 });
   await client.put('held', 'v', { lease: held });
-  // Behind the first renewal, on its way: the member knows then that somebody holds the lease.
+  // This follows the first renewal on the same connection, so the member then knows that the lease is kept alive.
   await follower.put('held elsewhere', 'v', { lease: heldElsewhere });
-  const later = await putOn(client, 'c', 660);
-  const ids = [await putOn(client, 'b', 600), await putOn(client, 'a', 60)];
+  const later = await putWithLease(client, 'c', 660);
+  const ids = [await putWithLease(client, 'b', 600), await putWithLease(client, 'a', 60)];
   assert.deepEqual((await cluster.advance({ seconds: 600 })).expired, ids.reverse());
   assert.deepEqual(
     (await deletions(watch, 2)).map(([key]) => key),
@@ -57,7 +57,7 @@ test('ten minutes pass: forgotten leases expire in their order, held ones live',
   );
   assert.ok(((await client.leaseTimeToLive(held))?.ttlSeconds ?? 0) >= 8, 'it was renewed on the way');
   assert.equal((await client.status()).raftTerm, term);
-  // Once nobody holds them they go, too.
+  // They expire too once no client keeps them alive.
   held.release();
   follower.close();
   assert.deepEqual(
@@ -68,23 +68,23 @@ test('ten minutes pass: forgotten leases expire in their order, held ones live',
 });
 
 test('a new leader gives a lease its whole TTL again; a lease that is kept alive does not expire', async t => {
-  const cluster = await startTestCluster(t, steady);
+  const cluster = await startTestCluster(t, STABLE_LEADER);
   const client = cluster.client();
-  const forgotten = await putOn(client, 'forgotten', 600);
+  const abandoned = await putWithLease(client, 'forgotten', 600);
   const held = await client.lease({ ttlSeconds: 60 });
   await client.put('held', 'v', { lease: held });
   assert.deepEqual((await cluster.advance({ seconds: 590 })).expired, []);
-  const former = leaderOf(cluster);
-  await former.stop();
+  const previous = leaderOf(cluster);
+  await previous.stop();
   assert.deepEqual((await cluster.advance({ seconds: 590 })).expired, []);
-  assert.deepEqual((await cluster.advance({ seconds: 20 })).expired, [forgotten]);
+  assert.deepEqual((await cluster.advance({ seconds: 20 })).expired, [abandoned]);
   assert.deepEqual(await client.leases(), [held.id]);
   assert.equal(held.lost.aborted, false);
 });
 
-test('tokens and auto-compaction go by the same time', async t => {
+test('advance() also applies to tokens and auto-compaction', async t => {
   const cluster = await startTestCluster(t, {
-    ...steady,
+    ...STABLE_LEADER,
     bcryptCost: 4,
     authTokenTtlSeconds: 300,
     autoCompactionRetention: '1',
@@ -115,42 +115,42 @@ test('tokens and auto-compaction go by the same time', async t => {
   await assert.rejects(client.get('k', { revision }), { message: /compacted/ });
 });
 
-/** A program that ends with the test; resolves with its first lines. */
+/** Starts a program that is killed when the test ends. Resolves with its first lines. */
 async function run(t: TestContext, program: string, args: readonly string[], lines: number) {
   const child: ChildProcess = spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'] });
   t.after(() => child.kill());
-  const said: string[] = [];
-  if (child.stdout === null) throw new Error('it has an output');
+  const output: string[] = [];
+  if (child.stdout === null) throw new Error('the child has no stdout');
   for await (const line of createInterface(child.stdout)) {
-    said.push(line);
-    if (said.length === lines) break;
+    output.push(line);
+    if (output.length === lines) break;
   }
-  return { child, said };
+  return { child, output };
 }
 
-test('leases that etcdctl and Python hold live as long as they do', async t => {
+test('advance() keeps the leases of etcdctl and Python clients alive until the clients exit', async t => {
   const etcdctl = requirePeer(t, 'etcdctl');
   const python = requirePython(t);
   if (etcdctl === undefined || python === undefined) return;
-  const cluster = await startTestCluster(t, steady);
+  const cluster = await startTestCluster(t, STABLE_LEADER);
   const client = cluster.client();
   const address = new URL(followerOf(cluster).endpoint);
-  const [first, second] = [await putOn(client, 'of Go', 30), await putOn(client, 'of Python', 40)];
+  const [first, second] = [await putWithLease(client, 'of Go', 30), await putWithLease(client, 'of Python', 40)];
   process.env.ETCDCTL_API = '3';
   const keepAlive = ['--endpoints', address.host, ...controlPatience, 'lease', 'keep-alive', first.toString(16)];
   const script = `
 import sys, threading, etcd3
 from etcd3.etcdrpc import LeaseKeepAliveRequest
 stop = threading.Event()
-def asks():
+def requests():
     yield LeaseKeepAliveRequest(ID=${second})
     stop.wait()
 client = etcd3.client(host='${address.hostname}', port=${address.port})
-for answer in client.leasestub.LeaseKeepAlive(asks()):
-    print(answer.TTL, flush=True)
+for response in client.leasestub.LeaseKeepAlive(requests()):
+    print(response.TTL, flush=True)
 `;
   const [go, py] = await Promise.all([run(t, etcdctl, keepAlive, 1), run(t, python, ['-c', script], 1)]);
-  assert.deepEqual(py.said, ['40']);
+  assert.deepEqual(py.output, ['40']);
   assert.deepEqual((await cluster.advance({ seconds: 3_600 })).expired, []);
   for (const { child } of [go, py]) {
     child.kill('SIGKILL');
@@ -161,7 +161,7 @@ for answer in client.leasestub.LeaseKeepAlive(asks()):
   assert.equal((await client.getAll({ prefix: '' })).kvs.length, 0);
 });
 
-test('what is no time is refused with a word', async t => {
+test('advance() rejects invalid durations and unknown options', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   for (const seconds of [0, -1, Number.NaN, Number.POSITIVE_INFINITY, '5' as never]) {
     await assert.rejects(cluster.advance({ seconds }), { code: 'KVORUM_INVALID_OPTION' });

@@ -1,11 +1,9 @@
-/**
- * Disks that are slow, fail or are full, by the word of a test: what was acknowledged stays true.
- */
+/** Injected disk faults (slow, failing or full): acknowledged writes are never lost. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
 
-test('a sync that fails is no acknowledgement: the member dies of it, and comes back', async t => {
+test('a write whose fsync fails is not acknowledged, and the member dies and restarts', async t => {
   const cluster = await startTestCluster(t, { members: 1, dataDir: temporaryDirectory(t) });
   const client = cluster.client();
   await client.put('k', 'kept');
@@ -13,12 +11,12 @@ test('a sync that fails is no acknowledgement: the member dies of it, and comes 
   member?.disk({ failNextSync: true });
   await assert.rejects(client.put('k', 'never acknowledged'));
   await until(() => member?.running === true && cluster.leader() !== undefined);
-  // It may have reached the disk all the same, as after a real error.
+  // The write may still have reached the disk, as after a real error.
   assert.match((await client.get('k'))?.value ?? '', /^(kept|never acknowledged)$/);
   await client.put('k', 'works again');
 });
 
-test('a full disk refuses writes and answers reads, until there is room', async t => {
+test('a member with a full disk rejects writes and serves reads until space is freed', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   const client = cluster.client();
   await client.put('k', 'v');
@@ -40,21 +38,21 @@ test('a full disk refuses writes and answers reads, until there is room', async 
   );
 });
 
-test('a slow disk holds up what waits for it; its faults outlive a restart', async t => {
+test('a slow disk delays writes, and the fault persists across a restart', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   const client = cluster.client();
   const [member] = cluster.members;
   member?.disk({ delayMs: 300 });
   await member?.kill();
   await member?.start();
-  const beganMs = performance.now();
+  const startMs = performance.now();
   await client.put('k', 'v');
-  assert.ok(performance.now() - beganMs >= 299, 'nothing is acknowledged before it is synced');
+  assert.ok(performance.now() - startMs >= 299, 'nothing is acknowledged before it is synced');
   member?.disk({});
   assert.equal((await client.get('k'))?.value, 'v');
 });
 
-test('what is no fault is refused with a word', async t => {
+test('disk() rejects invalid and unknown faults', async t => {
   const { members } = await startTestCluster(t, { members: 1 });
   const [member] = members;
   assert.throws(() => member?.disk({ delayMs: -1 }), { code: 'KVORUM_INVALID_OPTION' });

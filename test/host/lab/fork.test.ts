@@ -1,15 +1,13 @@
-/**
- * A second cluster that begins with the state of the first: equal at that moment, and nobody's business from then on.
- */
+/** A fork starts with the state of the original cluster, and is independent from then on. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { connect } from 'kvorum';
 import { startTestCluster } from '../../support/cluster.js';
 
-test('a fork has everything, on other ports, and goes its own way', async t => {
+test('a fork has the same state and member ids on other ports, and is independent', async t => {
   const cluster = await startTestCluster(t, { autoCompactionRetention: '5' });
   const client = cluster.client();
-  // So many that the fork takes over the index instead of reading every record.
+  // Enough keys that the fork loads the index snapshot instead of reading every record.
   for (let at = 0; at < 6_000; at += 500) {
     await Promise.all(Array.from({ length: 500 }, (_, more) => client.put(`k${at + more}`, 'v')));
   }
@@ -37,7 +35,7 @@ test('a fork has everything, on other ports, and goes its own way', async t => {
   assert.deepEqual(await client.leases(), [5n]);
   await checkpoint.restore();
   assert.equal(await client.get('only here'), undefined);
-  // A fork of a fork, while the first is gone.
+  // Fork the fork after the original is closed.
   await cluster.close();
   await using second = await fork.fork();
   assert.equal((await second.client().get('only there'))?.value, '2');
@@ -50,7 +48,7 @@ test('a fork has the added members and not the removed ones', async t => {
   await cluster.removeMember('m1');
   await using fork = await cluster.fork();
   assert.deepEqual(fork.members.map(member => member.name).sort(), ['m2', 'm3', name]);
-  const { ca } = fork.tls ?? assert.fail('it has certificates of its own');
+  const { ca } = fork.tls ?? assert.fail('the fork has no certificates');
   await using remote = connect({ endpoints: fork.endpoints, tls: { ca } });
   assert.equal((await remote.get('k'))?.value, 'v');
 });

@@ -1,30 +1,28 @@
-/**
- * Maintenance of a running cluster: leadership moved, hashes, downgrades, status, alarms and the quota.
- */
+/** Maintenance of a running cluster: leadership transfer, hashes, downgrades, status, alarms and the quota. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
-import { call, clientFor, idOf, outcome } from './stage.js';
+import { call, clientFor, idOf, outcome } from './calls.js';
 
-test('MoveLeader answers when the target leads, and only the leader moves', async t => {
+test('MoveLeader responds once the target leads, and is only accepted by the leader', async t => {
   const cluster = await startTestCluster(t);
-  const former = leaderOf(cluster);
+  const previous = leaderOf(cluster);
   const target = followerOf(cluster);
-  const atFormer = await clientFor(t, former);
+  const atPrevious = await clientFor(t, previous);
   const atTarget = await clientFor(t, target);
   const move = { targetID: idOf(target) };
   assert.equal(await outcome(atTarget, 'Maintenance/MoveLeader', move), '9 etcdserver: not leader');
   const unknown = { targetID: 77n };
-  assert.equal(await outcome(atFormer, 'Maintenance/MoveLeader', unknown), '9 etcdserver: bad leader transferee');
-  assert.deepEqual(await call(atFormer, 'Maintenance/MoveLeader', { targetID: idOf(former) }), {});
-  assert.deepEqual(await call(atFormer, 'Maintenance/MoveLeader', move), {});
+  assert.equal(await outcome(atPrevious, 'Maintenance/MoveLeader', unknown), '9 etcdserver: bad leader transferee');
+  assert.deepEqual(await call(atPrevious, 'Maintenance/MoveLeader', { targetID: idOf(previous) }), {});
+  assert.deepEqual(await call(atPrevious, 'Maintenance/MoveLeader', move), {});
   assert.equal((await call(atTarget, 'Maintenance/Status')).leader, idOf(target));
   assert.equal(cluster.leader(), target);
   await cluster.client().put('k', 'v');
 });
 
-test('a target that is gone: the transfer took too long, and the leader stays', async t => {
+test('MoveLeader to a killed member times out, and the leader stays', async t => {
   const cluster = await startTestCluster(t, { heartbeatIntervalMs: 20, electionTimeoutMs: 200 });
   const leader = leaderOf(cluster);
   const target = followerOf(cluster);
@@ -38,14 +36,14 @@ test('a target that is gone: the transfer took too long, and the leader stays', 
   await cluster.client().put('k', 'v');
 });
 
-test('Hash is equal on all members and sees every write', async t => {
+test('Hash is equal on all members and changes with writes', async t => {
   const cluster = await startTestCluster(t);
   const client = cluster.client();
   const clients = await Promise.all(cluster.members.map(member => clientFor(t, member)));
   const hashes = async () => {
-    // A linearizable read at each member: all have applied what was written.
-    for (const one of clients) await call(one, 'KV/Range', { key: Buffer.from('k') });
-    return Promise.all(clients.map(async one => (await call(one, 'Maintenance/Hash')).hash));
+    // After a linearizable read at each member, all have applied the writes.
+    for (const memberClient of clients) await call(memberClient, 'KV/Range', { key: Buffer.from('k') });
+    return Promise.all(clients.map(async memberClient => (await call(memberClient, 'Maintenance/Hash')).hash));
   };
   const first = await hashes();
   assert.equal(new Set(first).size, 1, String(first));
@@ -55,12 +53,12 @@ test('Hash is equal on all members and sees every write', async t => {
   assert.notEqual(second[0], first[0]);
 });
 
-test('a downgrade is validated, enabled, seen by all members and after a restart, and cancelled', async t => {
+test('a downgrade is validated, enabled on all members, persists across a restart, and can be canceled', async t => {
   const dataDir = join(temporaryDirectory(t), 'data');
   let cluster = await startTestCluster(t, { dataDir });
   let client = await clientFor(t, followerOf(cluster));
   const downgrade = (action: number, version = '') => outcome(client, 'Maintenance/Downgrade', { action, version });
-  const version = async (answer: Promise<unknown>) => ((await answer) as { version: string }).version;
+  const version = async (response: Promise<unknown>) => ((await response) as { version: string }).version;
   assert.equal(await downgrade(0, 'x'), '3 etcdserver: wrong downgrade target version format');
   assert.equal(await downgrade(1, '3'), '3 etcdserver: wrong downgrade target version format');
   assert.equal(await downgrade(0, '3.4'), '3 etcdserver: invalid downgrade target version');
@@ -69,13 +67,13 @@ test('a downgrade is validated, enabled, seen by all members and after a restart
   assert.equal(await version(downgrade(2)), '3.7', 'nothing to cancel');
   assert.equal(await version(downgrade(0, '3.6.9-rc.1')), '3.7');
   assert.equal(await version(downgrade(1, '3.6')), '3.7');
-  // For up to four seconds the cluster version stays; then the only way down is one further.
+  // The cluster version changes within four seconds. After that, 3.6 is no longer a valid target.
   assert.match(String(await downgrade(0, '3.6')), /downgrade job in progress|invalid downgrade target/);
   await cluster.close();
   cluster = await startTestCluster(t, { dataDir });
   for (const member of cluster.members) {
-    const one = await clientFor(t, member);
-    const status = () => call(one, 'Maintenance/Status');
+    const memberClient = await clientFor(t, member);
+    const status = () => call(memberClient, 'Maintenance/Status');
     assert.deepEqual((await status()).downgradeInfo, { enabled: true, targetVersion: '3.6.0' });
     await until(async () => (await status()).storageVersion === '3.6.0');
     const { etcdcluster } = (await (await fetch(`${member.endpoint}/version`)).json()) as { etcdcluster: string };
@@ -88,23 +86,23 @@ test('a downgrade is validated, enabled, seen by all members and after a restart
   await until(async () => (await status()).storageVersion === '3.7.0');
 });
 
-test('NOSPACE: writes are refused; delete, compact, defragment and disarm bring them back', async t => {
+test('NOSPACE rejects writes until delete, compact, defragment and disarm', async t => {
   const quotaBackendBytes = 600_000;
   const cluster = await startTestCluster(t, { quotaBackendBytes });
   const client = await clientFor(t, followerOf(cluster));
   const put = (key: string, value = Buffer.alloc(20_000, 'v')) =>
     outcome(client, 'KV/Put', { key: Buffer.from(key), value });
-  const refused = '8 etcdserver: mvcc: database space exceeded';
+  const noSpace = '8 etcdserver: mvcc: database space exceeded';
   const alarms = async () => (await call(client, 'Maintenance/Alarm', { action: 0 })).alarms as { memberID: bigint }[];
   let puts = 0;
-  while ((await put(`k${puts}`)) !== refused) puts += 1;
+  while ((await put(`k${puts}`)) !== noSpace) puts += 1;
   assert.ok(puts > 3, `${puts} puts`);
   await until(async () => (await alarms()).length > 0);
-  // Also what is small enough, through every member.
-  assert.equal(await put('small', Buffer.alloc(1)), refused);
-  assert.equal(await outcome(client, 'Lease/LeaseGrant', { TTL: 60n }), refused);
+  // Small writes are rejected too, through every member.
+  assert.equal(await put('small', Buffer.alloc(1)), noSpace);
+  assert.equal(await outcome(client, 'Lease/LeaseGrant', { TTL: 60n }), noSpace);
   const txn = { success: [{ request_put: { key: Buffer.from('t'), value: Buffer.alloc(1) } }] };
-  assert.equal(await outcome(client, 'KV/Txn', txn), refused);
+  assert.equal(await outcome(client, 'KV/Txn', txn), noSpace);
   assert.match(String((await call(client, 'Maintenance/Status')).errors), /^memberID:\d+ alarm:NOSPACE /);
   const { deleted, header } = await call(client, 'KV/DeleteRange', {
     key: Buffer.from('k'),
@@ -114,13 +112,13 @@ test('NOSPACE: writes are refused; delete, compact, defragment and disarm bring 
   const { revision } = header as { revision: bigint };
   await call(client, 'KV/Compact', { revision, physical: true });
   for (const member of cluster.members) {
-    const one = await clientFor(t, member);
+    const memberClient = await clientFor(t, member);
     await until(async () => {
-      await call(one, 'Maintenance/Defragment');
-      return ((await call(one, 'Maintenance/Status')).dbSize as bigint) < 200_000n;
+      await call(memberClient, 'Maintenance/Defragment');
+      return ((await call(memberClient, 'Maintenance/Status')).dbSize as bigint) < 200_000n;
     });
   }
-  assert.equal(await put('still', Buffer.alloc(1)), refused, 'the alarm stays until it is disarmed');
+  assert.equal(await put('still', Buffer.alloc(1)), noSpace, 'the alarm stays until it is disarmed');
   for (const { memberID } of await alarms()) {
     const disarmed = await call(client, 'Maintenance/Alarm', { action: 2, memberID, alarm: 1 });
     assert.deepEqual(disarmed.alarms, [{ memberID, alarm: 1 }]);
@@ -129,7 +127,7 @@ test('NOSPACE: writes are refused; delete, compact, defragment and disarm bring 
   assert.equal(typeof (await put('again', Buffer.alloc(1))), 'object');
 });
 
-test('CORRUPT: an active alarm refuses every write of the cluster until it is disarmed', async t => {
+test('an active CORRUPT alarm rejects every write until it is disarmed', async t => {
   const cluster = await startTestCluster(t);
   const client = await clientFor(t, followerOf(cluster));
   const alarm = { memberID: 5n, alarm: 2 };

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PendingTable } from '../../../src/host/member/pending.js';
 
-test('a waiter leaves exactly once', () => {
+test('PendingTable.take removes a waiter exactly once', () => {
   const table = new PendingTable<string>();
   const id = table.add('a');
   assert.equal(table.get(id), 'a');
@@ -11,7 +11,7 @@ test('a waiter leaves exactly once', () => {
   assert.equal(table.size, 0);
 });
 
-test('a late answer does not find the slot’s next owner', () => {
+test('a stale request id does not match the next waiter in its slot', () => {
   const table = new PendingTable<string>();
   const first = table.add('a');
   table.take(first);
@@ -21,7 +21,7 @@ test('a late answer does not find the slot’s next owner', () => {
   assert.equal(table.take(second), 'b');
 });
 
-test('generations wrap and ids stay uint32', () => {
+test('request ids stay uint32 when generations wrap', () => {
   const table = new PendingTable<number>();
   for (let round = 0; round < 10_000; round++) {
     const id = table.add(round);
@@ -30,7 +30,7 @@ test('generations wrap and ids stay uint32', () => {
   }
 });
 
-test('drain hands out everyone and empties the table', () => {
+test('PendingTable.drain visits every waiter and empties the table', () => {
   const table = new PendingTable<number>();
   const ids = [1, 2, 3].map(value => table.add(value));
   table.take(ids[1] as number);

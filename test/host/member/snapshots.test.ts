@@ -17,8 +17,8 @@ function contentOf(kvs: readonly KeyValue[]): unknown {
   return kvs.map(kv => [kv.key, kv.value, kv.createRevision, kv.modRevision, kv.version, kv.lease]);
 }
 
-/** The values of all puts in a file, by revision. */
-function putsOf(path: string): Map<number, string> {
+/** Returns the values of all puts in a snapshot file, by revision. */
+function readPuts(path: string): Map<number, string> {
   const file = SnapshotFile.open(path);
   try {
     assert.deepEqual(checkSnapshot(file).problems, []);
@@ -37,7 +37,7 @@ function putsOf(path: string): Map<number, string> {
   }
 }
 
-test('the drill: write, snapshot, delete the data directory, restore: everything as it was, and writable', async t => {
+test('a cluster restored from a snapshot has the same keys, revisions and leases, and accepts writes', async t => {
   const base = temporaryDirectory(t);
   const dataDir = join(base, 'data');
   const file = join(base, 'backup.db');
@@ -62,28 +62,28 @@ test('the drill: write, snapshot, delete the data directory, restore: everything
     const restored = after.client();
     const found = await restored.getAll({ prefix: '' });
     assert.deepEqual(contentOf(found.kvs), contentOf(all.kvs));
-    assert.equal(found.revision, all.revision, 'revisions go on where they were');
+    assert.equal(found.revision, all.revision, 'the revision is preserved');
     await assert.rejects(restored.getAll({ prefix: '' }, { revision: 299 }), /required revision has been compacted/);
     assert.deepEqual(await restored.leases(), [lease.id]);
     assert.equal((await restored.put('new', 'value')).revision, all.revision + 1);
     await restored.leaseRevoke(lease);
-    assert.equal(await restored.get('leased'), undefined, 'a key still hangs on its lease');
+    assert.equal(await restored.get('leased'), undefined, 'the key is still attached to its lease');
     await after.close();
-    // What a restore made is a data directory like any other.
+    // A restored data directory can be reopened like any other.
     const again = await startTestCluster(t, { dataDir: join(base, `data-${members}`), members });
     assert.equal((await again.client().get('new'))?.value, 'value');
     await again.close();
   }
 });
 
-test('a snapshot while everybody writes is the store at one revision, and a client reads the same', async t => {
+test('a snapshot under concurrent writes is consistent at one revision, also when streamed to a client', async t => {
   const base = temporaryDirectory(t);
   const cluster = await startTestCluster(t, { dataDir: join(base, 'data') });
   const client = cluster.client();
   const values = new Map<number, string>();
-  let going = true;
+  let isWriting = true;
   const writers = Array.from({ length: 8 }, async (_, writer) => {
-    for (let at = 0; going; at += 1) {
+    for (let at = 0; isWriting; at += 1) {
       const value = `${writer} ${at} ${'x'.repeat(at % 3_000)}`;
       values.set((await client.put(`w${writer}`, value)).revision, value);
     }
@@ -96,31 +96,31 @@ test('a snapshot while everybody writes is the store at one revision, and a clie
       const acknowledged = newest();
       const file = join(base, `live-${round}.db`);
       const { revision } = await cluster.snapshot(file);
-      assert.ok(revision >= acknowledged, 'what was acknowledged before is in it');
-      const puts = putsOf(file);
+      assert.ok(revision >= acknowledged, 'the snapshot includes every acknowledged write');
+      const puts = readPuts(file);
       assert.equal(puts.size, revision - 1, 'every revision up to its own, and none beyond');
       for (const [at, value] of puts) if (values.has(at)) assert.equal(value, values.get(at));
       const streamed = join(base, `remote-${round}.db`);
-      const pieces: Uint8Array[] = [];
-      for await (const { bytes } of remote.snapshot()) pieces.push(bytes);
-      writeFileSync(streamed, Buffer.concat(pieces));
-      assert.ok(putsOf(streamed).size >= 400 * (round + 1));
+      const chunks: Uint8Array[] = [];
+      for await (const { bytes } of remote.snapshot()) chunks.push(bytes);
+      writeFileSync(streamed, Buffer.concat(chunks));
+      assert.ok(readPuts(streamed).size >= 400 * (round + 1));
     }
   } finally {
-    going = false;
+    isWriting = false;
     await Promise.all(writers);
   }
 });
 
-test('a snapshot that is given up, or that loses its member, leaves nothing behind and takes nothing down', async t => {
+test('a snapshot that is canceled or loses its member leaves no files, and the cluster keeps working', async t => {
   const base = temporaryDirectory(t);
   const cluster = await startTestCluster(t, { dataDir: join(base, 'data') });
   const client = cluster.client();
   for (let at = 0; at < 40; at += 1) await client.put(`k${at}`, 'x'.repeat(100_000));
   using remote = connect({ endpoints: cluster.endpoints[0] as string });
   for (const reader of [client, remote]) {
-    for await (const piece of reader.snapshot()) {
-      assert.ok(piece.remainingBytes > 0);
+    for await (const chunk of reader.snapshot()) {
+      assert.ok(chunk.remainingBytes > 0);
       break;
     }
     const signal = AbortSignal.timeout(1);
@@ -144,18 +144,18 @@ test('a snapshot that is given up, or that loses its member, leaves nothing behi
   await leader?.start();
   await client.put('after', 'that');
   await cluster.snapshot(file);
-  assert.equal(putsOf(file).size, 41);
+  assert.equal(readPuts(file).size, 41);
   for (const { name } of cluster.members) assert.ok(!existsSync(join(base, 'data', name, 'snapshot.spool')));
 });
 
-test('files that cannot be restored are refused with one line, and no data directory is left', async t => {
+test('an invalid snapshot file is rejected with a one-line error, and no data directory is left', async t => {
   const base = temporaryDirectory(t);
   const source = await startTestCluster(t, { members: 1 });
   for (let at = 0; at < 200; at += 1) await source.client().put(`k${at}`, 'x'.repeat(at * 10));
-  const whole = join(base, 'whole.db');
-  await source.snapshot(whole);
-  const bytes = readFileSync(whole);
-  const hostile: Record<string, [bytes: Uint8Array, refusal: RegExp]> = {
+  const intact = join(base, 'whole.db');
+  await source.snapshot(intact);
+  const bytes = readFileSync(intact);
+  const invalid: Record<string, [bytes: Uint8Array, expected: RegExp]> = {
     'cut.db': [bytes.subarray(0, 20_001), /is truncated/],
     'pages.db': [bytes.subarray(0, 8_192), /snapshot missing hash/],
     'empty.db': [new Uint8Array(0), /is not a snapshot/],
@@ -163,12 +163,12 @@ test('files that cannot be restored are refused with one line, and no data direc
     'flipped.db': [Buffer.from(bytes).fill(bytes[30_000]! ^ 1, 30_000, 30_001), /digest/],
   };
   const dataDir = join(base, 'restored');
-  for (const [name, [content, refusal]] of Object.entries(hostile)) {
+  for (const [name, [content, expected]] of Object.entries(invalid)) {
     const file = join(base, name);
     writeFileSync(file, content);
     await assert.rejects(startCluster({ dataDir, fromSnapshot: file, logLevel: 'silent' }), (error: Error) => {
       assert.ok(error instanceof StartError, `${name}: ${error.stack}`);
-      assert.match(error.message, refusal);
+      assert.match(error.message, expected);
       assert.ok(!error.message.includes('\n') && error.message.includes(name), error.message);
       return true;
     });
@@ -187,10 +187,10 @@ test('files that cannot be restored are refused with one line, and no data direc
   await assert.rejects(restoreSnapshot(options), /foreign\.db: bucket key.*its key is not a revision/);
   await assert.rejects(restoreSnapshot({ ...options, file: base }), /is not a file/);
   writeFileSync(dataDir, 'a file');
-  await assert.rejects(restoreSnapshot({ ...options, file: whole }), { code: 'KVORUM_DATA_DIR_MISMATCH' });
+  await assert.rejects(restoreSnapshot({ ...options, file: intact }), { code: 'KVORUM_DATA_DIR_MISMATCH' });
 });
 
-test('a start from a snapshot that finds its port in use leaves nothing, and can be tried again', async t => {
+test('a start from a snapshot leaves no data directory if its port is in use, and can be retried', async t => {
   const base = temporaryDirectory(t);
   const source = await startTestCluster(t, { members: 1 });
   await source.client().put('k', 'v');
@@ -204,7 +204,7 @@ test('a start from a snapshot that finds its port in use leaves nothing, and can
   assert.equal((await cluster.client().get('k'))?.value, 'v');
 });
 
-test('a restored member whose state is lost does not begin an empty one', async t => {
+test('a restored member whose state is lost does not start with an empty one', async t => {
   const base = temporaryDirectory(t);
   const source = await startTestCluster(t, { members: 1 });
   await source.client().put('k', 'v');
@@ -218,7 +218,7 @@ test('a restored member whose state is lost does not begin an empty one', async 
   await assert.rejects(startCluster({ dataDir, logLevel: 'silent' }), /does not belong to the log/);
 });
 
-test('revisions move ahead, and what was before is compacted', async t => {
+test('bumpRevision raises the revision and marks earlier ones as compacted', async t => {
   const base = temporaryDirectory(t);
   const source = await startTestCluster(t, { members: 1 });
   for (let at = 0; at < 10; at += 1) await source.client().put('k', `${at}`);
@@ -244,7 +244,7 @@ test('revisions move ahead, and what was before is compacted', async t => {
   assert.equal((await client.put('k', 'new')).revision, 1_012);
 });
 
-test('a file without a digest is taken when that is wanted', async t => {
+test('skipHashCheck accepts a snapshot without a digest', async t => {
   const base = temporaryDirectory(t);
   const source = await startTestCluster(t, { members: 1 });
   await source.client().put('k', 'v');
@@ -256,7 +256,7 @@ test('a file without a digest is taken when that is wanted', async t => {
   assert.equal(revision, 2);
 });
 
-test('a Raft snapshot replaces a member under its own snapshots: each is whole as of one revision, or fails', async t => {
+test('a client snapshot is consistent or fails while its member installs a Raft snapshot', async t => {
   const base = temporaryDirectory(t);
   const dataDir = join(base, 'data');
   const settings = { snapshotCount: 20, snapshotCatchUpEntries: 5 };
@@ -269,20 +269,20 @@ test('a Raft snapshot replaces a member under its own snapshots: each is whole a
   };
   for (let at = 0; at < 60; at += 1) await put(at);
   const leader = cluster.leader();
-  const behind = cluster.members.find(member => member.id !== leader?.id)!;
-  const { endpoint, name } = behind;
+  const lagging = cluster.members.find(member => member.id !== leader?.id)!;
+  const { endpoint, name } = lagging;
   using remote = connect({ endpoints: endpoint });
   while ((await remote.getAll({ prefix: 'k' }, { serializable: true, keysOnly: true })).count < 60);
   const states = (): string[] => readdirSync(join(dataDir, name)).filter(entry => entry.startsWith('state-'));
-  const former = states();
+  const previous = states();
 
-  cluster.partition([behind]);
+  cluster.partition([lagging]);
   const slow = remote.snapshot()[Symbol.asyncIterator]();
-  const pieces: Uint8Array[] = [(await slow.next()).value?.bytes as Uint8Array];
+  const chunks: Uint8Array[] = [(await slow.next()).value?.bytes as Uint8Array];
   for (let at = 60; at < 160; at += 1) await put(at);
   let replaced = false;
   const outcomes: string[] = [];
-  const wholeOrNot = async (round: number): Promise<void> => {
+  const trySnapshot = async (round: number): Promise<void> => {
     const taken: Uint8Array[] = [];
     try {
       for await (const { bytes } of remote.snapshot()) taken.push(bytes);
@@ -293,30 +293,30 @@ test('a Raft snapshot replaces a member under its own snapshots: each is whole a
     outcomes.push('whole');
     checkPuts(join(base, `round-${round}.db`), taken, values);
   };
-  const racing = [wholeOrNot(0), wholeOrNot(1)];
+  const racing = [trySnapshot(0), trySnapshot(1)];
   cluster.heal();
   for (let round = 2; !replaced; round += 1) {
-    await wholeOrNot(round);
-    replaced = states().every(state => !former.includes(state));
+    await trySnapshot(round);
+    replaced = states().every(state => !previous.includes(state));
   }
   await Promise.all(racing);
-  for (const outcome of outcomes) assert.match(outcome, /^whole$|^etcdserver: /);
+  for (const outcome of outcomes) assert.match(outcome, /^intact$|^etcdserver: /);
 
-  for (let next = await slow.next(); next.done !== true; next = await slow.next()) pieces.push(next.value.bytes);
-  assert.equal(checkPuts(join(base, 'slow.db'), pieces, values), 61, 'as of the moment when it was asked for');
-  assert.equal(checkPuts(join(base, 'now.db'), await piecesOf(remote), values), 161);
+  for (let next = await slow.next(); next.done !== true; next = await slow.next()) chunks.push(next.value.bytes);
+  assert.equal(checkPuts(join(base, 'slow.db'), chunks, values), 61, 'the state at the time of the request');
+  assert.equal(checkPuts(join(base, 'now.db'), await readChunks(remote), values), 161);
 });
 
-async function piecesOf(client: EtcdClient): Promise<Uint8Array[]> {
-  const pieces: Uint8Array[] = [];
-  for await (const { bytes } of client.snapshot()) pieces.push(bytes);
-  return pieces;
+async function readChunks(client: EtcdClient): Promise<Uint8Array[]> {
+  const chunks: Uint8Array[] = [];
+  for await (const { bytes } of client.snapshot()) chunks.push(bytes);
+  return chunks;
 }
 
-/** Asserts that the pieces make a whole file with every revision up to its last; returns that. */
-function checkPuts(path: string, pieces: readonly Uint8Array[], values: ReadonlyMap<number, string>): number {
-  writeFileSync(path, Buffer.concat(pieces));
-  const puts = putsOf(path);
+/** Asserts that the chunks form a complete file with every revision up to its last, and returns that revision. */
+function checkPuts(path: string, chunks: readonly Uint8Array[], values: ReadonlyMap<number, string>): number {
+  writeFileSync(path, Buffer.concat(chunks));
+  const puts = readPuts(path);
   const last = Math.max(...puts.keys());
   assert.equal(puts.size, last - 1, 'every revision up to its own, and none beyond');
   for (const [at, value] of puts) if (values.has(at)) assert.equal(value, values.get(at));

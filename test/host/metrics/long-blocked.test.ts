@@ -8,7 +8,7 @@ import type { ClusterMember } from 'kvorum';
 import { decode, encode } from '../../../src/wire/schema.js';
 import { leaderOf, startTestCluster, until } from '../../support/cluster.js';
 import { Exposition, scrape } from '../../support/exposition.js';
-import { clientFor } from '../maintenance/stage.js';
+import { clientFor } from '../maintenance/calls.js';
 
 const URLS = ['http://127.0.0.1:0', 'http://127.0.0.1:0', 'http://127.0.0.1:0'];
 const TURNS = 'kvorum_turn_duration_seconds_count';

@@ -7,7 +7,7 @@ import { setImmediate as nextRound } from 'node:timers/promises';
 import { Channel, type FromHost, type ToHost } from '../../../src/host/processes/channel.js';
 import { ownDirectory } from '../../support/server-process.js';
 
-test('a process that is killed before it has read everything ends its channel and nothing else', async t => {
+test('a connection reset by a killed peer closes the channel without an uncaught error', async t => {
   const { path, remove } = await ownDirectory('kvorum-test-');
   t.after(remove);
   const server = createServer().listen(join(path, 'host.sock'));
@@ -17,7 +17,7 @@ test('a process that is killed before it has read everything ends its channel an
   const [socket] = (await once(server, 'connection')) as [Socket];
   const errors: NodeJS.ErrnoException[] = [];
   socket.on('error', error => errors.push(error));
-  const channel = new Channel<ToHost, FromHost>(socket, () => assert.fail('it has said nothing'));
+  const channel = new Channel<ToHost, FromHost>(socket, () => assert.fail('unexpected message'));
   channel.send('stopped');
   await once(killed, 'connect');
   while (socket.writableLength > 0) await nextRound();

@@ -1,6 +1,6 @@
 /**
- * What members do to their stores while they serve: defragmentation under load and beside snapshots, auto-compaction,
- * and the search for a member whose data differs.
+ * Background work on the stores of serving members: defragmentation under load and during snapshots, auto-compaction,
+ * and corruption checks.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -19,15 +19,15 @@ import {
 } from '../../../src/member/store/tables.js';
 import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
 import type { GrpcClient } from '../../support/grpc-client.js';
-import { call, clientFor, idOf, outcome } from './stage.js';
+import { call, clientFor, idOf, outcome } from './calls.js';
 
 type Size = { dbSize: bigint; dbSizeInUse: bigint };
 
-/** Keys with half of their records compacted away again. */
-async function wear(cluster: Cluster, keys: number): Promise<void> {
+/** Overwrites keys several times and compacts, which leaves free pages. */
+async function fragment(cluster: Cluster, keys: number): Promise<void> {
   const client = cluster.client();
   const value = 'v'.repeat(2_000);
-  const range = Array.from({ length: keys }, (_, at) => `wear/${at}`);
+  const range = Array.from({ length: keys }, (_, at) => `fragment/${at}`);
   for (let round = 0; round < 4; round++) {
     for (let from = 0; from < keys; from += 50) {
       await Promise.all(range.slice(from, from + 50).map(key => client.put(key, `${round}${value}`)));
@@ -37,58 +37,60 @@ async function wear(cluster: Cluster, keys: number): Promise<void> {
   await client.compact(revision, { physical: true });
 }
 
-test('a defragmentation under load returns the space, member by member, and nobody notices', async t => {
+test('defragmenting each member under load frees space without failing a write', async t => {
   const dataDir = join(temporaryDirectory(t), 'data');
   const cluster = await startTestCluster(t, { dataDir });
-  await wear(cluster, 1_000);
+  await fragment(cluster, 1_000);
   const clients = await Promise.all(cluster.members.map(member => clientFor(t, member)));
   let writes = 0;
   let longestMs = 0;
-  let going = true;
+  let isWriting = true;
   const client = cluster.client();
   const load = (async () => {
-    while (going) {
+    while (isWriting) {
       const startMs = performance.now();
       await client.put('load', String(writes));
       longestMs = Math.max(longestMs, performance.now() - startMs);
       writes += 1;
     }
   })();
-  for (const one of clients) {
-    const size = async () => (await call(one, 'Maintenance/Status')) as unknown as Size;
-    // A compaction is over on the member that answered, and elsewhere soon after.
+  for (const memberClient of clients) {
+    const size = async () => (await call(memberClient, 'Maintenance/Status')) as unknown as Size;
+    // The compaction has finished on the member that responded, and finishes on the others soon.
     await until(async () => {
       const { dbSize, dbSizeInUse } = await size();
       return dbSizeInUse < dbSize / 2n;
     });
     const before = await size();
-    assert.deepEqual(await call(one, 'Maintenance/Defragment'), {});
+    assert.deepEqual(await call(memberClient, 'Maintenance/Defragment'), {});
     const after = await size();
     assert.ok(after.dbSize < before.dbSize / 2n, `${before.dbSize} bytes became ${after.dbSize}`);
     assert.ok(after.dbSizeInUse <= after.dbSize);
   }
-  going = false;
+  isWriting = false;
   await load;
   assert.ok(writes > 10, `${writes} writes`);
   t.diagnostic(`${writes} writes meanwhile, the longest took ${Math.round(longestMs)} ms`);
   const { revision } = await client.put('end', 'v');
-  for (const one of clients) await call(one, 'KV/Range', { key: Buffer.from('end') });
-  const hashes = await Promise.all(clients.map(one => call(one, 'Maintenance/HashKV', { revision: BigInt(revision) })));
+  for (const memberClient of clients) await call(memberClient, 'KV/Range', { key: Buffer.from('end') });
+  const hashes = await Promise.all(
+    clients.map(memberClient => call(memberClient, 'Maintenance/HashKV', { revision: BigInt(revision) })),
+  );
   assert.equal(new Set(hashes.map(({ hash }) => hash)).size, 1);
   await cluster.close();
   const again = await startTestCluster(t, { dataDir });
   assert.equal((await again.client().get('load'))?.value.toString(), String(writes - 1));
-  assert.equal((await again.client().getAll({ prefix: 'wear/' }, { countOnly: true })).count, 1_000);
+  assert.equal((await again.client().getAll({ prefix: 'fragment/' }, { countOnly: true })).count, 1_000);
 });
 
-test('a member whose thread is killed while it defragments comes back whole, in the same process', async t => {
+test('a member that is killed during a defragmentation restarts intact in the same process', async t => {
   const dataDir = join(temporaryDirectory(t), 'data');
   const cluster = await startTestCluster(t, { dataDir });
-  await wear(cluster, 1_000);
+  await fragment(cluster, 1_000);
   const member = followerOf(cluster);
   for (const afterMs of [1, 5, 15, 30, 50, 80]) {
-    const one = await clientFor(t, member);
-    const defragmented = outcome(one, 'Maintenance/Defragment').catch(() => 'cut');
+    const memberClient = await clientFor(t, member);
+    const defragmented = outcome(memberClient, 'Maintenance/Defragment').catch(() => 'cut');
     await new Promise(resolve => setTimeout(resolve, afterMs));
     await member.kill();
     await defragmented;
@@ -100,8 +102,10 @@ test('a member whose thread is killed while it defragments comes back whole, in 
   }
   const clients = await Promise.all(cluster.members.map(each => clientFor(t, each)));
   const { revision } = await cluster.client().put('end', 'v');
-  for (const one of clients) await call(one, 'KV/Range', { key: Buffer.from('end') });
-  const hashes = await Promise.all(clients.map(one => call(one, 'Maintenance/HashKV', { revision: BigInt(revision) })));
+  for (const memberClient of clients) await call(memberClient, 'KV/Range', { key: Buffer.from('end') });
+  const hashes = await Promise.all(
+    clients.map(memberClient => call(memberClient, 'Maintenance/HashKV', { revision: BigInt(revision) })),
+  );
   assert.equal(new Set(hashes.map(({ hash }) => hash)).size, 1);
   assert.deepEqual(
     await outcome(clients[cluster.members.indexOf(member)] ?? assert.fail(), 'Maintenance/Defragment'),
@@ -109,79 +113,79 @@ test('a member whose thread is killed while it defragments comes back whole, in 
   );
 });
 
-test('R20: a snapshot replaces the state under a defragmentation, a restart has all of it (etcd #20271)', async t => {
-  // What was written afterwards went to a file that was gone after a restart.
+test('R20: writes after a Raft snapshot during a defragmentation survive a restart (etcd #20271)', async t => {
+  // In that bug, later writes went to a file that no longer existed after a restart.
   const dataDir = join(temporaryDirectory(t), 'data');
   let cluster = await startTestCluster(t, { dataDir, snapshotCount: 50, snapshotCatchUpEntries: 5 });
-  await wear(cluster, 2_000);
+  await fragment(cluster, 2_000);
   const { name } = followerOf(cluster);
-  const named = (): ClusterMember => cluster.members.find(member => member.name === name) ?? assert.fail();
-  await named().kill();
+  const findMember = (): ClusterMember => cluster.members.find(member => member.name === name) ?? assert.fail();
+  await findMember().kill();
   for (let at = 0; at < 400; at++) await cluster.client().put(`missed/${at % 20}`, `v${at}`);
   let starting = true;
-  const started = named()
+  const started = findMember()
     .start()
     .finally(() => {
       starting = false;
     });
   let defragmentations = 0;
-  let one = await connected(t, named());
+  let memberClient = await connectWhenOpen(t, findMember());
   while (starting) {
-    const answer = await outcome(one, 'Maintenance/Defragment').catch(() => undefined);
-    if (answer === undefined) one = await connected(t, named());
+    const response = await outcome(memberClient, 'Maintenance/Defragment').catch(() => undefined);
+    if (response === undefined) memberClient = await connectWhenOpen(t, findMember());
     else defragmentations += 1;
   }
   await started;
   t.diagnostic(`${defragmentations} defragmentations until it was ready`);
-  assert.deepEqual(await outcome(one, 'Maintenance/Defragment'), {});
-  await call(one, 'KV/Put', { key: Buffer.from('after'), value: Buffer.from('it') });
+  assert.deepEqual(await outcome(memberClient, 'Maintenance/Defragment'), {});
+  await call(memberClient, 'KV/Put', { key: Buffer.from('after'), value: Buffer.from('it') });
   await cluster.close();
   cluster = await startTestCluster(t, { dataDir });
-  const restarted = await clientFor(t, named());
+  const restarted = await clientFor(t, findMember());
   const { kvs } = await call(restarted, 'KV/Range', { key: Buffer.from('after'), serializable: true });
   assert.equal((kvs as unknown[]).length, 1);
   const states = readdirSync(join(dataDir, name)).filter(entry => entry.startsWith('state-'));
   assert.equal(states.length, 1, String(states));
 });
 
-test('auto-compaction: the leader compacts to what is a period old, and the next leader goes on', async t => {
+test('the leader auto-compacts periodically, and the next leader continues', async t => {
   const cluster = await startTestCluster(t, { autoCompactionRetention: '400ms' });
   const client = cluster.client();
   const compactRevision = async (member: ClusterMember) =>
     Number((await call(await clientFor(t, member), 'Maintenance/HashKV')).compact_revision);
-  const rises = async (member: ClusterMember) => {
+  const waitForCompaction = async (member: ClusterMember) => {
     const from = await compactRevision(member);
     await until(async () => {
       await client.put('k', 'v');
       return (await compactRevision(member)) > Math.max(from, 1);
     });
   };
-  for (const member of cluster.members) await rises(member);
+  for (const member of cluster.members) await waitForCompaction(member);
   await assert.rejects(client.get('k', { revision: 1 }), (error: Error) => error instanceof EtcdError);
-  const former = leaderOf(cluster);
-  await former.kill();
-  await until(() => cluster.leader() !== undefined && cluster.leader() !== former);
-  await rises(leaderOf(cluster));
+  const previous = leaderOf(cluster);
+  await previous.kill();
+  await until(() => cluster.leader() !== undefined && cluster.leader() !== previous);
+  await waitForCompaction(leaderOf(cluster));
 });
 
-test('a member whose data differs is found: the periodic check raises CORRUPT for it', async t => {
+test('the periodic corruption check raises CORRUPT for a member whose data differ', async t => {
   const dataDir = join(temporaryDirectory(t), 'data');
   const first = await startTestCluster(t, { dataDir });
   for (let at = 0; at < 20; at++) await first.client().put(`k${at}`, 'v');
   const { name } = leaderOf(first);
   await first.close();
-  falsify(join(dataDir, name));
+  corruptStore(join(dataDir, name));
   const cluster = await startTestCluster(t, { dataDir, corruptCheckIntervalMs: 300 });
-  const odd = cluster.members.find(member => member.name === name) ?? assert.fail();
-  const client = await clientFor(t, odd);
+  const corrupted = cluster.members.find(member => member.name === name) ?? assert.fail();
+  const client = await clientFor(t, corrupted);
   const alarms = async () => (await call(client, 'Maintenance/Alarm', { action: 0 })).alarms as unknown[];
   await until(async () => (await alarms()).length > 0);
-  assert.deepEqual(await alarms(), [{ memberID: idOf(odd), alarm: 2 }], 'the odd one, even if it leads');
-  const refused = await outcome(client, 'KV/Put', { key: Buffer.from('k') });
-  assert.equal(refused, '15 etcdserver: corrupt cluster');
+  assert.deepEqual(await alarms(), [{ memberID: idOf(corrupted), alarm: 2 }], 'the corrupted member, even if it leads');
+  const rejection = await outcome(client, 'KV/Put', { key: Buffer.from('k') });
+  assert.equal(rejection, '15 etcdserver: corrupt cluster');
 });
 
-test('the hashes of compactions are compared: equal ones are checked, a member that differs gets CORRUPT', async t => {
+test('the compaction hash check passes for equal members, and raises CORRUPT if one differs', async t => {
   const directory = temporaryDirectory(t);
   const dataDir = join(directory, 'data');
   const log = join(directory, 'log');
@@ -192,44 +196,44 @@ test('the hashes of compactions are compared: equal ones are checked, a member t
   await until(() => readFileSync(log, 'utf8').includes('"successfully checked hash on whole cluster"'));
   const { name } = followerOf(first);
   await first.close();
-  falsify(join(dataDir, name));
+  corruptStore(join(dataDir, name));
   const cluster = await startTestCluster(t, settings);
-  const odd = cluster.members.find(member => member.name === name) ?? assert.fail();
+  const corrupted = cluster.members.find(member => member.name === name) ?? assert.fail();
   const { revision } = await cluster.client().put('k', 'v');
   await cluster.client().compact(revision);
-  const client = await clientFor(t, odd);
+  const client = await clientFor(t, corrupted);
   const alarms = async () => (await call(client, 'Maintenance/Alarm', { action: 0 })).alarms as unknown[];
   await until(async () => (await alarms()).length > 0);
   const [{ memberID, alarm }] = (await alarms()) as [{ memberID: bigint; alarm: number }];
-  // As in etcd nobody knows which one is odd while the third has no hash yet.
-  assert.ok(alarm === 2 && (memberID === idOf(odd) || memberID === 0n), `${memberID}`);
+  // As in etcd, the corrupted member cannot be identified until the third one has a hash.
+  assert.ok(alarm === 2 && (memberID === idOf(corrupted) || memberID === 0n), `${memberID}`);
 });
 
-test('a member whose data differs does not start with the initial check', async t => {
+test('the initial corruption check stops a member whose data differ', async t => {
   const dataDir = join(temporaryDirectory(t), 'data');
   const cluster = await startTestCluster(t, { dataDir, initialCorruptCheck: true });
   for (let at = 0; at < 20; at++) await cluster.client().put(`k${at}`, 'v');
   const member = followerOf(cluster);
   await member.stop();
   await member.start();
-  assert.equal(member.running, true, 'an equal one does');
-  await until(async () => (await outcomeOfRead(member)) === 1);
+  assert.equal(member.running, true, 'an intact member starts');
+  await until(async () => (await countKeys(member)) === 1);
   await member.stop();
-  falsify(join(dataDir, member.name));
+  corruptStore(join(dataDir, member.name));
   void member.start().catch(() => {});
   await until(() => member.running);
   await until(() => !member.running);
   await member.stop();
   await cluster.client().put('k', 'the others serve');
 
-  async function outcomeOfRead(of: ClusterMember): Promise<number> {
+  async function countKeys(of: ClusterMember): Promise<number> {
     const { kvs } = await call(await clientFor(t, of), 'KV/Range', { key: Buffer.from('k1') });
     return (kvs as unknown[]).length;
   }
 });
 
-/** A client of a member whose endpoint is about to open. */
-async function connected(t: TestContext, member: ClusterMember): Promise<GrpcClient> {
+/** Connects to a member whose endpoint is about to open. */
+async function connectWhenOpen(t: TestContext, member: ClusterMember): Promise<GrpcClient> {
   for (;;) {
     const client = await clientFor(t, member).catch(() => undefined);
     if (client !== undefined) return client;
@@ -237,16 +241,16 @@ async function connected(t: TestContext, member: ClusterMember): Promise<GrpcCli
   }
 }
 
-/** Changes the newest value in a stopped member's store, checksum and all. */
-function falsify(directory: string): void {
+/** Changes the newest value in a stopped member's store, and updates its checksum. */
+function corruptStore(directory: string): void {
   const [state = assert.fail()] = readdirSync(directory).filter(name => name.startsWith('state-'));
   const environment = lmdbDisk.open({
     what: 'state',
     directory: join(directory, state),
     mapSizeBytes: 2 ** 30,
   });
-  const key = environment.lastKey(new Uint8Array([RECORD_PREFIX]), END_KEY) ?? assert.fail('there is a record');
-  const value = environment.getCopy(key) ?? assert.fail('it can be read');
+  const key = environment.lastKey(new Uint8Array([RECORD_PREFIX]), END_KEY) ?? assert.fail('no record');
+  const value = environment.getCopy(key) ?? assert.fail('unreadable record');
   value[value.length - CHECKSUM_BYTES - 1]! ^= 1;
   seal(value, recordSeed(mainOf(key), subOf(key)));
   environment.commit(value.length, writer => writer.put(key, value));

@@ -1,6 +1,5 @@
 /**
- * A cluster for the tests of Maintenance: raw gRPC, decoded by the product's schema, answers and refusals as short
- * values to compare.
+ * Raw gRPC calls for the Maintenance tests. Responses are decoded with the product's schema; errors are short strings.
  */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
@@ -12,31 +11,31 @@ import { patienceMs } from '../../support/patience.js';
 
 type Fields = Record<string, unknown>;
 
-/** An answer that is an error: `9 etcdserver: not leader`. */
-export class Refusal extends Error {}
+/** A gRPC error, with a message such as `9 etcdserver: not leader`. */
+export class RpcError extends Error {}
 
-/** A client of one member that is closed when the test ends. */
+/** Connects to one member. The client is closed when the test ends. */
 export async function clientFor(context: TestContext, member: ClusterMember): Promise<GrpcClient> {
   const client = await GrpcClient.connect(new URL(member.endpoint).host);
   context.after(() => client.close());
   return client;
 }
 
-/** Calls `Maintenance/Status` and the like; throws Refusal. The result has the schema's field names. */
+/** Calls a method such as `Maintenance/Status`. Throws RpcError. The result has the schema's field names. */
 export async function call(client: GrpcClient, method: string, request: Fields = {}): Promise<Fields> {
   const info = METHODS.find(({ path }) => path.endsWith(`.${method}`)) ?? assert.fail(`no method ${method}`);
   const body = encode(info.request as 'etcdserverpb.StatusRequest', request as never);
   const { grpcStatus, grpcMessage, messages } = await client.unary(info.path, body, { deadlineMs: patienceMs });
-  if (grpcStatus !== 0) throw new Refusal(`${grpcStatus} ${grpcMessage}`);
+  if (grpcStatus !== 0) throw new RpcError(`${grpcStatus} ${grpcMessage}`);
   return decode(info.response as 'etcdserverpb.StatusResponse', messages[0] ?? assert.fail('no message')) as never;
 }
 
-/** The refusal's text, or the answer if there was none. */
+/** Like `call`, but returns the message of an RpcError instead of throwing it. */
 export async function outcome(client: GrpcClient, method: string, request: Fields = {}): Promise<unknown> {
   try {
     return await call(client, method, request);
   } catch (error) {
-    if (error instanceof Refusal) return error.message;
+    if (error instanceof RpcError) return error.message;
     throw error;
   }
 }
