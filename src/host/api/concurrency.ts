@@ -44,7 +44,7 @@ export function openConcurrency(call: Call, info: MethodInfo, client: EtcdClient
 class ConcurrencyCall extends OneRequest {
   readonly #info: MethodInfo;
   readonly #client: EtcdClient;
-  readonly #cancelled = new AbortController();
+  readonly #canceled = new AbortController();
   #drained: (() => void) | undefined;
 
   constructor(call: Call, info: MethodInfo, client: EtcdClient) {
@@ -58,7 +58,7 @@ class ConcurrencyCall extends OneRequest {
   }
 
   protected override abandon(): void {
-    this.#cancelled.abort(cancelError);
+    this.#canceled.abort(cancelError);
     this.#drained?.();
   }
 
@@ -73,7 +73,7 @@ class ConcurrencyCall extends OneRequest {
   }
 
   async #run(bytes: Uint8Array): Promise<void> {
-    const { signal } = this.#cancelled;
+    const { signal } = this.#canceled;
     if (this.#info.method === Method.Observe) await this.#observe(bytes, signal);
     else this.call.reply(await respond(this.#client, this.#info.method, bytes, signal));
   }
@@ -90,7 +90,7 @@ class ConcurrencyCall extends OneRequest {
   }
 
   #fail(error: unknown): void {
-    if (this.#cancelled.signal.aborted) this.call.end(GrpcCode.Canceled, cancelError.message);
+    if (this.#canceled.signal.aborted) this.call.end(GrpcCode.Canceled, cancelError.message);
     else if (error instanceof EtcdError) this.#failAs(error);
     else if (error instanceof ProtoError) {
       const { grpcCode, message } = etcdError(EtcdErrorCode.Undecodable, error.message);

@@ -12,7 +12,7 @@ const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 let waitingBytes = 0;
 
 /**
- * Opens a call when its principal is known. `principal` must not reject. A call that is cancelled before is never
+ * Opens a call when its principal is known. `principal` must not reject. A call that is canceled before is never
  * opened.
  */
 export function openDeferred<Principal>(

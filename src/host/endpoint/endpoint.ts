@@ -2,7 +2,7 @@
  * One member's client endpoint: a listener on a fixed address, TCP or a unix socket, for gRPC, plain HTTP and JSON,
  * with TLS if its URL says https. It may have extra addresses.
  *
- * The cluster opens an endpoint for each member. router.ts passes gRPC calls to the member, plain-http.ts answers other
+ * The cluster opens an endpoint for each member. router.ts passes gRPC calls to the member, plain-http.ts serves other
  * HTTP requests.
  *
  * The endpoint is bound before the member exists, so that its port is known and a port in use is found early. The

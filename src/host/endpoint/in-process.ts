@@ -181,7 +181,7 @@ class InProcessStream implements ClientStream, StreamWaiter {
   readonly #isClosed: () => boolean;
   readonly #streamId: number;
   #paused = false;
-  #cancelled = false;
+  #canceled = false;
 
   constructor(
     port: MemberPort,
@@ -212,7 +212,7 @@ class InProcessStream implements ClientStream, StreamWaiter {
 
   cancel(): void {
     this.#siblings.delete(this);
-    this.#cancelled = true;
+    this.#canceled = true;
     this.#port.cancel(this.#streamId);
   }
 
@@ -228,7 +228,7 @@ class InProcessStream implements ClientStream, StreamWaiter {
   // Member side (StreamWaiter).
 
   received(message: Uint8Array, given: boolean, head: Uint8Array | undefined): void {
-    if (this.#cancelled) return;
+    if (this.#canceled) return;
     // The body of a fan-out is shared with other streams, so it must not be changed.
     const whole =
       head !== undefined && head.length > 0 ? concatBytes(head, message) : given ? message : message.slice();
@@ -237,14 +237,14 @@ class InProcessStream implements ClientStream, StreamWaiter {
   }
 
   ended(code: EtcdErrorCode | 0, detail: string): void {
-    if (this.#cancelled) return;
+    if (this.#canceled) return;
     if (this.#isClosed()) this.#end(new ClosedError());
     else this.#end(code === 0 ? undefined : failure(code, detail));
   }
 
   /** The client was closed. */
   close(): void {
-    if (this.#cancelled) return;
+    if (this.#canceled) return;
     this.#port.cancel(this.#streamId);
     this.#end(new ClosedError());
   }
@@ -253,8 +253,8 @@ class InProcessStream implements ClientStream, StreamWaiter {
   #end(error: EtcdError | undefined): void {
     this.#siblings.delete(this);
     defer(() => {
-      if (this.#cancelled) return;
-      this.#cancelled = true;
+      if (this.#canceled) return;
+      this.#canceled = true;
       this.#listener.end(error);
     });
   }

@@ -3,7 +3,7 @@
  * (health.ts) and etcd's JSON gateway.
  *
  *     connection without the HTTP/2 preface --> http1 --,
- *     HTTP/2 request that is no gRPC call ----> http2 --+--> access rules --> 301, /version, /health, /metrics, /v3/…, 404
+ *     HTTP/2 request other than a gRPC call --> http2 --+--> access rules --> /version, /health, /metrics, /v3/…, 404
  *     websocket below /v3/ -------------------> websocket
  *
  * The gateway, the websockets and the metrics are loaded at the first request, because most clusters never need them.

@@ -8,7 +8,7 @@
  *                  reply, end                          the listener gets nothing more
  *     Running ---------------------> Ended  <------.
  *        |                                         | reply, end: the work has stopped
- *        `-- disconnect, deadline, bad body --> Cancelled
+ *        `-- disconnect, deadline, bad body --> Canceled
  *
  * Invariants: the listener gets `cancel` at most once, and nothing after it or after the end of the call. The client
  * gets one response or is disconnected. No timer outlives the exchange. As in etcd, what follows the object of a unary
@@ -49,7 +49,7 @@ export const JSON_EXPANSION_MAX = 2;
 /** Larger messages are encoded and sent in chunks. */
 const LARGE_BYTES = 256 * 1024;
 
-const CallState = { Running: 0, Cancelled: 1, Ended: 2 } as const;
+const CallState = { Running: 0, Canceled: 1, Ended: 2 } as const;
 type CallState = (typeof CallState)[keyof typeof CallState];
 
 /** Sends a gRPC error as the complete JSON response. */
@@ -154,7 +154,7 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
   }
 
   end(code: number, text: string): void {
-    if (this.#state === CallState.Cancelled) this.#exchange.release();
+    if (this.#state === CallState.Canceled) this.#exchange.release();
     if (this.#state !== CallState.Running) return;
     this.#state = CallState.Ended;
     this.#respond(code, text);
@@ -310,14 +310,14 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
   /** Ends the call with an error that does not come from its service. */
   #fail(code: number, text: string, reason: CancelReason): void {
     if (this.#state !== CallState.Running) return;
-    this.#state = CallState.Cancelled; // first, because sending may end the exchange and call back here
+    this.#state = CallState.Canceled; // first, because sending may end the exchange and call back here
     this.#respond(code, text);
     this.#notifyCanceled(reason);
   }
 
   #cancel(reason: CancelReason): void {
     if (this.#state !== CallState.Running) return;
-    this.#state = CallState.Cancelled;
+    this.#state = CallState.Canceled;
     this.#notifyCanceled(reason);
   }
 

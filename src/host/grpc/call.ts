@@ -12,7 +12,7 @@
 
 /** Reasons why a call ends other than by its service's response. */
 export type CancelReason =
-  /** The client reset the stream: it cancelled the call, or its own deadline passed. */
+  /** The client reset the stream: it canceled the call, or its own deadline passed. */
   | 'client'
   /** The deadline has passed, and the client got DeadlineExceeded. */
   | 'deadline'

@@ -4,7 +4,7 @@
  *                 reply, end                       the listener gets nothing more
  *     Running ------------------> Ended  <------.
  *        |                                      | reply, end: the work has stopped, the call no longer counts
- *        `-- reset, deadline, bad message --> Cancelled
+ *        `-- reset, deadline, bad message --> Canceled
  *
  * Invariants: the listener gets `cancel` at most once, and nothing after it or after the end of the call. The client
  * gets either a response or RST_STREAM.
@@ -41,7 +41,7 @@ export interface ServingContext {
 /** Serves a request of plain HTTP. */
 export type PlainAcceptor = (stream: Stream, head: RequestHead, peer: Peer) => StreamReceiver;
 
-const CallState = { Running: 0, Cancelled: 1, Ended: 2 } as const;
+const CallState = { Running: 0, Canceled: 1, Ended: 2 } as const;
 type CallState = (typeof CallState)[keyof typeof CallState];
 
 /** The prefix of the message being sent, with space for a head. The stream copies it. */
@@ -225,7 +225,7 @@ class ServerCall implements Call, StreamReceiver, MessageSink, DeadlineEntry {
 
   /** Ends the call for the service. Returns false if it had ended before; its work has now stopped. */
   #tryEnd(code: number): boolean {
-    if (this.#state === CallState.Cancelled) this.#stream.release();
+    if (this.#state === CallState.Canceled) this.#stream.release();
     if (this.#state !== CallState.Running) return false;
     this.#state = CallState.Ended;
     this.#context.counts.end(this.#head.counted.slot, code, this.#startMs);
@@ -236,7 +236,7 @@ class ServerCall implements Call, StreamReceiver, MessageSink, DeadlineEntry {
 
   #cancel(reason: CancelReason, code: number = cancelCode(reason)): void {
     if (this.#state !== CallState.Running) return;
-    this.#state = CallState.Cancelled;
+    this.#state = CallState.Canceled;
     const { counts } = this.#context;
     counts.end(this.#head.counted.slot, code, this.#startMs);
     if (reason === 'protocol') counts.streamFailed({ path: this.path, direction: 'receive' });

@@ -14,7 +14,7 @@ export interface CheckCounts {
 }
 
 export class HealthCounts {
-  /** How often /health answered true. */
+  /** How often /health reported true. */
   successes = 0;
   failures = 0;
   readonly #checks = new Map<string, CheckCounts>();

@@ -1,5 +1,5 @@
 /**
- * The metrics of a member, most of them under etcd's names: those in the tables of transport/member-metrics.ts, and those
+ * The metrics of a member, most of them under etcd's names: those in transport/member-metrics.ts, and those
  * with labels, which are here.
  *
  * Some of etcd's metrics have no equivalent here. Their series are exposed as 0, so that queries for them have a
