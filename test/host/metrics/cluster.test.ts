@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Cluster, type ClusterMember, connect } from 'kvorum';
+import { type ClusterMember, connect } from 'kvorum';
 import { decode } from '../../../src/wire/schema.js';
 import { startTestCluster } from '../../support/cluster.js';
 import { type Exposition, scrape } from '../../support/exposition.js';
@@ -108,10 +108,11 @@ test('watch responses are timed by type', async t => {
 });
 
 test('a stop of the leader counts as one leader change on the others; the returning member starts at 0', async t => {
-  const { members } = await startTestCluster(t);
-  const leader = cluster?.leader() as ClusterMember;
+  const cluster = await startTestCluster(t);
+  const { members } = cluster;
+  const leader = cluster.leader() as ClusterMember;
   const others = members.filter(member => member !== leader);
-  await (cluster as Cluster).client().put('k', 'v');
+  await cluster.client().put('k', 'v');
   const changes = 'etcd_server_leader_changes_seen_total';
   const before = await Promise.all(others.map(async ({ endpoint }) => (await scrape(endpoint)).value(changes)));
   await leader.stop();
@@ -132,9 +133,10 @@ test('a stop of the leader counts as one leader change on the others; the return
 });
 
 test('the size of the store equals that in Status', async t => {
-  const [member] = (await startTestCluster(t, { members: 1 })).members as [ClusterMember];
+  const cluster = await startTestCluster(t, { members: 1 });
+  const [member] = cluster.members as [ClusterMember];
   const client = await GrpcClient.connect(new URL(member.endpoint).host);
-  for (let at = 0; at < 100; at += 1) await cluster?.client().put(`k${at}`, 'v'.repeat(1_000));
+  for (let at = 0; at < 100; at += 1) await cluster.client().put(`k${at}`, 'v'.repeat(1_000));
   const settled = async (): Promise<boolean> => {
     const { messages } = await client.unary('/etcdserverpb.Maintenance/Status', new Uint8Array());
     const { dbSize, dbSizeInUse, dbSizeQuota } = decode('etcdserverpb.StatusResponse', messages[0] as Uint8Array);
