@@ -1,6 +1,4 @@
-/**
- * The test that docs/lab.md shows in five languages runs; that in Go: long-go.test.ts.
- */
+/** Runs the example test that docs/lab.md shows in five languages. long-go.test.ts covers Go. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -9,29 +7,29 @@ import { test } from 'node:test';
 import { packageRoot } from '../support/package-root.js';
 import { requirePeer, requirePython } from '../support/peers.js';
 import { ownDirectory } from '../support/server-process.js';
-import { blocks, runShown } from './shown-tests.js';
+import { blocks, runExample } from './lab-examples.js';
 
-test('Python', async t => {
+test('the Python example in docs/lab.md passes', async t => {
   const python3 = requirePython(t);
-  if (python3 !== undefined) await runShown(t, 'python', { programs: { python3 } });
+  if (python3 !== undefined) await runExample(t, 'python', { programs: { python3 } });
 });
 
-test('Java', async t => {
+test('the Java example in docs/lab.md passes', async t => {
   const java = requirePeer(t, 'java');
-  if (java !== undefined) await runShown(t, 'java', { programs: { java } });
+  if (java !== undefined) await runExample(t, 'java', { programs: { java } });
 });
 
-test('shell', async t => {
-  if (requirePeer(t, 'etcdctl') !== undefined && requirePeer(t, 'curl') !== undefined) await runShown(t, 'sh');
+test('the shell example in docs/lab.md passes', async t => {
+  if (requirePeer(t, 'etcdctl') !== undefined && requirePeer(t, 'curl') !== undefined) await runExample(t, 'sh');
 });
 
-test('TypeScript', async t => {
+test('the TypeScript example in docs/lab.md passes', async t => {
   const text = blocks.find(({ text: each }) => each.includes('kvorum/testing'))?.text ?? '';
   const { path: directory, remove } = await ownDirectory('kvorum-languages-');
   t.after(remove);
   mkdirSync(join(directory, 'node_modules'));
   symlinkSync(packageRoot, join(directory, 'node_modules', 'kvorum'));
-  // It says nothing that JavaScript does not know.
+  // The example uses no TypeScript syntax, so it runs as JavaScript.
   writeFileSync(join(directory, 'lock.test.mjs'), text);
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
   const output = await new Promise<string>(resolve => {

@@ -1,21 +1,21 @@
 /**
- * The README and the guides, as far as tests look at them: code blocks, links, headings, and what stands in backquotes.
+ * Parses the README and the guides into code blocks, links, headings and prose.
  *
- * A block says behind its language how it is to be run; readers see none of it:
+ * Annotations after a block's language, which readers do not see, specify how it is run:
  *
- *     ```sh                              each command ends, with exit code 0, beside the stage's cluster
- *     ```sh until="ready"                it starts a server that is interrupted once it has printed this
- *     ```sh with=certificates            what has to lie there first
- *     ```sh until="a" with=changes       it watches the stage's cluster, where the key greeting is put meanwhile
- *     ```ts not-run=docker               it cannot run here; stage.ts says why
+ *     ```sh                              each command exits with code 0, against the shared cluster
+ *     ```sh until="ready"                starts a server, which is interrupted once it prints this text
+ *     ```sh with=certificates            a prerequisite to set up first
+ *     ```sh until="a" with=changes       watches the shared cluster while the key greeting is written
+ *     ```ts not-run=docker               is not run; sandbox.ts lists the reasons
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { packageRoot } from '../support/package-root.js';
 
 export interface Block {
-  /** `docs/client.md:12`, the line of its first line. */
-  readonly place: string;
+  /** Location of the block's first line, e.g. `docs/client.md:12`. */
+  readonly location: string;
   /** `sh`, `ts`, `js`, `text`, … */
   readonly language: string;
   readonly settings: ReadonlyMap<string, string>;
@@ -26,12 +26,12 @@ export interface Page {
   /** `docs/client.md` */
   readonly path: string;
   readonly text: string;
-  /** Without what stands in code blocks. */
+  /** The text without code blocks. */
   readonly prose: string;
   readonly blocks: readonly Block[];
-  /** Targets of links and pictures as they are written. */
+  /** Targets of links and images, as written. */
   readonly links: readonly string[];
-  /** What links to a heading may name, without the #. */
+  /** Anchors of the headings, without the #. */
   readonly anchors: ReadonlySet<string>;
 }
 
@@ -41,8 +41,8 @@ const ROOT_PAGES = ['README.md', 'CONTRIBUTING.md', 'SECURITY.md'];
 
 export const pages: readonly Page[] = [...ROOT_PAGES, ...guides.sort().map(name => `docs/${name}`)].map(readPage);
 
-/** Whether a link of a page leads somewhere: to a file of the repository, and there to a heading if it names one. */
-export function leadsSomewhere(page: Page, link: string): boolean {
+/** Returns whether a link's file exists in the repository, and its heading if it has an anchor. */
+export function isValidLink(page: Page, link: string): boolean {
   if (/^https?:/.test(link)) return true;
   const [file = '', anchor] = link.split('#');
   const path = file === '' ? page.path : join(dirname(page.path), file);
@@ -61,7 +61,7 @@ function readPage(path: string): Page {
         quoted ?? (word as string),
       ]),
     );
-    blocks.push({ place: `${path}:${line}`, language, settings, text: code });
+    blocks.push({ location: `${path}:${line}`, language, settings, text: code });
     return whole.replace(/[^\n]/g, '');
   });
   const headings = [...prose.matchAll(/^#+ (.*)$/gm)].map(([, heading]) => anchorOf(heading as string));
@@ -69,7 +69,7 @@ function readPage(path: string): Page {
   return { path, text, prose, blocks, links, anchors: new Set(headings) };
 }
 
-/** As GitHub makes it of a heading. */
+/** Converts a heading to its anchor, as GitHub does. */
 function anchorOf(heading: string): string {
   return heading
     .toLowerCase()

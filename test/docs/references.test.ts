@@ -1,6 +1,6 @@
 /**
- * What the README and the guides name is there, and what there is they name: links, paths, scripts, flags, options,
- * metrics, and the codes by which comments cite invariants.
+ * Checks that everything the README and the guides mention exists, and that everything public is documented: links,
+ * paths, scripts, flags, options, metrics, and the invariant codes that comments cite.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -11,21 +11,21 @@ import { promisify } from 'node:util';
 import { startTestCluster } from '../support/cluster.js';
 import { scrape } from '../support/exposition.js';
 import { packageRoot } from '../support/package-root.js';
-import { leadsSomewhere, pages } from './pages.js';
+import { isValidLink, pages } from './pages.js';
 
 const everything = pages.map(({ text }) => text).join('\n');
 
-test('links lead somewhere', () => {
+test('every link in the documentation resolves', () => {
   const dead = pages.flatMap(page =>
-    page.links.filter(link => !leadsSomewhere(page, link)).map(link => `${page.path}: ${link}`),
+    page.links.filter(link => !isValidLink(page, link)).map(link => `${page.path}: ${link}`),
   );
   assert.deepEqual(dead, []);
 });
 
-test('paths and scripts that are named exist', () => {
+test('every path and npm script in the documentation exists', () => {
   const missing = pages.flatMap(({ path, text }) =>
     [...text.matchAll(/(?<![\w./-])(?:src|test|bench|scripts|workers|dashboards|docs|dist)\/[\w./-]*\w/g)]
-      // What is run was compiled.
+      // Map compiled files to their sources.
       .map(([name]) => name.replace(/^dist\/(.*)\.js$/, '$1.ts').replace(/^dist\//, ''))
       .filter(name => !existsSync(join(packageRoot, name)))
       .map(name => `${path}: ${name}`),
@@ -35,8 +35,8 @@ test('paths and scripts that are named exist', () => {
   for (const [, name] of everything.matchAll(/npm run ([\w:-]+)/g)) assert.ok((name as string) in scripts, name);
 });
 
-/** Flags of other programs that the pages show. */
-const othersFlags = new Set([
+/** Flags of third-party programs that the pages mention. */
+const thirdPartyFlags = new Set([
   // vitest
   'pool',
   'no-isolate',
@@ -44,20 +44,23 @@ const othersFlags = new Set([
   'no-git-tag-version',
   // scripts/test-file.js
   'no-bundle',
-  ...[
-    'prefix',
-    'user',
-    'dial-timeout',
-    'max-learners',
-    'save-dev',
-    ...['interrupt-budget', 'heap-growing-percent', 'enable-source-maps'],
-    'write-out',
-    'keys-only',
-    'prev-kv',
-  ],
-  ...['enable-v2', 'config.file', 'test', 'test-name-pattern'],
+  'prefix',
+  'user',
+  'dial-timeout',
+  'max-learners',
+  'save-dev',
+  'interrupt-budget',
+  'heap-growing-percent',
+  'enable-source-maps',
+  'write-out',
+  'keys-only',
+  'prev-kv',
+  'enable-v2',
+  'config.file',
+  'test',
+  'test-name-pattern',
 ]);
-/** Of programs in bench/, scripts/ and test/, which read their own. */
+/** Flags of the programs in bench/, scripts/ and test/. */
 const programFlags = new Set(
   ['bench', 'scripts', 'test'].flatMap(folder =>
     readdirSync(join(packageRoot, folder), { recursive: true, encoding: 'utf8' })
@@ -69,27 +72,27 @@ const programFlags = new Set(
   ),
 );
 
-test('flags that are named exist, and every flag is documented', async () => {
-  const flags = await flagsOfTheCommand();
+test('every flag in the documentation exists, and every flag is documented', async () => {
+  const flags = await readCliFlags();
   const named = new Set(
     [...everything.matchAll(/(?<![\w-])--([a-z][a-z0-9.-]*[a-z0-9])/g)].map(([, name]) => name as string),
   );
-  const known = (name: string): boolean => flags.has(name) || othersFlags.has(name) || programFlags.has(name);
+  const known = (name: string): boolean => flags.has(name) || thirdPartyFlags.has(name) || programFlags.has(name);
   assert.deepEqual(
     [...named].filter(name => !known(name)),
     [],
-    'nobody has these flags',
+    'these flags do not exist',
   );
   const documented = new Set([...everything.matchAll(/`--([a-z][a-z0-9-]*)/g)].map(([, name]) => name as string));
   assert.deepEqual(
     [...flags].filter(name => !documented.has(name)),
     [],
-    'no page explains these flags',
+    'these flags are not documented',
   );
 });
 
-/** As the command's own help texts have them. */
-async function flagsOfTheCommand(): Promise<Set<string>> {
+/** Returns the flags in the help texts of kvorum and kvorum-etcd. */
+async function readCliFlags(): Promise<Set<string>> {
   const { bin } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8')) as {
     bin: { kvorum: string; 'kvorum-etcd': string };
   };
@@ -97,11 +100,11 @@ async function flagsOfTheCommand(): Promise<Set<string>> {
     const { stdout } = await promisify(execFile)(process.execPath, [join(packageRoot, program), ...words]);
     return stdout;
   };
-  const help = (...verb: string[]) => helpOf(bin.kvorum, [...verb, '--help-all']);
+  const help = (...subcommand: string[]) => helpOf(bin.kvorum, [...subcommand, '--help-all']);
   const texts = await Promise.all([
     help(),
     help('exec'),
-    ...['get', 'put', 'del', 'txn', 'watch', 'lease', 'lock'].map(verb => help(verb)),
+    ...['get', 'put', 'del', 'txn', 'watch', 'lease', 'lock'].map(subcommand => help(subcommand)),
     help('member'),
     help('snapshot'),
     help('dashboards'),
@@ -113,26 +116,27 @@ async function flagsOfTheCommand(): Promise<Set<string>> {
   return new Set([...texts.join('\n').matchAll(/(?<![\w-])--([a-z][a-z0-9-]*)/g)].map(([, name]) => name as string));
 }
 
-/** What users write in objects: interface -> the pages that explain its members. */
+/** Public interfaces whose members must all be documented. */
 const optionTypes = [
-  ...[
-    'ClusterOptions',
-    'ConnectionLimitOptions',
-    'ClusterTlsOptions',
-    'AddMemberOptions',
-    'LinkFaults',
-    'ClusterMember',
-  ],
-  ...[
-    'ConnectOptions',
-    'TlsOptions',
-    'CallOptions',
-    'WatchSettings',
-    'WatchOptions',
-    'LeaseSettings',
-    'OwnershipOptions',
-  ],
-  ...['PutSettings', 'GetSettings', 'RangeSettings', 'DeleteSettings', 'CompactOptions', 'MemberAddOptions'],
+  'ClusterOptions',
+  'ConnectionLimitOptions',
+  'ClusterTlsOptions',
+  'AddMemberOptions',
+  'LinkFaults',
+  'ClusterMember',
+  'ConnectOptions',
+  'TlsOptions',
+  'CallOptions',
+  'WatchSettings',
+  'WatchOptions',
+  'LeaseSettings',
+  'OwnershipOptions',
+  'PutSettings',
+  'GetSettings',
+  'RangeSettings',
+  'DeleteSettings',
+  'CompactOptions',
+  'MemberAddOptions',
 ];
 
 test('every option is documented', () => {
@@ -150,12 +154,12 @@ test('every option is documented', () => {
     assert.deepEqual(
       members.filter(name => !named.has(name)),
       [],
-      `no page explains these of ${type}`,
+      `these members of ${type} are not documented`,
     );
   }
 });
 
-test('metrics that are named exist, and every metric is documented', async context => {
+test('every metric in the documentation exists, and every metric is documented', async context => {
   const cluster = await startTestCluster(context, { members: 1, metrics: 'extensive' });
   const { families } = await scrape(cluster.endpoints[0] as string);
   assert.ok(families.size > 100);
@@ -179,19 +183,19 @@ test('metrics that are named exist, and every metric is documented', async conte
   }
 });
 
-test('codes of invariants that comments cite are in the catalogue', () => {
-  const catalogue = new Set([...everything.matchAll(/^\| ([BFILMRSVW]\d+) +\| \S/gm)].map(([, code]) => code));
-  assert.ok(catalogue.size > 50);
+test('every invariant code that a comment cites is defined in the documentation', () => {
+  const catalog = new Set([...everything.matchAll(/^\| ([BFILMRSVW]\d+) +\| \S/gm)].map(([, code]) => code));
+  assert.ok(catalog.size > 50);
   for (const folder of ['src', 'workers', 'test']) {
     for (const name of readdirSync(join(packageRoot, folder), { recursive: true, encoding: 'utf8' })) {
       if (!name.endsWith('.ts')) continue;
       const lines = readFileSync(join(packageRoot, folder, name), 'utf8').split('\n');
       for (const line of lines.filter(each => /^\s*(\/\/|\/?\*)|\btest\(/.test(each))) {
-        // V8 is the engine.
+        // V8 is the JavaScript engine, not a code.
         for (const [code] of line.matchAll(/(?<![\w/.-])[BFILMRSVW]\d{1,2}\b(?!8)/g)) {
           assert.ok(
-            code === 'V8' || catalogue.has(code),
-            `docs/architecture.md does not say what ${code} is: ${folder}/${name}`,
+            code === 'V8' || catalog.has(code),
+            `docs/architecture.md does not define ${code}: ${folder}/${name}`,
           );
         }
       }

@@ -1,6 +1,4 @@
-/**
- * The test that docs/lab.md shows in five languages, as it stands there: each file says in its first line how it is run.
- */
+/** Runs the example tests in docs/lab.md as written. The first line of each gives its file name and command. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -14,23 +12,23 @@ import { pages } from './pages.js';
 export const blocks = pages.find(({ path }) => path === 'docs/lab.md')?.blocks ?? [];
 const command = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
 
-interface Setting {
-  /** Where a program lies that is not found by its name. */
+interface ExampleOptions {
+  /** Paths of programs that are not on the PATH. */
   readonly programs?: Readonly<Record<string, string>>;
   readonly variables?: Readonly<Record<string, string>>;
   readonly edit?: (text: string) => string;
 }
 
-/** Writes the block of this language to its file and runs it beside a cluster. */
-export async function runShown(
+/** Writes the example in `language` to its file and runs it against a cluster. */
+export async function runExample(
   t: TestContext,
   language: string,
-  { programs = {}, variables = {}, edit = text => text }: Setting = {},
+  { programs = {}, variables = {}, edit = text => text }: ExampleOptions = {},
 ): Promise<void> {
   const text =
     blocks.find(block => block.language === language && block.settings.get('not-run') === 'file')?.text ?? '';
   const [, name = '', words = ''] = /^(?:#|\/\/) (\S+): kvorum exec --lab -- (.*)$/m.exec(text) ?? [];
-  assert.ok(name !== '', `docs/lab.md has a ${language} file that says how it is run`);
+  assert.ok(name !== '', `docs/lab.md has no ${language} example whose first line gives its command`);
   const { path: directory, remove } = await ownDirectory('kvorum-languages-');
   t.after(remove);
   writeFileSync(join(directory, name), edit(text));

@@ -1,13 +1,13 @@
 /**
- * Where the code blocks of the documentation run: a directory that looks like a checkout to shell commands, and like a
- * project with kvorum installed to programs.
+ * The sandbox in which the documentation's code blocks run. Shell commands see a checkout, and programs see a project
+ * with kvorum installed.
  *
- *     checkout1/  … links to the repository's files; what commands write stays there
- *     project/    node_modules/kvorum, and every program in a file of its own, checked by the compiler all at once
- *     bin/        npm without installing, npx without looking around: `kvorum` is this one
+ *     checkout1/  symlinks to the repository's files; files that commands create stay here
+ *     project/    node_modules/kvorum, and one file per program, all type-checked together
+ *     bin/        shims: npm skips installs, and npx runs this checkout's `kvorum`
  *
- * What a block leaves out is completed: an excerpt gets the names that it uses, and etcd's default ports stand for those
- * that are free here.
+ * Blocks are completed before they run: an excerpt gets imports for the names that it uses, and etcd's default ports
+ * are replaced by free ones.
  */
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
@@ -18,39 +18,39 @@ import { packageRoot } from '../support/package-root.js';
 import { environmentWithout, ownDirectory } from '../support/server-process.js';
 import type { Block } from './pages.js';
 
-/** Why blocks that say `not-run` are not: the only reasons there are. */
-export const reasonsNotToRun: Readonly<Record<string, string>> = {
+/** The allowed values of `not-run`, with their reasons. */
+export const NOT_RUN_REASONS: Readonly<Record<string, string>> = {
   ci: 'a recipe for a CI service',
   damage: 'needs damaged members; test/cli/member-rebuild.test.ts runs these commands',
   docker: 'needs a Docker daemon',
   file: 'a file, which another test reads',
-  long: 'measures for minutes',
-  machines: 'needs an etcd on machines of its own',
-  packing: 'changes the checkout and a project beside it',
-  runner: 'test/package/long-runners.test.ts does the same in projects of their own',
-  suite: 'runs tests, as this does',
+  long: 'a benchmark that takes minutes',
+  machines: 'needs etcd on separate machines',
+  packing: 'changes the checkout and a project next to it',
+  runner: 'test/package/long-runners.test.ts runs equivalent code in separate projects',
+  suite: 'runs the test suite itself',
 };
 
-/** Ports in the documentation, and those that stand for them while a block runs. */
+/** Maps the ports in the documentation to the free ports that replace them. */
 export type Ports = ReadonlyMap<string, number>;
 
-/** Test runners that blocks are written for (`with=jest`): the program, its arguments, and what test files are called. */
-export const runners: Readonly<Record<string, { program: string; flags: readonly string[]; ending: string }>> = {
-  jest: { program: 'bin/jest.js', flags: ['--rootDir', '.'], ending: '.test.cjs' },
-  mocha: { program: 'bin/mocha.js', flags: [], ending: '.test.mjs' },
-  vitest: { program: 'vitest.mjs', flags: ['run'], ending: '.test.ts' },
+/** Test runners for blocks such as `with=jest`: the program, its arguments and the suffix of test files. */
+export const RUNNERS: Readonly<Record<string, { program: string; flags: readonly string[]; suffix: string }>> = {
+  jest: { program: 'bin/jest.js', flags: ['--rootDir', '.'], suffix: '.test.cjs' },
+  mocha: { program: 'bin/mocha.js', flags: [], suffix: '.test.mjs' },
+  vitest: { program: 'vitest.mjs', flags: ['run'], suffix: '.test.ts' },
 };
 
-/** Names that excerpts use without saying where they come from. */
-const given = ['cluster', 'client', 'endpoints'];
-const imported = ['startCluster', 'connect'];
+/** Names that excerpts use without declaring them. */
+const GIVEN = ['cluster', 'client', 'endpoints'];
+const IMPORTED = ['startCluster', 'connect'];
 
 export interface Outcome {
   readonly code: number | null;
   readonly output: string;
 }
 
-export class Stage {
+export class Sandbox {
   readonly #path: string;
   readonly #project: string;
   readonly #bin: string;
@@ -68,24 +68,24 @@ export class Stage {
     });
   }
 
-  static async open(): Promise<Stage> {
+  static async open(): Promise<Sandbox> {
     const { path, remove } = await ownDirectory('kvorum-docs-');
-    const stage = new Stage(path, remove);
-    mkdirSync(join(stage.#project, 'node_modules'), { recursive: true });
-    symlinkSync(packageRoot, join(stage.#project, 'node_modules', 'kvorum'));
-    symlinkSync(join(packageRoot, 'node_modules', '@types'), join(stage.#project, 'node_modules', '@types'));
-    writeFileSync(join(stage.#project, 'package.json'), '{ "type": "module" }\n');
-    stage.#makePrograms();
-    return stage;
+    const sandbox = new Sandbox(path, remove);
+    mkdirSync(join(sandbox.#project, 'node_modules'), { recursive: true });
+    symlinkSync(packageRoot, join(sandbox.#project, 'node_modules', 'kvorum'));
+    symlinkSync(join(packageRoot, 'node_modules', '@types'), join(sandbox.#project, 'node_modules', '@types'));
+    writeFileSync(join(sandbox.#project, 'package.json'), '{ "type": "module" }\n');
+    sandbox.#makePrograms();
+    return sandbox;
   }
 
-  /** Ends what still runs, and leaves nothing behind. */
+  /** Kills the remaining processes and removes the sandbox. */
   async close(): Promise<void> {
     for (const child of this.#running) signal(child, 'SIGKILL');
     await this.#remove();
   }
 
-  /** A directory that shell commands take for a fresh checkout. */
+  /** Creates a directory that looks like a fresh checkout to shell commands. */
   checkout(): string {
     this.#checkouts += 1;
     const directory = join(this.#path, `checkout${this.#checkouts}`);
@@ -105,7 +105,7 @@ export class Stage {
     const programs = {
       ...Object.fromEntries(own),
       npx: 'exec "$@"',
-      // What is to be installed is there.
+      // The dependencies are already installed.
       npm: `case "$1" in ci|install) exit 0;; esac\nPATH=\${PATH#*:} exec npm "$@"`,
     };
     mkdirSync(this.#bin);
@@ -116,8 +116,8 @@ export class Stage {
   }
 
   /**
-   * Writes each program to a file and has the compiler check them. Resolves with their paths as JavaScript; rejects with
-   * what the compiler said, by the blocks' places.
+   * Writes each program to a file and compiles them all. Resolves with the paths of the JavaScript files. Rejects with
+   * the compiler's output, in which file names identify the blocks.
    */
   async compile(blocks: readonly Block[], ports: Ports): Promise<Map<Block, string>> {
     const files = new Map<Block, string>();
@@ -127,14 +127,14 @@ export class Stage {
       `import type { Cluster } from 'kvorum';\nexport const { cluster } = ${scope};\n` +
         'export const client = cluster.client();\nexport const { endpoints } = cluster;\n',
     );
-    // It is not there while the compiler looks.
+    // vitest is not installed at compile time.
     writeFileSync(join(this.#project, 'others.d.ts'), "declare module 'vitest';\n");
     for (const block of blocks) {
-      const name = block.place.replace(/\W+/g, '-');
-      const text = withPorts(completed(block.text), ports);
-      const runner = runners[block.settings.get('with') ?? ''];
+      const name = block.location.replace(/\W+/g, '-');
+      const text = withPorts(addImports(block.text), ports);
+      const runner = RUNNERS[block.settings.get('with') ?? ''];
       if (runner !== undefined) {
-        files.set(block, join(this.#project, `${name}${runner.ending}`));
+        files.set(block, join(this.#project, `${name}${runner.suffix}`));
         writeFileSync(files.get(block) as string, text);
         continue;
       }
@@ -143,8 +143,14 @@ export class Stage {
       files.set(block, join(this.#project, isTyped ? 'out' : '', `${name}.js`));
     }
     const compilerOptions = {
-      ...{ target: 'es2022', module: 'nodenext', strict: true, skipLibCheck: true, types: ['node'] },
-      ...{ lib: ['es2023', 'esnext.disposable'], rootDir: '.', outDir: 'out' },
+      target: 'es2022',
+      module: 'nodenext',
+      strict: true,
+      skipLibCheck: true,
+      types: ['node'],
+      lib: ['es2023', 'esnext.disposable'],
+      rootDir: '.',
+      outDir: 'out',
     };
     writeFileSync(join(this.#project, 'tsconfig.json'), JSON.stringify({ compilerOptions, include: ['*.ts'] }));
     const compiler = join(packageRoot, 'node_modules', '.bin', 'tsc');
@@ -154,18 +160,18 @@ export class Stage {
     return files;
   }
 
-  /** Lets programs import a package that lies elsewhere. */
+  /** Makes the package at `path` importable as `name`. */
   link(name: string, path: string): void {
     symlinkSync(path, join(this.#project, 'node_modules', name));
   }
 
-  /** Runs a program or a shell block to its end, or, with `until`, until it has printed that and then ended in order. */
+  /** Runs a command to completion. With `until`, sends SIGINT once it has printed that text, and waits for its exit. */
   async run(command: readonly string[], directory: string, variables: NodeJS.ProcessEnv, until?: string) {
     const [program = '', ...flags] = command;
     const env: NodeJS.ProcessEnv = { ...environmentWithout('ETCD_'), ...variables };
     env.PATH = `${this.#bin}:${env.PATH}`;
     delete env.NODE_TEST_CONTEXT;
-    // A group of its own: a terminal interrupts everything that a command has started.
+    // Use a separate process group, so that SIGINT reaches all child processes, as in a terminal.
     const child = spawn(program, flags, { cwd: directory, env, stdio: ['ignore', 'pipe', 'pipe'], detached: true });
     this.#running.add(child);
     let output = '';
@@ -180,26 +186,26 @@ export class Stage {
     }
     const [code] = (await once(child, 'close')) as [number | null];
     this.#running.delete(child);
-    if (until !== undefined && !interrupted) throw new Error(`ended before it printed "${until}":\n${output}`);
+    if (until !== undefined && !interrupted) throw new Error(`exited before it printed "${until}":\n${output}`);
     return { code, output } satisfies Outcome;
   }
 }
 
-/** The text with each port replaced by the one that stands for it. */
+/** Replaces the documented ports in `text`. */
 export function withPorts(text: string, ports: Ports): string {
   return text.replace(/(?<=(?:127\.0\.0\.1|localhost):)\d+/g, port => String(ports.get(port) ?? port));
 }
 
-/** An excerpt with the names that it uses and does not make. */
-function completed(text: string): string {
+/** Adds imports for the names that an excerpt uses without declaring them. */
+function addImports(text: string): string {
   if (/^import |\brequire\(/m.test(text)) return text;
   const missing = (names: readonly string[]): string[] =>
     names.filter(
       name => new RegExp(`\\b${name}\\b`).test(text) && !new RegExp(`(const|using|let) ${name}\\b`).test(text),
     );
   return (
-    `import { ${missing(imported).join(', ')} } from 'kvorum';\n` +
-    `import { ${missing(given).join(', ')} } from './given.js';\n${text}export {};\n`
+    `import { ${missing(IMPORTED).join(', ')} } from 'kvorum';\n` +
+    `import { ${missing(GIVEN).join(', ')} } from './given.js';\n${text}export {};\n`
   );
 }
 
@@ -207,6 +213,6 @@ function signal(child: ChildProcess, name: NodeJS.Signals): void {
   try {
     process.kill(-(child.pid ?? 0), name);
   } catch {
-    // It has ended meanwhile.
+    // The process has already exited.
   }
 }
