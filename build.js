@@ -1,16 +1,16 @@
 /**
- * Makes what the package ships: one CommonJS file each for the library, the command, a member's thread and a task's
- * thread in dist/lib, the console's page in dist/lib/console, and declarations in dist/types. Does nothing when all are
- * newer than their sources.
+ * Builds the files that the package ships: CommonJS bundles of the library, the CLI, the member thread and the task
+ * thread in dist/lib, the console in dist/lib/console, and declarations in dist/types. Does nothing if the output is
+ * newer than all sources.
  *
  *     node build.js
  *
- * A thread that loads one file starts in half the time of one that loads two hundred. CommonJS, because `import` and
- * `require` (and test runners that know only that) then share one copy of every class. `tsc` builds the same sources
- * file by file into dist, for tests of single parts.
+ * A thread that loads one file starts in half the time of one that loads two hundred. The format is CommonJS, so that
+ * `import`, `require` and CommonJS-only test runners share one copy of every class. For unit tests, `tsc` also compiles
+ * the sources file by file into dist.
  *
- * A bundled module keeps the place that it has as a file of its own, less the folder: `import.meta.url` in
- * src/host/x.ts is dist/lib/src/host/x.js, so what it looks for beside itself is the bundled neighbour.
+ * A bundled module keeps its path, relative to dist/lib: `import.meta.url` in src/host/x.ts becomes
+ * dist/lib/src/host/x.js, so relative URLs resolve to other bundles.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
@@ -31,65 +31,65 @@ import { build } from 'esbuild';
 const root = dirname(fileURLToPath(import.meta.url));
 const library = join(root, 'dist', 'lib');
 const types = join(root, 'dist', 'types');
-/** Gets its time last: a build that was broken off is made again. */
-const stamp = join(library, 'package.json');
+/** Marker file whose mtime is set last, so that an interrupted build is detected and repeated. */
+const marker = join(library, 'package.json');
 
-const entries = [
+const ENTRIES = [
   'src/cli/kvorum-etcd',
   'workers/task',
   ...['index', 'playwright', 'jest-environment', 'jest-preset', 'jest-setup', 'jest-worker', 'jest-globals'].map(
     name => `src/testing/${name}`,
   ),
 ];
-/** What every start loads begins from bytecode (src/loader/code-cache.ts). A small file stands in the place of each. */
-const standIns = {
+/** The bundles that every start loads use the code cache (src/loader/code-cache.ts), through these entry shims. */
+const ENTRY_SHIMS = {
   'src/index': 'src/loader/library-entry',
   'src/cli/main': 'src/cli/entry',
   'workers/member': 'src/loader/member-entry',
 };
-const cachedEntries = Object.keys(standIns);
+const cachedEntries = Object.keys(ENTRY_SHIMS);
 const WARM_UP_TIMEOUT_MS = 120_000;
 /**
- * comlink and jose come as ES modules only, which some test runners cannot load. lmdb and pino are some thirty files that
- * every start would have to find and compile.
+ * comlink and jose are ESM-only, which some test runners cannot load. lmdb and pino consist of about 30 files that
+ * every start would otherwise have to resolve and compile.
  */
-const bundledPackages = ['comlink', 'jose', 'lmdb', 'pino'];
+const BUNDLED_PACKAGES = ['comlink', 'jose', 'lmdb', 'pino'];
 
-/** Test runners of users. */
-const theirs = ['vitest', '@playwright/test'];
+/** Test runners, which the user installs. */
+const TEST_RUNNERS = ['vitest', '@playwright/test'];
 
-/** @returns {number} when the newest file in `path` was changed, in ms since 1970 */
-function newest(path) {
+/** @returns {number} the latest mtime of `path` or any file below it, in ms since 1970 */
+function latestMtime(path) {
   const status = statSync(path);
   if (!status.isDirectory()) return status.mtimeMs;
-  return Math.max(status.mtimeMs, ...readdirSync(path).map(name => newest(join(path, name))));
+  return Math.max(status.mtimeMs, ...readdirSync(path).map(name => latestMtime(join(path, name))));
 }
 
 function isCurrent() {
   const inputs = ['src', 'workers', 'scripts/code-cache', 'build.js', 'package.json', 'tsconfig.json'];
-  const sources = inputs.map(name => newest(join(root, name)));
-  const made = statSync(stamp, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  const sources = inputs.map(name => latestMtime(join(root, name)));
+  const made = statSync(marker, { throwIfNoEntry: false })?.mtimeMs ?? 0;
   return Math.max(...sources) < made;
 }
 
 /** @type {import('esbuild').Plugin} */
-const modulePlaces = {
-  name: 'module places',
+const moduleUrls = {
+  name: 'module URLs',
   setup(builder) {
     builder.onLoad({ filter: /\.ts$|[\\/]lmdb[\\/][\w-]+\.js$/ }, ({ path }) => {
-      const place = relative(root, path).split(sep).join('/').replace(/\.ts$/, '.js');
-      const text = readFileSync(path, 'utf8').replaceAll('import.meta.url', `moduleUrl('${place}')`);
+      const modulePath = relative(root, path).split(sep).join('/').replace(/\.ts$/, '.js');
+      const text = readFileSync(path, 'utf8').replaceAll('import.meta.url', `moduleUrl('${modulePath}')`);
       return { contents: text, loader: 'default' };
     });
   },
 };
 
 /**
- * What is built for test runners uses the library's own file: of its classes there is to be one copy.
+ * Makes the test runner bundles import the library's bundle, so that there is one copy of each class.
  * @type {import('esbuild').Plugin}
  */
-const oneLibrary = {
-  name: 'one library',
+const sharedLibrary = {
+  name: 'shared library',
   setup(builder) {
     builder.onResolve({ filter: /^kvorum$/ }, () => ({ path: '../index.js', external: true }));
   },
@@ -112,11 +112,11 @@ const simulatorImports = {
 };
 
 /**
- * lmdb gets its addon from src/loader/lmdb-addon.ts, and does without msgpackr: stores hold bytes.
+ * Makes lmdb load its addon through src/loader/lmdb-addon.ts. Omits msgpackr, because the stores hold raw bytes.
  * @type {import('esbuild').Plugin}
  */
-const lightLmdb = {
-  name: 'light lmdb',
+const slimLmdb = {
+  name: 'slim lmdb',
   setup(builder) {
     const addonLoader = join(root, 'src/loader/lmdb-addon.ts');
     builder.onResolve({ filter: /^node-gyp-build-optional-packages$/ }, () => ({ path: addonLoader }));
@@ -126,7 +126,7 @@ const lightLmdb = {
 };
 
 /**
- * For the warm-up run: the small entries record bytecode instead of reading it.
+ * For the warm-up run: the entry shims record bytecode instead of reading it.
  * @type {import('esbuild').Plugin}
  */
 const recording = {
@@ -137,7 +137,7 @@ const recording = {
   },
 };
 
-/** Declarations that take the place of globals in a bundle. */
+/** Declarations that shadow globals in a bundle. */
 const FIXED_GLOBALS = {
   // These globals are getters. Fake timers cannot replace them in a member's thread.
   'workers/member': 'const { Buffer, performance } = globalThis; ',
@@ -160,9 +160,13 @@ async function bundle(entry, output = entry, morePlugins = []) {
     format: 'cjs',
     // import() of CommonJS code fails in test runners with a module system of their own.
     supported: { 'dynamic-import': false },
-    external: [...Object.keys(dependencies).filter(name => !bundledPackages.includes(name)), './main.js', ...theirs],
+    external: [
+      ...Object.keys(dependencies).filter(name => !BUNDLED_PACKAGES.includes(name)),
+      './main.js',
+      ...TEST_RUNNERS,
+    ],
     inject: entry === 'src/index' ? ['src/runtime/bundle-globals.ts'] : [],
-    plugins: [modulePlaces, oneLibrary, lightLmdb, ...morePlugins],
+    plugins: [moduleUrls, sharedLibrary, slimLmdb, ...morePlugins],
     banner: {
       js: `'use strict'; ${fixedGlobals}const moduleUrl = place => require('node:url').pathToFileURL(require('node:path').join(__dirname, '${up}', place)).href;`,
     },
@@ -177,7 +181,7 @@ async function bundle(entry, output = entry, morePlugins = []) {
 
 async function bundleCached(entry) {
   const inputs = await bundle(entry, `${entry}.bundle`);
-  // One character beyond ASCII, in a comment or a pattern, makes every thread decode the whole file.
+  // A single non-ASCII character, even in a comment or a regular expression, makes every thread decode the whole file.
   const escaped = character => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
   const code = readFileSync(bundleOf(entry), 'utf8').replace(/[\u0080-\uffff]/g, escaped);
   // The code becomes the body of a function.
@@ -185,9 +189,9 @@ async function bundleCached(entry) {
   return inputs;
 }
 
-async function bundleStandIn(entry) {
-  await bundle(standIns[entry], entry);
-  // For an `import`, Node searches a CommonJS file for this list of its exports: in the bundle that took 0.1 s.
+async function bundleShim(entry) {
+  await bundle(ENTRY_SHIMS[entry], entry);
+  // On `import`, Node scans a CommonJS file for this list of exports. Scanning the whole bundle would take 0.1 s.
   const [exported = ''] = /^0 && \(module\.exports = [^;]*;\n/m.exec(readFileSync(bundleOf(entry), 'utf8')) ?? [];
   appendFileSync(join(library, `${entry}.js`), exported);
 }
@@ -196,15 +200,15 @@ function bundleOf(entry) {
   return join(library, `${entry}.bundle.js`);
 }
 
-/** Runs a cluster for a second, which leaves the bytecode behind. A machine on which none starts gets a package without. */
+/** Runs a cluster briefly to record the code cache. If no cluster can start, the package is built without it. */
 async function warmUp() {
   // The program loads the library and the CLI by relative paths.
   const program = 'src/warm-up/main';
   await Promise.all([
     bundle('scripts/code-cache/warm-up', program),
-    ...cachedEntries.map(entry => bundle(standIns[entry], entry, [recording])),
+    ...cachedEntries.map(entry => bundle(ENTRY_SHIMS[entry], entry, [recording])),
   ]);
-  // Settings of Node and of etcd would change what runs, or how.
+  // Remove the variables that would change which code runs.
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(NODE|ETCD|KVORUM)_/.test(name)));
   const options = { env, encoding: 'utf8', timeout: WARM_UP_TIMEOUT_MS };
   const { status, stderr } = spawnSync(process.execPath, [join(library, `${program}.js`)], options);
@@ -212,7 +216,7 @@ async function warmUp() {
   rmSync(join(library, dirname(program)), { recursive: true });
 }
 
-/** vitest cannot be required. */
+/** Builds the vitest entry as an ES module, because vitest cannot be required. */
 async function bundleForVitest() {
   await build({
     absWorkingDir: root,
@@ -222,13 +226,13 @@ async function bundleForVitest() {
     platform: 'node',
     target: 'node20.19',
     format: 'esm',
-    external: theirs,
-    plugins: [oneLibrary],
+    external: TEST_RUNNERS,
+    plugins: [sharedLibrary],
     logLevel: 'warning',
   });
 }
 
-/** What stands beside the page's code, and where it comes from. */
+/** The console's static files, with their sources. */
 const pageFiles = {
   'index.html': 'src/console/index.html',
   'icon.svg': 'src/console/icon.svg',
@@ -240,7 +244,7 @@ function fontOf(name) {
   return `node_modules/@fontsource-variable/${name}/files/${name}-latin-wght-normal.woff2`;
 }
 
-/** The console: a page of ES modules, a view each, with the licences of all that is in them. */
+/** Builds the console as ES modules, one per view, with the licenses of the bundled packages. */
 async function bundlePage() {
   const folder = join(library, 'console');
   const { metafile } = await build({
@@ -259,20 +263,20 @@ async function bundlePage() {
     logLevel: 'warning',
   });
   for (const [name, source] of Object.entries(pageFiles)) copyFileSync(join(root, source), join(folder, name));
-  writeLicences(folder, [...Object.keys(metafile.inputs), ...Object.values(pageFiles)]);
+  writeLicenses(folder, [...Object.keys(metafile.inputs), ...Object.values(pageFiles)]);
 }
 
-/** Writes licences.txt, of the packages that the files `inputs` belong to. */
-function writeLicences(folder, inputs) {
+/** Writes licences.txt with the licenses of the packages that `inputs` belong to. */
+function writeLicenses(folder, inputs) {
   const packages = new Set(inputs.flatMap(path => /^node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? []));
-  const licences = [...packages].sort().map(name => {
+  const licenses = [...packages].sort().map(name => {
     const home = join(root, 'node_modules', name);
     const file = readdirSync(home).find(entry => /^licen[cs]e/i.test(entry));
     const read = entry => readFileSync(join(home, entry), 'utf8').trim();
     const text = file === undefined ? JSON.parse(read('package.json')).license : read(file);
     return `${name}\n\n${text}\n`;
   });
-  writeFileSync(join(folder, 'licences.txt'), licences.join(`\n${'-'.repeat(80)}\n\n`));
+  writeFileSync(join(folder, 'licences.txt'), licenses.join(`\n${'-'.repeat(80)}\n\n`));
 }
 
 if (!isCurrent()) {
@@ -282,18 +286,18 @@ if (!isCurrent()) {
     execFileSync(process.execPath, [compiler, '-p', join(root, project)], { stdio: 'inherit' });
   }
   const inputs = await Promise.all([
-    ...entries.map(entry => bundle(entry)),
+    ...ENTRIES.map(entry => bundle(entry)),
     ...cachedEntries.map(bundleCached),
     bundle('src/simulator/index', undefined, [simulatorImports]),
   ]);
-  writeLicences(library, inputs.flat());
+  writeLicenses(library, inputs.flat());
   const commonJs = `${JSON.stringify({ type: 'commonjs' })}\n`;
   for (const folder of [library, types]) writeFileSync(join(folder, 'package.json'), commonJs);
-  utimesSync(stamp, 0, 0);
+  utimesSync(marker, 0, 0);
   await warmUp();
-  await Promise.all([bundleForVitest(), bundlePage(), ...cachedEntries.map(bundleStandIn)]);
-  // Links lead to them.
+  await Promise.all([bundleForVitest(), bundlePage(), ...cachedEntries.map(bundleShim)]);
+  // Package managers link to these files, so they must be executable.
   const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   for (const file of Object.values(bin)) chmodSync(join(root, file), 0o755);
-  utimesSync(stamp, new Date(), new Date());
+  utimesSync(marker, new Date(), new Date());
 }

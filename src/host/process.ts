@@ -10,7 +10,7 @@
  * is between two turns (transport/store-gate.ts), and removes the directories of ephemeral clusters.
  */
 import { getEnvironmentData } from 'node:worker_threads';
-import loadLmdbAddon, { lmdbAddonKey } from '../loader/lmdb-addon.js';
+import loadLmdbAddon, { LMDB_ADDON_KEY } from '../loader/lmdb-addon.js';
 import { TIMER_MS_MAX, type Timer } from '../runtime/clock.js';
 import { keepNodeTicksRunning } from '../runtime/next-tick.js';
 import { realClock } from '../runtime/real-clock.js';
@@ -69,7 +69,7 @@ export function prepareStoreThreads(): ReadonlyMap<string, unknown> {
       { cause },
     );
   }
-  return new Map([STORE_GATE_KEY, lmdbAddonKey].map(key => [key, getEnvironmentData(key)]));
+  return new Map([STORE_GATE_KEY, LMDB_ADDON_KEY].map(key => [key, getEnvironmentData(key)]));
 }
 
 /**

@@ -1,15 +1,15 @@
 /**
- * V8's bytecode of a bundled file, which saves a starting thread the parsing and compiling of most of a megabyte.
+ * Loads a bundle with V8's code cache, which saves each starting thread from parsing and compiling almost a megabyte.
  *
- *     x.js                    the entry (library-entry.ts, member-entry.ts, cli/entry.ts)
+ *     x.js                    the entry shim (library-entry.ts, member-entry.ts, cli/entry.ts)
  *     x.bundle.js             the code
- *     x.bundle.js.<runtime>   its bytecode, for the release of Node and the machine that built the package
+ *     x.bundle.js.<runtime>   its bytecode, for the Node version and platform that built the package
  *
- * The bytecode is that of the functions which a start and the usual calls need (scripts/code-cache/warm-up.ts).
- * Reading the others' would take longer than compiling the few that a process comes to use.
+ * The cache holds only the functions that startup and common requests use (scripts/code-cache/warm-up.ts). Reading the
+ * rest would take longer than compiling the few that a process ends up calling.
  *
- * V8 trusts bytecode as it trusts code. Only the build writes it, therefore, and only beside the code. Where it is missing
- * or V8 refuses it, the code is compiled as usual.
+ * V8 trusts cached bytecode like source code, so only the build writes it, and only next to the bundle. If it is
+ * missing or V8 rejects it, the bundle is compiled as usual.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { Module } from 'node:module';
@@ -17,12 +17,12 @@ import { dirname } from 'node:path';
 import { Script } from 'node:vm';
 
 /**
- * Reads the bundled file beside the module `entry`, and returns a function that runs it in the place of that module: it
- * gets its `require` and sets its exports.
+ * Reads the bundle next to the module `entry`. Returns a function that runs the bundle as that module, with its
+ * `require` and `exports`.
  */
 export function loadBundle(entryPath: string, entry: { exports: unknown }, require: NodeJS.Require): () => void {
   const path = bundleOf(entryPath);
-  // Source maps, coverage and test runners with modules of their own only work for what their loader has compiled.
+  // Source maps, coverage and test runners with their own module system only work for code that their loader compiled.
   const needsLoader = process.sourceMapsEnabled || process.env.NODE_V8_COVERAGE || !(entry instanceof Module);
   if (needsLoader || !existsSync(cacheOf(path))) {
     return () => {
@@ -33,18 +33,18 @@ export function loadBundle(entryPath: string, entry: { exports: unknown }, requi
   return () => run(entry, require, dirname(path));
 }
 
-/** The script's value is a bundle as a function. The build leaves nothing but ASCII in it. */
+/** Compiles a bundle into a script that evaluates to a function. The build guarantees that bundles are ASCII. */
 export function compile(path: string, cachedData?: Buffer): Script {
   const source = `(function (module, require, __dirname) {\n${readFileSync(path, 'latin1')}\n})`;
   return new Script(source, { filename: path, lineOffset: -1, ...(cachedData && { cachedData }) });
 }
 
-/** The path of the bundle beside an entry. */
+/** Returns the path of an entry shim's bundle. */
 export function bundleOf(entryPath: string): string {
   return `${entryPath.slice(0, -'.js'.length)}.bundle.js`;
 }
 
-/** The path of a bundle's bytecode. */
+/** Returns the path of a bundle's code cache. */
 export function cacheOf(path: string): string {
   return `${path}.${process.version}-${process.platform}-${process.arch}`;
 }

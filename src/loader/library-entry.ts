@@ -1,4 +1,4 @@
-/** Stands in the place of the library, and runs the bundled file beside it. */
+/** The library's entry shim, which runs the bundle next to it. */
 import { loadBundle } from './code-cache.js';
 
 loadBundle(__filename, module, require)();

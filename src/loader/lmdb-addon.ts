@@ -1,27 +1,27 @@
 /**
- * The native half of lmdb. Its JavaScript half is bundled, and calls this file in the place of its own search (build.js).
- * That search takes 10 ms, so only the first thread makes it.
+ * Loads lmdb's native addon. lmdb's JavaScript is bundled, and build.js makes it call this module instead of searching
+ * for the addon. The search takes 10 ms, so only the first thread performs it.
  *
- * Invariant: both halves are of one release, the one that package.json names exactly.
+ * Invariant: the addon and the bundled JavaScript have the same version, which package.json pins.
  */
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 
-/** Equal to package.json's (a test compares them). */
-export const lmdbVersion = '3.5.9';
+/** Must equal the version in package.json, which a test checks. */
+export const LMDB_VERSION = '3.5.9';
 
-/** The name of the addon's path in the environment data. */
-export const lmdbAddonKey = `kvorum: addon of lmdb ${lmdbVersion}`;
+/** Key of the addon's path in the worker environment data. */
+export const LMDB_ADDON_KEY = `kvorum: addon of lmdb ${LMDB_VERSION}`;
 
 /**
- * Loads the addon, and tells the threads that this one starts from now on where it is. Throws an error of one line if
- * another release of lmdb is installed.
+ * Loads the addon, and passes its path to threads that are started later. Throws if another version of lmdb is
+ * installed.
  */
 export default function loadLmdbAddon(): unknown {
   const load = createRequire(import.meta.url);
-  const path = (getEnvironmentData(lmdbAddonKey) as string | undefined) ?? findAddon(load.resolve('lmdb'));
-  setEnvironmentData(lmdbAddonKey, path);
+  const path = (getEnvironmentData(LMDB_ADDON_KEY) as string | undefined) ?? findAddon(load.resolve('lmdb'));
+  setEnvironmentData(LMDB_ADDON_KEY, path);
   return load(path);
 }
 
@@ -29,8 +29,10 @@ export default function loadLmdbAddon(): unknown {
 function findAddon(entry: string): string {
   const loadAsLmdb = createRequire(entry);
   const { version } = loadAsLmdb('../package.json');
-  if (version !== lmdbVersion) {
-    throw new Error(`kvorum needs lmdb ${lmdbVersion}, not ${version}; take lmdb out of the overrides in package.json`);
+  if (version !== LMDB_VERSION) {
+    throw new Error(
+      `kvorum needs lmdb ${LMDB_VERSION}, not ${version}; remove lmdb from the overrides in package.json`,
+    );
   }
   return loadAsLmdb('node-gyp-build-optional-packages/node-gyp-build.js').resolve(join(entry, '..', '..'));
 }

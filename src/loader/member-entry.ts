@@ -1,8 +1,8 @@
 /**
- * Stands in the place of the members' entry, and runs the bundled file beside it.
+ * The entry shim of a member's thread, which runs the bundle next to it.
  *
- * The thread may be older than the environment data that it needs (host/member/worker.ts), so the host's first message
- * brings them. Until then the thread has not loaded LMDB, and may be stopped anywhere.
+ * The thread may be started before its environment data exists (host/member/worker.ts), so the host's first message
+ * carries that data. Until then the thread has not loaded LMDB, and can be terminated at any point.
  */
 import { parentPort, type Serializable, setEnvironmentData } from 'node:worker_threads';
 import { loadBundle } from './code-cache.js';
