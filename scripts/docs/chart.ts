@@ -1,21 +1,21 @@
 /**
- * One panel's data as SVG: lines or stacked areas over time, a big number, or bars of states. Light, with units, axes,
- * thresholds and a legend; no script, so a picture of it is the same everywhere.
+ * Renders a panel as SVG: a time series or stacked areas, a single number, or a state timeline. Uses a light theme with
+ * units, axes, thresholds and a legend. There is no script, so it renders the same everywhere.
  */
 import type { FieldDefaults, Line, Panel } from '../../test/support/prometheus.js';
 
-/** A line with the name its legend has. */
+/** A series with its legend name. */
 export interface NamedLine extends Line {
   readonly name: string;
 }
 
-/** Something that happened during the run, drawn as an upright line through every panel. */
+/** An event during the run, drawn as a vertical line through every panel. */
 export interface Mark {
   readonly seconds: number;
   readonly text: string;
 }
 
-/** The time shown, in Unix seconds, and what happened in it. */
+/** The displayed time range in Unix seconds, and its events. */
 export interface Span {
   readonly from: number;
   readonly to: number;
@@ -23,15 +23,28 @@ export interface Span {
 }
 
 const palette = [
-  ...['#3274d9', '#e0752d', '#37872d', '#a352cc', '#c4162a', '#138a8a', '#b38f00', '#5c6773', '#d44a9c', '#7a5230'],
+  '#3274d9',
+  '#e0752d',
+  '#37872d',
+  '#a352cc',
+  '#c4162a',
+  '#138a8a',
+  '#b38f00',
+  '#5c6773',
+  '#d44a9c',
+  '#7a5230',
 ];
-const colors: Readonly<Record<string, string>> = {
-  ...{ green: '#37872d', orange: '#e0752d', red: '#c4162a', blue: '#3274d9', yellow: '#b38f00' },
+const COLORS: Readonly<Record<string, string>> = {
+  green: '#37872d',
+  orange: '#e0752d',
+  red: '#c4162a',
+  blue: '#3274d9',
+  yellow: '#b38f00',
 };
-const ink = { grid: '#e6e8eb', axis: '#6b7280', text: '#24292e', mark: '#9aa3ad' };
-const margin = { left: 62, right: 10, top: 6, bottom: 20 };
+const INK = { grid: '#e6e8eb', axis: '#6b7280', text: '#24292e', mark: '#9aa3ad' };
+const MARGIN = { left: 62, right: 10, top: 6, bottom: 20 };
 
-/** The panel's drawing, `width` by `height` pixels. */
+/** Renders a panel at `width` by `height` pixels. */
 export function drawPanel(
   panel: Panel,
   lines: readonly NamedLine[],
@@ -52,22 +65,22 @@ export function drawPanel(
 function series(panel: Panel, lines: readonly NamedLine[], span: Span, width: number, height: number): string {
   const defaults = panel.fieldConfig?.defaults as FieldDefaults;
   const legend = legendOf(lines, defaults.unit, width, height);
-  const bottom = legend.top - margin.bottom;
-  if (lines.length === 0) return text(width / 2, height / 2, defaults.noValue ?? 'no data', ink.axis, 13, 'middle');
+  const bottom = legend.top - MARGIN.bottom;
+  if (lines.length === 0) return text(width / 2, height / 2, defaults.noValue ?? 'no data', INK.axis, 13, 'middle');
   const stacked = defaults.custom?.stacking !== undefined;
   const drawn = stacked ? stack(lines) : lines.map(line => ({ ...line, floor: undefined }));
   const highest = Math.max(...drawn.flatMap(({ points }) => points.map(([, value]) => value).filter(Number.isFinite)));
   const ticks = ticksUpTo(Math.min(highest, defaults.max ?? Number.POSITIVE_INFINITY), defaults.unit);
   const top = ticks.at(-1) ?? 1;
-  const x = (seconds: number): number => scale(seconds, span.from, span.to, margin.left, width - margin.right);
-  const y = (value: number): number => scale(Math.min(value, top), 0, top, bottom, margin.top);
+  const x = (seconds: number): number => scale(seconds, span.from, span.to, MARGIN.left, width - MARGIN.right);
+  const y = (value: number): number => scale(Math.min(value, top), 0, top, bottom, MARGIN.top);
   const parts = [gridOf(ticks, y, defaults.unit, width), axisOf(span, x, bottom)];
   const limits = defaults.custom?.thresholdsStyle?.mode === 'dashed' ? defaults.thresholds.steps : [];
   for (const { color, value } of limits) {
     if (value === null || value <= 0 || value > top) continue;
-    parts.push(rule(margin.left, y(value), width - margin.right, y(value), colors[color] ?? color, '4 4'));
+    parts.push(rule(MARGIN.left, y(value), width - MARGIN.right, y(value), COLORS[color] ?? color, '4 4'));
   }
-  parts.push(marksOf(span, x, margin.top, bottom));
+  parts.push(marksOf(span, x, MARGIN.top, bottom));
   for (const [at, { points, floor }] of drawn.entries()) {
     const color = palette[at % palette.length] as string;
     if (floor !== undefined) parts.push(area(points, floor, x, y, color));
@@ -78,14 +91,14 @@ function series(panel: Panel, lines: readonly NamedLine[], span: Span, width: nu
   return parts.join('') + legend.svg;
 }
 
-/** A name, or the last value in the colour of its threshold above its course. */
+/** Renders a name, or the last value in its threshold's color above a sparkline. */
 function stat(panel: Panel, lines: readonly NamedLine[], span: Span, width: number, height: number): string {
   const defaults = panel.fieldConfig?.defaults as FieldDefaults;
   const last = lines.find(({ points }) => (points.at(-1)?.[0] ?? 0) > span.to - 5);
   const value = last?.points.at(-1)?.[1];
   const mapping = defaults.mappings?.[0]?.options[String(value)];
   const named = panel.options?.textMode === 'name' ? last?.name : undefined;
-  const said =
+  const label =
     named ?? mapping?.text ?? (value === undefined ? (defaults.noValue ?? 'no data') : show(value, defaults));
   const color = mapping?.color ?? colorAt(value, defaults);
   const parts: string[] = [];
@@ -94,36 +107,36 @@ function stat(panel: Panel, lines: readonly NamedLine[], span: Span, width: numb
     const x = (seconds: number): number => scale(seconds, span.from, span.to, 8, width - 8);
     const y = (other: number): number => scale(Math.max(0, other), 0, highest, height - 6, height * 0.62);
     const floor = last.points.map(([seconds]) => [seconds, 0] as const);
-    parts.push(area(last.points, floor, x, y, colors[color] ?? color));
+    parts.push(area(last.points, floor, x, y, COLORS[color] ?? color));
   }
-  const size = Math.min(30, (width * 1.35) / said.length);
-  parts.push(text(width / 2, height * 0.48, said, colors[color] ?? color, size, 'middle', 600));
+  const size = Math.min(30, (width * 1.35) / label.length);
+  parts.push(text(width / 2, height * 0.48, label, COLORS[color] ?? color, size, 'middle', 600));
   return parts.join('');
 }
 
 function states(panel: Panel, lines: readonly NamedLine[], span: Span, width: number, height: number): string {
   const defaults = panel.fieldConfig?.defaults as FieldDefaults;
   const left = 120;
-  const [top, bottom] = [margin.top + 10, height - margin.bottom - 4];
+  const [top, bottom] = [MARGIN.top + 10, height - MARGIN.bottom - 4];
   const rowHeight = (bottom - top) / Math.max(1, lines.length);
-  const x = (seconds: number): number => scale(seconds, span.from, span.to, left, width - margin.right);
+  const x = (seconds: number): number => scale(seconds, span.from, span.to, left, width - MARGIN.right);
   const parts = lines.map(({ name, points }, row) => {
     const high = top + row * rowHeight + rowHeight * 0.12;
     const tall = rowHeight * 0.76;
     const bars = runsOf(points).map(({ from, to, value }) => {
-      const { text: said = String(value), color = 'blue' } = defaults.mappings?.[0]?.options[String(value)] ?? {};
+      const { text: label = String(value), color = 'blue' } = defaults.mappings?.[0]?.options[String(value)] ?? {};
       const wide = x(to) - x(from);
       const place = `x="${x(from).toFixed(1)}" y="${high}" width="${wide.toFixed(1)}" height="${tall}"`;
-      const bar = `<rect ${place} fill="${colors[color]}"/>`;
-      const fits = wide > said.length * 7.5;
-      return bar + (fits ? text(x(from) + 6, high + tall / 2 + 4, said, '#fff', 12, 'start', 600) : '');
+      const bar = `<rect ${place} fill="${COLORS[color]}"/>`;
+      const fits = wide > label.length * 7.5;
+      return bar + (fits ? text(x(from) + 6, high + tall / 2 + 4, label, '#fff', 12, 'start', 600) : '');
     });
-    return text(left - 8, high + tall / 2 + 4, name, ink.text, 12, 'end') + bars.join('');
+    return text(left - 8, high + tall / 2 + 4, name, INK.text, 12, 'end') + bars.join('');
   });
-  return parts.join('') + axisOf(span, x, bottom) + marksOf(span, x, margin.top, bottom);
+  return parts.join('') + axisOf(span, x, bottom) + marksOf(span, x, MARGIN.top, bottom);
 }
 
-/** Stretches of one value. */
+/** Groups consecutive points with the same value. */
 function runsOf(points: Line['points']): { from: number; to: number; value: number }[] {
   const runs: { from: number; to: number; value: number }[] = [];
   for (const [seconds, value] of points) {
@@ -136,7 +149,7 @@ function runsOf(points: Line['points']): { from: number; to: number; value: numb
 
 type Points = Line['points'];
 
-/** Each line on top of those before it; where one has nothing it adds nothing. */
+/** Stacks each series on the previous ones. A missing value counts as zero. */
 function stack(lines: readonly NamedLine[]): (NamedLine & { floor: Points })[] {
   const heights = new Map<number, number>();
   const moments = [...new Set(lines.flatMap(({ points }) => points.map(([seconds]) => seconds)))].sort((a, b) => a - b);
@@ -166,7 +179,7 @@ function area(
   return `<polygon points="${path}" fill="${color}" fill-opacity="0.35"/>`;
 }
 
-/** A line is broken where it has no value for more than two steps. */
+/** Returns the SVG paths of a series, split at gaps of more than two steps. */
 function paths(points: Points, x: (at: number) => number, y: (at: number) => number): string[] {
   const found: string[] = [];
   let before = Number.NEGATIVE_INFINITY;
@@ -179,7 +192,7 @@ function paths(points: Points, x: (at: number) => number, y: (at: number) => num
   return found;
 }
 
-/** A table below the drawing, in two columns when there are many lines: name, mean, greatest. */
+/** Renders the legend as a table of name, mean and maximum, in two columns if there are many series. */
 function legendOf(
   lines: readonly NamedLine[],
   unit: string,
@@ -195,8 +208,8 @@ function legendOf(
   for (let column = 0; column < columns && lines.length > 0; column++) {
     const right = 10 + (column + 1) * columnWidth - 8;
     parts.push(
-      text(right - 78, top + 10, 'mean', ink.axis, 10, 'end'),
-      text(right, top + 10, 'max', ink.axis, 10, 'end'),
+      text(right - 78, top + 10, 'mean', INK.axis, 10, 'end'),
+      text(right, top + 10, 'max', INK.axis, 10, 'end'),
     );
   }
   for (const [at, { name, points }] of lines.slice(0, rows * columns).entries()) {
@@ -209,9 +222,9 @@ function legendOf(
     const short = name.length > nameMax ? `${name.slice(0, nameMax - 1)}…` : name;
     parts.push(
       `<rect x="${left}" y="${base - 6}" width="12" height="3" fill="${palette[at % palette.length]}"/>`,
-      text(left + 18, base, short, ink.text, 11),
-      text(right - 78, base, format(mean, unit), ink.text, 11, 'end'),
-      text(right, base, format(Math.max(...values), unit), ink.text, 11, 'end'),
+      text(left + 18, base, short, INK.text, 11),
+      text(right - 78, base, format(mean, unit), INK.text, 11, 'end'),
+      text(right, base, format(Math.max(...values), unit), INK.text, 11, 'end'),
     );
   }
   return { top, svg: parts.join('') };
@@ -220,28 +233,28 @@ function legendOf(
 function gridOf(ticks: readonly number[], y: (at: number) => number, unit: string, width: number): string {
   return ticks
     .map(tick => {
-      const line = rule(margin.left, y(tick), width - margin.right, y(tick), ink.grid);
-      return line + text(margin.left - 6, y(tick) + 4, format(tick, unit), ink.axis, 10, 'end');
+      const line = rule(MARGIN.left, y(tick), width - MARGIN.right, y(tick), INK.grid);
+      return line + text(MARGIN.left - 6, y(tick) + 4, format(tick, unit), INK.axis, 10, 'end');
     })
     .join('');
 }
 
-/** Seconds since the beginning, every ten. */
+/** Renders the time axis, with a label every ten seconds. */
 function axisOf(span: Span, x: (at: number) => number, bottom: number): string {
   const parts: string[] = [];
   const last = span.to - span.from;
   for (let seconds = 0; seconds <= last; seconds += 10) {
     const anchor = seconds > last - 5 ? 'end' : 'middle';
-    parts.push(text(x(span.from + seconds), bottom + 14, `${seconds} s`, ink.axis, 10, anchor));
+    parts.push(text(x(span.from + seconds), bottom + 14, `${seconds} s`, INK.axis, 10, anchor));
   }
   return parts.join('');
 }
 
 function marksOf({ marks }: Span, x: (at: number) => number, top: number, bottom: number): string {
   return marks
-    .map(({ seconds, text: said }) => {
-      const line = rule(x(seconds), top, x(seconds), bottom, ink.mark, '2 3');
-      return `${line}<g class="mark">${text(x(seconds) + 3, top + 9, said, ink.axis, 9)}</g>`;
+    .map(({ seconds, text: label }) => {
+      const line = rule(x(seconds), top, x(seconds), bottom, INK.mark, '2 3');
+      return `${line}<g class="mark">${text(x(seconds) + 3, top + 9, label, INK.axis, 9)}</g>`;
     })
     .join('');
 }
@@ -253,14 +266,14 @@ function rule(x1: number, y1: number, x2: number, y2: number, color: string, das
   return `<line ${ends} stroke="${color}"${dash} shape-rendering="crispEdges"/>`;
 }
 
-function text(x: number, y: number, said: string, fill: string, size: number, anchor = 'start', weight = 400): string {
+function text(x: number, y: number, label: string, fill: string, size: number, anchor = 'start', weight = 400): string {
   const place = `x="${x.toFixed(1)}" y="${y.toFixed(1)}" fill="${fill}" font-size="${size.toFixed(1)}"`;
-  return `<text ${place} font-weight="${weight}" text-anchor="${anchor}">${escaped(said)}</text>`;
+  return `<text ${place} font-weight="${weight}" text-anchor="${anchor}">${escapeXml(label)}</text>`;
 }
 
-/** Text as HTML and SVG want it. */
-export function escaped(said: string): string {
-  return said.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
+/** Escapes text for HTML and SVG. */
+export function escapeXml(label: string): string {
+  return label.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 }
 
 function scale(value: number, from: number, to: number, low: number, high: number): number {
@@ -273,7 +286,7 @@ function colorAt(value: number | undefined, { thresholds }: FieldDefaults): stri
   return color;
 }
 
-/** Zero and three to five round numbers above it, the last at or above `highest`. Bytes go by powers of two. */
+/** Returns zero and three to five round ticks, the last at or above `highest`. Byte scales use powers of two. */
 function ticksUpTo(highest: number, unit: string): number[] {
   if (!(highest > 0)) return [0, 1];
   const base = unit === 'bytes' ? 1024 ** Math.max(0, Math.floor(Math.log(highest) / Math.log(1024))) : 1;
@@ -289,7 +302,7 @@ function show(value: number, defaults: FieldDefaults): string {
   return `${(value * 100).toFixed(defaults.decimals)} %`;
 }
 
-/** A value with its unit, as Grafana writes it. */
+/** Formats a value with its unit, as Grafana does. */
 function format(value: number, unit: string): string {
   if (unit === 'percentunit') return `${short(value * 100)} %`;
   if (unit === 's') {
@@ -308,7 +321,7 @@ function prefixed(value: number, base: number, names: readonly string[]): string
   return `${short(rest)} ${names[at]}`;
 }
 
-/** Three digits that count. */
+/** Rounds to three significant digits. */
 function short(value: number): string {
   if (value === 0) return '0';
   return String(Number(value.toPrecision(3)));

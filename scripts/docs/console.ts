@@ -1,10 +1,10 @@
 /**
- * The pictures of the console in the guide and the README, of a real run:
+ * Takes the screenshots of the console for the guide and the README, from a real run:
  *
  *     npm run build && node dist/scripts/docs/console.js [--out docs/console]
  *
- * A shop is open on three members (shop.ts). Its leader is cut off by clicks, another is elected, and what the first one
- * took in meanwhile is discarded when it is back.
+ * A shop workload (shop.ts) runs on three members. The script isolates the leader through the UI, and another member is
+ * elected. The old leader's uncommitted entries are discarded when it rejoins.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,20 +16,20 @@ import { launchBrowser } from '../../test/support/browser.js';
 import { withPalette } from './png.js';
 import { fillShop, openShop } from './shop.js';
 
-const users = 90_000;
-const size = { width: 1280, height: 800 };
+const USERS = 90_000;
+const SIZE = { width: 1280, height: 800 };
 
 const { values } = parseArgs({ options: { out: { type: 'string', default: 'docs/console' } } });
 mkdirSync(values.out, { recursive: true });
 const cluster = await Cluster.start({ logLevel: 'silent' });
 const lab = await openLab(cluster);
 const browser = await launchBrowser();
-await fillShop(cluster.client(), users);
+await fillShop(cluster.client(), USERS);
 const close = openShop(cluster);
 try {
-  // The second watches from the beginning: its plots go back as far as it looks.
-  const page = await browser.newPage({ viewport: size, colorScheme: 'light' });
-  const dark = await browser.newPage({ viewport: size, colorScheme: 'dark' });
+  // The dark page is opened first, because its plots only cover the time for which it has been open.
+  const page = await browser.newPage({ viewport: SIZE, colorScheme: 'light' });
+  const dark = await browser.newPage({ viewport: SIZE, colorScheme: 'dark' });
   await dark.goto(lab.url);
   await go(dark, 'writes');
   await page.goto(lab.url);
@@ -42,10 +42,10 @@ try {
   await page.getByText(/uncommitted entr(y|ies)/).waitFor();
   await go(page, 'log');
   await page.getByText('The logs have diverged').waitFor();
-  await take(page, 'log');
+  await saveScreenshot(page, 'log');
   await go(page, '');
   await page.mouse.move(0, 0);
-  await take(page, 'cluster');
+  await saveScreenshot(page, 'cluster');
 
   await go(page, '');
   await page
@@ -59,11 +59,11 @@ try {
     .nth(1)
     .click();
   await page.mouse.move(0, 0);
-  await take(page, 'keys');
+  await saveScreenshot(page, 'keys');
   await go(page, 'watches');
   await page.waitForTimeout(3_000);
-  await take(page, 'watches');
-  await take(dark, 'writes');
+  await saveScreenshot(page, 'watches');
+  await saveScreenshot(dark, 'writes');
 } finally {
   await browser.close();
   close();
@@ -76,7 +76,7 @@ async function go(page: Page, route: string): Promise<void> {
   await page.waitForTimeout(1_000);
 }
 
-async function take(page: Page, name: string): Promise<void> {
+async function saveScreenshot(page: Page, name: string): Promise<void> {
   const path = join(values.out, `${name}.png`);
   writeFileSync(path, withPalette(await page.screenshot()));
   console.log(path);

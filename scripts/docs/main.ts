@@ -1,13 +1,13 @@
 /**
- * The README's pictures of the dashboards, from a real run:
+ * Takes the screenshots of the dashboards, from a real run:
  *
  *     npm run build && node dist/scripts/docs/main.js --out dashboards/pictures
  *
- *   three members with durable data   puts from 10, then 200 outstanding calls, and a little of everything else;
- *                                     the leader is killed and comes back
- *   Prometheus                        scrapes them each second with what `kvorum dashboards` writes
- *   the panels' own queries           asked over the run, drawn by chart.ts: Grafana is not involved
- *   chromium                          takes the pictures
+ *   three members with durable data   puts from 10, then 200 outstanding calls, and a light mixed workload;
+ *                                     the leader is killed and restarted
+ *   Prometheus                        scrapes them every second, configured by `kvorum dashboards`
+ *   the panels' own queries           evaluated over the run and drawn by chart.ts, without Grafana
+ *   chromium                          takes the screenshots
  *
  *   --only NAME      one dashboard                                  --ports A,B,C   (default 2379,22379,32379)
  *   --keep DIR       leave the HTML pages there
@@ -29,8 +29,8 @@ import { withPalette } from './png.js';
 
 const run = promisify(execFile);
 
-/** Seconds since the beginning. */
-const plan = { heavier: 15, kill: 30, start: 42, end: 60 };
+/** Seconds since the start. */
+const PLAN = { heavier: 15, kill: 30, start: 42, end: 60 };
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
@@ -49,7 +49,7 @@ async function main(): Promise<void> {
   await dashboardsCommand(['--out', directory.path, ...targets], { out: () => undefined, error: report });
   const prometheus = await Prometheus.start(directory.path);
   try {
-    const { span, victim } = await eventfulMinute(cluster);
+    const { span, victim } = await runScenario(cluster);
     const pages = values.keep ?? directory.path;
     mkdirSync(values.out, { recursive: true });
     mkdirSync(pages, { recursive: true });
@@ -63,7 +63,7 @@ async function main(): Promise<void> {
       const page = dashboardPage(dashboard, subtitle, span, panel => lines.get(panel.id) ?? []);
       const html = join(pages, `${base}.html`);
       writeFileSync(html, page.html);
-      await photograph(html, join(values.out, `${base}.png`), page);
+      await takeScreenshot(html, join(values.out, `${base}.png`), page);
     }
   } finally {
     await prometheus.end();
@@ -72,37 +72,37 @@ async function main(): Promise<void> {
   }
 }
 
-/** Load, more load, the leader is killed, and comes back. */
-async function eventfulMinute(cluster: Cluster): Promise<{ span: Span; victim: string }> {
+/** Runs a light and then a heavy load, kills the leader and restarts it. */
+async function runScenario(cluster: Cluster): Promise<{ span: Span; victim: string }> {
   const leader = cluster.leader();
   if (leader === undefined) throw new Error('the cluster has no leader');
   const others = cluster.members.filter(member => member !== leader).map(({ endpoint }) => endpoint);
-  // The first scrapes, so that rates have something to begin with.
+  // Wait for the first scrapes, so that rates can be computed.
   await delay(6_000);
   const from = Date.now() / 1000;
   const until = (seconds: number): Promise<void> => delay(Math.max(0, (from + seconds) * 1000 - Date.now()));
   const workload = await startWorkload(others, 10);
-  const light = putLoad(others, 10, plan.heavier);
-  await until(plan.heavier);
-  const heavy = putLoad(others, 200, plan.end - plan.heavier);
-  await until(plan.kill);
+  const light = putLoad(others, 10, PLAN.heavier);
+  await until(PLAN.heavier);
+  const heavy = putLoad(others, 200, PLAN.end - PLAN.heavier);
+  await until(PLAN.kill);
   await leader.kill();
   report(`${leader.name} killed`);
-  await until(plan.start);
+  await until(PLAN.start);
   await leader.start();
   report(`${leader.name} started again`);
-  await until(plan.end);
+  await until(PLAN.end);
   const failures = await workload.stop();
   await Promise.all([light, heavy]);
   report(`${failures.length} calls of the small workload failed`);
   const marks = [
-    { seconds: from + plan.kill, text: `${leader.name} killed` },
-    { seconds: from + plan.start, text: 'started' },
+    { seconds: from + PLAN.kill, text: `${leader.name} killed` },
+    { seconds: from + PLAN.start, text: 'started' },
   ];
-  return { span: { from, to: from + plan.end, marks }, victim: new URL(leader.endpoint).host };
+  return { span: { from, to: from + PLAN.end, marks }, victim: new URL(leader.endpoint).host };
 }
 
-/** The load generator as its own process; calls that fail in the election are part of the picture. */
+/** Runs the load generator in a child process. Calls that fail during the election are expected. */
 function putLoad(endpoints: readonly string[], outstanding: number, seconds: number): Promise<void> {
   const program = fileURLToPath(new URL('../../bench/load/main.js', import.meta.url));
   const hosts = endpoints.map(endpoint => new URL(endpoint).host).join(',');
@@ -124,11 +124,18 @@ async function linesOf(prometheus: Prometheus, panel: Panel, instance: string, s
   return lines;
 }
 
-async function photograph(html: string, picture: string, size: { width: number; height: number }): Promise<void> {
+async function takeScreenshot(html: string, imagePath: string, size: { width: number; height: number }): Promise<void> {
   const window = `--window-size=${size.width},${size.height}`;
-  const flags = ['--headless', '--no-sandbox', '--disable-gpu', '--hide-scrollbars', window, `--screenshot=${picture}`];
+  const flags = [
+    '--headless',
+    '--no-sandbox',
+    '--disable-gpu',
+    '--hide-scrollbars',
+    window,
+    `--screenshot=${imagePath}`,
+  ];
   await run('chromium', [...flags, `file://${html}`], { timeout: 60_000 });
-  writeFileSync(picture, withPalette(readFileSync(picture)));
+  writeFileSync(imagePath, withPalette(readFileSync(imagePath)));
 }
 
 function report(text: string): void {

@@ -1,16 +1,14 @@
-/**
- * A dashboard's page: Grafana's grid of 24 columns with the panels' titles, each with its drawing.
- */
+/** Lays out a dashboard as HTML on Grafana's 24-column grid. */
 import type { Dashboard, Panel } from '../../test/support/prometheus.js';
-import { drawPanel, escaped, type NamedLine, type Span } from './chart.js';
+import { drawPanel, escapeXml, type NamedLine, type Span } from './chart.js';
 
-const page = { width: 1200, side: 8, head: 44 };
-const cell = { width: (page.width - 2 * page.side) / 24, height: 31, gap: 6, title: 24 };
+const PAGE = { width: 1200, side: 8, head: 44 };
+const cell = { width: (PAGE.width - 2 * PAGE.side) / 24, height: 31, gap: 6, title: 24 };
 
-/** The lines of a panel, in the order of its queries. */
+/** Returns the series of a panel, in the order of its queries. */
 export type LinesOf = (panel: Panel) => readonly NamedLine[];
 
-/** The page as HTML, and its size in pixels. */
+/** Returns the page as HTML, and its size in pixels. */
 export function dashboardPage(
   dashboard: Dashboard,
   subtitle: string,
@@ -18,30 +16,30 @@ export function dashboardPage(
   linesOf: LinesOf,
 ): { readonly html: string; readonly width: number; readonly height: number } {
   const rows = Math.max(...dashboard.panels.map(({ gridPos }) => gridPos.y + gridPos.h));
-  const height = Math.ceil(page.head + rows * cell.height + page.side);
+  const height = Math.ceil(PAGE.head + rows * cell.height + PAGE.side);
   const panels = dashboard.panels.map(panel => (panel.type === 'row' ? headline(panel) : box(panel, span, linesOf)));
   const html = `<!doctype html><meta charset="utf-8"><style>${style}</style>
-<header><b>${escaped(dashboard.title)}</b> ${escaped(dashboard.description)} <i>${escaped(subtitle)}</i></header>
+<header><b>${escapeXml(dashboard.title)}</b> ${escapeXml(dashboard.description)} <i>${escapeXml(subtitle)}</i></header>
 ${panels.join('\n')}`;
-  return { html, width: page.width, height };
+  return { html, width: PAGE.width, height };
 }
 
 function headline(panel: Panel): string {
-  const { left, top } = placeOf(panel);
-  return `<h2 style="left:${left}px;top:${top}px">${escaped(panel.title)}</h2>`;
+  const { left, top } = boundsOf(panel);
+  return `<h2 style="left:${left}px;top:${top}px">${escapeXml(panel.title)}</h2>`;
 }
 
 function box(panel: Panel, span: Span, linesOf: LinesOf): string {
-  const { left, top, width, height } = placeOf(panel);
+  const { left, top, width, height } = boundsOf(panel);
   const drawing = drawPanel(panel, linesOf(panel), span, width - 2, height - cell.title - 2);
   const size = `left:${left}px;top:${top}px;width:${width}px;height:${height}px`;
-  return `<section style="${size}"><h3>${escaped(panel.title)}</h3>${drawing}</section>`;
+  return `<section style="${size}"><h3>${escapeXml(panel.title)}</h3>${drawing}</section>`;
 }
 
-function placeOf({ gridPos }: Panel): { left: number; top: number; width: number; height: number } {
+function boundsOf({ gridPos }: Panel): { left: number; top: number; width: number; height: number } {
   return {
-    left: Math.round(page.side + gridPos.x * cell.width + cell.gap / 2),
-    top: Math.round(page.head + gridPos.y * cell.height),
+    left: Math.round(PAGE.side + gridPos.x * cell.width + cell.gap / 2),
+    top: Math.round(PAGE.head + gridPos.y * cell.height),
     width: Math.round(gridPos.w * cell.width - cell.gap),
     height: gridPos.h * cell.height - cell.gap,
   };

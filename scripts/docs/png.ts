@@ -1,16 +1,16 @@
 /**
- * PNG with few colours: a screenshot of lines and text is a third as large with a palette.
+ * Converts a PNG to a palette image, which shrinks a screenshot of lines and text to a third.
  *
- *     RGB or RGBA, 8 bits, not interlaced  ->  colours by use, the most used ones become the palette
+ *     RGB or RGBA, 8 bits, not interlaced  ->  the most frequent colors become the palette
  */
 import { crc32, deflateSync, inflateSync } from 'node:zlib';
 
 const signature = Buffer.from([0x89, 0x50, 0x4e, 0x47, 0x0d, 0x0a, 0x1a, 0x0a]);
-const paletteMax = 256;
-/** Colours that differ only below these bits are taken as one. */
-const coarse = 0xe0e0e0;
+const PALETTE_MAX = 256;
+/** Colors that differ only outside this mask are merged. */
+const COARSE = 0xe0e0e0;
 
-/** The same picture with at most 256 colours; throws for a kind of PNG that chromium does not write. */
+/** Returns the image with at most 256 colors. Throws for PNG formats that Chromium does not write. */
 export function withPalette(png: Buffer): Buffer {
   const { width, height, pixels } = decode(png);
   const uses = new Map<number, number>();
@@ -20,13 +20,13 @@ export function withPalette(png: Buffer): Buffer {
   const indexes = new Map<number, number>();
   const kept = new Map<number, number>();
   for (const color of ranked) {
-    // What is used a lot stands for all that look like it.
-    const alike = kept.get(color & coarse);
+    // A frequent color represents all similar ones.
+    const alike = kept.get(color & COARSE);
     const often = (uses.get(color) ?? 0) > pixels.length / 2000;
     if (alike === undefined || often) {
-      if (palette.length === paletteMax) throw new Error('more colours than a palette has');
+      if (palette.length === PALETTE_MAX) throw new Error('the image has too many colors for a palette');
       indexes.set(color, palette.push(color) - 1);
-      if (alike === undefined) kept.set(color & coarse, palette.length - 1);
+      if (alike === undefined) kept.set(color & COARSE, palette.length - 1);
     } else indexes.set(color, alike);
   }
   const rows = Buffer.alloc((width + 1) * height);
@@ -54,14 +54,14 @@ function decode(png: Buffer): { width: number; height: number; pixels: Uint32Arr
       data.push(png.subarray(at + 8, at + 8 + png.readUInt32BE(at)));
   }
   const channels = kind === 2 ? 3 : 4;
-  const bytes = unfiltered(inflateSync(Buffer.concat(data)), width * channels, height, channels);
+  const bytes = unfilter(inflateSync(Buffer.concat(data)), width * channels, height, channels);
   const pixels = new Uint32Array(width * height);
   for (let at = 0; at < pixels.length; at++) pixels[at] = bytes.readUIntBE(at * channels, 3);
   return { width, height, pixels };
 }
 
-/** PNG stores each row as differences from its left (a), upper (b) or upper left (c) neighbours. */
-function unfiltered(raw: Buffer, rowBytes: number, height: number, channels: number): Buffer {
+/** Reverses PNG's row filters, which store differences from the left (a), upper (b) or upper left (c) neighbor. */
+function unfilter(raw: Buffer, rowBytes: number, height: number, channels: number): Buffer {
   const out = Buffer.alloc(rowBytes * height);
   for (let y = 0; y < height; y++) {
     const filter = raw[y * (rowBytes + 1)];
