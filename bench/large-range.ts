@@ -4,7 +4,7 @@
  *   - pages: ranges of 500 keys, as Kubernetes requests them;
  *   - at once: one range with everything in it.
  *
- * The server is a separate process with three members and in-memory data. Each read runs in a new client process, so
+ * The server is a separate process with three members and ephemeral data. Each read runs in a new client process, so
  * that its peak memory can be measured. The methods alternate, and the medians are printed.
  *
  * Run: node dist/bench/large-range.js [keys] [bytes per value] [rounds]
