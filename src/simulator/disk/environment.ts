@@ -6,8 +6,8 @@
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
 import type { Environment, EnvironmentOptions, View, Visitor, Writer } from '../../member/store/disk.js';
+import type { Files } from '../../member/store/files.js';
 import { asStorageError, StorageError, StorageErrorKind } from '../../member/store/storage-error.js';
-import type { SimulatedDisk } from './disk.js';
 import { checkReadable, type DamageableTree } from './page-damage.js';
 import { EMPTY_ROOT, type TreeRoot, TreeWriter, treeGet, treeLast, treeScan } from './tree.js';
 
@@ -29,18 +29,26 @@ export class SimulatedTree implements DamageableTree {
   pages = 0;
 }
 
+/** The operations that an environment needs from the simulated disk that holds it. */
+interface BackingDisk {
+  readonly files: Files;
+  shortageFor(directory: string, bytes: number): string | undefined;
+  admissibleBytes(): number;
+  commit(tree: SimulatedTree, root: TreeRoot): void;
+}
+
 export class SimulatedEnvironment implements Environment {
   readonly directory: string;
   readonly #what: EnvironmentOptions['what'];
   readonly #mapSizeBytes: number;
-  readonly #disk: SimulatedDisk;
+  readonly #disk: BackingDisk;
   readonly #tree: SimulatedTree;
   #root: TreeRoot;
   #state: 'open' | 'writing' | 'failed' | 'closed' = 'open';
   #views = 0;
   #lastViewDone: () => void = () => {};
 
-  constructor(disk: SimulatedDisk, tree: SimulatedTree, { what, directory, mapSizeBytes }: EnvironmentOptions) {
+  constructor(disk: BackingDisk, tree: SimulatedTree, { what, directory, mapSizeBytes }: EnvironmentOptions) {
     this.directory = directory;
     this.#what = what;
     this.#mapSizeBytes = mapSizeBytes;
