@@ -1,8 +1,8 @@
 /**
- * Which packages a plain start loads. Code is most of a start, and three members' threads load theirs at once on few
- * cores: what only some clusters need is loaded when they need it.
+ * Checks which packages a default start loads. Loading code dominates the start-up time, especially with three member
+ * threads on few cores, so optional features must load their code lazily.
  *
- * V8's coverage of a process lists every script of each of its threads.
+ * The V8 coverage of a process lists every script of each of its threads.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -15,15 +15,15 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { bundleOf, cacheOf, compile } from '../src/loader/code-cache.js';
 
-/** Besides those that build.js bundles. */
+/** The expected packages, excluding those that build.js bundles. */
 const expected = { main: ['koffi'], member: [] } as const;
 
-/** Of package.json; what those bring along is theirs. */
+/** Only direct dependencies are checked. */
 const { dependencies } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as {
   readonly dependencies: Record<string, string>;
 };
 
-/** The scripts of each thread of a server that starts, serves and stops. */
+/** Starts and stops a server, and returns the scripts that each of its threads loaded. */
 async function scriptsOfStart(directory: string): Promise<string[][]> {
   const main = fileURLToPath(new URL('../lib/src/cli/main.js', import.meta.url));
   const flags = ['--ephemeral', '--members', '1', '--listen-client-urls', 'http://127.0.0.1:0'];
@@ -40,7 +40,7 @@ async function scriptsOfStart(directory: string): Promise<string[][]> {
   });
 }
 
-test('a plain start loads no package that it does not need', async context => {
+test('a default start loads only the packages that it needs', async context => {
   const directory = mkdtempSync(join(tmpdir(), 'kvorum-startup-'));
   context.after(() => rmSync(directory, { recursive: true, force: true }));
   const threads = await scriptsOfStart(directory);
@@ -54,7 +54,7 @@ test('a plain start loads no package that it does not need', async context => {
   }
 });
 
-test('the build has left bytecode that V8 takes, and entries that read it', () => {
+test('the build produces a code cache that V8 accepts, and entry shims that only read it', () => {
   for (const name of ['src/index.js', 'src/cli/main.js', 'workers/member.js']) {
     const entry = fileURLToPath(new URL(`../lib/${name}`, import.meta.url));
     const bundle = bundleOf(entry);

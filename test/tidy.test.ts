@@ -1,5 +1,6 @@
 /**
- * The house rules, executed: import walls, purity, columns, orphans, bans. Each failure names the file and the rule.
+ * Enforces the codebase's conventions: import rules, import cycles, the I/O boundary, line length, unused code and
+ * banned patterns. Each failure names the file and the rule.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -7,7 +8,7 @@ import { dirname, join, normalize } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { KVORUM_VERSION } from '../src/base/version.js';
-import { lmdbVersion } from '../src/loader/lmdb-addon.js';
+import { LMDB_VERSION } from '../src/loader/lmdb-addon.js';
 
 const root = repositoryRoot();
 
@@ -15,15 +16,15 @@ interface SourceFile {
   /** `src/base/assert.ts` */
   readonly path: string;
   readonly lines: readonly string[];
-  /** Repository files it imports, as .ts paths; `node:fs` and package names as they stand. */
+  /** Imported repository files as .ts paths, and the unchanged names of built-in modules and packages. */
   readonly imports: readonly string[];
 }
 
 const files = ['src', 'workers', 'test', 'bench', 'scripts'].flatMap(folder => readFolder(folder));
 const byPath = new Map(files.map(file => [file.path, file]));
 
-/** Folder -> what it may import, nearest folder first. A file's rule is the longest folder that contains it. */
-const walls: Record<string, readonly string[]> = {
+/** The folders and files that each folder may import. A file follows the rule of the innermost listed folder. */
+const IMPORT_RULES: Record<string, readonly string[]> = {
   'src/base': ['src/base'],
   'src/runtime': ['src/runtime', 'src/base'],
   'src/wire': ['src/wire', 'src/base'],
@@ -56,7 +57,7 @@ const walls: Record<string, readonly string[]> = {
   'src/snapshot': ['src/snapshot', 'src/wire', 'src/base'],
   'src/load': ['src/load', 'src/http2', 'src/wire', 'src/base'],
   'src/lab': ['src/lab', 'src/host', 'src/client', 'src/transport', 'src/wire', 'src/runtime', 'src/base'],
-  // What the lab can do stands in tables that browsers load, too.
+  // The console shares the tables and types that define the lab's API.
   'src/console': [
     'src/console',
     'src/lab/actions.ts',
@@ -84,8 +85,8 @@ const walls: Record<string, readonly string[]> = {
   workers: ['src/member', 'src/tasks', 'src/transport', 'src/base'],
 };
 
-/** Folders without node modules, timers, clocks, randomness or promises; the named rims are where they meet the world. */
-const pureFolders = [
+/** Folders that use no built-in modules, timers, clocks, randomness or promises. */
+const PURE_FOLDERS = [
   'src/base',
   'src/wire',
   'src/member/raft',
@@ -96,61 +97,63 @@ const pureFolders = [
   'src/http2',
   'src/snapshot',
 ];
-const rims = new Set(['src/http2/socket.ts', 'src/http2/throttled-socket.ts', 'src/snapshot/file.ts']);
-const impure =
+/** The files in pure folders that perform their I/O. */
+const IO_BOUNDARY = new Set(['src/http2/socket.ts', 'src/http2/throttled-socket.ts', 'src/snapshot/file.ts']);
+const IMPURE =
   /\b(Date\.now|Math\.random|performance\.now|setTimeout|setInterval|setImmediate|async |await |new Promise)\b/;
 
-/** Code is held at 120 by the formatter; a comment may stand over by a word's end. */
-const columnsMax = 124;
+/** The formatter wraps code at 120 columns, but does not wrap comments. They may exceed it slightly. */
+const COLUMNS_MAX = 124;
 
-test('imports go one way', () => {
+test('every import follows the import rules of its folder', () => {
   for (const file of files) {
-    const folder = Object.keys(walls)
+    const folder = Object.keys(IMPORT_RULES)
       .filter(prefix => file.path.startsWith(`${prefix}/`))
       .sort((a, b) => b.length - a.length)[0];
     if (folder === undefined) continue;
-    const allowed = walls[folder] as readonly string[];
+    const allowed = IMPORT_RULES[folder] as readonly string[];
     for (const target of file.imports.filter(name => name.includes('/') && byPath.has(name))) {
-      const fits = allowed.some(place => target === place || target.startsWith(`${place}/`));
+      const fits = allowed.some(path => target === path || target.startsWith(`${path}/`));
       assert.ok(fits, `${file.path} imports ${target}: ${folder} may import only ${allowed.join(', ')}`);
     }
   }
 });
 
-/** Folders whose rooms (subfolders and loose files) import each other in no circle, and those where only files must not. */
-const housesOfRooms = ['src/client/', 'src/host/', 'src/load/', 'src/member/'];
-const housesOfFiles = ['src/cli/', 'src/console/', 'src/lab/'];
-
-for (const house of [...housesOfRooms, ...housesOfFiles]) {
-  const rooms = housesOfFiles.includes(house) ? 'files' : 'rooms';
-  test(`the ${rooms} of ${house} import each other in no circle`, () => {
-    const roomOf = (path: string): string =>
-      rooms === 'files' ? path : (path.slice(house.length).split('/')[0] as string);
-    const arrows = new Map<string, Set<string>>();
-    for (const { path, imports } of files.filter(file => file.path.startsWith(house))) {
-      const targets = arrows.get(roomOf(path)) ?? new Set();
-      arrows.set(roomOf(path), targets);
-      for (const target of imports) {
-        if (target.startsWith(house) && roomOf(target) !== roomOf(path)) targets.add(roomOf(target));
-      }
-    }
-    // A room that imports none of those left cannot be part of a circle.
-    const isDone = (room: string): boolean => [...(arrows.get(room) ?? [])].every(target => !arrows.has(target));
-    for (let done = [...arrows.keys()].filter(isDone); done.length > 0; done = [...arrows.keys()].filter(isDone)) {
-      for (const room of done) arrows.delete(room);
-    }
-    const circle = [...arrows].map(([room, targets]) => `${room} -> ${[...targets].join(', ')}`);
-    assert.deepEqual(circle, [], 'these rooms, or those that they import, are a circle');
-  });
-}
-
-test('the bundled half of lmdb is of the one release that users get', () => {
-  const read = (path: string) => JSON.parse(readFileSync(join(root, path), 'utf8'));
-  assert.equal(read('package.json').dependencies.lmdb, lmdbVersion);
-  assert.equal(read('node_modules/lmdb/package.json').version, lmdbVersion);
+test('no files in src import each other in a cycle', () => {
+  const sources = files.filter(({ path }) => path.startsWith('src/'));
+  assert.deepEqual(findCycles(new Map(sources.map(({ path, imports }) => [path, new Set(imports)]))), []);
 });
 
-test('only members open LMDB, only the socket rim opens sockets', () => {
+/** Folders whose subfolders may depend on each other, as long as their files form no cycle. */
+const FOLDERS_WITH_MODULE_CYCLES = ['src/cli', 'src/console'];
+
+test('in every folder of src, the modules (subfolders and files) import each other in no cycle', () => {
+  const graph = new Map<string, Set<string>>();
+  for (const { path, imports } of files.filter(file => file.path.startsWith('src/'))) {
+    for (const target of imports.filter(name => name.startsWith('src/'))) {
+      // An import is an edge between two entries of the innermost folder that contains both files.
+      const [from, to] = [path.split('/'), target.split('/')];
+      const depth = from.findIndex((name, at) => name !== to[at]);
+      if (FOLDERS_WITH_MODULE_CYCLES.includes(from.slice(0, depth).join('/'))) continue;
+      const moduleOf = (names: readonly string[]): string => names.slice(0, depth + 1).join('/');
+      graph.set(moduleOf(from), (graph.get(moduleOf(from)) ?? new Set<string>()).add(moduleOf(to)));
+    }
+  }
+  assert.deepEqual(findCycles(graph), []);
+});
+
+test('findCycles reports a cycle, and ignores nodes that only lead to it', () => {
+  const graph = new Map(Object.entries({ a: new Set('b'), b: new Set('cd'), c: new Set('b') }));
+  assert.deepEqual(findCycles(graph), ['b -> c -> b']);
+});
+
+test('the bundled lmdb has the version that package.json pins', () => {
+  const read = (path: string) => JSON.parse(readFileSync(join(root, path), 'utf8'));
+  assert.equal(read('package.json').dependencies.lmdb, LMDB_VERSION);
+  assert.equal(read('node_modules/lmdb/package.json').version, LMDB_VERSION);
+});
+
+test('only the storage folders import lmdb, and only the network folders import sockets', () => {
   for (const file of files.filter(({ path }) => path.startsWith('src/'))) {
     const inStore = /^src\/member\/(store|log|transfer)\//.test(file.path);
     assert.ok(!file.imports.includes('lmdb') || inStore, `${file.path} imports lmdb`);
@@ -165,13 +168,13 @@ test('only members open LMDB, only the socket rim opens sockets', () => {
   }
 });
 
-test('pure folders are pure', () => {
+test('pure folders use no built-in modules, timers, clocks, randomness or promises', () => {
   for (const file of files) {
-    if (rims.has(file.path) || !pureFolders.some(folder => file.path.startsWith(`${folder}/`))) continue;
+    if (IO_BOUNDARY.has(file.path) || !PURE_FOLDERS.some(folder => file.path.startsWith(`${folder}/`))) continue;
     const outside = file.imports.filter(name => name.startsWith('node:'));
     assert.deepEqual(outside, [], `${file.path} imports ${outside.join(', ')}`);
     file.lines.forEach((line, at) => {
-      assert.ok(isComment(line) || !impure.test(line), `${file.path}:${at + 1} is not pure: ${line.trim()}`);
+      assert.ok(isComment(line) || !IMPURE.test(line), `${file.path}:${at + 1} is not pure: ${line.trim()}`);
     });
   }
 });
@@ -187,12 +190,12 @@ test('code in the thread of a test uses no timer or clock that the test can fake
   assert.deepEqual(found, [], 'use src/runtime/real-clock.ts');
 });
 
-test('lines fit the screen', () => {
+test('no line exceeds the column limit', () => {
   const long: string[] = [];
   for (const file of files) {
     file.lines.forEach((line, at) => {
       const data = /https?:\/\/|^\s*'|^\s*"|^\s*`/.test(line);
-      if (line.length > columnsMax && !data) long.push(`${file.path}:${at + 1} has ${line.length} columns`);
+      if (line.length > COLUMNS_MAX && !data) long.push(`${file.path}:${at + 1} has ${line.length} columns`);
     });
   }
   assert.deepEqual(long, []);
@@ -224,8 +227,8 @@ test('every source file is reachable from an entry', () => {
   assert.deepEqual(orphans, [], 'nothing imports these');
 });
 
-test('what a file exports is used by another one, and not by tests alone', () => {
-  /** What the product only reads and tests write, and names that they print. */
+test('every export is used by another file, and not only by tests', () => {
+  /** Encoders for data that kvorum only reads, and names that tests print. */
   const forTests = ['encodeConfChangeV2', 'LEAVE_JOINT', 'etcdErrorName', 'issueRevocationList'];
   const wordsOf = ({ lines }: SourceFile): string[] =>
     lines.filter(line => !isComment(line)).flatMap(line => line.match(/[\w$]+/g) ?? []);
@@ -249,26 +252,26 @@ test('what a file exports is used by another one, and not by tests alone', () =>
   assert.deepEqual(found, []);
 });
 
-test('tests that have more to do in test:all say so by their names (test/run.ts)', () => {
+test('test files that use seeds have a name that test:all selects (test/run.ts)', () => {
   for (const { path, imports } of files.filter(({ path }) => path.endsWith('.test.ts'))) {
     if (!imports.includes('test/support/seeds.ts')) continue;
     assert.match(path, /\/(random|etcdctl|long)[^/]*$/, `${path} imports test/support/seeds.ts`);
   }
 });
 
-test('banned words', () => {
+test('no file contains a banned pattern', () => {
   const bans: readonly [RegExp, string][] = [
     [/\b(TODO|FIXME|XXX)\b/, 'finish it or write an issue'],
     [/^\s*(export )?(const )?enum /, 'use a const object'],
     [/:\s*any\b|<any>|as any\b/, 'use unknown or the type'],
-    [/@ts-(ignore|nocheck|expect-error)/, 'mend the type'],
-    [/\btest\.skip\(|\bit\.skip\(|\.only\(/, 'every test runs'],
-    [/\/work\/|\.library|\/root\//, 'no path of one machine'],
+    [/@ts-(ignore|nocheck|expect-error)/, 'fix the type'],
+    [/\btest\.skip\(|\bit\.skip\(|\.only\(/, 'do not skip or focus tests'],
+    [/\/work\/|\.library|\/root\//, 'remove the machine-specific path'],
   ];
   const found: string[] = [];
   for (const file of files) {
     if (file.path === 'test/tidy.test.ts') continue;
-    // Outside CI a test whose real peer is not installed is skipped, loudly, by the one helper that looks for peers.
+    // Outside CI, these helpers skip a test whose peer program is not installed.
     const looksForPeers = /^test\/support\/(etcd|peers)\.ts$/.test(file.path);
     file.lines.forEach((line, at) => {
       for (const [ban, instead] of bans) {
@@ -281,10 +284,24 @@ test('banned words', () => {
   assert.deepEqual(found, []);
 });
 
-test('the version is stated once', () => {
+test('KVORUM_VERSION equals the version in package.json', () => {
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { version: string };
   assert.equal(manifest.version, KVORUM_VERSION);
 });
+
+/** Returns at least one cycle, as `a -> b -> a`, for each group of nodes that depend on each other. */
+function findCycles(graph: ReadonlyMap<string, ReadonlySet<string>>): string[] {
+  const cycles: string[] = [];
+  const visited = new Set<string>();
+  const visit = (node: string, ancestors: readonly string[]): void => {
+    if (ancestors.includes(node)) cycles.push([...ancestors.slice(ancestors.indexOf(node)), node].join(' -> '));
+    if (visited.has(node)) return;
+    visited.add(node);
+    for (const next of graph.get(node) ?? []) visit(next, [...ancestors, node]);
+  };
+  for (const node of graph.keys()) visit(node, []);
+  return cycles;
+}
 
 function isComment(line: string): boolean {
   return /^\s*(\/\/|\/\*|\*)/.test(line);
