@@ -1,5 +1,5 @@
 /**
- * The member's end of its rings to the host: calls come in, answers and notices go out. No answer is ever dropped.
+ * The member's end of its rings to the host: calls come in, responses and notices go out. No response is ever dropped.
  */
 import { EMPTY_BYTES } from '../base/bytes.js';
 import type { MemberBoot } from '../transport/control.js';
@@ -10,29 +10,29 @@ import { type MessageHandler, Receiver } from '../transport/receiver.js';
 import { Sender } from '../transport/sender.js';
 import type { EtcdErrorCode } from '../wire/errors.js';
 import { ProtoWriter } from '../wire/proto.js';
-import { bytesPerTurn, recordsPerTurn } from './turn-limits.js';
+import { BYTES_PER_TURN, RECORDS_PER_TURN } from './turn-limits.js';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
 /** Keeps one record of a fan-out far smaller than the ring. */
-const targetsPerRecord = 4_096;
+const TARGETS_PER_RECORD = 4_096;
 
 const fieldWriter = new ProtoWriter(64);
 
 /** Encodes WatchResponse.watch_id. As always in proto3, 0 is left out. */
 function watchIdField(watchId: bigint): Uint8Array {
-  const known = watchId >= 0n && watchId < knownFieldsMax;
-  const field = known ? knownFields[Number(watchId)] : undefined;
+  const isCacheable = watchId >= 0n && watchId < CACHED_FIELDS_MAX;
+  const field = isCacheable ? cachedFields[Number(watchId)] : undefined;
   if (field !== undefined) return field;
   fieldWriter.reset().bigint64Field(2, watchId);
   const encoded = fieldWriter.finish();
-  if (known) knownFields[Number(watchId)] = encoded;
+  if (isCacheable) cachedFields[Number(watchId)] = encoded;
   return encoded;
 }
 
 /** Every watcher needs this field for every event. Ids that servers choose are small, so their fields are cached. */
-const knownFieldsMax = 4_096n;
-const knownFields: Uint8Array[] = [];
+const CACHED_FIELDS_MAX = 4_096n;
+const cachedFields: Uint8Array[] = [];
 
 export class HostLink {
   readonly #targets = new FanOutTargets();
@@ -51,28 +51,28 @@ export class HostLink {
     });
   }
 
-  /** Whether the host has sent nothing that is not taken yet. */
+  /** Whether the ring from the host is empty. */
   get isIdle(): boolean {
     return this.#receiver.isIdle;
   }
 
-  /** Takes as many records as one turn may (turn-limits.ts). Returns true if there may be more. */
+  /** Consumes as many records as one turn allows (turn-limits.ts). Returns true if there may be more. */
   drain(handler: MessageHandler): boolean {
-    this.#receiver.drain(handler, recordsPerTurn, 0, bytesPerTurn);
+    this.#receiver.drain(handler, RECORDS_PER_TURN, 0, BYTES_PER_TURN);
     return this.#receiver.more;
   }
 
-  /** Answers a unary call with a response message and status OK. The bytes are copied. */
+  /** Completes a unary call with a response message and status OK. The bytes are copied. */
   reply(requestId: number, message: Uint8Array): void {
     this.#sender.send(EnvelopeKind.Reply, 0, requestId, message);
   }
 
   /**
-   * Sends a part of a unary call's answer; `reply` sends the last one. With `begins` the host discards the parts sent
-   * before. The bytes are copied.
+   * Sends a chunk of a unary call's response; `reply` sends the last one. If `isFirst` is true, the host discards any
+   * earlier chunks. The bytes are copied.
    */
-  part(requestId: number, piece: Uint8Array, begins: boolean): void {
-    this.#sender.send(EnvelopeKind.Part, begins ? 1 : 0, requestId, piece);
+  part(requestId: number, chunk: Uint8Array, isFirst: boolean): void {
+    this.#sender.send(EnvelopeKind.Part, isFirst ? 1 : 0, requestId, chunk);
   }
 
   /** Sends one message of a stream. The bytes are copied. */
@@ -82,8 +82,8 @@ export class HostLink {
 
   /** Sends one WatchResponse, which lacks its watch_id, to many watchers. Everything is copied. */
   fanOut(streamIds: readonly number[], watchIds: readonly bigint[], body: Uint8Array): void {
-    for (let from = 0; from < streamIds.length; from += targetsPerRecord) {
-      const to = Math.min(from + targetsPerRecord, streamIds.length);
+    for (let from = 0; from < streamIds.length; from += TARGETS_PER_RECORD) {
+      const to = Math.min(from + TARGETS_PER_RECORD, streamIds.length);
       this.#targets.reset();
       for (let at = from; at < to; at += 1) {
         this.#targets.add(streamIds[at] as number, watchIdField(watchIds[at] as bigint));
@@ -102,12 +102,12 @@ export class HostLink {
     this.#sender.send(EnvelopeKind.End, code, requestId, detail === '' ? EMPTY_BYTES : Buffer.from(detail, 'utf8'));
   }
 
-  /** Tells the host that the member is ready: it knows a leader, and the cluster knows its attributes. */
+  /** Notifies the host that the member is ready: it knows a leader, and the cluster knows its attributes. */
   ready(): void {
     this.#sender.send(EnvelopeKind.Ready, 0, 0, EMPTY_BYTES);
   }
 
-  /** Tells the host what gRPC health is to report for this member. */
+  /** Sets the gRPC health status that the host reports for this member. */
   serving(isServing: boolean): void {
     this.#sender.send(EnvelopeKind.Control, ControlNotice.Serving, isServing ? 1 : 0, EMPTY_BYTES);
   }
@@ -131,17 +131,17 @@ export class HostLink {
     this.#sender.send(EnvelopeKind.Control, ControlNotice.Log, 0, record);
   }
 
-  /** The bytes that wait for room in the ring. */
+  /** Number of bytes that are queued because the ring is full. */
   get backlogBytes(): number {
     return this.#sender.backlogBytes;
   }
 
-  /** The bytes that the host has not taken, in the ring or waiting for room in it. */
+  /** Number of bytes that the host has not consumed, in the ring or queued for it. */
   get unconsumedBytes(): number {
     return this.#sender.unconsumedBytes;
   }
 
-  /** The host wakes this thread when it next takes records. */
+  /** Makes the host wake this thread when it next consumes records. */
   ringWhenConsumed(): void {
     this.#sender.ringWhenConsumed();
   }

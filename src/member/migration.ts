@@ -4,9 +4,9 @@
  *
  *     m1/  --migration-->  m1/unfinished/  --rename-->  m1/format-2/  -->  everything else in m1/ is removed
  *
- * The rename decides. After a kill before it, the next start finds the old files complete and begins again. After the
- * rename the new files are complete, and the next start removes the old ones. Both exist for a while, so the host first
- * checks that the disk has room for both (host/data/migration-space.ts).
+ * The rename is the commit point. After a kill before it, the next start finds the old files complete and starts over.
+ * After it the new files are complete, and the next start removes the old ones. Both exist for a while, so the host
+ * first checks that the disk has enough free space for both (host/data/migration-space.ts).
  *
  * For a new format, raise FORMAT_VERSION (base/format.ts), add the step from the previous format to the end of the
  * list, and keep the tests of all older formats.
@@ -25,7 +25,7 @@ import { checkOwner, inspectStamp } from './store/stamp.js';
 export type Migration = (from: string, to: string, stamp: Stamp) => void;
 
 /** The first element migrates format 1 to format 2, and so on. */
-export const migrations: readonly Migration[] = [];
+export const MIGRATIONS: readonly Migration[] = [];
 
 /**
  * Returns the directory with the member's files in the expected format, after migrating them if necessary. A new
@@ -36,34 +36,34 @@ export function migrateDirectory(
   files: Files,
   directory: string,
   expected: Stamp,
-  steps: readonly Migration[] = migrations,
+  steps: readonly Migration[] = MIGRATIONS,
 ): string {
   const unfinished = join(directory, UNFINISHED_FOLDER);
   let current = join(directory, currentFolder(files.list(directory)));
   let stamp = inspectStamp(files, current);
   if (stamp !== undefined) checkOwner(expected, stamp, current);
-  removeFormer(directory, current, files);
+  removeLeftovers(directory, current, files);
   while (stamp !== undefined && stamp.formatVersion < expected.formatVersion) {
     const next: Stamp = { ...stamp, formatVersion: stamp.formatVersion + 1 };
     const migrate = steps[stamp.formatVersion - 1];
-    assert(migrate !== undefined, 'nothing migrates this format', { format: stamp.formatVersion });
+    assert(migrate !== undefined, 'no migration exists for this format', { format: stamp.formatVersion });
     files.makeDirectory(unfinished);
     migrate(current, unfinished, stamp);
     const made = inspectStamp(files, unfinished);
-    assert(made?.formatVersion === next.formatVersion, 'a migration leaves a whole directory');
+    assert(made?.formatVersion === next.formatVersion, 'a migration leaves a complete directory');
     current = join(directory, formatFolder(next.formatVersion));
     files.rename(unfinished, current);
     files.syncDirectory(directory);
-    removeFormer(directory, current, files);
+    removeLeftovers(directory, current, files);
     stamp = next;
   }
   return current;
 }
 
-/** Removes what a migration has left, finished or not. */
-function removeFormer(directory: string, current: string, files: Files): void {
+/** Removes the leftovers of a finished or unfinished migration. */
+function removeLeftovers(directory: string, current: string, files: Files): void {
   for (const name of files.list(directory)) {
-    const isFormer = current !== directory && join(directory, name) !== current;
-    if (isFormer || name === UNFINISHED_FOLDER) files.remove(join(directory, name));
+    const isObsolete = current !== directory && join(directory, name) !== current;
+    if (isObsolete || name === UNFINISHED_FOLDER) files.remove(join(directory, name));
   }
 }

@@ -33,41 +33,41 @@ import { checkTableKeys } from './table-keys.js';
 import { StateExporter } from './transfer/exporter.js';
 import { type ForkOptions, forkState } from './transfer/fork.js';
 import { StateImporter } from './transfer/importer.js';
-import { weightPerTurn } from './turn-limits.js';
+import { WEIGHT_PER_TURN } from './turn-limits.js';
 
 /**
- * The most messages on their way to a peer (etcd's setting), and their weight, which is well below the size of the
- * ring.
+ * Maximum number of in-flight messages to a peer (etcd's setting), and their maximum weight, which is well below the
+ * size of the ring.
  */
-const inflightMessagesMax = 512;
-const inflightBytesMax = 4 * 1024 * 1024;
+const INFLIGHT_MESSAGES_MAX = 512;
+const INFLIGHT_BYTES_MAX = 4 * 1024 * 1024;
 
-/** The most bytes of entries that a leader has not committed. Beyond this clients wait. It limits memory. */
-const uncommittedBytesMax = 64 * 1024 * 1024;
+/** Maximum size of a leader's uncommitted entries, which bounds memory use. Beyond it, clients wait. */
+const UNCOMMITTED_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Limits that a simulation changes, so that rare events happen. */
+/** Limits that a simulation lowers to make rare events frequent. */
 export interface MemberLimits extends Pick<RaftLogOptions, 'cacheBytesMax' | 'walFileBytes' | 'moveEntriesMax'> {
   readonly indexSnapshotRecordsMin?: number;
   readonly indexSnapshotBytesPerTurn?: number;
   readonly inflightMessagesMax?: number;
   readonly messageBytesMax?: number;
-  readonly streakWrites?: number;
-  readonly gatherMs?: number;
+  readonly burstWrites?: number;
+  readonly groupCommitDelayMs?: number;
   readonly deferMs?: number;
 }
 
 export interface OpenMember {
-  /** Its directory is the one with the files in the present format. */
+  /** The boot config, with `directory` pointing to the files in the current format. */
   readonly boot: MemberBoot;
   readonly disk: Disk;
   readonly cells: MetricCells;
   readonly identity: MemberIdentity;
   readonly stamp: Stamp;
   readonly log: RaftLog;
-  /** Whether this start has founded the member's log. */
+  /** Whether this start bootstrapped the member's log. */
   readonly founded: boolean;
   readonly raft: Raft;
-  /** The newest generation of the state that was started, current or not. Every new one gets a directory of its own. */
+  /** The newest state generation that was started, whether or not it is current. Each gets a separate directory. */
   newestGeneration: number;
   /** The replicated state and everything that depends on it. An installed snapshot replaces it as a whole. */
   state: OpenState;
@@ -81,12 +81,12 @@ export interface OpenState {
   readonly applier: Applier;
 }
 
-/** Opens or founds the member's stores. Throws StorageError with a text for the operator. */
-export function openMember(asked: MemberBoot, disk: Disk, limits: MemberLimits = {}): OpenMember {
-  const { identity, founding } = asked;
-  const stamp = { clusterId: asked.clusterId, memberId: identity.id, formatVersion: FORMAT_VERSION };
-  const boot = { ...asked, directory: migrateDirectory(disk.files, asked.directory, stamp) };
-  if (!boot.mayFound && inspectStamp(disk.files, boot.directory) === undefined) throw lostData(boot, disk);
+/** Opens or bootstraps the member's stores. Throws StorageError with a message for the operator. */
+export function openMember(requested: MemberBoot, disk: Disk, limits: MemberLimits = {}): OpenMember {
+  const { identity, founding } = requested;
+  const stamp = { clusterId: requested.clusterId, memberId: identity.id, formatVersion: FORMAT_VERSION };
+  const boot = { ...requested, directory: migrateDirectory(disk.files, requested.directory, stamp) };
+  if (!boot.mayFound && inspectStamp(disk.files, boot.directory) === undefined) throw lostDataError(boot, disk);
   const cells = new MetricCells(boot.metrics);
   const wrote = (bytes: number, writeMs: number, syncMs: number): void => {
     cells.add(Scalar.walWriteBytes, bytes);
@@ -107,7 +107,7 @@ export function openMember(asked: MemberBoot, disk: Disk, limits: MemberLimits =
     const raft = openRaft(boot, log, state, limits);
     return { boot, disk, cells, identity, stamp, log, founded, raft, newestGeneration: log.stateGeneration, state };
   } catch (error) {
-    // The thread may go on with other members.
+    // The thread may continue to run other members.
     void state?.store.close();
     void log.abandon();
     throw error;
@@ -124,11 +124,11 @@ function openRaft(boot: MemberBoot, log: RaftLog, state: OpenState, limits: Memb
     heartbeatTicks: 1,
     preVote: true,
     checkQuorum: true,
-    messageBytesMax: limits.messageBytesMax ?? weightPerTurn,
-    committedBytesMax: weightPerTurn,
-    inflightMessagesMax: limits.inflightMessagesMax ?? inflightMessagesMax,
-    inflightBytesMax,
-    uncommittedBytesMax,
+    messageBytesMax: limits.messageBytesMax ?? WEIGHT_PER_TURN,
+    committedBytesMax: WEIGHT_PER_TURN,
+    inflightMessagesMax: limits.inflightMessagesMax ?? INFLIGHT_MESSAGES_MAX,
+    inflightBytesMax: INFLIGHT_BYTES_MAX,
+    uncommittedBytesMax: UNCOMMITTED_BYTES_MAX,
     appliedIndex: state.store.appliedIndex,
     confState,
     uncertainTerm: log.uncertainTerm,
@@ -150,33 +150,33 @@ export function applyConfChange({ log, raft, state }: OpenMember, entry: Entry):
   const confState = raft.applyConfChange(applied.forRaft);
   log.setConfState(confState, entry.index);
   state.applier.applyEmpty(entry);
-  // The host ends the thread of a removed member when it hears of the removal. If this member restarted with the former
-  // configuration, it would need the removed member's vote again. Founding entries need no commit.
+  // The host stops the thread of a removed member when it learns of the removal. If this member restarted with the
+  // previous configuration, it would need the removed member's vote again. Bootstrap entries need no commit.
   if (applied.requestId !== 0n) state.store.commit();
   return applied;
 }
 
-/** A snapshot was installed: opens the state that the log names now, and closes and removes the former one. */
+/** Opens the state that the log references after a snapshot was installed, and discards the previous one. */
 export function replaceState(open: OpenMember): void {
-  const former = open.state.store;
+  const previous = open.state.store;
   open.state = openState(open.boot, open.disk, open.stamp, open.log, open.cells);
-  former.discard();
+  previous.discard();
 }
 
 /**
- * A checkpoint has restored the small tables. Puts the key space back to its revisions, and everything in memory with
- * it. The store and its index must not be copied at the same time.
+ * Rolls the key space and all in-memory state back to a checkpoint whose small tables were just restored. No copy of
+ * the store or its index may be in progress.
  */
 export function rollBackState(open: OpenMember, { revision, compactRevision }: KeySpaceRevisions): void {
   const { boot, cells, state } = open;
-  const { store, checkpoints, applier: former } = state;
-  former.mvcc.rollBack(revision, compactRevision);
+  const { store, checkpoints, applier: previous } = state;
+  previous.mvcc.rollBack(revision, compactRevision);
   const members = new Members(store, boot.settings.maxLearners);
-  open.state = { store, members, checkpoints, applier: createApplier(boot, store, members, cells, former) };
+  open.state = { store, members, checkpoints, applier: createApplier(boot, store, members, cells, previous) };
   holdCompactions(open.state);
 }
 
-/** Keeps compactions from removing what checkpoints need. To be called when a checkpoint was added or removed. */
+/** Prevents compactions from removing records that checkpoints need. Call it after adding or removing a checkpoint. */
 export function holdCompactions({ applier, checkpoints }: OpenState): void {
   applier.holdCompactions(checkpoints.holdsAbove);
 }
@@ -224,15 +224,17 @@ export function createImporter(open: OpenMember): StateImporter {
   });
 }
 
-/** Creates a defragmenter for the state, which must have nothing uncommitted. `survivors` are the records to copy. */
-export function defragmenterOf(open: OpenMember, survivors?: CopiedRecords): Defragmenter {
+/**
+ * Creates a defragmenter for the state, which must have nothing uncommitted. `retained` selects the records to copy.
+ */
+export function createDefragmenter(open: OpenMember, retained?: CopiedRecords): Defragmenter {
   return new Defragmenter(open.state.store, {
     disk: open.disk,
     directory: open.boot.directory,
     generation: ++open.newestGeneration,
     stamp: open.stamp,
     mapSizeBytes: mapSizeBytes(open.boot),
-    survivors,
+    retained,
   });
 }
 
@@ -248,14 +250,14 @@ export function exportState(open: OpenMember): { exporter: StateExporter; metada
 export function forkMember(
   open: OpenMember,
   members: ForkOptions['members'],
-  image: IndexSnapshot | undefined,
+  indexSnapshot: IndexSnapshot | undefined,
   rebuiltTerm = 0,
 ): void {
   const { boot, disk, log, state } = open;
   forkState({
     from: stateDirectory(boot.directory, log.stateGeneration),
     metadata: log.metadataAt(state.store.appliedIndex),
-    image,
+    indexSnapshot,
     rebuilt: rebuiltTerm === 0 ? undefined : { term: rebuiltTerm, log },
     clusterId: boot.clusterId,
     members,
@@ -265,10 +267,10 @@ export function forkMember(
 }
 
 /**
- * The error for a member that has lost its log. It may have voted and acknowledged entries, so with its old id it would
- * break promises.
+ * Returns the error for a member that has lost its log. It may have voted and acknowledged entries, so rejoining with
+ * its old id would violate Raft's safety.
  */
-function lostData({ directory, identity }: MemberBoot, disk: Disk): StorageError {
+function lostDataError({ directory, identity }: MemberBoot, disk: Disk): StorageError {
   const text =
     disk.files.list(directory).length > 0
       ? `${join(directory, STAMP_FILE)} is missing`

@@ -1,16 +1,16 @@
 /**
- * A member's rings to its peers. Raft messages may get lost in a full ring or a cut link, and Raft repairs that.
- * Proposals are the exception: nobody repeats them, so they wait for room. Pieces of snapshots share the ring;
- * transfer/snapshots.ts limits their pace.
+ * A member's rings to its peers. Raft messages may be lost in a full ring or on a cut link, and Raft recovers from
+ * that. Proposals are the exception: they are never retried, so they queue while the ring is full. Snapshot chunks
+ * share the ring; transfer/snapshots.ts limits their rate.
  *
- * Peers come and go while the member runs. The host connects the rings when it has started a peer's thread, and
- * disconnects them when that thread has ended for good. Membership itself is Raft's business.
+ * Peers are added and removed while the member runs. The host connects the rings when it has started a peer's thread,
+ * and disconnects them when that thread has exited permanently. Raft manages the membership itself.
  *
  * A peer counts as connected while messages arrive from it. Followers have no Raft messages for each other, so every
- * member sends every peer a keep-alive each `aliveEveryMs`.
+ * member sends every peer a keep-alive each KEEP_ALIVE_INTERVAL_MS.
  *
- * Keep-alives also measure the round trip, like the probes of etcd's rafthttp: the peer answers at once, and metrics
- * show the time that took.
+ * Keep-alives also measure the round-trip time for metrics, like the probes of etcd's rafthttp: the peer responds
+ * immediately.
  *
  * Peers are addressed by member id. The host knows them by position.
  */
@@ -24,11 +24,11 @@ import { type MessageHandler, Receiver } from '../transport/receiver.js';
 import { Sender } from '../transport/sender.js';
 import { decodeMessage, MessageEncoder } from './raft/codec.js';
 import { type MemberId, type Message, MessageType, NO_MEMBER, totalEntryBytes } from './raft/types.js';
-import { recordsPerTurn, weightPerTurn } from './turn-limits.js';
+import { RECORDS_PER_TURN, WEIGHT_PER_TURN } from './turn-limits.js';
 
 /** Handles what peers send. `payload` is a view and only valid during the call. */
 export interface PeerHandler {
-  /** `isOutsideQuorum`: the leader who sends this append has a quorum without this member. */
+  /** `isOutsideQuorum`: the leader that sends this append has a quorum without this member. */
   raft(message: Message, isOutsideQuorum: boolean): void;
   snapshotChunk(from: MemberId, transferId: number, sequence: number, payload: Uint8Array): void;
   snapshotAck(from: MemberId, transferId: number, sequence: number): void;
@@ -37,18 +37,21 @@ export interface PeerHandler {
 }
 
 /** The interval of keep-alives, and the silence after which a peer counts as disconnected (etcd: ConnReadTimeout). */
-const aliveEveryMs = 1_000;
-const silenceMaxMs = 5_000;
+const KEEP_ALIVE_INTERVAL_MS = 1_000;
+const SILENCE_MAX_MS = 5_000;
 
-/** How many proposals of a peer are remembered to recognise copies. A link delays at most 4,096 messages. */
-const proposedMax = 4_096;
+/** How many proposals of a peer are remembered to detect duplicates. A link delays at most 4,096 messages. */
+const RECENT_PROPOSALS_MAX = 4_096;
 
-/** The `aux` of a keep-alive: a question, or the answer to one. */
-const Alive = { asks: 0, answers: 1 } as const;
+/** The `aux` value of a keep-alive. */
+const Alive = { ping: 0, pong: 1 } as const;
 
-/** They go with later ones; they are published, and wake the peer unless it dozes; they wake it. */
-const Due = { nothing: 0, nudge: 1, ring: 2 } as const;
-type Due = (typeof Due)[keyof typeof Due];
+/**
+ * How the next flush treats unflushed messages. `nothing`: they wait for later ones. `nudge`: they are published, and
+ * the peer is woken unless it is coalescing wakeups. `ring`: they are published and the peer is woken.
+ */
+const FlushAction = { nothing: 0, nudge: 1, ring: 2 } as const;
+type FlushAction = (typeof FlushAction)[keyof typeof FlushAction];
 
 interface Peer {
   readonly id: MemberId;
@@ -57,23 +60,21 @@ interface Peer {
   readonly receiver: Receiver;
   readonly handle: MessageHandler;
   /** What the next flush does for the messages that were sent since the last one. */
-  due: Due;
+  due: FlushAction;
   /** The last index that this member has acknowledged to the peer. */
   acknowledged: number;
-  /** The peer has sent something that was taken in this turn. */
-  heard: boolean;
-  heardMs: number;
+  /** Whether a record from the peer was consumed in this turn. */
+  received: boolean;
+  receivedMs: number;
   connectedSinceMs: number | undefined;
   /** The peer's block of metric cells; undefined if none was free. */
   readonly cellsAt: number | undefined;
   /** The number and time of the last keep-alive that was sent. */
-  askedId: number;
-  askedMs: number;
-  /** The peer has been silent for so long that what is sent to it counts as failed. */
+  pingId: number;
+  pingMs: number;
+  /** Whether the peer has been silent for so long that sends to it count as failed. */
   silent: boolean;
-  /**
-   * The numbers of the proposals that it has sent lately, oldest first. A second copy of one would be a second write.
-   */
+  /** Ids of the peer's recent proposals, oldest first. A duplicate would be applied as a second write. */
   readonly proposed: Set<number>;
 }
 
@@ -85,9 +86,9 @@ export class PeerLinks {
   readonly #byId = new Map<MemberId, Peer>();
   readonly #encoder = new MessageEncoder();
   #aliveMs = Number.NEGATIVE_INFINITY;
-  /** The weight of what this turn has taken from the peer whose ring is being drained. */
-  #takenBytes = 0;
-  /** The number of the last proposal that was sent. Every start begins with another number. */
+  /** Weight of the records that this turn has consumed from the ring being drained. */
+  #consumedBytes = 0;
+  /** Id of the last proposal that was sent. Each start begins with a different id. */
   #proposalId: number;
   #dueMs = Number.POSITIVE_INFINITY;
 
@@ -117,19 +118,19 @@ export class PeerLinks {
         borrows: isRaft,
       }),
       handle: (kind, aux, callId, payload) => {
-        peer.heard = true;
+        peer.received = true;
         if (kind === EnvelopeKind.Raft && callId !== 0 && !isNew(peer.proposed, callId)) return;
-        if (kind === EnvelopeKind.Alive) this.#alive(peer, aux, callId);
-        else this.#takenBytes += handle(id, this.#handler, kind, aux, callId, payload);
+        if (kind === EnvelopeKind.Alive) this.#handleKeepAlive(peer, aux, callId);
+        else this.#consumedBytes += handle(id, this.#handler, kind, aux, callId, payload);
       },
-      due: Due.nothing,
+      due: FlushAction.nothing,
       acknowledged: -1,
-      heard: false,
-      heardMs: 0,
+      received: false,
+      receivedMs: 0,
       connectedSinceMs: undefined,
       cellsAt: this.#cells.allocatePeer(id),
-      askedId: 0,
-      askedMs: 0,
+      pingId: 0,
+      pingMs: 0,
       silent: false,
       proposed: new Set(),
     };
@@ -147,11 +148,11 @@ export class PeerLinks {
     });
   }
 
-  /** The thread of the peer at `position` has ended. Returns the id of that peer. */
+  /** Marks the peer at `position` as disconnected after its thread exited. Returns the id of that peer. */
   gone(position: number): MemberId {
     const peer = this.#peers.find(other => other.position === position);
     if (peer === undefined) return NO_MEMBER;
-    this.#lost(peer);
+    this.#markDisconnected(peer);
     return peer.id;
   }
 
@@ -160,23 +161,23 @@ export class PeerLinks {
     return id === this.#boot.identity.id ? this.#boot.position : (this.#byId.get(id)?.position ?? -1);
   }
 
-  /** The time since which a peer has been connected without a break; undefined if it is not connected. */
+  /** The time since which a peer has been connected continuously; undefined if it is not connected. */
   connectedSinceMs(id: MemberId): number | undefined {
     return this.#byId.get(id)?.connectedSinceMs;
   }
 
-  /** Called each tick: sends keep-alives, and notices peers that have become silent. */
+  /** Called each tick: sends keep-alives, and detects peers that have become silent. */
   tick(nowMs: number): void {
     for (const peer of this.#peers) {
-      peer.silent = nowMs - peer.heardMs > silenceMaxMs;
-      if (peer.silent) this.#lost(peer);
+      peer.silent = nowMs - peer.receivedMs > SILENCE_MAX_MS;
+      if (peer.silent) this.#markDisconnected(peer);
     }
-    if (nowMs - this.#aliveMs < aliveEveryMs) return;
+    if (nowMs - this.#aliveMs < KEEP_ALIVE_INTERVAL_MS) return;
     this.#aliveMs = nowMs;
     for (const peer of this.#peers) {
-      peer.askedId = (peer.askedId + 1) >>> 0;
-      peer.askedMs = performance.now();
-      peer.sender.trySend(EnvelopeKind.Alive, Alive.asks, peer.askedId, EMPTY_BYTES);
+      peer.pingId = (peer.pingId + 1) >>> 0;
+      peer.pingMs = performance.now();
+      peer.sender.trySend(EnvelopeKind.Alive, Alive.ping, peer.pingId, EMPTY_BYTES);
     }
   }
 
@@ -196,31 +197,32 @@ export class PeerLinks {
     return this.#byId.get(id)?.cellsAt;
   }
 
-  /** Whether proposals wait for room in a member's ring. It should then get no more of them. */
+  /** Whether proposals are queued because a member's ring is full. No more should be sent to it then. */
   isBackedUp(id: MemberId): boolean {
     return (this.#byId.get(id)?.sender.backlogBytes ?? 0) > 0;
   }
 
   /**
-   * Sends a Raft message. One that `canWait` does not wake a peer that dozes; `isOutsideQuorum` is passed to the peer's handler.
-   * Returns false if it was dropped because the ring is full or the member unknown.
+   * Sends a Raft message. With `canWait`, it does not wake a peer that is coalescing wakeups. `isOutsideQuorum` is
+   * passed to the peer's handler. Returns false if the message was dropped because the ring is full or the member is
+   * unknown.
    */
   send(message: Message, canWait = false, isOutsideQuorum = false): boolean {
     const peer = this.#byId.get(message.to);
     if (peer === undefined) return false;
-    // An empty append would overtake a large one that waits for room. The peer would refuse it, and the large one would
-    // be sent again. It is not missed, because heartbeats bring the commit index and their answers start the next
+    // An empty append would overtake a large one that is queued. The peer would reject it, and the large one would be
+    // sent again. Dropping it is harmless: heartbeats carry the commit index, and their responses trigger the next
     // append.
     const overtakes = message.type === MessageType.App && peer.sender.backlogBytes > 0;
     if (overtakes && message.entries.length === 0) return true;
-    // An acknowledgement without news (of an empty append) waits for the next message. With a single client, waking the
-    // leader for it would cost a third of the leader's time.
+    // An acknowledgement of an unchanged index (from an empty append) waits for the next message. With a single client,
+    // waking the leader for it would cost a third of the leader's time.
     const stale = message.type === MessageType.AppResp && !message.reject && message.index === peer.acknowledged;
     if (message.type === MessageType.AppResp) peer.acknowledged = message.reject ? -1 : message.index;
-    if (!stale && peer.due !== Due.ring) peer.due = canWait ? Due.nudge : Due.ring;
+    if (!stale && peer.due !== FlushAction.ring) peer.due = canWait ? FlushAction.nudge : FlushAction.ring;
     const bytes = this.#encoder.encode(message);
     if (message.type === MessageType.Prop) {
-      // Other messages have number 0.
+      // Other messages have id 0.
       this.#proposalId = (this.#proposalId + 1) >>> 0 || 1;
       peer.sender.send(EnvelopeKind.Raft, 0, this.#proposalId, bytes);
       return true;
@@ -230,41 +232,41 @@ export class PeerLinks {
     return sent;
   }
 
-  /** Sends a piece of a snapshot. Returns false if the ring has no room now. */
+  /** Sends a snapshot chunk. Returns false if the ring is full. */
   sendChunk(to: MemberId, transferId: number, sequence: number, payload: Uint8Array): boolean {
-    // A short piece would overtake a long one that waits for room, and the peer takes pieces in order only.
+    // A short chunk would overtake a long one that is queued, and the peer accepts chunks only in order.
     if (this.isBackedUp(to)) return false;
     return this.#sendUrgent(to, EnvelopeKind.SnapshotChunk, sequence & 0xffff, transferId, payload);
   }
 
-  /** Acknowledges a piece of a snapshot. If the acknowledgement is lost, the transfer ends at its timeout. */
+  /** Acknowledges a snapshot chunk. If the acknowledgement is lost, the transfer times out. */
   sendAck(to: MemberId, transferId: number, sequence: number): void {
     this.#sendUrgent(to, EnvelopeKind.SnapshotAck, sequence & 0xffff, transferId, EMPTY_BYTES);
   }
 
-  /** Sends a request to a peer (pending/peer-calls.ts). It is lost if the ring has no room. */
+  /** Sends a request to a peer (pending/peer-calls.ts). It is lost if the ring is full. */
   sendCall(to: MemberId, method: number, callId: number, payload: Uint8Array): void {
     this.#sendUrgent(to, EnvelopeKind.PeerCall, method, callId, payload);
   }
 
-  /** Answers a peer's request with an error's number or 0. The answer is lost if the ring has no room. */
+  /** Responds to a peer's request with an error code or 0. The response is lost if the ring is full. */
   sendReply(to: MemberId, callId: number, errorCode: number, payload: Uint8Array): void {
     this.#sendUrgent(to, EnvelopeKind.PeerReply, errorCode, callId, payload);
   }
 
-  #alive(peer: Peer, aux: number, id: number): void {
-    if (aux === Alive.asks) {
-      peer.due = Due.ring;
-      peer.sender.trySend(EnvelopeKind.Alive, Alive.answers, id, EMPTY_BYTES);
-    } else if (id === peer.askedId && peer.cellsAt !== undefined) {
-      const seconds = (performance.now() - peer.askedMs) / 1_000;
+  #handleKeepAlive(peer: Peer, aux: number, id: number): void {
+    if (aux === Alive.ping) {
+      peer.due = FlushAction.ring;
+      peer.sender.trySend(EnvelopeKind.Alive, Alive.pong, id, EMPTY_BYTES);
+    } else if (id === peer.pingId && peer.cellsAt !== undefined) {
+      const seconds = (performance.now() - peer.pingMs) / 1_000;
       this.#cells.observe(PeerHistogram.roundTrip, seconds, peer.cellsAt);
       this.#cells.observe(PeerHistogram.roundTripFine, seconds, peer.cellsAt);
     }
   }
 
-  /** The peer is no longer connected. */
-  #lost(peer: Peer): void {
+  /** Marks a peer as disconnected. */
+  #markDisconnected(peer: Peer): void {
     if (peer.connectedSinceMs === undefined) return;
     peer.connectedSinceMs = undefined;
     if (peer.cellsAt !== undefined) this.#cells.add(peer.cellsAt + PeerScalar.disconnections);
@@ -273,12 +275,12 @@ export class PeerLinks {
   #sendUrgent(to: MemberId, kind: EnvelopeKind, aux: number, id: number, payload: Uint8Array): boolean {
     const peer = this.#byId.get(to);
     if (peer === undefined) return false;
-    peer.due = Due.ring;
+    peer.due = FlushAction.ring;
     return peer.sender.trySend(kind, aux, id, payload);
   }
 
   /**
-   * Handles what peers have sent, from each as much as one turn may take (turn-limits.ts). Returns true if there may be
+   * Handles incoming records, up to the per-turn limits for each peer (turn-limits.ts). Returns true if there may be
    * more.
    */
   drain(nowMs: number): boolean {
@@ -287,18 +289,18 @@ export class PeerLinks {
     for (let at = 0; at < this.#peers.length; at += 1) {
       const peer = this.#peers[at] as Peer;
       if (peer.receiver.isIdle) continue;
-      this.#takenBytes = 0;
-      let taken = 0;
-      while (taken < recordsPerTurn && this.#takenBytes < weightPerTurn) {
+      this.#consumedBytes = 0;
+      let consumed = 0;
+      while (consumed < RECORDS_PER_TURN && this.#consumedBytes < WEIGHT_PER_TURN) {
         if (peer.receiver.drain(peer.handle, 1, nowMs) === 0) break;
-        taken += 1;
+        consumed += 1;
         if (peer.receiver.isIdle) break;
       }
       this.#dueMs = Math.min(this.#dueMs, peer.receiver.dueMs);
-      if (taken >= recordsPerTurn || this.#takenBytes >= weightPerTurn) more = true;
-      if (!peer.heard) continue;
-      peer.heard = false;
-      peer.heardMs = nowMs;
+      if (consumed >= RECORDS_PER_TURN || this.#consumedBytes >= WEIGHT_PER_TURN) more = true;
+      if (!peer.received) continue;
+      peer.received = false;
+      peer.receivedMs = nowMs;
       peer.connectedSinceMs ??= nowMs;
     }
     return more;
@@ -313,9 +315,9 @@ export class PeerLinks {
   flush(all = false): void {
     for (let at = 0; at < this.#peers.length; at += 1) {
       const peer = this.#peers[at] as Peer;
-      if (peer.due === Due.nothing && !all && peer.sender.backlogBytes === 0) continue;
-      peer.sender.flush(peer.due === Due.nudge && !all);
-      peer.due = Due.nothing;
+      if (peer.due === FlushAction.nothing && !all && peer.sender.backlogBytes === 0) continue;
+      peer.sender.flush(peer.due === FlushAction.nudge && !all);
+      peer.due = FlushAction.nothing;
     }
   }
 }
@@ -325,11 +327,11 @@ function isRaft(kind: number): boolean {
   return kind === EnvelopeKind.Raft;
 }
 
-/** Remembers a proposal. Returns false if it came before, as on a link that duplicates messages. */
+/** Records a proposal id. Returns false for a duplicate, which a faulty link can produce. */
 function isNew(proposed: Set<number>, id: number): boolean {
   if (proposed.has(id)) return false;
   proposed.add(id);
-  if (proposed.size > proposedMax) proposed.delete(proposed.values().next().value!);
+  if (proposed.size > RECENT_PROPOSALS_MAX) proposed.delete(proposed.values().next().value!);
   return true;
 }
 

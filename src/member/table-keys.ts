@@ -1,6 +1,6 @@
 /**
- * Checks the keys of a state's small tables at a start. The checksum of an entry covers its value and its table, but not
- * its key. A flipped bit in the key `authEnabled` would therefore switch authentication off on one member.
+ * Checks the keys of a state's small tables at startup. The checksum of an entry covers its value and its table, but
+ * not its key. A flipped bit in the key `authEnabled` would therefore switch authentication off on one member.
  *
  * Leases, users, roles and members repeat their key in their value. Other tables have a few fixed keys.
  */

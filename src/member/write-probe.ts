@@ -1,18 +1,18 @@
 /**
- * Measures the stages of writes. It follows one write at a time, from the host's ring to its answer.
+ * Measures the stages of writes. It follows one write at a time, from the host's ring to its response.
  *
  *     host's ring ──queue──> turn ──propose──> log write begins ──persist──> durable here ──commit──> a quorum has it
- *                 ──apply──> applied ──reply──> the answer is in the ring to the host
+ *                 ──apply──> applied ──reply──> the response is in the ring to the host
  *
  * It follows the first write of a turn if none is being followed; under full load that is one write of each batch. On a
- * follower, `propose` includes the way to the leader and back. A write that does not end is dropped after a while.
+ * follower, `propose` includes the round trip to the leader. A write that never completes is dropped after a while.
  */
 import { Histogram, type MetricCells, Scalar } from '../transport/metric-cells.js';
 import type { Entry } from './raft/types.js';
 
-const givenUpMs = 10_000;
-/** More than the header of an entry takes, with its id and the name of a user. */
-const endBytes = 128;
+const TIMEOUT_MS = 10_000;
+/** Upper bound on the size of an entry's header, including its id and a user name. */
+const HEADER_BYTES_MAX = 128;
 
 const Stage = { Idle: 0, Proposed: 1, Persisting: 2, Persisted: 3, Applied: 4 } as const;
 type Stage = (typeof Stage)[keyof typeof Stage];
@@ -38,7 +38,7 @@ export class WriteProbe {
 
   /** A client's write was taken from the ring in the turn that began at `nowMs`. */
   begin(counter: number, data: Uint8Array, nowMs: number): void {
-    if (this.#stage !== Stage.Idle && nowMs - this.#begunMs < givenUpMs) return;
+    if (this.#stage !== Stage.Idle && nowMs - this.#begunMs < TIMEOUT_MS) return;
     this.#stage = Stage.Proposed;
     this.#counter = counter;
     this.#data = data;
@@ -85,16 +85,16 @@ export class WriteProbe {
   }
 
   /** Whether the followed write is not durable here yet. */
-  get persists(): boolean {
+  get awaitsPersist(): boolean {
     return this.#stage === Stage.Proposed || this.#stage === Stage.Persisting;
   }
 
-  /** Whether the answer of the followed write waits to be published. */
-  get answered(): boolean {
+  /** Whether the response of the followed write waits to be published. */
+  get awaitsPublish(): boolean {
     return this.#stage === Stage.Applied;
   }
 
-  /** The answer was published. */
+  /** Records that the response was published. */
   published(nowMs: number): void {
     this.#cells.observe(Histogram.writeReply, this.#lap(nowMs));
     this.#cells.observe(Histogram.writeTotal, (this.#queuedMs + nowMs - this.#begunMs) / 1_000);
@@ -109,11 +109,11 @@ export class WriteProbe {
   }
 }
 
-/** Whether two entries are the same request. Their ids tell, which are at one of the ends. */
+/** Whether two entries are the same request. Compares only both ends, one of which contains the request id. */
 function isSame(left: Uint8Array, right: Uint8Array): boolean {
   if (left === right) return true;
   if (left.length !== right.length) return false;
-  for (let at = 0; at < Math.min(left.length, endBytes); at += 1) {
+  for (let at = 0; at < Math.min(left.length, HEADER_BYTES_MAX); at += 1) {
     const back = left.length - 1 - at;
     if (left[back] !== right[back] || left[at] !== right[at]) return false;
   }

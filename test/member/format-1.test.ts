@@ -1,6 +1,6 @@
 /**
- * What a member writes, byte by byte, described a second time: format 1 is what every data directory out there has. A
- * change that makes these fail is a new format, and needs a migration (src/member/migration.ts).
+ * An independent, byte-by-byte description of format 1, which every existing data directory uses. A change that fails
+ * these tests is a new format and needs a migration (src/member/migration.ts).
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -19,11 +19,11 @@ const hex = (...parts: Part[]): string => Buffer.concat(parts.map(part => Buffer
 const u32 = (value: number): number[] => [0, 8, 16, 24].map(shift => (value >>> shift) & 255);
 const u64 = (value: number | bigint): number[] =>
   Array.from({ length: 8 }, (_, at) => Number((BigInt(value) >> BigInt(at * 8)) & 255n));
-const inOrder = (value: number): number[] => u64(value).reverse();
+const u64BigEndian = (value: number): number[] => u64(value).reverse();
 
 /** CRC-32C, a bit at a time. */
-function checksum(bytes: Uint8Array, former = 0): number {
-  let register = ~former;
+function checksum(bytes: Uint8Array, seed = 0): number {
+  let register = ~seed;
   for (const byte of bytes) {
     register ^= byte;
     for (let bit = 0; bit < 8; bit += 1) register = (register >>> 1) ^ (register & 1 ? 0x82f63b78 : 0);
@@ -35,9 +35,10 @@ function bytesOf(...parts: Part[]): Buffer {
   return Buffer.from(hex(...parts), 'hex');
 }
 
-/** Bytes and their checksum behind them, or before them. */
+/** Bytes followed (`sealed`) or preceded (`withLeadingChecksum`) by their checksum. */
 const sealed = (seed: number, ...parts: Part[]): string => hex(...parts, u32(checksum(bytesOf(...parts), seed)));
-const led = (seed: number, ...parts: Part[]): string => hex(u32(checksum(bytesOf(...parts), seed)), ...parts);
+const withLeadingChecksum = (seed: number, ...parts: Part[]): string =>
+  hex(u32(checksum(bytesOf(...parts), seed)), ...parts);
 
 const stamp = Buffer.from(sealed(0, 'kvst', u32(1), u64(0xc1), u64(0xa1)), 'hex');
 
@@ -54,7 +55,7 @@ async function treeOf(directory: string, what: 'log' | 'state'): Promise<[string
   return found;
 }
 
-test('the state: its tables, records and checksums', async t => {
+test("format 1: the state's tables, records and checksums are unchanged", async t => {
   const directory = await temporaryDirectory(t);
   const store = StateStore.open({ disk: lmdbDisk, directory, stamp: STAMP, mapSizeBytes: 1 << 30 });
   const tables: readonly [Table, number][] = [
@@ -79,12 +80,12 @@ test('the state: its tables, records and checksums', async t => {
     ['01', sealed(1, u64(7), u64(3))],
     ['02', hex(stamp)],
     ...tables.map(([, prefix]) => [hex([prefix, 0], 'key'), sealed(prefix, 'value')]),
-    [hex([0x80], inOrder(2), '_', inOrder(0)), sealed(seed(2, 0), 'put')],
-    [hex([0x80], inOrder(0x1_0000_0002), '_', inOrder(3), 't'), sealed(seed(0x1_0000_0002, 3), 'deleted')],
+    [hex([0x80], u64BigEndian(2), '_', u64BigEndian(0)), sealed(seed(2, 0), 'put')],
+    [hex([0x80], u64BigEndian(0x1_0000_0002), '_', u64BigEndian(3), 't'), sealed(seed(0x1_0000_0002, 3), 'deleted')],
   ]);
 });
 
-test('the log: entries and what stands beside them, write-ahead files, the stamp', async t => {
+test("format 1: the log's entries and metadata, the WAL files and the stamp are unchanged", async t => {
   const directory = await temporaryDirectory(t);
   const log = RaftLog.open({ disk: lmdbDisk, directory, stamp: STAMP });
   const [first, second] = [entry(1, 1), entry(2, 5)];
@@ -96,10 +97,10 @@ test('the log: entries and what stands beside them, write-ahead files, the stamp
   const noMembers = u32(0);
   const confState = [0, ...u32(1), ...u64(0xa1), ...noMembers, ...noMembers, ...noMembers];
   const positions = [1, 0, 0, 1, 1].flatMap(u64);
-  const promised = (term: number) => [...u64(term), ...u64(0xa1), ...u64(1)];
+  const hardStateBytes = (term: number) => [...u64(term), ...u64(0xa1), ...u64(1)];
   assert.deepEqual(await treeOf(join(directory, 'log'), 'log'), [
-    ['21', led(0, u32(1), stamp, positions, [1], promised(1), u32(1), u64(0), confState)],
-    [hex('e', inOrder(1)), led(1, [0], u64(1), first.data)],
+    ['21', withLeadingChecksum(0, u32(1), stamp, positions, [1], hardStateBytes(1), u32(1), u64(0), confState)],
+    [hex('e', u64BigEndian(1)), withLeadingChecksum(1, [0], u64(1), first.data)],
   ]);
 
   const files = ['wal-0', 'wal-1'].map(name => readFileSync(join(directory, name)));
@@ -109,10 +110,15 @@ test('the log: entries and what stands beside them, write-ahead files, the stamp
   const header = sealed(0, 'vkwl', u32(1), u32(generation(wal)), u32(randomSeed), u64(1), stamp, new Uint8Array(8));
   assert.equal(hex(wal.subarray(0, 64)), header);
   assert.equal(hex(wal.subarray(4096, 4160)), header);
-  // The new term has a record of its own, ahead of the entry's.
-  const termRecord = led(randomSeed, [24, randomSeed, 1, generation(wal), 0].flatMap(u32), u64(1), promised(5));
-  const payload = bytesOf(promised(5), u32(1), u64(2), u32(9 + second.data.length), [0], u64(5), second.data);
-  const place = [payload.length, wal.readUInt32LE(8192), 3, generation(wal), 0].flatMap(u32);
-  const records = termRecord + led(randomSeed, place, u64(2), payload);
+  // The new term gets a separate record, before that of the entry.
+  const termRecord = withLeadingChecksum(
+    randomSeed,
+    [24, randomSeed, 1, generation(wal), 0].flatMap(u32),
+    u64(1),
+    hardStateBytes(5),
+  );
+  const payload = bytesOf(hardStateBytes(5), u32(1), u64(2), u32(9 + second.data.length), [0], u64(5), second.data);
+  const fields = [payload.length, wal.readUInt32LE(8192), 3, generation(wal), 0].flatMap(u32);
+  const records = termRecord + withLeadingChecksum(randomSeed, fields, u64(2), payload);
   assert.equal(hex(wal.subarray(8192, 8192 + records.length / 2)), records);
 });

@@ -1,14 +1,11 @@
-/**
- * A made-up format 2, in which every value is written backwards: what a migration has to do, and a crash at each of its
- * steps.
- */
+/** Tests migration with a fictitious format 2, which stores every value reversed, and a crash at each step. */
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { FORMAT_VERSION } from '../../src/base/format.js';
 import { RaftLog } from '../../src/member/log/raft-log.js';
-import { type Migration, migrateDirectory, migrations } from '../../src/member/migration.js';
+import { MIGRATIONS, type Migration, migrateDirectory } from '../../src/member/migration.js';
 import { nodeFiles } from '../../src/member/store/files.js';
 import { lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js';
 import { encodeStamp, type Stamp } from '../../src/member/store/stamp.js';
@@ -21,7 +18,7 @@ const first: Stamp = { clusterId: 0xc1n, memberId: 0xa1n, formatVersion: 1 };
 const second: Stamp = { ...first, formatVersion: 2 };
 const zero = { main: 0, sub: 0 };
 
-/** Without waiting for the disk: only the process is killed here. */
+/** No fsync is needed, because these tests only kill the process. */
 const disk = lmdbDiskUnsynced;
 
 function openLog(directory: string, stamp: Stamp): RaftLog {
@@ -44,17 +41,17 @@ const toFormat2: Migration = (from, to, stamp) => {
   for (const [key, value] of state.list('authUsers')) newState.put('authUsers', key, value);
   newState.setApplied(state.appliedIndex, state.appliedTerm);
   newState.commit();
-  const { hardState: promised } = log.initialState();
+  const { hardState: storedHardState } = log.initialState();
   const { appliedIndex } = state;
-  newLog.installSnapshot(log.metadataAt(appliedIndex), generation, { ...promised, commit: appliedIndex });
-  newLog.append(log.entries(appliedIndex + 1, log.lastIndex() + 1, Number.MAX_SAFE_INTEGER), promised, true);
-  // Everything is on disk; closing is all that is left.
+  newLog.installSnapshot(log.metadataAt(appliedIndex), generation, { ...storedHardState, commit: appliedIndex });
+  newLog.append(log.entries(appliedIndex + 1, log.lastIndex() + 1, Number.MAX_SAFE_INTEGER), storedHardState, true);
+  // Everything is durable, so the stores only need closing.
   for (const each of [log, newLog]) void each.abandon();
   for (const each of [state, newState]) void each.close();
 };
 
-/** A member's directory of format 1: entries 1 to 9, of which 6 are applied. */
-async function found(directory: string): Promise<void> {
+/** Creates a member directory in format 1 with entries 1 to 9, of which 6 are applied. */
+async function createFormat1Directory(directory: string): Promise<void> {
   const log = openLog(directory, first);
   log.bootstrap(entries(1, 3, 1), hardState(1, 3), CONF_STATE);
   log.append(entries(4, 9, 2), hardState(2, 7), true);
@@ -94,7 +91,7 @@ const expected = {
 
 test('an older format is migrated, whichever step the process is killed at', async t => {
   const base = await temporaryDirectory(t);
-  await found(join(base, 'old'));
+  await createFormat1Directory(join(base, 'old'));
   const points = new CrashPoints(t);
   let steps = 0;
   for (let isDone = false; !isDone; steps += 1) {
@@ -113,7 +110,7 @@ test('an older format is migrated, whichever step the process is killed at', asy
   assert.ok(steps > 30, `${steps} steps`);
 });
 
-test('versions follow each other, and a directory in the right one is left as it is', async t => {
+test('migrations run in sequence, and a directory in the current format is left unchanged', async t => {
   const directory = await temporaryDirectory(t);
   const restamp: Migration = (_, to, stamp) => {
     writeFileSync(join(to, 'stamp'), encodeStamp({ ...stamp, formatVersion: stamp.formatVersion + 1 }));
@@ -130,7 +127,7 @@ test('versions follow each other, and a directory in the right one is left as it
   assert.equal(statSync(directory).mtimeMs, mtimeMs);
 });
 
-test('newer files and those of others are refused untouched', async t => {
+test("a newer format and another member's files are rejected without changes", async t => {
   const directory = await temporaryDirectory(t);
   mkdirSync(join(directory, 'format-2'));
   writeFileSync(join(directory, 'format-2', 'stamp'), encodeStamp(second));
@@ -144,6 +141,6 @@ test('newer files and those of others are refused untouched', async t => {
   assert.deepEqual(readdirSync(directory), ['format-2', 'stamp']);
 });
 
-test('there is a way from every format to the one that is written', () => {
-  assert.equal(migrations.length, FORMAT_VERSION - 1);
+test('there is a migration from every older format', () => {
+  assert.equal(MIGRATIONS.length, FORMAT_VERSION - 1);
 });

@@ -1,4 +1,4 @@
-/** What a member sends to a peer, as it arrives there. */
+/** Tests the order in which a peer receives a member's messages. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type PeerHandler, PeerLinks } from '../../src/member/peer-links.js';
@@ -11,7 +11,7 @@ import { createLink } from '../../src/transport/layout.js';
 import { MetricCells } from '../../src/transport/metric-cells.js';
 import { Receiver } from '../../src/transport/receiver.js';
 
-test('no append overtakes a large one that waits for room; heartbeats do', () => {
+test('heartbeats overtake a large queued append, but other appends do not', () => {
   const [toPeer, fromPeer, doorbell] = [createLink(1 << 20), createLink(1 << 20), createDoorbell()];
   const boot = { peers: [{ id: 2n, position: 1, doorbell, fromPeer, toPeer }], incarnation: 1, seed: 1 };
   const links = new PeerLinks(boot as unknown as MemberBoot, {} as PeerHandler, new MetricCells());
@@ -19,14 +19,14 @@ test('no append overtakes a large one that waits for room; heartbeats do', () =>
   const large: Entry = { type: EntryType.Normal, term: 1, index: 5, data: new Uint8Array(3 << 20) };
 
   assert.ok(links.send({ ...draft(MessageType.App), index: 4, entries: [large] }));
-  assert.ok(links.send({ ...draft(MessageType.App), index: 5 }), 'it counts as sent: nothing is wrong with the peer');
+  assert.ok(links.send({ ...draft(MessageType.App), index: 5 }), 'the dropped append counts as sent');
   assert.ok(links.send(draft(MessageType.Heartbeat)));
   const peer = new Receiver({ link: toPeer, incarnation: 1, doorbell: new Doorbell(createDoorbell()) });
   const arrived: string[] = [];
   const take = () =>
     peer.drain((_kind, _aux, _id, payload) => {
       const { type, index } = decodeMessage(payload);
-      arrived.push(type === MessageType.App ? `append behind ${index}` : 'heartbeat');
+      arrived.push(type === MessageType.App ? `append after ${index}` : 'heartbeat');
     }, 1_000);
   while (links.isBackedUp(2n)) {
     links.flush(true);
@@ -35,5 +35,5 @@ test('no append overtakes a large one that waits for room; heartbeats do', () =>
   assert.ok(links.send({ ...draft(MessageType.App), index: 5 }));
   links.flush(true);
   take();
-  assert.deepEqual(arrived, ['heartbeat', 'append behind 4', 'append behind 5']);
+  assert.deepEqual(arrived, ['heartbeat', 'append after 4', 'append after 5']);
 });

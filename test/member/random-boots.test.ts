@@ -1,11 +1,11 @@
 /**
- * R21 (etcd #10219, #11888: a crash behind the persisted hard state and before its snapshot, and the member never
- * started again) and R24 (etcd #16596: a power cut while the first files were made): a member that crashes between any
- * two steps opens again with everything that it had promised, and goes on.
+ * R21 (etcd #10219, #11888: after a crash between persisting the hard state and its snapshot, the member never started
+ * again) and R24 (etcd #16596: a power cut while the first files were created): a member that crashes between any two
+ * steps reopens with all acknowledged state and continues.
  *
- * One life has everything that a member writes: it is founded, elects itself, appends, applies, compacts its log, moves
- * to a state of its own making (defragmentation) and to one of a leader (snapshot). Each entry, applied, is the record
- * with its index for a revision, so that a state shows at a glance which entries it holds.
+ * One run covers every kind of write: the member bootstraps, elects itself, appends, applies, compacts its log,
+ * defragments and installs a leader's snapshot. Each applied entry writes a record whose revision is its index, so a
+ * state shows which entries it holds.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -26,16 +26,23 @@ import { fewOrMany, newSeed } from '../support/seeds.js';
 import { temporaryDirectory } from './log/support.js';
 
 const identity = { id: 0xa1n, name: 'm1', peerUrls: ['http://127.0.0.1:12380'], clientUrls: [] };
-const leaderId = 0xb2n;
+const LEADER_ID = 0xb2n;
 const settings = {
-  ...{ heartbeatIntervalMs: 100, electionTimeoutMs: 1_000, snapshotCount: 10_000, snapshotCatchUpEntries: 5_000 },
-  ...{ maxTxnOps: 128, maxRequestBytes: 1_572_864, quotaBackendBytes: 0, leaseCheckpointIntervalMs: 0, durable: false },
+  heartbeatIntervalMs: 100,
+  electionTimeoutMs: 1_000,
+  snapshotCount: 10_000,
+  snapshotCatchUpEntries: 5_000,
+  maxTxnOps: 128,
+  maxRequestBytes: 1_572_864,
+  quotaBackendBytes: 0,
+  leaseCheckpointIntervalMs: 0,
+  durable: false,
 };
 /** The leader's snapshot covers more than the member ever had. */
-const snapshotAt = { index: 20, term: 5 } as const;
+const SNAPSHOT_AT = { index: 20, term: 5 } as const;
 
-/** What a member has promised to others: it must be there whatever happens. */
-class Promised {
+/** The state that a member has acknowledged, which must survive any crash. */
+class AcknowledgedState {
   mayFound = true;
   term = 0;
   lastIndex = 0;
@@ -56,15 +63,15 @@ class Promised {
   }
 }
 
-function open(directory: string, promised: Promised): OpenMember {
+function open(directory: string, acknowledged: AcknowledgedState): OpenMember {
   const boot = { position: 0, clusterId: 1n, identity, founding: [identity], directory, settings, seed: 1 };
-  const member = openMember({ ...boot, mayFound: promised.mayFound } as unknown as MemberBoot, lmdbDiskUnsynced);
-  promised.check(member);
-  promised.note(member);
+  const member = openMember({ ...boot, mayFound: acknowledged.mayFound } as unknown as MemberBoot, lmdbDiskUnsynced);
+  acknowledged.check(member);
+  acknowledged.note(member);
   return member;
 }
 
-/** A KeyValue with nothing but a key and a value. */
+/** A KeyValue with only a key and a value. */
 function record(index: number): Uint8Array {
   const key = Buffer.from(`key ${index}`);
   const value = Buffer.alloc(1_000, index);
@@ -72,7 +79,7 @@ function record(index: number): Uint8Array {
   return Buffer.concat([Buffer.from([0x0a, key.length]), key, Buffer.from([0x10, 2, 0x18, 2, 0x20, 1]), length, value]);
 }
 
-/** The founding entry is the only one without a record. */
+/** The bootstrap entry is the only one without a record. */
 function checkState(store: OpenMember['state']['store']): void {
   let next = 2;
   store.scanRecords({ main: 0, sub: 0 }, main => {
@@ -80,17 +87,17 @@ function checkState(store: OpenMember['state']['store']): void {
     next += 1;
     return true;
   });
-  assert.equal(next - 1, Math.max(1, store.appliedIndex), 'no record is missing, none too many');
+  assert.equal(next - 1, Math.max(1, store.appliedIndex), 'no record is missing, and none is extra');
 }
 
-/** One batch of Raft's work after the other, in the member's order. */
-function work(member: OpenMember, promised: Promised, received?: StateImporter): void {
+/** Processes all pending Ready batches in the same order as the member. */
+function processReady(member: OpenMember, acknowledged: AcknowledgedState, received?: StateImporter): void {
   const { raft, log } = member;
   while (raft.hasReady()) {
     const ready = raft.ready();
     if (ready.snapshot !== undefined) install(member, ready, received as StateImporter);
     else log.append(ready.entries, ready.hardState, ready.mustSync);
-    promised.note(member);
+    acknowledged.note(member);
     for (const entry of ready.committedEntries) apply(member, entry);
     raft.advance(ready);
   }
@@ -112,21 +119,21 @@ function install(member: OpenMember, { snapshot, hardState }: Ready, importer: S
   replaceState(member);
 }
 
-/** Elects itself, if need be, and has some entries committed and applied. */
-function append(member: OpenMember, promised: Promised, entries: number): void {
+/** Elects the member if necessary, then commits and applies some entries. */
+function append(member: OpenMember, acknowledged: AcknowledgedState, entries: number): void {
   const { raft } = member;
-  work(member, promised); // What is committed: nobody stands for election before he has applied a configuration.
+  processReady(member, acknowledged); // Apply committed entries first: a member cannot campaign without a configuration.
   if (!raft.isLeader) raft.campaign();
-  work(member, promised);
+  processReady(member, acknowledged);
   for (let i = 0; i < entries; i += 1) {
     raft.propose([{ type: EntryType.Normal, data: Buffer.from(`entry ${i}`) }]);
-    work(member, promised);
+    processReady(member, acknowledged);
   }
   const { store } = member.state;
   assert.ok(raft.isLeader);
   assert.equal(store.appliedIndex, member.log.lastIndex());
   store.commit();
-  promised.note(member);
+  acknowledged.note(member);
 }
 
 function compact({ log, state }: OpenMember, kept: number, nowMs: number): void {
@@ -141,26 +148,26 @@ function defragment(member: OpenMember): void {
   while (defragmentation.turn(0));
 }
 
-/** The state of a leader comes, whole, and with it the message that has it installed. */
-function receive(member: OpenMember, promised: Promised, frames: readonly Uint8Array[]): void {
+/** Imports a leader's complete state and delivers the MsgSnap that installs it. */
+function receive(member: OpenMember, acknowledged: AcknowledgedState, frames: readonly Uint8Array[]): void {
   const importer = createImporter(member);
   for (const frame of frames) importer.write(frame);
   importer.finish();
   const confState = { voters: [identity.id], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
   member.raft.step({
-    ...draftMessage(MessageType.Snap, leaderId, identity.id, snapshotAt.term),
-    snapshot: { ...snapshotAt, confState },
+    ...draftMessage(MessageType.Snap, LEADER_ID, identity.id, SNAPSHOT_AT.term),
+    snapshot: { ...SNAPSHOT_AT, confState },
   });
-  work(member, promised, importer);
-  promised.note(member);
-  assert.equal(promised.appliedDurably, snapshotAt.index);
+  processReady(member, acknowledged, importer);
+  acknowledged.note(member);
+  assert.equal(acknowledged.appliedDurably, SNAPSHOT_AT.index);
 }
 
 async function leaderFrames(t: TestContext): Promise<Uint8Array[]> {
-  const leader = open(await temporaryDirectory(t), new Promised());
+  const leader = open(await temporaryDirectory(t), new AcknowledgedState());
   const { store } = leader.state;
-  for (let index = 2; index <= snapshotAt.index; index += 1) store.putRecord(index, 0, false, record(index));
-  store.setApplied(snapshotAt.index, snapshotAt.term);
+  for (let index = 2; index <= SNAPSHOT_AT.index; index += 1) store.putRecord(index, 0, false, record(index));
+  store.setApplied(SNAPSHOT_AT.index, SNAPSHOT_AT.term);
   const exporter = StateExporter.start(store);
   const frames: Uint8Array[] = [];
   for (let frame = exporter.next(); frame !== undefined; frame = exporter.next()) frames.push(frame.slice());
@@ -169,37 +176,37 @@ async function leaderFrames(t: TestContext): Promise<Uint8Array[]> {
 }
 
 /**
- * Crashes at every step of what `life` does to a new directory, in `npm test` at every third from a random one on;
- * returns how many there were.
+ * Runs `scenario` on a new directory and crashes it at every step; in `npm test`, at every third step from a random
+ * offset. Returns the number of steps.
  */
 async function crashEverywhere(
   t: TestContext,
   points: CrashPoints,
-  life: (directory: string, promised: Promised) => void,
+  scenario: (directory: string, acknowledged: AcknowledgedState) => void,
 ): Promise<number> {
   const root = await temporaryDirectory(t);
   const stride = fewOrMany(3, 1);
   for (let step = newSeed(t) % stride; ; step += stride) {
     const directory = join(root, `${step}`);
-    const promised = new Promised();
+    const acknowledged = new AcknowledgedState();
     points.crashAfter(step);
-    const isWhole = await points.live(() => life(directory, promised));
-    // Twice: what the first start mended is whole for the second.
+    const isComplete = await points.live(() => scenario(directory, acknowledged));
+    // Start twice, to check that the first recovery leaves a consistent directory.
     for (const start of ['first', 'second']) {
       await points
-        .live(() => append(open(directory, promised), promised, 2))
+        .live(() => append(open(directory, acknowledged), acknowledged, 2))
         .catch((error: unknown) => {
           throw new Error(`${start} start after a crash at step ${step}: ${error}`, { cause: error });
         });
     }
     await nextRound();
-    if (isWhole) return step;
+    if (isComplete) return step;
   }
 }
 
-test('R24: a first start that is cut at any step founds the member at the next (etcd #16596)', async t => {
-  const steps = await crashEverywhere(t, new CrashPoints(t), (directory, promised) => {
-    open(directory, promised);
+test('R24: a member whose first start crashes at any step bootstraps at the next (etcd #16596)', async t => {
+  const steps = await crashEverywhere(t, new CrashPoints(t), (directory, acknowledged) => {
+    open(directory, acknowledged);
   });
   t.diagnostic(`${steps} steps`);
   assert.ok(steps > 20, `${steps} steps`);
@@ -211,15 +218,15 @@ test('R21: a member that crashes at any step opens again and continues (etcd #10
   await points.live(async () => {
     frames = await leaderFrames(t);
   });
-  const steps = await crashEverywhere(t, points, (directory, promised) => {
-    const member = open(directory, promised);
-    append(member, promised, 6);
+  const steps = await crashEverywhere(t, points, (directory, acknowledged) => {
+    const member = open(directory, acknowledged);
+    append(member, acknowledged, 6);
     compact(member, 3, 0);
-    append(member, promised, 2);
+    append(member, acknowledged, 2);
     defragment(member);
-    append(member, promised, 2);
-    receive(member, promised, frames);
-    append(member, promised, 3);
+    append(member, acknowledged, 2);
+    receive(member, acknowledged, frames);
+    append(member, acknowledged, 3);
     compact(member, 1, 10_000);
   });
   t.diagnostic(`${steps} steps`);

@@ -1,8 +1,8 @@
 /**
- * Turns are bounded: a member that has much to catch up with takes, writes and applies it in pieces, and hears its
- * clients between them.
+ * Tests that turns are bounded: a member with a large backlog receives, writes and applies it in batches, and serves
+ * clients in between.
  *
- * A real member runs here without a thread of its own; its rings lead to this test, which plays the leader and the host.
+ * A real member runs in the test's thread. The test acts as its leader and its host.
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
@@ -15,7 +15,7 @@ import { draftMessage } from '../../src/member/raft/outbox.js';
 import { type Entry, EntryType, entryBytes, MessageType } from '../../src/member/raft/types.js';
 import { Member } from '../../src/member/server/member.js';
 import { lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js';
-import { bytesPerTurn, recordsPerTurn, weightPerTurn } from '../../src/member/turn-limits.js';
+import { BYTES_PER_TURN, RECORDS_PER_TURN, WEIGHT_PER_TURN } from '../../src/member/turn-limits.js';
 import { alarmBit, Cell, type MemberBoot, type MemberSettings, StatusCells } from '../../src/transport/control.js';
 import { createDoorbell, Doorbell } from '../../src/transport/doorbell.js';
 import { EnvelopeKind, FLAG_END } from '../../src/transport/envelope.js';
@@ -44,7 +44,7 @@ interface RingRecord {
 }
 
 /** The other end of a member's ring. */
-class End {
+class RingEnd {
   readonly link: LinkBuffers = createLink(8 * 1024 * 1024);
   readonly back: LinkBuffers = createLink(8 * 1024 * 1024);
   readonly bell = createDoorbell();
@@ -56,12 +56,12 @@ class End {
     this.#receiver = new Receiver({ link: this.back, incarnation: 1, doorbell: member });
   }
 
-  /** What the member has said since, of one kind. */
-  heard(kind: number): RingRecord[] {
+  /** Returns the records of one kind that the member has sent since the last call. */
+  received(kind: number): RingRecord[] {
     return this.all().filter(record => record.kind === kind);
   }
 
-  /** What the member has said since. */
+  /** Returns all records that the member has sent since the last call. */
   all(): RingRecord[] {
     const records: RingRecord[] = [];
     this.#receiver.drain((kind, aux, id, payload) => {
@@ -71,11 +71,11 @@ class End {
   }
 }
 
-class Stage {
+class Fixture {
   readonly member: Member;
-  readonly host: End;
-  readonly leader: End;
-  /** What the host reads. */
+  readonly host: RingEnd;
+  readonly leader: RingEnd;
+  /** The status cells that the host reads. */
   readonly cells = new StatusCells();
   readonly #metrics = new MetricCells();
   readonly #encoder = new MessageEncoder();
@@ -85,36 +85,42 @@ class Stage {
   constructor(directory: string, alone = false) {
     const bell = createDoorbell();
     const doorbell = new Doorbell(bell);
-    this.host = new End(doorbell);
-    this.leader = new End(doorbell);
+    this.host = new RingEnd(doorbell);
+    this.leader = new RingEnd(doorbell);
     const { link: fromPeer, back: toPeer } = this.leader;
     const boot: MemberBoot = {
-      ...{
-        position: 0,
-        session: 1n,
-        clusterId: 1n,
-        identity: self,
-        founding: alone ? [self] : founding,
-        directory,
-        mayFound: true,
-      },
-      ...{ settings, incarnation: 1, startTimeMs: 1, seed: 1, doorbell: bell, hostDoorbell: this.host.bell },
-      ...{ cells: this.cells.buffer, metrics: this.#metrics.buffer, diskFaults: new SharedArrayBuffer(16) },
-      ...{ fromHost: this.host.link, toHost: this.host.back },
+      position: 0,
+      session: 1n,
+      clusterId: 1n,
+      identity: self,
+      founding: alone ? [self] : founding,
+      directory,
+      mayFound: true,
+      settings,
+      incarnation: 1,
+      startTimeMs: 1,
+      seed: 1,
+      doorbell: bell,
+      hostDoorbell: this.host.bell,
+      cells: this.cells.buffer,
+      metrics: this.#metrics.buffer,
+      diskFaults: new SharedArrayBuffer(16),
+      fromHost: this.host.link,
+      toHost: this.host.back,
       peers: alone ? [] : [{ position: 1, id: leader.id, doorbell: this.leader.bell, fromPeer, toPeer }],
     };
     this.member = new Member(boot, lmdbDiskUnsynced);
   }
 
-  /** One turn: how far it may rest, and how far it has come. */
-  turn(): { readonly restMs: number; readonly appended: number; readonly applied: number } {
+  /** Runs one turn. Returns the permitted sleep time and the member's progress. */
+  turn(): { readonly sleepMs: number; readonly appended: number; readonly applied: number } {
     this.#nowMs += 1;
-    const restMs = this.member.turn(this.#nowMs, false);
-    for (const { payload } of this.leader.heard(EnvelopeKind.Raft)) {
+    const sleepMs = this.member.turn(this.#nowMs, false);
+    for (const { payload } of this.leader.received(EnvelopeKind.Raft)) {
       const message = decodeMessage(payload);
       if (message.type === MessageType.AppResp) this.#acknowledged = message.index;
     }
-    return { restMs, appended: this.#acknowledged, applied: this.#metrics.get(Scalar.proposalsApplied) };
+    return { sleepMs, appended: this.#acknowledged, applied: this.#metrics.get(Scalar.proposalsApplied) };
   }
 
   /** Sends the entries as a leader does: in messages of limited weight. */
@@ -126,11 +132,11 @@ class Stage {
       const logTerm = index < firstIndex ? 1 : term;
       const draft = draftMessage(MessageType.App, leader.id, self.id, term);
       const message = this.#encoder.encode({ ...draft, index, logTerm, entries: part, commit });
-      assert.ok(this.leader.sender.trySend(EnvelopeKind.Raft, 0, 0, message), 'the ring has room');
+      assert.ok(this.leader.sender.trySend(EnvelopeKind.Raft, 0, 0, message), 'the ring is not full');
       [part, bytes] = [[], 0];
     };
     for (const entry of entries) {
-      if (bytes + entryBytes(entry) > weightPerTurn) send();
+      if (bytes + entryBytes(entry) > WEIGHT_PER_TURN) send();
       part.push(entry);
       bytes += entryBytes(entry);
     }
@@ -153,20 +159,20 @@ class Stage {
   has(key: string): boolean {
     this.host.all();
     this.request(901, Method.KvRange, encodeRange(key, { serializable: true }));
-    turnsOf(this, 'applied');
-    const answer = this.host.heard(EnvelopeKind.Reply).find(({ id }) => id === 901);
-    assert.ok(answer !== undefined, 'the range is answered');
-    return decode('etcdserverpb.RangeResponse', answer.payload).kvs.length > 0;
+    runUntilIdle(this, 'applied');
+    const response = this.host.received(EnvelopeKind.Reply).find(({ id }) => id === 901);
+    assert.ok(response !== undefined, 'the range has a response');
+    return decode('etcdserverpb.RangeResponse', response.payload).kvs.length > 0;
   }
 }
 
-async function stageOf(context: TestContext, alone = false): Promise<Stage> {
-  const stage = new Stage(await temporaryDirectory(context), alone);
+async function createFixture(context: TestContext, alone = false): Promise<Fixture> {
+  const fixture = new Fixture(await temporaryDirectory(context), alone);
   context.after(() => {
-    stage.member.end('stop');
-    return stage.member.close();
+    fixture.member.end('stop');
+    return fixture.member.close();
   });
-  return stage;
+  return fixture;
 }
 
 function puts(count: number, valueBytes: number): Entry[] {
@@ -177,66 +183,66 @@ function puts(count: number, valueBytes: number): Entry[] {
   });
 }
 
-/** Turns until the member may rest; how far each came. */
-function turnsOf(stage: Stage, what: 'appended' | 'applied'): number[] {
+/** Runs turns until the member may sleep. Returns the index reached after each. */
+function runUntilIdle(fixture: Fixture, what: 'appended' | 'applied'): number[] {
   const reached: number[] = [];
   for (let done = false; !done; ) {
-    const turn = stage.turn();
+    const turn = fixture.turn();
     reached.push(turn[what]);
-    done = turn.restMs > 0;
+    done = turn.sleepMs > 0;
   }
   return reached;
 }
 
-/** What each turn came further by. */
+/** Returns the progress made in each turn. */
 function steps(reached: readonly number[], from: number): number[] {
   return reached.map((index, at) => index - (reached[at - 1] ?? from));
 }
 
-test('what a leader sends is written in bounded pieces, with no wait between them', async context => {
-  const stage = await stageOf(context);
-  stage.turn();
+test('entries from the leader are written in bounded batches without sleeping in between', async context => {
+  const fixture = await createFixture(context);
+  fixture.turn();
   const entries = puts(20_000, 20);
-  stage.append(entries, 0);
-  const appended = steps(turnsOf(stage, 'appended'), founding.length);
-  assert.ok(Math.max(...appended) <= 2 * recordsPerTurn, `a turn wrote ${Math.max(...appended)} entries`);
+  fixture.append(entries, 0);
+  const appended = steps(runUntilIdle(fixture, 'appended'), founding.length);
+  assert.ok(Math.max(...appended) <= 2 * RECORDS_PER_TURN, `a turn wrote ${Math.max(...appended)} entries`);
   assert.ok(appended.filter(step => step > 0).length >= 3, `${appended} entries in the turns`);
   assert.equal(
     appended.reduce((sum, step) => sum + step),
     entries.length,
-    'it rests when it has all',
+    'the member sleeps only after the last entry',
   );
 });
 
-test('what is committed is applied in bounded pieces, and clients are answered between them', async context => {
-  const stage = await stageOf(context);
-  stage.turn();
+test('committed entries are applied in bounded batches, and clients are served in between', async context => {
+  const fixture = await createFixture(context);
+  fixture.turn();
   const entries = puts(20_000, 20);
-  stage.append(entries, 0);
-  turnsOf(stage, 'appended');
-  stage.commit(entries.length + founding.length);
-  const before = stage.turn().applied;
+  fixture.append(entries, 0);
+  runUntilIdle(fixture, 'appended');
+  fixture.commit(entries.length + founding.length);
+  const before = fixture.turn().applied;
   assert.ok(before < entries.length, `${before} applied in the first turn`);
-  stage.host.heard(EnvelopeKind.Reply);
-  stage.request(9, Method.KvRange, encodeRange('key-0', { serializable: true }));
-  const { applied } = stage.turn();
+  fixture.host.received(EnvelopeKind.Reply);
+  fixture.request(9, Method.KvRange, encodeRange('key-0', { serializable: true }));
+  const { applied } = fixture.turn();
   assert.deepEqual(
-    stage.host.heard(EnvelopeKind.Reply).map(({ id }) => id),
+    fixture.host.received(EnvelopeKind.Reply).map(({ id }) => id),
     [9],
   );
-  assert.ok(applied < entries.length, 'the answer came before the end');
-  const pieces = steps(turnsOf(stage, 'applied'), applied);
-  assert.ok(Math.max(...pieces, applied - before) <= 2 * recordsPerTurn, `a turn applied ${Math.max(...pieces)}`);
-  assert.equal(stage.turn().applied, entries.length + founding.length, 'it rests when it has applied all');
+  assert.ok(applied < entries.length, 'the response precedes the last batch');
+  const batches = steps(runUntilIdle(fixture, 'applied'), applied);
+  assert.ok(Math.max(...batches, applied - before) <= 2 * RECORDS_PER_TURN, `a turn applied ${Math.max(...batches)}`);
+  assert.equal(fixture.turn().applied, entries.length + founding.length, 'the member sleeps only after the last entry');
 });
 
 test('large entries are bounded by their bytes', async context => {
-  const stage = await stageOf(context);
-  stage.turn();
+  const fixture = await createFixture(context);
+  fixture.turn();
   const entries = puts(60, 100_000);
-  stage.append(entries, entries.length + founding.length);
-  const perTurn = Math.ceil((2 * weightPerTurn) / 100_000);
-  const applied = steps(turnsOf(stage, 'applied'), founding.length);
+  fixture.append(entries, entries.length + founding.length);
+  const perTurn = Math.ceil((2 * WEIGHT_PER_TURN) / 100_000);
+  const applied = steps(runUntilIdle(fixture, 'applied'), founding.length);
   assert.ok(Math.max(...applied) <= perTurn, `${applied} entries in the turns`);
   assert.equal(
     applied.reduce((sum, step) => sum + step),
@@ -244,52 +250,56 @@ test('large entries are bounded by their bytes', async context => {
   );
 });
 
-test('what clients send is taken in bounded pieces', async context => {
-  const stage = await stageOf(context, true);
-  stage.turn();
-  stage.member.campaign();
-  turnsOf(stage, 'applied');
+test('client requests are consumed in bounded batches', async context => {
+  const fixture = await createFixture(context, true);
+  fixture.turn();
+  fixture.member.campaign();
+  runUntilIdle(fixture, 'applied');
   const value = Buffer.alloc(50_000, 'v');
-  for (let id = 1; id <= 60; id += 1) stage.request(id, Method.KvPut, encodePut(`key-${id}`, value, undefined));
-  const answers: number[] = [];
+  for (let id = 1; id <= 60; id += 1) fixture.request(id, Method.KvPut, encodePut(`key-${id}`, value, undefined));
+  const responses: number[] = [];
   for (let done = false; !done; ) {
-    done = stage.turn().restMs > 0;
-    answers.push(stage.host.heard(EnvelopeKind.Reply).length);
+    done = fixture.turn().sleepMs > 0;
+    responses.push(fixture.host.received(EnvelopeKind.Reply).length);
   }
-  const perTurn = Math.ceil((2 * bytesPerTurn) / value.length);
-  assert.ok(Math.max(...answers) <= perTurn, `${answers} answers in the turns`);
+  const perTurn = Math.ceil((2 * BYTES_PER_TURN) / value.length);
+  assert.ok(Math.max(...responses) <= perTurn, `${responses} responses in the turns`);
   assert.equal(
-    answers.reduce((sum, count) => sum + count),
+    responses.reduce((sum, count) => sum + count),
     60,
   );
 });
 
-/** A member that leads alone and has `count` keys with values of 50,000 bytes. */
-async function stageWithKeys(context: TestContext, count: number): Promise<Stage> {
-  const stage = await stageOf(context, true);
-  stage.turn();
-  stage.member.campaign();
-  turnsOf(stage, 'applied');
+/** Creates a single-member leader with `count` keys with values of 50,000 bytes. */
+async function createFixtureWithKeys(context: TestContext, count: number): Promise<Fixture> {
+  const fixture = await createFixture(context, true);
+  fixture.turn();
+  fixture.member.campaign();
+  runUntilIdle(fixture, 'applied');
   const value = Buffer.alloc(50_000, 'v');
-  for (let id = 1; id <= count; id += 1) stage.request(id, Method.KvPut, encodePut(`key-${id}`, value, undefined));
-  turnsOf(stage, 'applied');
-  stage.host.all();
-  return stage;
+  for (let id = 1; id <= count; id += 1) fixture.request(id, Method.KvPut, encodePut(`key-${id}`, value, undefined));
+  runUntilIdle(fixture, 'applied');
+  fixture.host.all();
+  return fixture;
 }
 
-/** Turns until call `id` is answered: its answer, what each turn said, and `between` after the first of them. */
-function answerTo(stage: Stage, id: number, between: () => void): { answer: Uint8Array; turns: RingRecord[][] } {
+/** Runs turns until call `id` completes, and `between` after the first. Returns the response and each turn's output. */
+function runUntilResponse(
+  fixture: Fixture,
+  id: number,
+  between: () => void,
+): { response: Uint8Array; turns: RingRecord[][] } {
   const turns: RingRecord[][] = [];
   let parts: Uint8Array[] = [];
   for (;;) {
-    stage.turn();
-    const said = stage.host.all();
-    turns.push(said);
-    for (const { kind, aux, payload } of said.filter(record => record.id === id)) {
+    fixture.turn();
+    const records = fixture.host.all();
+    turns.push(records);
+    for (const { kind, aux, payload } of records.filter(record => record.id === id)) {
       assert.ok(kind === EnvelopeKind.Part || kind === EnvelopeKind.Reply, `kind ${kind}`);
       if (kind === EnvelopeKind.Part && aux === 1) parts = [];
       parts.push(payload);
-      if (kind === EnvelopeKind.Reply) return { answer: Buffer.concat(parts), turns };
+      if (kind === EnvelopeKind.Reply) return { response: Buffer.concat(parts), turns };
     }
     if (turns.length === 1) between();
   }
@@ -299,16 +309,16 @@ for (const [order, sortOrder] of [
   ['by key', 'none'],
   ['sorted', 'descend'],
 ] as const) {
-  test(`a large range is read in bounded pieces, and others are answered between them (${order})`, async context => {
-    const stage = await stageWithKeys(context, 100);
+  test(`a large range is read in bounded chunks, and other calls are served in between (${order})`, async context => {
+    const fixture = await createFixtureWithKeys(context, 100);
     const range = { key: Buffer.from('key'), range_end: Buffer.from('kez'), serializable: true };
     const sort = sortOrder === 'none' ? {} : { sort_order: SortOrder.Descend, sort_target: SortTarget.Key };
-    stage.request(500, Method.KvRange, encode('etcdserverpb.RangeRequest', { ...range, ...sort }));
-    const { answer, turns } = answerTo(stage, 500, () => {
-      stage.request(501, Method.KvPut, encodePut('key-1', 'new', undefined));
-      stage.request(502, Method.KvRange, encodeRange('key-2', { serializable: true }));
+    fixture.request(500, Method.KvRange, encode('etcdserverpb.RangeRequest', { ...range, ...sort }));
+    const { response, turns } = runUntilResponse(fixture, 500, () => {
+      fixture.request(501, Method.KvPut, encodePut('key-1', 'new', undefined));
+      fixture.request(502, Method.KvRange, encodeRange('key-2', { serializable: true }));
     });
-    const { kvs, count } = decode('etcdserverpb.RangeResponse', answer);
+    const { kvs, count } = decode('etcdserverpb.RangeResponse', response);
     const keys = Array.from({ length: 100 }, (_, at) => `key-${at + 1}`).sort();
     assert.deepEqual(
       kvs.map(({ key }) => Buffer.from(key).toString()),
@@ -319,75 +329,75 @@ for (const [order, sortOrder] of [
       kvs.every(({ value }) => value.length === 50_000),
       'all of one revision',
     );
-    const bytes = turns.map(said => said.reduce((sum, { payload }) => sum + payload.length, 0));
+    const bytes = turns.map(records => records.reduce((sum, { payload }) => sum + payload.length, 0));
     assert.ok(Math.max(...bytes) < 2 * TURN_BYTES_MAX || sortOrder !== 'none', `${bytes} bytes in the turns`);
-    const small = turns.findIndex(said => said.some(({ id }) => id === 502));
-    assert.ok(small !== -1 && small < turns.length - 1, `the small read is answered in turn ${small}`);
+    const small = turns.findIndex(records => records.some(({ id }) => id === 502));
+    assert.ok(small !== -1 && small < turns.length - 1, `the small read completes in turn ${small}`);
   });
 }
 
-for (const [what, asked, readings] of [
+for (const [what, options, readings] of [
   ['only keys', { keys_only: true }, 1],
-  ['sorted: once to find them all, once to write them', { sort_order: 2, sort_target: SortTarget.Value }, 2],
+  ['sorted, which takes two passes', { sort_order: 2, sort_target: SortTarget.Value }, 2],
 ] as const) {
-  test(`what a range reads is bounded, however little of it comes out (${what})`, async context => {
-    const stage = await stageWithKeys(context, 100);
-    const range = { key: Buffer.from('key'), range_end: Buffer.from('kez'), serializable: true, ...asked };
-    stage.request(500, Method.KvRange, encode('etcdserverpb.RangeRequest', range));
-    const { answer, turns } = answerTo(stage, 500, () => undefined);
-    assert.equal(decode('etcdserverpb.RangeResponse', answer).kvs.length, 100);
+  test(`the bytes that a range reads per turn are bounded, however small its output (${what})`, async context => {
+    const fixture = await createFixtureWithKeys(context, 100);
+    const range = { key: Buffer.from('key'), range_end: Buffer.from('kez'), serializable: true, ...options };
+    fixture.request(500, Method.KvRange, encode('etcdserverpb.RangeRequest', range));
+    const { response, turns } = runUntilResponse(fixture, 500, () => undefined);
+    assert.equal(decode('etcdserverpb.RangeResponse', response).kvs.length, 100);
     const turnsMin = (readings * 100 * 50_000) / (2 * TURN_BYTES_MAX);
     assert.ok(turns.length >= turnsMin, `${turns.length} turns, not ${turnsMin}`);
   });
 }
 
-test('a large range that a compaction overtakes begins anew', async context => {
-  const stage = await stageWithKeys(context, 100);
-  stage.request(500, Method.KvRange, encodeRange({ prefix: 'key' }, { serializable: true }));
-  const { answer, turns } = answerTo(stage, 500, () => {
-    stage.request(501, Method.KvPut, encodePut('key-99', 'new', undefined));
+test('a large range restarts if a compaction overtakes it', async context => {
+  const fixture = await createFixtureWithKeys(context, 100);
+  fixture.request(500, Method.KvRange, encodeRange({ prefix: 'key' }, { serializable: true }));
+  const { response, turns } = runUntilResponse(fixture, 500, () => {
+    fixture.request(501, Method.KvPut, encodePut('key-99', 'new', undefined));
     const newest = encode('etcdserverpb.CompactionRequest', { revision: 102n, physical: false });
-    stage.request(502, Method.KvCompact, newest);
+    fixture.request(502, Method.KvCompact, newest);
   });
-  const { header, kvs } = decode('etcdserverpb.RangeResponse', answer);
+  const { header, kvs } = decode('etcdserverpb.RangeResponse', response);
   assert.equal(kvs.length, 100);
   assert.equal(Buffer.from(kvs.at(-1)?.value ?? []).toString(), 'new');
   assert.equal(header?.revision, 102n);
   assert.equal(turns.flat().filter(({ kind, aux }) => kind === EnvelopeKind.Part && aux === 1).length, 2);
 });
 
-test('ranges of a transaction are read in bounded pieces at one revision, and begin anew likewise', async context => {
-  const stage = await stageWithKeys(context, 100);
+test('transaction ranges are read in chunks at one revision, and restart after a compaction', async context => {
+  const fixture = await createFixtureWithKeys(context, 100);
   const range = { key: Buffer.from('key'), range_end: Buffer.from('kez'), serializable: true };
   const success = [{ request_range: range }, { request_range: { ...range, limit: 1n } }, { request_range: range }];
-  const valuesOf = (answer: Uint8Array): (number | undefined)[][] =>
-    decode('etcdserverpb.TxnResponse', answer).responses.map(
+  const valuesOf = (response: Uint8Array): (number | undefined)[][] =>
+    decode('etcdserverpb.TxnResponse', response).responses.map(
       ({ response_range }) => response_range?.kvs.map(({ value }) => value.length) ?? [],
     );
-  stage.request(500, Method.KvTxn, encode('etcdserverpb.TxnRequest', { success }));
-  const first = answerTo(stage, 500, () => {
-    stage.request(501, Method.KvPut, encodePut('key-99', 'new', undefined));
-    stage.request(502, Method.KvRange, encodeRange('key-2', { serializable: true }));
+  fixture.request(500, Method.KvTxn, encode('etcdserverpb.TxnRequest', { success }));
+  const first = runUntilResponse(fixture, 500, () => {
+    fixture.request(501, Method.KvPut, encodePut('key-99', 'new', undefined));
+    fixture.request(502, Method.KvRange, encodeRange('key-2', { serializable: true }));
   });
   const old = Array<number>(100).fill(50_000);
-  assert.deepEqual(valuesOf(first.answer), [old, [50_000], old]);
-  const bytes = first.turns.map(said => said.reduce((sum, { payload }) => sum + payload.length, 0));
+  assert.deepEqual(valuesOf(first.response), [old, [50_000], old]);
+  const bytes = first.turns.map(records => records.reduce((sum, { payload }) => sum + payload.length, 0));
   assert.ok(Math.max(...bytes) < 2 * TURN_BYTES_MAX, `${bytes} bytes in the turns`);
-  const small = first.turns.findIndex(said => said.some(({ id }) => id === 502));
-  assert.ok(small !== -1 && small < first.turns.length - 1, `the small read is answered in turn ${small}`);
+  const small = first.turns.findIndex(records => records.some(({ id }) => id === 502));
+  assert.ok(small !== -1 && small < first.turns.length - 1, `the small read completes in turn ${small}`);
 
-  stage.request(503, Method.KvTxn, encode('etcdserverpb.TxnRequest', { success }));
-  const second = answerTo(stage, 503, () => {
-    stage.request(504, Method.KvPut, encodePut('key-98', 'newer', undefined));
-    stage.request(505, Method.KvCompact, encode('etcdserverpb.CompactionRequest', { revision: 103n }));
+  fixture.request(503, Method.KvTxn, encode('etcdserverpb.TxnRequest', { success }));
+  const second = runUntilResponse(fixture, 503, () => {
+    fixture.request(504, Method.KvPut, encodePut('key-98', 'newer', undefined));
+    fixture.request(505, Method.KvCompact, encode('etcdserverpb.CompactionRequest', { revision: 103n }));
   });
-  assert.deepEqual(valuesOf(second.answer), [[...old.slice(0, -2), 5, 3], [50_000], [...old.slice(0, -2), 5, 3]]);
-  assert.equal(decode('etcdserverpb.TxnResponse', second.answer).header?.revision, 103n);
+  assert.deepEqual(valuesOf(second.response), [[...old.slice(0, -2), 5, 3], [50_000], [...old.slice(0, -2), 5, 3]]);
+  assert.equal(decode('etcdserverpb.TxnResponse', second.response).header?.revision, 103n);
 });
 
-test('what a member found before the state went back has no effect after it; what clients ask has', async context => {
-  const stage = await stageOf(context);
-  stage.turn();
+test('a checkpoint restore voids stale member-initiated entries, but not client requests', async context => {
+  const fixture = await createFixture(context);
+  fixture.turn();
   const lab = (request: MessageInput<'kvorumpb.LabRequest'>) =>
     [InternalField.Lab, encode('kvorumpb.LabRequest', { session: 1n, ...request })] as const;
   const alarm = { action: AlarmAction.Activate, memberID: 7n, alarm: AlarmType.NoSpace };
@@ -409,12 +419,12 @@ test('what a member found before the state went back has no effect after it; wha
       data: encodeInternalRequest(field, body, 7, at + 1),
     };
   });
-  stage.append(entries, firstIndex + 5);
-  turnsOf(stage, 'applied');
-  assert.ok(stage.has('leased'));
-  assert.equal(stage.cells.get(Cell.alarms), 0);
-  stage.commit(firstIndex + 7);
-  turnsOf(stage, 'applied');
-  assert.ok(!stage.has('leased'));
-  assert.equal(stage.cells.get(Cell.alarms), alarmBit(AlarmType.NoSpace));
+  fixture.append(entries, firstIndex + 5);
+  runUntilIdle(fixture, 'applied');
+  assert.ok(fixture.has('leased'));
+  assert.equal(fixture.cells.get(Cell.alarms), 0);
+  fixture.commit(firstIndex + 7);
+  runUntilIdle(fixture, 'applied');
+  assert.ok(!fixture.has('leased'));
+  assert.equal(fixture.cells.get(Cell.alarms), alarmBit(AlarmType.NoSpace));
 });

@@ -75,9 +75,9 @@ export function planOf(seed: number, calls = 200): Plan {
           cacheBytesMax: oneOf(0, 4096),
           inflightMessagesMax: oneOf(1, 8, 512),
           messageBytesMax: oneOf(1, 512, 1 << 20),
-          streakWrites: oneOf(1, 4),
+          burstWrites: oneOf(1, 4),
           ringBytes: oneOf(2 << 10, 8 << 10, 64 << 10),
-          ...oneOf({ deferMs: 0, gatherMs: 0 }, {}, { deferMs: 300, gatherMs: 30 }),
+          ...oneOf({ deferMs: 0, groupCommitDelayMs: 0 }, {}, { deferMs: 300, groupCommitDelayMs: 30 }),
         }
       : {},
   };

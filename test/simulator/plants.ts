@@ -128,14 +128,14 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: 'this.#log.writeDeferred();',
     to: '',
     by: anyLoss,
-    plan: { clients: 6, limits: { streakWrites: 1 } },
+    plan: { clients: 6, limits: { burstWrites: 1 } },
   },
   'the state is committed before the deferred entries': {
     file: 'open',
     from: 'committing: () => log.writeDeferred(),',
     to: '',
     by: ['disk'],
-    plan: { clients: 6, limits: { streakWrites: 1, deferMs: 300 } },
+    plan: { clients: 6, limits: { burstWrites: 1, deferMs: 300 } },
   },
   'a follower commits what it has not compared': {
     file: 'raft/follower',

@@ -16,7 +16,7 @@ import { Histogram, Scalar } from '../../transport/metric-cells.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { HostLink } from '../host-link.js';
 import { RetainedRevisions } from '../mvcc/retained-revisions.js';
-import { defragmenterOf, type OpenMember } from '../open.js';
+import { createDefragmenter, type OpenMember } from '../open.js';
 import type { Waiter } from '../pending/open-calls.js';
 import type { Defragmenter } from '../store/defragmenter.js';
 import { isCorruption, StorageError, StorageErrorKind } from '../store/storage-error.js';
@@ -109,7 +109,7 @@ export class Defragmentation {
       const bytesBefore = this.#open.state.store.sizeBytes();
       this.#host.log('info', 'starting defragmentation', { 'current-db-size-bytes': bytesBefore });
       const retained = this.#retained;
-      const defragmenter = defragmenterOf(this.#open, retained);
+      const defragmenter = createDefragmenter(this.#open, retained);
       return { defragmenter, callers, startedMs: nowMs, bytesBefore, retained };
     } catch (error) {
       this.#waiting = callers;

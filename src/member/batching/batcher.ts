@@ -1,5 +1,6 @@
 /**
- * The entry point of this folder. During a write burst, three policies trade a little latency for fewer fsyncs and turns:
+ * The entry point of this folder. During a write burst, three policies trade a little latency for fewer fsyncs and
+ * turns:
  *
  *     leader                                 group-commit-delay.ts
  *     non-quorum follower without clients    wakeup-coalescer.ts
@@ -27,9 +28,9 @@ export class Batcher {
   /** `send` sends an acknowledgement that was deferred. */
   constructor(open: OpenMember, send: (message: Message) => void, limits?: MemberLimits) {
     this.#open = open;
-    this.#burst = new BurstDetector(limits?.streakWrites);
-    this.#groupCommit = new GroupCommitDelay(limits?.gatherMs);
-    this.#wakeups = new WakeupCoalescer(new Doorbell(open.boot.doorbell), limits?.streakWrites);
+    this.#burst = new BurstDetector(limits?.burstWrites);
+    this.#groupCommit = new GroupCommitDelay(limits?.groupCommitDelayMs);
+    this.#wakeups = new WakeupCoalescer(new Doorbell(open.boot.doorbell), limits?.burstWrites);
     this.#deferred = new DeferredAppend(open.log, send, limits?.deferMs);
   }
 

@@ -18,7 +18,7 @@ import { crc32c } from '../../base/crc32c.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { Raft } from '../raft/raft.js';
 import { EntryType, entryBytes, type Proposal as RaftProposal } from '../raft/types.js';
-import { proposedPerTurn } from '../turn-limits.js';
+import { PROPOSED_WEIGHT_PER_TURN } from '../turn-limits.js';
 import type { WriteProbe } from '../write-probe.js';
 import type { CallHandler, OpenCall } from './open-calls.js';
 
@@ -130,7 +130,7 @@ export class Proposals {
     let end = 0;
     let isFull = false;
     let sentBytes = this.#sentBytes;
-    for (let bytes = 0; end < this.#unsent.length && bytes < proposedPerTurn; end += 1) {
+    for (let bytes = 0; end < this.#unsent.length && bytes < PROPOSED_WEIGHT_PER_TURN; end += 1) {
       const proposal = this.#unsent[end] as Proposal;
       const { data, checksum } = proposal;
       if (data === undefined) continue;

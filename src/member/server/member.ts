@@ -28,7 +28,7 @@ import type { PeerHandler } from '../peer-links.js';
 import { PeerRequest } from '../pending/peer-calls.js';
 import { type Message, MessageType } from '../raft/types.js';
 import type { Disk } from '../store/disk.js';
-import { weightPerTurn } from '../turn-limits.js';
+import { WEIGHT_PER_TURN } from '../turn-limits.js';
 import { BACKGROUND_RECORDS_PER_TURN, BackgroundTasks } from './background.js';
 import { CommittedEntries } from './committed.js';
 import { lastEntries, lastRevisions } from './inspection.js';
@@ -95,7 +95,7 @@ export class Member implements Turning, PeerHandler {
     const appliedWeight = this.#ready.run(nowMs);
     more = this.#respond(nowMs, ticked, hasClients) || more;
     more = this.#background.afterRaft(nowMs, appliedWeight > 0) || more;
-    return this.#finishTurn(nowMs, hasClients, more || appliedWeight >= weightPerTurn);
+    return this.#finishTurn(nowMs, hasClients, more || appliedWeight >= WEIGHT_PER_TURN);
   }
 
   /** Takes client requests and peer messages from the rings. Returns whether some may be left. */

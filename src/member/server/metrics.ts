@@ -69,12 +69,12 @@ export class MemberMetrics implements SendTimes {
   /** Entries are about to be written to the log. */
   writing(entries: readonly Entry[]): void {
     this.#cells.observe(Histogram.turnEntries, entries.length);
-    if (this.probe.persists) this.probe.writing(entries, performance.now());
+    if (this.probe.awaitsPersist) this.probe.writing(entries, performance.now());
   }
 
   /** The entries are durable. */
   written(): void {
-    if (this.probe.persists) this.probe.written(performance.now());
+    if (this.probe.awaitsPersist) this.probe.written(performance.now());
   }
 
   /** A batch of committed entries is about to be applied. */
@@ -103,7 +103,7 @@ export class MemberMetrics implements SendTimes {
 
   /** The turn's answers are in the ring to the host. */
   published(): void {
-    if (this.probe.answered) this.probe.published(performance.now());
+    if (this.probe.awaitsPublish) this.probe.published(performance.now());
   }
 
   /** Watch responses are about to be passed to the host. */

@@ -4,7 +4,7 @@ import { LogSummary } from '../../transport/log-summary.js';
 import { Batcher } from '../batching/batcher.js';
 import type { MemberLimits, OpenMember } from '../open.js';
 import { type Entry, EntryType, type Message, MessageType, type Ready, Role, totalEntryBytes } from '../raft/types.js';
-import { weightPerTurn } from '../turn-limits.js';
+import { WEIGHT_PER_TURN } from '../turn-limits.js';
 import type { CommittedEntries } from './committed.js';
 import type { Leadership } from './leadership.js';
 import type { Services } from './services.js';
@@ -45,7 +45,7 @@ export class ReadyProcessor {
     const { raft } = this.#open;
     if (this.batcher.delaysReady(nowMs, scheduler.hasOnlyWrites)) return 0;
     let appliedWeight = 0;
-    while (appliedWeight < weightPerTurn && raft.hasReady()) {
+    while (appliedWeight < WEIGHT_PER_TURN && raft.hasReady()) {
       const ready = raft.ready();
       this.#process(ready, nowMs);
       raft.advance(ready);

@@ -43,7 +43,7 @@ export interface DefragmenterOptions {
   readonly stamp: Stamp;
   readonly mapSizeBytes: number;
   /** Undefined if every record is copied. */
-  readonly survivors?: CopiedRecords | undefined;
+  readonly retained?: CopiedRecords | undefined;
 }
 
 /** The size of a slice. The member's other work waits for one or two slices, about 2 ms each. */
@@ -111,23 +111,23 @@ export class Defragmenter {
     for (const key of this.#touched.splice(0)) {
       if (compareBytes(key, this.#position) <= 0) add(key, this.#store.readTree(key));
     }
-    const { survivors } = this.#options;
+    const { retained } = this.#options;
     for (let goesOn = true; goesOn; ) {
       goesOn = false;
       this.#store.scanTree(this.#position, (key, value) => {
         if (bytes >= SLICE_BYTES) return false;
         this.#position = key;
-        if (survivors === undefined || key[0]! < RECORD_PREFIX || mainOf(key) > survivors.revision) {
+        if (retained === undefined || key[0]! < RECORD_PREFIX || mainOf(key) > retained.revision) {
           add(key, value.slice());
           return true;
         }
-        if (survivors.keeps(mainOf(key), subOf(key), value.subarray(0, value.length - CHECKSUM_BYTES))) {
+        if (retained.keeps(mainOf(key), subOf(key), value.subarray(0, value.length - CHECKSUM_BYTES))) {
           this.#survived += 1;
           add(key, value.slice());
           return true;
         }
         bytes += TUPLE_OVERHEAD_BYTES;
-        const next = survivors.nextMain(mainOf(key));
+        const next = retained.nextMain(mainOf(key));
         if (next - mainOf(key) <= PASSED_REVISIONS_MAX) return true;
         this.#position = beforeRevision(next);
         goesOn = true;
@@ -153,11 +153,11 @@ export class Defragmenter {
       writer.put(APPLIED_KEY, encodeApplied({ index, term }));
       writer.put(STAMP_KEY, encodeStamp(this.#options.stamp));
     });
-    const { survivors } = this.#options;
+    const { retained } = this.#options;
     const [copied, there] =
-      survivors === undefined
+      retained === undefined
         ? [this.#environment.entries(), this.#store.treeEntries()]
-        : [this.#survived, survivors.count];
+        : [this.#survived, retained.count];
     if (copied !== there) {
       throw this.#store.damaged(`a copy has ${copied} entries where the state has ${there}`);
     }

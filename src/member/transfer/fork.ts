@@ -22,7 +22,7 @@ export interface ForkOptions {
   /** The index, term and configuration of the state. */
   readonly metadata: SnapshotMetadata;
   /** A snapshot of the current key index; undefined if the state is too small to need one. */
-  readonly image: IndexSnapshot | undefined;
+  readonly indexSnapshot: IndexSnapshot | undefined;
   /** For members that are rebuilt within this cluster: the term in which they start, and the log to copy. */
   readonly rebuilt?: { readonly term: number; readonly log: RaftLog } | undefined;
   readonly clusterId: bigint;
@@ -35,7 +35,7 @@ export interface ForkOptions {
 export function forkState({
   from,
   metadata,
-  image,
+  indexSnapshot,
   rebuilt,
   clusterId,
   members,
@@ -50,7 +50,8 @@ export function forkState({
       const generation = log.stateGeneration + 1;
       const to = stateDirectory(directory, generation);
       copyState({ from: source, to, stamp, mapSizeBytes, durable: disk.durable });
-      if (source === from && image !== undefined) addIndexSnapshot({ disk, directory: to, stamp, mapSizeBytes }, image);
+      if (source === from && indexSnapshot !== undefined)
+        addIndexSnapshot({ disk, directory: to, stamp, mapSizeBytes }, indexSnapshot);
       source = to;
       log.installSnapshot(metadata, generation, { term: metadata.term, vote: NO_MEMBER, commit: metadata.index });
       if (rebuilt !== undefined) copyLog(rebuilt.log, log, rebuilt.term);
@@ -72,12 +73,12 @@ function copyLog(from: RaftLog, to: RaftLog, term: number): void {
 }
 
 /** Adds the index snapshot, so that the new members start without reading every record. */
-function addIndexSnapshot(options: StateStoreOptions, image: IndexSnapshot): void {
+function addIndexSnapshot(options: StateStoreOptions, indexSnapshot: IndexSnapshot): void {
   const file = new ImageFile(options.disk.files, options.directory);
-  for (let chunk = image.next(); chunk !== undefined; chunk = image.next()) file.write(chunk);
+  for (let chunk = indexSnapshot.next(); chunk !== undefined; chunk = indexSnapshot.next()) file.write(chunk);
   const store = StateStore.open(options);
   try {
-    store.nameImage(file.finish(image.revision));
+    store.nameImage(file.finish(indexSnapshot.revision));
     store.commit();
   } finally {
     void store.close();

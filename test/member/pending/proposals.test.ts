@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { Proposals } from '../../../src/member/pending/proposals.js';
 import type { Raft } from '../../../src/member/raft/raft.js';
 import type { ProposalResult, Proposal as RaftProposal } from '../../../src/member/raft/types.js';
-import { proposedPerTurn } from '../../../src/member/turn-limits.js';
+import { PROPOSED_WEIGHT_PER_TURN } from '../../../src/member/turn-limits.js';
 import { ToldCalls } from '../../support/open-calls.js';
 
 /** Creates a fake Raft that returns the given result and records the entries that it accepts. */
@@ -37,7 +37,7 @@ test('a dropped proposal is retried, and an accepted one never is', () => {
 test('a backlog of proposals is offered in order, in batches limited per turn', () => {
   const proposals = new Proposals(0);
   const { raft, accepted } = fakeRaft(() => 'accepted');
-  const sent = Array.from({ length: 6 }, (_, at) => new Uint8Array(proposedPerTurn / 2).fill(at));
+  const sent = Array.from({ length: 6 }, (_, at) => new Uint8Array(PROPOSED_WEIGHT_PER_TURN / 2).fill(at));
   for (const bytes of sent) proposals.add(proposals.nextCounter(), bytes, 0);
   const batchSizes: number[] = [];
   let more = true;

@@ -28,7 +28,7 @@ function openStore(directory: string, generation = 1): StateStore {
   });
 }
 
-function defragmenterOf(store: StateStore, directory: string, options: Partial<DefragmenterOptions> = {}) {
+function createDefragmenter(store: StateStore, directory: string, options: Partial<DefragmenterOptions> = {}) {
   const generation = 2;
   return new Defragmenter(store, {
     ...{ disk: lmdbDiskUnsynced, directory, generation, stamp: STAMP, mapSizeBytes: MAP_SIZE_BYTES },
@@ -71,7 +71,7 @@ describe('defragmentation', () => {
     const directory = await temporaryDirectory(context);
     const store = worn(directory, 500, 17_000);
     const inUseBefore = store.sizeInUseBytes();
-    const defragmenter = defragmenterOf(store, directory, { mapSizeBytes: mapSizeFor(2 ** 31) });
+    const defragmenter = createDefragmenter(store, directory, { mapSizeBytes: mapSizeFor(2 ** 31) });
     while (defragmenter.step());
     await store.adopt(defragmenter.finish()).close();
     assert.ok(store.sizeInUseBytes() <= inUseBefore, `${store.sizeInUseBytes()} of ${inUseBefore} bytes`);
@@ -83,7 +83,7 @@ describe('defragmentation', () => {
     const store = worn(directory, 20_000);
     const before = contentOf(store);
     const [sizeBefore, inUseBefore] = [store.sizeBytes(), store.sizeInUseBytes()];
-    const defragmenter = defragmenterOf(store, directory);
+    const defragmenter = createDefragmenter(store, directory);
     let steps = 1;
     while (defragmenter.step()) steps += 1;
     const former = store.adopt(defragmenter.finish());
@@ -128,7 +128,7 @@ describe('defragmentation', () => {
         }
         if (prng.nextBelow(3) > 0) store.commit();
       };
-      const defragmenter = defragmenterOf(store, directory);
+      const defragmenter = createDefragmenter(store, directory);
       for (let more = true; more; ) {
         change();
         more = defragmenter.step();
@@ -179,7 +179,7 @@ describe('defragmentation', () => {
     const disk = watchedDisk(lmdbDiskUnsynced, () => {
       throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
     });
-    const defragmenter = defragmenterOf(store, directory, { disk });
+    const defragmenter = createDefragmenter(store, directory, { disk });
     assert.throws(() => defragmenter.step(), StorageError);
     defragmenter.abandon();
     assert.deepEqual(await fs.readdir(directory), ['state-1']);
@@ -195,7 +195,7 @@ describe('defragmentation', () => {
     const directory = await temporaryDirectory(context);
     const store = worn(directory, 4_000);
     const view = store.holdView();
-    const defragmenter = defragmenterOf(store, directory);
+    const defragmenter = createDefragmenter(store, directory);
     const former = store.adopt(defragmenter.finish());
     let isClosed = false;
     const closed = former.close().then(() => {
@@ -226,7 +226,7 @@ function crashAt(step: number, directory: string, log: ReturnType<typeof openLog
   };
   let environment: { close(): Promise<void> } | undefined;
   try {
-    const defragmenter = defragmenterOf(store, directory, { disk: watchedDisk(lmdbDiskUnsynced, point) });
+    const defragmenter = createDefragmenter(store, directory, { disk: watchedDisk(lmdbDiskUnsynced, point) });
     point();
     while (defragmenter.step()) point();
     const finished = defragmenter.finish();
