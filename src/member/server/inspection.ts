@@ -1,25 +1,23 @@
-/**
- * What the lab can see of a member's inside: a page of bounded size at a time, as plain values.
- */
+/** Exposes a member's internals to the lab, in pages of bounded size, as plain values. */
 import type { KeyRevision, LogEntry } from '../../transport/control.js';
 import type { KeyIndex } from '../mvcc/key-index.js';
 import type { LogStorage } from '../raft/types.js';
 
-/** How much of an entry's data is shown: enough to recognise it. */
-const dataBytesMax = 4_096;
-/** How much is read for one page, because entries may be large. */
-const pageBytesMax = 8 * 1024 * 1024;
+/** Maximum number of data bytes shown per entry: enough to recognize it. */
+const DATA_BYTES_MAX = 4_096;
+/** Maximum number of bytes read for one page, because entries may be large. */
+const PAGE_BYTES_MAX = 8 * 1024 * 1024;
 
 /** The entries [from, to), newest first. Fewer if they are large. */
 export function lastEntries(log: LogStorage, from: number, to: number): LogEntry[] {
   const found: LogEntry[] = [];
   let bytes = 0;
   const first = Math.max(from, log.firstIndex());
-  for (let index = Math.min(to - 1, log.lastIndex()); index >= first && bytes < pageBytesMax; index -= 1) {
+  for (let index = Math.min(to - 1, log.lastIndex()); index >= first && bytes < PAGE_BYTES_MAX; index -= 1) {
     const [entry] = log.entries(index, index + 1, 0, 1);
     if (entry === undefined) break;
     bytes += entry.data.length;
-    found.push({ index, term: entry.term, type: entry.type, data: entry.data.slice(0, dataBytesMax) });
+    found.push({ index, term: entry.term, type: entry.type, data: entry.data.slice(0, DATA_BYTES_MAX) });
   }
   return found;
 }

@@ -1,32 +1,32 @@
 /**
  * Whether there is a leader, for clients that require one (metadata `hasleader`).
  *
- *     leader heard ──── its thread ends: Raft forgets it at once ──── new leader elected ──>
- *                  └──────── still counts as the leader: beliefTimeouts ────────┘
+ *     last message ──── leader's thread exits: Raft clears the leader at once ──── new leader elected ──>
+ *                  └──────── still counts as the leader: GRACE_ELECTION_TIMEOUTS ────────┘
  *
- * etcd's followers believe in a dead leader until their own election timeout, which is one to two times the configured
- * one. The dead leader's clients reconnect in that time, and etcd's client ends a watch whose stream is refused.
- * kvorum's Raft knows at once that the leader is gone, but clients are only refused after etcd's time.
+ * etcd's followers report a dead leader until their election timeout, which is one to two times the configured one. The
+ * dead leader's clients reconnect in that time, and etcd's client closes a watch whose stream is rejected. kvorum's
+ * Raft knows immediately that the leader is gone, but clients are rejected only after the same delay as in etcd.
  */
 
-/** How many election timeouts a silent leader is believed in: the longest that etcd's followers wait. */
-const beliefTimeouts = 2;
+/** Election timeouts for which a silent leader still counts: the longest that etcd's followers wait. */
+const GRACE_ELECTION_TIMEOUTS = 2;
 
 export class KnownLeader {
-  readonly #beliefMs: number;
-  #heardMs = Number.NEGATIVE_INFINITY;
+  readonly #graceMs: number;
+  #lastMessageMs = Number.NEGATIVE_INFINITY;
 
   constructor(electionTimeoutMs: number) {
-    this.#beliefMs = beliefTimeouts * electionTimeoutMs;
+    this.#graceMs = GRACE_ELECTION_TIMEOUTS * electionTimeoutMs;
   }
 
-  /** The leader has sent a message. */
-  heard(nowMs: number): void {
-    this.#heardMs = nowMs;
+  /** Records a message from the leader. */
+  recordMessage(nowMs: number): void {
+    this.#lastMessageMs = nowMs;
   }
 
-  /** Whether clients are served. `hasLeader` tells whether Raft knows a leader. */
-  counts(hasLeader: boolean, nowMs: number): boolean {
-    return hasLeader || nowMs - this.#heardMs < this.#beliefMs;
+  /** Whether clients are served. `hasLeader` is whether Raft knows a leader. */
+  isPresent(hasLeader: boolean, nowMs: number): boolean {
+    return hasLeader || nowMs - this.#lastMessageMs < this.#graceMs;
   }
 }

@@ -1,4 +1,6 @@
-/** Tracks the member's role and its leader, notifies the services of changes, and transfers leadership before a stop. */
+/**
+ * Tracks the member's role and its leader, notifies the services of changes, and transfers leadership before a stop.
+ */
 import { Cell } from '../../transport/control.js';
 import { type MemberId, NO_MEMBER, Role, type SoftState } from '../raft/types.js';
 import { KnownLeader } from './known-leader.js';
@@ -25,13 +27,13 @@ export class Leadership {
   /** Whether there is a leader, for clients that require one. */
   get hasLeader(): boolean {
     const { open, scheduler } = this.#services;
-    return this.#knownLeader.counts(open.raft.leader !== NO_MEMBER, scheduler.nowMs);
+    return this.#knownLeader.isPresent(open.raft.leader !== NO_MEMBER, scheduler.nowMs);
   }
 
   /** Records that Raft has stepped a message of `sender`. */
   received(sender: MemberId): void {
     const { open, scheduler } = this.#services;
-    if (sender === open.raft.leader) this.#knownLeader.heard(scheduler.nowMs);
+    if (sender === open.raft.leader) this.#knownLeader.recordMessage(scheduler.nowMs);
   }
 
   /** Handles a change of the role or the leader. */
@@ -72,7 +74,9 @@ export class Leadership {
     if (best !== undefined) raft.transferLeadership(best.id);
   }
 
-  /** Returns whether the transfer has finished, is impossible, or has taken an election timeout since the first call. */
+  /**
+   * Returns whether the transfer has finished, is impossible, or has taken an election timeout since the first call.
+   */
   isTransferOver(nowMs: number): boolean {
     const { raft, boot } = this.#services.open;
     this.#transferDeadlineMs ??= nowMs + boot.settings.electionTimeoutMs;

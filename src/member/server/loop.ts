@@ -1,11 +1,11 @@
 /**
- * The loop of a member. Only here does it sleep or read the time, except that metrics.ts measures durations.
+ * A member's event loop. Only this file sleeps or reads the time, except that metrics.ts measures durations.
  *
- * Between turns the thread waits for its doorbell, at most until the next tick: in its event loop, or under
- * load by blocking, which is cheaper. The member gets the time as an argument of its turn. It is always monotonic, never
- * the wall clock.
+ * Between turns the thread waits for its doorbell, at most until the next tick: in Node's event loop, or under load by
+ * blocking, which is cheaper. The member receives the time as an argument of its turn. The time is always monotonic,
+ * never the wall clock.
  *
- * Missed ticks are not repeated: after a long commit or a pause of the process, the thread ticks once. Several ticks in
+ * Missed ticks are not replayed: after a long commit or a pause of the process, the thread ticks once. Several ticks in
  * a row would make a follower that has just resumed depose a healthy leader.
  */
 import { setImmediate as nextRound } from 'node:timers/promises';
@@ -18,11 +18,11 @@ export interface LoopObserver {
   turned(startedMs: number, endedMs: number): void;
   /** The thread was woken from its sleep `latencyMs` after its doorbell was rung. */
   woke(latencyMs: number): void;
-  /** The thread has slept for so long outside of its event loop, which counts that time as busy. */
+  /** The thread was blocked for `ms` outside its event loop, which counts that time as busy. */
   blocked(ms: number): void;
 }
 
-export interface Turning {
+export interface LoopMember {
   /**
    * Runs one turn. `ticked` is true if a heartbeat interval has passed. Returns how long the thread may sleep, in
    * milliseconds.
@@ -33,15 +33,15 @@ export interface Turning {
   readonly metrics: LoopObserver;
 }
 
-const stores = StoreGate.ofThisThread();
+const storeGate = StoreGate.ofThisThread();
 
-/** Control calls arrive through the event loop. Under constant load it runs this often. */
-const portEveryMs = 10;
-/** After a sleep shorter than this the next one blocks the thread, for at most as long. */
-const blockMs = 2;
+/** Maximum interval between event loop iterations under constant load. Control calls arrive through the event loop. */
+const YIELD_INTERVAL_MS = 10;
+/** After a sleep shorter than this, the next sleep blocks the thread, for at most this long. */
+const BLOCK_MS = 2;
 
 export class Loop {
-  readonly #member: Turning;
+  readonly #member: LoopMember;
   readonly #doorbell: Doorbell;
   readonly #tickMs: number;
   /** How long the loop may keep the thread's event loop from running. */
@@ -49,14 +49,14 @@ export class Loop {
   #tickedMs = performance.now();
   #endedMs = Number.NEGATIVE_INFINITY;
   #paused: Promise<void> | undefined;
-  #goOn: () => void = () => {};
+  #resolvePause: () => void = () => {};
 
-  /** A member that `sharesThread` lets the others have it after each turn. */
-  constructor(member: Turning, doorbell: Doorbell, tickMs: number, sharesThread: boolean) {
+  /** If `sharesThread` is true, the loop yields to the other members after each turn. */
+  constructor(member: LoopMember, doorbell: Doorbell, tickMs: number, sharesThread: boolean) {
     this.#member = member;
     this.#doorbell = doorbell;
     this.#tickMs = tickMs;
-    this.#holdMs = sharesThread ? 0 : portEveryMs;
+    this.#holdMs = sharesThread ? 0 : YIELD_INTERVAL_MS;
   }
 
   /** Runs turns until the member ends. Rejects if a turn throws; nothing may be committed then. */
@@ -68,49 +68,49 @@ export class Loop {
     }
   }
 
-  /** The member was told something between two turns. */
+  /** Wakes the loop after a control call between two turns. */
   wake(): void {
     this.#doorbell.ring();
   }
 
-  /** There is no turn until `resume`. */
+  /** Runs no turns until `resume`. */
   pause(): void {
     this.#paused ??= new Promise(resolve => {
-      this.#goOn = resolve;
+      this.#resolvePause = resolve;
     });
   }
 
   /** Ends a pause or a sleep. */
   resume(): void {
     this.#paused = undefined;
-    this.#goOn();
+    this.#resolvePause();
     this.wake();
   }
 
   async #turns(): Promise<void> {
     while (!this.#member.ending) {
-      const restMs = this.#hold();
+      const sleepMs = this.#runBurst();
       if (this.#member.ending) return;
-      await ((restMs > 0 ? this.#doorbell.wait(restMs) : undefined) ?? nextRound());
+      await ((sleepMs > 0 ? this.#doorbell.wait(sleepMs) : undefined) ?? nextRound());
       while (this.#paused !== undefined) await this.#paused;
     }
   }
 
-  /** Runs turns while one follows the other closely, up to `#holdMs`. Returns how long the member may sleep then. */
-  #hold(): number {
+  /** Runs closely spaced turns without yielding, for up to `#holdMs`. Returns how long the member may then sleep. */
+  #runBurst(): number {
     const member = this.#member;
     let nowMs = performance.now();
     const untilMs = nowMs + this.#holdMs;
     for (;;) {
       const latencyMs = this.#doorbell.takeLatencyMs(nowMs);
       if (latencyMs !== undefined) member.metrics.woke(latencyMs);
-      const isBusy = nowMs - this.#endedMs < blockMs;
-      const restMs = this.#turn(nowMs);
-      if (member.ending || this.#endedMs >= untilMs || (restMs > 0 && !isBusy)) return restMs;
-      const isRung = restMs <= 0 || this.#doorbell.block(Math.min(restMs, blockMs));
+      const isBusy = nowMs - this.#endedMs < BLOCK_MS;
+      const sleepMs = this.#turn(nowMs);
+      if (member.ending || this.#endedMs >= untilMs || (sleepMs > 0 && !isBusy)) return sleepMs;
+      const isRung = sleepMs <= 0 || this.#doorbell.block(Math.min(sleepMs, BLOCK_MS));
       nowMs = performance.now();
       member.metrics.blocked(nowMs - this.#endedMs);
-      if (!isRung) return restMs - blockMs;
+      if (!isRung) return sleepMs - BLOCK_MS;
     }
   }
 
@@ -118,14 +118,14 @@ export class Loop {
   #turn(nowMs: number): number {
     const ticked = nowMs - this.#tickedMs >= this.#tickMs;
     if (ticked) this.#tickedMs = nowMs;
-    stores.enter();
+    storeGate.enter();
     try {
-      const restMs = this.#member.turn(nowMs, ticked);
+      const sleepMs = this.#member.turn(nowMs, ticked);
       this.#endedMs = performance.now();
       this.#member.metrics.turned(nowMs, this.#endedMs);
-      return Math.min(restMs, this.#tickedMs + this.#tickMs - this.#endedMs);
+      return Math.min(sleepMs, this.#tickedMs + this.#tickMs - this.#endedMs);
     } finally {
-      stores.leave();
+      storeGate.leave();
     }
   }
 }

@@ -33,7 +33,7 @@ import { BACKGROUND_RECORDS_PER_TURN, BackgroundTasks } from './background.js';
 import { CommittedEntries } from './committed.js';
 import { lastEntries, lastRevisions } from './inspection.js';
 import { Leadership } from './leadership.js';
-import type { Turning } from './loop.js';
+import type { LoopMember } from './loop.js';
 import type { MemberMetrics } from './metrics.js';
 import { ReadyProcessor } from './ready.js';
 import { createServices, type Services } from './services.js';
@@ -41,7 +41,7 @@ import { Snapshots } from './snapshots.js';
 import { publishRaft } from './status-cells.js';
 import { warnIfUncertain } from './uncertainty.js';
 
-export class Member implements Turning, PeerHandler {
+export class Member implements LoopMember, PeerHandler {
   readonly metrics: MemberMetrics;
   readonly #open: OpenMember;
   readonly #services: Services;

@@ -3,7 +3,7 @@
  *
  *     every turn    gauges that cost one store each: leader, indexes, revision, pending proposals
  *     every tick    gauges that have to be computed: sizes of the store and the log, watchers, leases
- *     as it happens durations and counters, written directly to the cells (transport/metric-cells.ts)
+ *     immediately   durations and counters, written directly to the cells (transport/metric-cells.ts)
  *
  * The clock is read a few times in a turn and once for each applied request, never for a request that is only read or
  * forwarded.
@@ -23,7 +23,7 @@ import type { WatchHub } from '../watch/watch-hub.js';
 import { WriteProbe } from '../write-probe.js';
 
 /** A slower apply is counted as slow (etcd's --warning-apply-duration). */
-const slowApplyMs = 100;
+const SLOW_APPLY_MS = 100;
 
 /** The parts of the member from which the gauges are read. */
 export interface MetricSources {
@@ -88,11 +88,11 @@ export class MemberMetrics implements SendTimes {
     this.#appliedMs = performance.now();
     const tookMs = this.#appliedMs - fromMs;
     this.#cells.applied(field, succeeded, tookMs / 1_000);
-    if (tookMs > slowApplyMs) this.#cells.add(Scalar.slowApplies);
+    if (tookMs > SLOW_APPLY_MS) this.#cells.add(Scalar.slowApplies);
     if (counter >= 0) this.probe.applied(counter, fromMs, this.#appliedMs);
   }
 
-  /** The last applied request is answered. The member has had it since `startedMs`. */
+  /** Records the response to the last applied request, which the member received at `startedMs`. */
   answered(field: number, startedMs: number): void {
     this.#cells.observeResponse(field, true, (this.#appliedMs - startedMs) / 1_000);
   }
@@ -101,7 +101,7 @@ export class MemberMetrics implements SendTimes {
     this.#cells.add(Scalar.leaderChanges);
   }
 
-  /** The turn's answers are in the ring to the host. */
+  /** The turn's responses are in the ring to the host. */
   published(): void {
     if (this.probe.awaitsPublish) this.probe.published(performance.now());
   }

@@ -24,10 +24,10 @@ import { lmdbDisk, lmdbDiskUnsynced } from '../store/lmdb-disk.js';
 import { Loop } from './loop.js';
 import { Member } from './member.js';
 
-const stores = StoreGate.ofThisThread();
+const storeGate = StoreGate.ofThisThread();
 
-interface Ending {
-  /** The member has stopped in good order and closed its store. */
+interface RunResult {
+  /** Whether the member stopped gracefully and closed its store. */
   readonly isClosed: boolean;
   /** The error that ended it. */
   readonly failure?: unknown;
@@ -35,9 +35,9 @@ interface Ending {
 
 export class MemberRun implements MemberControl {
   /** Never rejects. */
-  readonly ended: Promise<Ending>;
+  readonly ended: Promise<RunResult>;
   readonly #sharesThread: boolean;
-  #end: (ending: Ending) => void = () => {};
+  #end: (result: RunResult) => void = () => {};
   #member: Member | undefined;
   #loop: Loop | undefined;
   #crashes = false;
@@ -50,21 +50,21 @@ export class MemberRun implements MemberControl {
   }
 
   start(boot: MemberBoot): MemberReport {
-    assert(this.#member === undefined, 'a run has one start');
-    stores.enter();
+    assert(this.#member === undefined, 'a run is started only once');
+    storeGate.enter();
     try {
       const disk = boot.settings.durable ? lmdbDisk : lmdbDiskUnsynced;
       const member = new Member(boot, faultyDisk(disk, new DiskFaultCells(boot.diskFaults)));
       this.#member = member;
       this.#loop = new Loop(member, new Doorbell(boot.doorbell), boot.settings.heartbeatIntervalMs, this.#sharesThread);
-      void this.#live(member, this.#loop).then(this.#end);
+      void this.#runLoop(member, this.#loop).then(this.#end);
       return member.report();
     } catch (error) {
       const failure = classifyOpenFailure(error);
       this.#end({ isClosed: false, failure });
       throw failure;
     } finally {
-      stores.leave();
+      storeGate.leave();
     }
   }
 
@@ -114,15 +114,15 @@ export class MemberRun implements MemberControl {
     return this.#member?.watchers(limit) ?? [];
   }
 
-  /** After an end without a close: closes the member's files and commits nothing. */
+  /** Closes the member's files without committing, after a crash or a failure. */
   abandon(): Promise<void> {
-    return stores.inside(async () => await this.#member?.abandon());
+    return storeGate.inside(async () => await this.#member?.abandon());
   }
 
-  async #live(member: Member, loop: Loop): Promise<Ending> {
+  async #runLoop(member: Member, loop: Loop): Promise<RunResult> {
     try {
       await loop.run();
-      await stores.inside(() => member.close());
+      await storeGate.inside(() => member.close());
       return { isClosed: !this.#crashes };
     } catch (failure) {
       member.flushAfterFailure();

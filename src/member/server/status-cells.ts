@@ -1,5 +1,5 @@
 /**
- * What a member publishes in shared memory for the host to read at any time (transport/control.ts, Cell).
+ * Publishes a member's status in shared memory, where the host can read it at any time (transport/control.ts, Cell).
  */
 import { alarmBit, Cell, type StatusCells } from '../../transport/control.js';
 import type { LogSummary, Run } from '../../transport/log-summary.js';
@@ -29,19 +29,19 @@ export function publishApplied(cells: StatusCells, { state }: OpenMember, host: 
   const alarms = types.reduce((mask, type) => mask | alarmBit(type), 0);
   if (alarms === cells.get(Cell.alarms)) return;
   cells.set(Cell.alarms, alarms);
-  const isOfCheckpoint = types.includes(AlarmType.NoSpace) && Number.isFinite(checkpoints.holdsAbove);
-  const cause = isOfCheckpoint ? { cause: HELD_COMPACTION_ADVICE } : {};
+  const isCausedByCheckpoint = types.includes(AlarmType.NoSpace) && Number.isFinite(checkpoints.holdsAbove);
+  const cause = isCausedByCheckpoint ? { cause: HELD_COMPACTION_ADVICE } : {};
   host.log('warn', alarms === 0 ? 'alarms disarmed' : 'alarms raised', { types: types.join(','), ...cause });
 }
 
-/** How many entries of an opened log the outline shows. */
-const outlineEntriesMax = 1_000;
+/** Number of entries of a newly opened log that the log summary covers. */
+const SUMMARY_ENTRIES_MAX = 1_000;
 
 /** Publishes the end of a log that was opened. */
-export function publishLog(outline: LogSummary, log: LogStorage): void {
+export function publishLog(summary: LogSummary, log: LogStorage): void {
   const lastIndex = log.lastIndex();
   const runs: Run[] = [];
-  const from = Math.max(log.firstIndex(), lastIndex - outlineEntriesMax);
+  const from = Math.max(log.firstIndex(), lastIndex - SUMMARY_ENTRIES_MAX);
   for (let end = lastIndex; end >= from; ) {
     const term = log.term(end) as number;
     // Terms never decrease along a log, so a binary search finds where the last one begins.
@@ -54,5 +54,5 @@ export function publishLog(outline: LogSummary, log: LogStorage): void {
     runs.unshift({ firstIndex: low, term });
     end = low - 1;
   }
-  outline.begin(runs, lastIndex);
+  summary.begin(runs, lastIndex);
 }

@@ -2,7 +2,7 @@
  * The entry of a thread that runs members: one at a time, or all members of a cluster (`threads: 'one'`).
  *
  *     a member stops             it closes its store, and the thread can run another member, of any cluster
- *     it crashes or fails        its own thread ends without touching the store; in a shared thread it closes its files
+ *     it crashes or fails        a dedicated thread exits and leaves the store; a shared thread closes its files
  *
  * Nothing is committed after a crash or a failure: what is durable is correct, and the rest is lost.
  */
@@ -15,12 +15,12 @@ import type { ThreadControl } from '../../transport/control.js';
 import { MemberRun } from './run.js';
 
 /**
- * A thread with more than this in memory is not kept, because idle threads do not collect garbage. It counts V8's heap
- * and buffers outside of it.
+ * A thread that uses more memory than this is not pooled, because idle threads do not collect garbage. Counts V8's heap
+ * and external buffers.
  */
-const keptHeapBytesMax = 64 * 1024 * 1024;
+const POOLED_HEAP_BYTES_MAX = 64 * 1024 * 1024;
 
-/** To be called once, by the entry of a worker thread to whose port the host speaks comlink. */
+/** Exposes the thread's control interface to the host via Comlink. The worker's entry point calls it once. */
 export function runMemberThread(): void {
   assert(!isMainThread && parentPort !== null, 'this runs in a worker thread');
   conserveAddressSpace();
@@ -38,7 +38,7 @@ export function runMemberThread(): void {
     },
     isLight() {
       const { heapTotal: heapBytes, external: bufferBytes } = process.memoryUsage();
-      return heapBytes + bufferBytes <= keptHeapBytesMax;
+      return heapBytes + bufferBytes <= POOLED_HEAP_BYTES_MAX;
     },
     end: () => process.exit(0),
   };
@@ -46,7 +46,7 @@ export function runMemberThread(): void {
 }
 
 /**
- * Ends the thread once the answers to the host's calls are sent. A throw outside any promise reaches the host as the
+ * Exits the thread once the responses to the host's calls are sent. A throw outside any promise reaches the host as the
  * worker's error.
  */
 function endThread(failure: unknown): Promise<never> {
