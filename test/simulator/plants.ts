@@ -182,7 +182,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   'a log file is used again too early': {
     file: 'log/write-ahead-log',
-    from: 'return this.#lastSequences[1 - this.#current] >= this.#taken;',
+    from: 'return this.#lastSequences[1 - this.#current] >= this.#flushed;',
     to: 'return false;',
     by: anyLoss,
   },
@@ -328,7 +328,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   'a recovered record is trusted to be on disk': {
     file: 'log/raft-log',
-    from: 'wal.secure(recovered);',
+    from: 'wal.rewriteLastRecord(recovered);',
     to: '',
     by: anyLoss,
     life: { seed: 10_388, calls: 50 },

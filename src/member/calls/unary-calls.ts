@@ -281,7 +281,7 @@ export class UnaryCalls {
     authRevision?: number,
   ): EtcdErrorCode | undefined {
     const { principals, open, proposals, idMember, settings } = this.#context;
-    if (open.log.isPressed) return EtcdErrorCode.NoSpace;
+    if (open.log.isBackedUp) return EtcdErrorCode.NoSpace;
     // A login needs no identity: the host has already checked the password.
     const identity = authRevision === undefined ? principals.identityOf(call.principal) : undefined;
     if (typeof identity === 'number') return identity;

@@ -1,5 +1,5 @@
 /**
- * The configurations with which a restart may have to begin: the one in force at the compacted index and every later
+ * The configurations that a restart may need: the one in effect at the compacted index and every later
  * one, each with the index of its entry. The state store may be several of them behind the log.
  *
  * Invariants: the list is never empty, its indexes ascend, and it is immutable: every change returns a new list.
@@ -9,7 +9,7 @@ import type { IndexedConfState } from './log-environment.js';
 
 export type ConfStateHistory = readonly IndexedConfState[];
 
-/** The configuration in force at `index`. */
+/** The configuration in effect at `index`. */
 export function confStateAt(history: ConfStateHistory, index: number): ConfState {
   let found = history[0]!;
   for (const candidate of history) {

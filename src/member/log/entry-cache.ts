@@ -1,6 +1,6 @@
 /**
  * The newest entries of the log in memory, without gaps up to the log's end. It has all entries that are not in LMDB
- * yet. Others stay while the cache is below its limit, because followers ask for them.
+ * yet. Others stay while the cache is below its limit, because followers may need them.
  *
  *     first                    end
  *       |  e  e  e  e  e  e  e |        entries[start] has index `first`; slots before `start` are empty
@@ -87,7 +87,7 @@ export class EntryCache {
     this.#compactSlots();
   }
 
-  /** Empties it; the next entry has index `first`. */
+  /** Empties the cache; the next entry has index `first`. */
   reset(first: number): void {
     this.#slots = [];
     this.#start = 0;

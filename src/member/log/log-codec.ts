@@ -1,9 +1,9 @@
 /**
- * The binary format of the raft log. Write-ahead records and LMDB values have the same parts.
+ * The binary format of the raft log. WAL records and LMDB values have the same parts.
  *
  *   hard state   term u64, vote u64, commit u64
  *   conf state   auto-leave u8, then four lists (voters, learners, outgoing voters, next learners): count u32, ids u64
- *   entry        type u8, term u64, data                              (length and index stand outside)
+ *   entry        type u8, term u64, data                              (length and index are stored separately)
  *   LMDB value   crc32c u32 over the rest, seeded with the index; entry
  *
  * All numbers are little-endian. No field is optional, and there is no padding.
@@ -23,7 +23,7 @@ export class Scratch {
   bytes: Uint8Array;
   view: DataView;
   length = 0;
-  /** Places below `length` that were left out, with what belongs there. */
+  /** Gaps below `length` whose data was not copied, each with the data that belongs there. */
   gaps: ChecksummedPart[] = [];
 
   constructor(capacityBytes: number) {
@@ -31,7 +31,7 @@ export class Scratch {
     this.view = viewOf(this.bytes);
   }
 
-  /** Makes room for `more` bytes after `length`. What was written stays. */
+  /** Ensures capacity for `more` bytes after `length`, preserving the content. */
   reserve(more: number): void {
     const needed = this.length + more;
     if (needed <= this.bytes.length) return;
@@ -50,7 +50,7 @@ export class Scratch {
   }
 }
 
-/** Reads bytes whose checksum was verified, from front to back. Reading beyond the end is therefore a defect. */
+/** Reads bytes whose checksum was verified, from front to back. Reading beyond the end is therefore a bug. */
 export class Cursor {
   readonly bytes: Uint8Array;
   readonly view: DataView;
@@ -140,7 +140,10 @@ function readIds(source: Cursor): MemberId[] {
   return ids;
 }
 
-/** Writes the entry without its index. With `checksum`, the crc32c of its data, these are not copied but leave a gap. */
+/**
+ * Writes the entry without its index. If `checksum`, the crc32c of its data, is given, the data is not copied but
+ * recorded as a gap.
+ */
 export function writeEntry(target: Scratch, entry: Entry, checksum?: number): void {
   const size = ENTRY_HEADER_BYTES + entry.data.length;
   target.reserve(size);

@@ -1,14 +1,14 @@
 /**
- * The log's LMDB environment. Entries are moved here from the write-ahead files, where they were synced fast.
+ * The log's LMDB environment. Entries are moved here from the WAL files, which are faster to sync.
  *
  *   'e' index(8, big-endian)   one entry (log-codec.ts)
  *   '!'                        everything else in one value, rewritten by every commit:
- *                              crc32c u32; version u32; stamp; taken sequence; compacted index, term; last index;
+ *                              crc32c u32; version u32; stamp; flushed sequence; compacted index, term; last index;
  *                              state generation; bootstrapped u8; hard state; conf states: count u32, (index, state)*
  *
  * Entries in (compacted index, last index] are the log. Entries at or below the compacted index are garbage, which
- * later commits remove a piece at a time. Every commit is one synced transaction, so '!' always describes exactly the
- * entries beside it.
+ * later commits remove in batches. Every commit is one synced transaction, so '!' always describes exactly the
+ * entries stored with it.
  */
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
@@ -38,8 +38,8 @@ export interface IndexedConfState {
 
 export interface LogMeta {
   readonly stamp: Stamp;
-  /** The first write-ahead sequence whose effect is not in this environment. */
-  readonly takenSequence: number;
+  /** The first WAL sequence whose effect is not in this environment. */
+  readonly flushedSequence: number;
   readonly compactedIndex: number;
   readonly compactedTerm: number;
   readonly lastIndex: number;
@@ -48,7 +48,7 @@ export interface LogMeta {
   /** False until a bootstrap, a first append or a snapshot. */
   readonly bootstrapped: boolean;
   readonly hardState: HardState;
-  /** Ascending by index and never empty. The first one is in force at the compacted index. */
+  /** Ascending by index and never empty. The first one is in effect at the compacted index. */
   readonly confStates: readonly IndexedConfState[];
 }
 
@@ -111,7 +111,9 @@ export class LogEnvironment {
     return this.readEntryUpTo(index, Number.POSITIVE_INFINITY)!;
   }
 
-  /** The same, but undefined, without reading the entry, if it weighs more than `bytesMax` (entryBytes). */
+  /**
+   * Like `readEntry`, but returns undefined without reading the entry if it weighs more than `bytesMax` (entryBytes).
+   */
   readEntryUpTo(index: number, bytesMax: number): Entry | undefined {
     setKeyUint64(this.#key, 1, index);
     const value = this.#environment.get(this.#key);
@@ -125,7 +127,7 @@ export class LogEnvironment {
   }
 
   /**
-   * Runs one synced transaction. Throws StorageError `mapFull` or `noSpace`, after which nothing is written, or a final
+   * Runs one synced transaction. Throws StorageError `mapFull` or `noSpace`, after which nothing is written, or a fatal
    * error.
    */
   commit(meta: LogMeta, { remove, append }: LogChanges): void {
@@ -143,12 +145,12 @@ export class LogEnvironment {
     this.#environment.requireRoom(META_BYTES);
   }
 
-  /** The same for a commit that appends `entries` and removes up to `removals` entries. Reserves the room for it. */
+  /** Like `requireSpace`, and reserves the space for a commit that appends `entries` and removes up to `removals`. */
   reserve(entries: readonly Proposal[], removals: number): void {
     this.#environment.reserve(META_BYTES + bytesOf(entries), removals);
   }
 
-  /** How much clients may add before this is called again (Environment). */
+  /** Number of bytes that clients may add before this must be called again (Environment). */
   admissibleBytes(): number {
     return this.#environment.admissibleBytes();
   }
@@ -195,7 +197,7 @@ export class LogEnvironment {
 export function emptyMeta(stamp: Stamp): LogMeta {
   return {
     stamp,
-    takenSequence: 1,
+    flushedSequence: 1,
     compactedIndex: 0,
     compactedTerm: 0,
     lastIndex: 0,
@@ -235,7 +237,7 @@ function encodeMeta(meta: LogMeta): Uint8Array {
   target.bytes.set(encodeStamp(meta.stamp), target.length);
   target.length += STAMP_BYTES;
   for (const number of [
-    meta.takenSequence,
+    meta.flushedSequence,
     meta.compactedIndex,
     meta.compactedTerm,
     meta.lastIndex,
@@ -269,7 +271,7 @@ function decodeMeta(value: Uint8Array, file: string): LogMeta {
     throw new StorageError(StorageErrorKind.Format, `the log's meta value has unknown version ${version}`);
   }
   const stamp = decodeStamp(source.take(STAMP_BYTES), "the log's meta value");
-  const takenSequence = source.uint64();
+  const flushedSequence = source.uint64();
   const compactedIndex = source.uint64();
   const compactedTerm = source.uint64();
   const lastIndex = source.uint64();
@@ -282,7 +284,7 @@ function decodeMeta(value: Uint8Array, file: string): LogMeta {
   assert(confStates.length > 0 && source.at === value.length, "the log's meta value has an impossible length");
   return {
     stamp,
-    takenSequence,
+    flushedSequence,
     compactedIndex,
     compactedTerm,
     lastIndex,

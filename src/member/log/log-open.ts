@@ -2,9 +2,9 @@
  * Creates and opens the log's files. A data directory has these parts, created in this order:
  *
  *   log/           LMDB environment                1. created, first commit carries the stamp
- *   wal-0, wal-1   write-ahead files               2. each complete before it gets its name
- *   stamp          whose data this is              3. written last: where it is, 1 and 2 were complete
- *   state-<n>/     LMDB environment of the state   (the state store's; the log names the current n)
+ *   wal-0, wal-1   WAL files                       2. each is complete before it is renamed
+ *   stamp          cluster and member identity     3. written last: if it exists, 1 and 2 are complete
+ *   state-<n>/     LMDB environment of the state   (owned by the state store; the log records the current n)
  *
  * After a crash between these steps, the next open completes the directory.
  */
@@ -32,13 +32,16 @@ export interface RaftLogOptions {
   readonly stamp: Stamp;
   /** How many bytes of entries stay in memory after they were moved to LMDB. Default 16 MiB. */
   readonly cacheBytesMax?: number;
-  /** The size to which each of the two write-ahead files grows under load. Default 16 MiB. */
+  /** The size to which each of the two WAL files grows under load. Default 16 MiB. */
   readonly walFileBytes?: number;
-  /** The most entries moved to LMDB in one transaction. With the default, 1024, this takes less than 10 ms at p99. */
+  /**
+   * Maximum number of entries moved to LMDB in one transaction. With the default, 1024, this takes less than 10 ms at
+   * p99.
+   */
   readonly moveEntriesMax?: number;
   /** The size to which the map of the log's environment may grow. Default 64 GiB. */
   readonly mapSizeBytes?: number;
-  /** Called for every record written to a write-ahead file. */
+  /** Called for every record written to a WAL file. */
   readonly wrote?: WalObserver;
 }
 
@@ -59,24 +62,24 @@ export function openLog(options: RaftLogOptions): OpenedLog {
   const { disk, directory, stamp } = options;
   const { files } = disk;
   files.makeDirectory(directory);
-  const mirror = inspectStamp(files, directory);
-  if (mirror !== undefined) checkStamp(stamp, mirror, directory);
-  const environment = openEnvironment(options, mirror !== undefined);
+  const stampCopy = inspectStamp(files, directory);
+  if (stampCopy !== undefined) checkStamp(stamp, stampCopy, directory);
+  const environment = openEnvironment(options, stampCopy !== undefined);
   try {
     const read = environment.readMeta();
-    // If an older version has started to create the directory and not finished, it has promised nothing. It starts
-    // again in the present format.
-    const isBeginning = mirror === undefined && read?.bootstrapped === false;
+    // If an older version did not finish creating the directory, nothing was acknowledged. Start over in the current
+    // format.
+    const isBeginning = stampCopy === undefined && read?.bootstrapped === false;
     const found = isBeginning && read.stamp.formatVersion < stamp.formatVersion ? undefined : read;
     if (found !== undefined) checkStamp(stamp, found.stamp, directory);
     const fileBytesMax = options.walFileBytes ?? WAL_FILE_BYTES_DEFAULT;
     const walOptions = { files, directory, stamp, fileBytesMax, wrote: options.wrote };
-    if (mirror === undefined) completeCreation(environment, found, walOptions);
-    else if (found === undefined) throw lost(directory);
+    if (stampCopy === undefined) completeCreation(environment, found, walOptions);
+    else if (found === undefined) throw lostLogError(directory);
     const meta = found ?? emptyMeta(stamp);
     removeOtherStateDirectories(files, directory, meta.stateGeneration);
-    const recovered = recoverWriteAheadLog(walOptions, meta.takenSequence);
-    return { environment, meta, recovered, wal: new WriteAheadLog(walOptions, recovered, meta.takenSequence) };
+    const recovered = recoverWriteAheadLog(walOptions, meta.flushedSequence);
+    return { environment, meta, recovered, wal: new WriteAheadLog(walOptions, recovered, meta.flushedSequence) };
   } catch (error) {
     void environment.close();
     throw asStorageError(error, `cannot open the log in ${directory}`);
@@ -92,7 +95,9 @@ function openEnvironment({ disk, directory, mapSizeBytes }: RaftLogOptions, must
       mapSizeBytes: mapSizeBytes ?? MAP_SIZE_BYTES_DEFAULT,
     });
   } catch (error) {
-    throw error instanceof StorageError && error.kind === StorageErrorKind.Inconsistent ? lost(directory) : error;
+    throw error instanceof StorageError && error.kind === StorageErrorKind.Inconsistent
+      ? lostLogError(directory)
+      : error;
   }
 }
 
@@ -111,7 +116,7 @@ function completeCreation(environment: LogEnvironment, found: LogMeta | undefine
   writeFileDurably(wal.files, join(wal.directory, STAMP_FILE), encodeStamp(wal.stamp));
 }
 
-function lost(directory: string): StorageError {
+function lostLogError(directory: string): StorageError {
   return new StorageError(
     StorageErrorKind.Inconsistent,
     `${dataFileIn(join(directory, LOG_DIRECTORY))} is missing or empty, and a member without its log must not vote again`,

@@ -25,14 +25,14 @@ export function hardStateAfterSnapshot(state: HardState, { index, term }: Snapsh
 }
 
 /** Returns the error for write-ahead records that do not continue the entries in LMDB. */
-export function gapInLog(directory: string, last: number, next: number): StorageError {
+export function logGapError(directory: string, last: number, next: number): StorageError {
   const file = join(directory, 'log', 'data.mdb');
   const text = `${file} is older than the write-ahead files: its entries end at index ${last}, and theirs begin at ${next}`;
   return new StorageError(StorageErrorKind.Inconsistent, text);
 }
 
 /** The error of a log whose last entries are missing. */
-export function lostEntries(directory: string, commit: number, last: number): StorageError {
+export function lostEntriesError(directory: string, commit: number, last: number): StorageError {
   const text = `the log in ${directory} ends at index ${last}, but index ${commit} was committed: a part of it is gone`;
   return new StorageError(StorageErrorKind.Inconsistent, text);
 }

@@ -1,11 +1,10 @@
 /**
- * Tracks where every entry of the log is: in memory, in LMDB or in both, and which write-ahead records are still
- * needed.
+ * Tracks where every entry of the log is: in memory, in LMDB or in both, and which WAL records are still needed.
  *
  *      garbage      compacted      moved             end
  *   ┆............┆│═════════════│┆═══════════════│┆─────────────│
- *    in LMDB,      forgotten      in LMDB           in memory only: write-ahead records wait for LMDB
- *    to remove                    (and cached)      to take these
+ *    in LMDB,      dropped        in LMDB           in memory only; their WAL records
+ *    to remove                    (and cached)      wait to be moved to LMDB
  *
  * Invariants: the cache reaches to the end of the log and has at least the entries after `movedIndex`. Nothing at or
  * below the compacted index is ever accepted.
@@ -15,8 +14,8 @@ import { EntryCache } from './entry-cache.js';
 import { TermRuns } from './term-runs.js';
 import { WaitingRecords } from './waiting-records.js';
 
-/** A part of the log to be moved to LMDB. */
-export interface LogPiece {
+/** A batch of entries to be moved to LMDB. */
+export interface LogBatch {
   readonly entries: readonly Entry[];
   /** The index up to which LMDB will have the log. */
   readonly lastIndex: number;
@@ -91,7 +90,7 @@ export class LogTail {
     this.terms.dropBefore(toIndex + 1);
   }
 
-  /** The log is now empty and continues after `index`. */
+  /** Empties the log, which then continues after `index`. */
   restart(index: number): void {
     this.#compactedIndex = index;
     this.#movedIndex = index;
@@ -101,7 +100,7 @@ export class LogTail {
   }
 
   /** The next entries to move, at most `entriesMax` and about `bytesMax`. One entry may be larger. */
-  nextPiece(entriesMax: number, bytesMax: number): LogPiece {
+  nextBatch(entriesMax: number, bytesMax: number): LogBatch {
     const start = Math.max(this.#movedIndex, this.#compactedIndex) + 1;
     const entries: Entry[] = [];
     let bytes = 0;
@@ -114,7 +113,7 @@ export class LogTail {
     return { entries, lastIndex: start - 1 + entries.length };
   }
 
-  /** LMDB now has the log up to this index, and with it the first `records` of the waiting records. */
+  /** Records that LMDB has the log up to `lastIndex`, and with it the first `records` waiting records. */
   setMoved(lastIndex: number, records: number): void {
     this.#movedIndex = lastIndex;
     this.waiting.drop(records);

@@ -1,30 +1,29 @@
 /**
- * The raft log and hard state of one member: a write-ahead file in front of LMDB, the newest entries in memory.
+ * The Raft log and hard state of one member: a write-ahead log (WAL) in front of LMDB, the newest entries in memory.
  *
- *   append ──> write-ahead file ──> memory ──later, in pieces──> LMDB
+ *   append ──> WAL file ──────────> memory ──later, in batches──> LMDB
  *              one write, one sync                               one synced transaction each
  *                     └──── reused only after LMDB holds its records ────┘
  *
- * What is durable when:
- *   - append() returns: its entries and the commit index, together, in one record. Either both are there after a crash or
- *     neither is. Without entries and with mustSync false nothing is written: a hard state in which only `commit` moved
- *     travels with the next write.
- *   - defer() returns: nothing yet. Its entries are written by writeDeferred(), or before anything else is.
- *   - setConfState(), bootstrap(), installSnapshot() return: what they were given.
- *   - compact() returns: nothing yet, the next write carries it; until then a crash may bring compacted entries back,
- *     which does no harm.
- *   - a snapshot: first the new state directory is complete and synced (state transfer), then installSnapshot() names
- *     it in the same transaction that empties the log, moves the commit index and stores the configuration. A crash
- *     before leaves the old state and the old log, a crash after the new state and the empty log.
- *   - the state store's applied index may run ahead of the commit index stored here (that one may lag); reconcile()
- *     raises it at start: what was applied was committed.
+ * Durability on return:
+ *   - append(): its entries and the commit index, atomically, in one record. Without entries and with mustSync false
+ *     nothing is written: a hard state in which only `commit` changed is included in the next write.
+ *   - defer(): nothing yet. Its entries are written by writeDeferred(), or before any other write.
+ *   - setConfState(), bootstrap(), installSnapshot(): their arguments.
+ *   - compact(): nothing yet; the next write includes it. Until then a crash may bring compacted entries back, which is
+ *     harmless.
+ *   - a snapshot: first the new state directory is completed and synced (state transfer), then installSnapshot()
+ *     references it in the same transaction that empties the log, moves the commit index and stores the configuration.
+ *     A crash before that leaves the old state and the old log, a crash after it the new state and the empty log.
+ *   - the state store's applied index may be ahead of the commit index stored here, which may lag. reconcile() raises
+ *     the commit index at startup, because every applied entry was committed.
  *
  * A new term, vote or configuration is followed by another record before the call returns. An unreadable last record
  * can therefore only cost entries of a term that is on disk, and a leader replaces those (raft/uncertain-log.ts).
  *
  * Invariants: the entries from firstIndex() to lastIndex() have no gaps, and each is in memory or in LMDB
- * (log-tail.ts). Nothing at or below the commit index is ever replaced. After an error in a write, the log refuses all
- * further writes. Moves to LMDB wait for room on the disk as long as the write-ahead files have some.
+ * (log-tail.ts). Nothing at or below the commit index is ever replaced. After an error in a write, the log rejects all
+ * further writes. Moves to LMDB wait for free disk space as long as the WAL files have capacity left.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { assert } from '../../base/assert.js';
@@ -44,7 +43,7 @@ import { confStateAt, confStatesFrom, confStatesUpTo, withConfState } from './co
 import { Scratch } from './log-codec.js';
 import type { LogEnvironment, LogMeta } from './log-environment.js';
 import { type OpenedLog, openLog, type RaftLogOptions } from './log-open.js';
-import { gapInLog, hardStateAfterSnapshot, latestCompaction, lostEntries } from './log-recovery.js';
+import { hardStateAfterSnapshot, latestCompaction, logGapError, lostEntriesError } from './log-recovery.js';
 import { LogTail } from './log-tail.js';
 import { UncertainTermFile } from './uncertain-term.js';
 import { WAL_RECORD_HEADER_BYTES } from './wal-file.js';
@@ -65,41 +64,40 @@ const CACHE_BYTES_DEFAULT = 16 << 20;
 const SCRATCH_BYTES = 64 << 10;
 /** The size of two of the largest requests allowed by default, or of ten with 400 KB. */
 const SCRATCH_KEEP_BYTES = 4 << 20;
-/** Beyond this a write takes long for its bytes, and sparing its sync gains nothing. */
+/** Above this size a write's duration depends mostly on its bytes, so saving its fsync gains nothing. */
 const DEFERRED_BYTES_MAX = 512 << 10;
-/** The most entries that one move takes. */
+/** Default for the maximum number of entries per move. */
 const MOVE_ENTRIES_MAX_DEFAULT = 1024;
 const MOVE_BYTES_MAX = 1 << 20;
 const REMOVE_ENTRIES_MAX = 1024;
 const MOVE_FROM_RATIO = 0.5;
-/** Large entries wait longer, so that all of the full file lies before the end that is kept, and none need be moved. */
-const MOVE_HEAVY_FROM_RATIO = 0.8;
-/** This much of the log's end is kept for followers, however large its entries are. */
-const LIGHT_BYTES_MAX = 8 << 20;
+/** Large entries wait longer, so that the whole full file precedes the retained tail and none has to be moved. */
+const MOVE_LARGE_FROM_RATIO = 0.8;
+/** This many bytes at the end of the log are retained for followers, however large the entries are. */
+const RETAINED_TAIL_BYTES = 8 << 20;
 /** Smaller entries cost little in LMDB, and searching for them would take long. */
-const HEAVY_ENTRY_BYTES_MIN = 4 << 10;
+const LARGE_ENTRY_BYTES_MIN = 4 << 10;
 /** After this time without writes, the log is moved to LMDB. */
 const IDLE_MS = 1000;
-/** After this time without writes, the write-ahead files give back what they have grown by. */
-const REST_MS = 30_000;
-/** How long the known free space of the disk is valid. */
-const ROOM_KNOWN_MS = 100;
-/** The write-ahead files only grow if this much room is left for clients, so they stay small on a small disk. */
-const GROWTH_LEAVES_BYTES = 16 << 20;
+/** After this time without writes, the WAL files shrink to their initial size. */
+const SHRINK_AFTER_MS = 30_000;
+/** How long a free-space measurement stays valid. */
+const SPACE_CHECK_INTERVAL_MS = 100;
+/** The WAL files grow only if this much space is left for clients, so they stay small on a small disk. */
+const GROWTH_FREE_BYTES_MIN = 16 << 20;
 /**
- * The room in a write-ahead file that is reserved for what cannot wait: hundreds of votes, and the first entries of new
- * leaders.
+ * Space in a WAL file that is reserved for writes that cannot wait: hundreds of votes, and new leaders' first entries.
  */
-const KEPT_BYTES = 16 << 10;
+const WAL_RESERVE_BYTES = 16 << 10;
 /**
- * After the disk was full, this much is accepted from clients at a time. Every member then has room for it, wherever
- * its files are.
+ * Once the disk is full, at most this many bytes are accepted from clients at a time. Every member then has space for
+ * them, wherever its files are.
  */
-const TAKEN_WHEN_FULL_BYTES = 48 << 10;
+const BYTES_WHILE_FULL_MAX = 48 << 10;
 
 export class RaftLog implements LogStorage {
   readonly stamp: Stamp;
-  /** The write-ahead file whose last record was unreadable at this open, if any. */
+  /** The WAL file whose last record was unreadable at this open, if any. */
   readonly uncertainFile: string | undefined;
   readonly #directory: string;
   readonly #uncertainTerm: UncertainTermFile;
@@ -109,15 +107,15 @@ export class RaftLog implements LogStorage {
   readonly #scratch = new Scratch(SCRATCH_BYTES);
   readonly #tail: LogTail;
   #hardState: HardState;
-  /** The hard state has changed since the last write. */
-  #hardStateIsNews = false;
-  /** The last entries of the log, which no record has yet, and their size in one. */
+  /** Whether the hard state has changed since the last write. */
+  #hardStateDirty = false;
+  /** The last entries of the log that are not in a WAL record yet, and their size in such a record. */
   #deferred: Entry[] = [];
   #deferredBytes = 0;
   #confStates: ConfStateHistory;
   #compactedTerm: number;
-  /** The latest compaction has not been written yet. */
-  #compactionIsNews = false;
+  /** Whether the latest compaction has not been written yet. */
+  #compactionDirty = false;
   #stateGeneration: number;
   #bootstrapped: boolean;
   /** LMDB has no entry below this index. Entries from here up to the compacted index are garbage. */
@@ -126,17 +124,17 @@ export class RaftLog implements LogStorage {
   #presentEnd: number;
   #activitySequence = 0;
   #activityMs = 0;
-  /** When the free space was last checked, and the results: room for longer files, and no room for moves. */
-  #roomKnownMs = Number.NEGATIVE_INFINITY;
-  #roomToGrow = false;
-  #lacksRoom = false;
-  /** Whether there was no room for clients, and how much was written since then or since the last move. */
+  /** Time and results of the last free-space check: whether the WAL files may grow, and whether moves are blocked. */
+  #spaceCheckedMs = Number.NEGATIVE_INFINITY;
+  #mayGrow = false;
+  #areMovesBlocked = false;
+  /** Whether the disk was too full for client writes, and the bytes written since then or since the last move. */
   #isFull = false;
   #bytesWhileFull = 0;
   #state: 'open' | 'failed' | 'closed' = 'open';
 
   /**
-   * Opens or creates the log in `directory`. Throws StorageError with a text for the operator: `otherCluster`,
+   * Opens or creates the log in `directory`. Throws StorageError with a message for the operator: `otherCluster`,
    * `otherMember`, `format`, `inconsistent` (parts are missing), `corrupt`, `io`.
    */
   static open(options: RaftLogOptions): RaftLog {
@@ -169,14 +167,14 @@ export class RaftLog implements LogStorage {
     for (const record of recovered.records) this.#replay(readLogRecord(record, compaction.index));
     this.#confStates = confStatesFrom(this.#confStates, compaction.index);
     const { term, commit } = this.#hardState;
-    if (commit > this.lastIndex()) throw lostEntries(options.directory, commit, this.lastIndex());
+    if (commit > this.lastIndex()) throw lostEntriesError(options.directory, commit, this.lastIndex());
     // Later records and moves build on the last record, and must not outlive it.
-    wal.secure(recovered);
+    wal.rewriteLastRecord(recovered);
     this.#uncertainTerm = new UncertainTermFile(options.disk.files, options.directory, term);
-    // Before start(), after which no open looks at the unreadable record again.
+    // This must precede start(), after which no open examines the unreadable record again.
     if (recovered.uncertainFile !== undefined) this.#uncertainTerm.write(term);
     else if (this.uncertainTerm > 0 && (this.term(commit) ?? 0) > this.uncertainTerm) this.#uncertainTerm.remove();
-    while (wal.waitsForMove) this.#movePiece();
+    while (wal.waitsForMove) this.#moveBatch();
     wal.start();
   }
 
@@ -210,9 +208,9 @@ export class RaftLog implements LogStorage {
     const found: Entry[] = [];
     let bytes = 0;
     for (let index = lo; index < hi; index += 1) {
-      const room = found.length < atLeast ? Number.POSITIVE_INFINITY : bytesMax - bytes;
-      const entry = this.#tail.cached(index) ?? this.#environment.readEntryUpTo(index, room);
-      if (entry === undefined || entryBytes(entry) > room) break;
+      const space = found.length < atLeast ? Number.POSITIVE_INFINITY : bytesMax - bytes;
+      const entry = this.#tail.cached(index) ?? this.#environment.readEntryUpTo(index, space);
+      if (entry === undefined || entryBytes(entry) > space) break;
       bytes += entryBytes(entry);
       found.push(entry);
     }
@@ -235,7 +233,9 @@ export class RaftLog implements LogStorage {
     return this.#stateGeneration;
   }
 
-  /** False until bootstrap(), the first append() or installSnapshot(). Until then the member has promised nothing. */
+  /**
+   * False until bootstrap(), the first append() or installSnapshot(). Until then the member has acknowledged nothing.
+   */
   get bootstrapped(): boolean {
     return this.#bootstrapped;
   }
@@ -245,22 +245,22 @@ export class RaftLog implements LogStorage {
     return this.#uncertainTerm.term;
   }
 
-  /** The size of the log's environment on disk, without the two write-ahead files. */
+  /** The size of the log's environment on disk, without the two WAL files. */
   sizeBytes(): number {
     return this.#environment.sizeBytes();
   }
 
   /**
-   * How many of `entries`, starting with the first, the next append has room for, in addition to `pending`. What Raft
-   * does not accept counts as lost and is sent again, so a full disk never makes an append fail.
+   * Returns how many of `entries`, from the first on, fit in the next append in addition to `pending`. Entries that
+   * Raft does not accept count as lost and are sent again, so a full disk never makes an append fail.
    */
   countAppendable(pending: readonly Proposal[], entries: readonly Proposal[]): number {
-    // Nothing fills that much between now and the append.
-    if (this.#roomToGrow) return entries.length;
+    // That much free space cannot be used up before the append.
+    if (this.#mayGrow) return entries.length;
     this.writeDeferred();
     const pendingBytes = recordedBytes(pending);
-    if (this.#hasRoomFor(pending, entries, pendingBytes + recordedBytes(entries))) return entries.length;
-    let bytes = this.#wal.payloadBytesMax - KEPT_BYTES - pendingBytes;
+    if (this.#hasSpaceFor(pending, entries, pendingBytes + recordedBytes(entries))) return entries.length;
+    let bytes = this.#wal.payloadBytesMax - WAL_RESERVE_BYTES - pendingBytes;
     const end = entries.findIndex(({ data }) => {
       bytes -= loggedEntryBytes(data.length);
       return data.length > 0 && bytes < 0;
@@ -287,7 +287,7 @@ export class RaftLog implements LogStorage {
   /**
    * Appends entries, replacing those from the first one's index on, and stores the hard state. Durable on return,
    * except that nothing is written without entries and with `mustSync` false. Entries are kept without a copy, so their
-   * data must not change. A StorageError is final.
+   * data must not change. A StorageError is fatal.
    */
   append(entries: readonly Entry[], hardState: HardState | undefined, mustSync: boolean): void {
     this.#checkUsable();
@@ -305,7 +305,7 @@ export class RaftLog implements LogStorage {
     this.#write(entries, hardState);
   }
 
-  /** Stores {@link uncertainTerm}. Durable on return. A StorageError is final. */
+  /** Stores {@link uncertainTerm}. Durable on return. A StorageError is fatal. */
   setUncertainTerm(term: number): void {
     this.#checkUsable();
     this.#guard(() => this.#uncertainTerm.write(term));
@@ -313,15 +313,15 @@ export class RaftLog implements LogStorage {
 
   /**
    * Like append(), but only in memory. Returns false, and does nothing, unless the entries continue the log in the same
-   * term, are few, and have their room in the current write-ahead file.
+   * term, are few, and fit in the current WAL file.
    */
   defer(entries: readonly Entry[], hardState: HardState | undefined): boolean {
     this.#checkUsable();
     this.#checkEntries(entries);
     const bytes = this.#deferredBytes + recordedBytes(entries);
-    const hasRoom = this.#roomToGrow && bytes <= DEFERRED_BYTES_MAX && this.#wal.hasRoomFor(bytes + RECORD_PARTS_BYTES);
+    const hasSpace = this.#mayGrow && bytes <= DEFERRED_BYTES_MAX && this.#wal.hasSpaceFor(bytes + RECORD_PARTS_BYTES);
     const continues = entries.length > 0 ? entries[0]!.index > this.lastIndex() : this.#deferred.length > 0;
-    if (!hasRoom || !continues || this.#changesTermOrVote(hardState ?? this.#hardState)) return false;
+    if (!hasSpace || !continues || this.#changesTermOrVote(hardState ?? this.#hardState)) return false;
     this.#tail.acceptUnrecorded(entries);
     this.#deferred.push(...entries);
     this.#deferredBytes = bytes;
@@ -329,7 +329,7 @@ export class RaftLog implements LogStorage {
     return true;
   }
 
-  /** Makes the deferred entries durable, if there are any. A StorageError is final. */
+  /** Makes the deferred entries durable, if there are any. A StorageError is fatal. */
   writeDeferred(): void {
     this.#checkUsable();
     const entries = this.#deferred;
@@ -350,7 +350,7 @@ export class RaftLog implements LogStorage {
     const scratch = this.#beginRecord();
     const type = writeConfStateRecord(scratch, { index, confState });
     this.#guard(() => {
-      this.#makeRoom(scratch.length - WAL_RECORD_HEADER_BYTES);
+      this.#makeSpace(scratch.length - WAL_RECORD_HEADER_BYTES);
       this.#writeRecord(type, []);
     });
     const isChange = !isDeepStrictEqual(confState, confStateAt(this.#confStates, index));
@@ -368,30 +368,30 @@ export class RaftLog implements LogStorage {
     const term = this.term(toIndex);
     assert(term !== undefined && toIndex <= this.#hardState.commit, 'compaction beyond the commit index', { toIndex });
     this.#compactedTerm = term;
-    this.#compactionIsNews = true;
+    this.#compactionDirty = true;
     this.#confStates = confStatesFrom(this.#confStates, toIndex);
     this.#tail.compact(toIndex);
   }
 
   /**
-   * The index of large entries that fill a write-ahead file. Compacting the log up to there saves writing them to LMDB.
+   * The index up to which large entries fill a WAL file. Compacting the log up to there saves writing them to LMDB.
    * Undefined if there are none.
    */
-  get heavyIndex(): number | undefined {
-    if (!this.#isMoveDue || !this.#isHeavy) return undefined;
-    const index = this.#tail.indexBefore(LIGHT_BYTES_MAX);
+  get largeEntriesIndex(): number | undefined {
+    if (!this.#isMoveDue || !this.#hasLargeEntries) return undefined;
+    const index = this.#tail.indexBefore(RETAINED_TAIL_BYTES);
     return index >= this.firstIndex() ? index : undefined;
   }
 
   /**
    * Starts the log again after a snapshot whose state is complete and synced in `state-<stateGeneration>`. `hardState`
-   * is that of the same Ready and stored in the same transaction. Durable and atomic. A StorageError is final.
+   * is that of the same Ready and stored in the same transaction. Durable and atomic. A StorageError is fatal.
    */
   installSnapshot(metadata: SnapshotMetadata, stateGeneration: number, hardState?: HardState): void {
     this.#checkUsable();
     const { index, term, confState } = metadata;
     assert(index >= this.firstIndex() - 1, 'snapshot is older than the log', { index, first: this.firstIndex() });
-    assert(stateGeneration !== this.#stateGeneration, 'a snapshot has a directory of its own', { stateGeneration });
+    assert(stateGeneration !== this.#stateGeneration, 'a snapshot has a new directory', { stateGeneration });
     this.writeDeferred();
     this.#guard(() => {
       this.#tail.restart(index);
@@ -405,8 +405,8 @@ export class RaftLog implements LogStorage {
   }
 
   /**
-   * From now on the same state is in `state-<stateGeneration>`, complete and synced. Durable and atomic. Throws
-   * StorageError `mapFull` or `noSpace`, after which nothing has changed, or a final error.
+   * Switches to a complete, synced copy of the state in `state-<stateGeneration>`. Durable and atomic. Throws
+   * StorageError `mapFull` or `noSpace`, after which nothing has changed, or a fatal error.
    */
   switchState(stateGeneration: number): void {
     this.#checkUsable();
@@ -443,69 +443,69 @@ export class RaftLog implements LogStorage {
     this.#environment.requireRoom();
   }
 
-  // Housekeeping.
+  // Maintenance.
 
   /**
-   * Does one bounded piece of work that is due, and returns whether there was any. `nowMs` is on any monotonic clock.
-   * Throws like append().
+   * Performs one bounded step of maintenance that is due, and returns whether there was any. `nowMs` is on any
+   * monotonic clock. Throws like append().
    *
-   *   - If a full write-ahead file waits and the other one is half full, moves records to free it. (By then, most of what
-   *     waits is usually compacted under load and need not be moved.)
-   *   - If the log was idle for a second, moves what is only in memory.
+   *   - If one WAL file is full and the other half full, moves records to free the first. (Under load, most of its
+   *     entries are usually compacted by then and need not be moved.)
+   *   - If the log was idle for a second, moves the entries that are only in memory.
    *   - If there is much garbage in LMDB, removes some.
-   *   - If the log was idle for half a minute, moves everything and makes the write-ahead files short again.
+   *   - If the log was idle for half a minute, moves everything and shrinks the WAL files.
    *   - If the current file is filling up and the other one is free but short, extends that one.
    *
-   * Work for which the disk has no room waits.
+   * Work that does not fit on the disk is postponed.
    */
   flushIfDue(nowMs: number): boolean {
     this.#checkUsable();
-    if (nowMs - this.#roomKnownMs >= ROOM_KNOWN_MS) {
-      this.#roomKnownMs = nowMs;
-      const roomBytes = this.#environment.admissibleBytes();
-      this.#roomToGrow = roomBytes >= GROWTH_LEAVES_BYTES;
+    if (nowMs - this.#spaceCheckedMs >= SPACE_CHECK_INTERVAL_MS) {
+      this.#spaceCheckedMs = nowMs;
+      const freeBytes = this.#environment.admissibleBytes();
+      this.#mayGrow = freeBytes >= GROWTH_FREE_BYTES_MIN;
       if (!this.#isFull) this.#bytesWhileFull = 0;
-      this.#isFull = roomBytes <= 0;
-      this.#lacksRoom = false;
+      this.#isFull = freeBytes <= 0;
+      this.#areMovesBlocked = false;
     }
-    if (this.#lacksRoom) return false;
+    if (this.#areMovesBlocked) return false;
     if (this.#activitySequence !== this.#wal.nextSequence) {
       this.#activitySequence = this.#wal.nextSequence;
       this.#activityMs = nowMs;
     }
     const garbage = this.#garbage;
-    const isResting = nowMs - this.#activityMs >= REST_MS && this.#deferred.length === 0;
-    if (this.#wal.waitsForMove && !isResting) {
+    const isLongIdle = nowMs - this.#activityMs >= SHRINK_AFTER_MS && this.#deferred.length === 0;
+    if (this.#wal.waitsForMove && !isLongIdle) {
       if (!this.#isMoveDue) return false;
-      const takesSome = this.#tail.waiting.countUpTo(this.firstIndex() - 1) > 0;
-      return this.#ifRoom(() => (takesSome ? this.#move(0, 0) : this.#movePiece()));
+      const flushesSome = this.#tail.waiting.countUpTo(this.firstIndex() - 1) > 0;
+      return this.#tryMove(() => (flushesSome ? this.#move(0, 0) : this.#moveBatch()));
     }
     const idle = nowMs - this.#activityMs >= IDLE_MS;
-    if (idle && (this.#tail.waiting.length > 0 || this.#hardStateIsNews || garbage > 0)) {
-      return this.#ifRoom(() => this.#movePiece());
+    if (idle && (this.#tail.waiting.length > 0 || this.#hardStateDirty || garbage > 0)) {
+      return this.#tryMove(() => this.#moveBatch());
     }
-    if (garbage >= REMOVE_ENTRIES_MAX) return this.#ifRoom(() => this.#move(0, 0));
-    // On a tight disk the files are the room that the next writes count on.
-    if (!this.#roomToGrow) return false;
-    return this.#guard(() => (isResting ? this.#wal.shrink() : this.#wal.growIfDue()));
+    if (garbage >= REMOVE_ENTRIES_MAX) return this.#tryMove(() => this.#move(0, 0));
+    // When disk space is low, the next writes depend on the files' current capacity.
+    if (!this.#mayGrow) return false;
+    return this.#guard(() => (isLongIdle ? this.#wal.shrink() : this.#wal.growIfDue()));
   }
 
   /**
-   * Whether the write-ahead files are filling up while there is no room to move their records. Clients' writes must
-   * then be refused.
+   * Whether the WAL files are filling up while there is no space to move their records. Client writes must then be
+   * rejected.
    */
-  get isPressed(): boolean {
-    const isMuch = this.#bytesWhileFull >= TAKEN_WHEN_FULL_BYTES;
-    return this.#isFull ? isMuch : this.#lacksRoom && this.#wal.waitsForMove;
+  get isBackedUp(): boolean {
+    const isOverLimit = this.#bytesWhileFull >= BYTES_WHILE_FULL_MAX;
+    return this.#isFull ? isOverLimit : this.#areMovesBlocked && this.#wal.waitsForMove;
   }
 
-  /** Moves everything to LMDB, as far as there is room, and closes the log. After a failure it is only closed. */
+  /** Moves everything to LMDB, as far as it fits, and closes the log. After a failure it is only closed. */
   async close(): Promise<void> {
     if (this.#state === 'closed') return;
     try {
       if (this.#state === 'open') this.writeDeferred();
-      while (this.#state === 'open' && (this.#tail.waiting.length > 0 || this.#hardStateIsNews)) {
-        if (!this.#ifRoom(() => this.#movePiece())) break;
+      while (this.#state === 'open' && (this.#tail.waiting.length > 0 || this.#hardStateDirty)) {
+        if (!this.#tryMove(() => this.#moveBatch())) break;
       }
       if (this.#state === 'open') this.#guard(() => this.#wal.shrink());
     } finally {
@@ -524,33 +524,33 @@ export class RaftLog implements LogStorage {
   // Records.
 
   #write(entries: readonly Entry[], hardState: HardState | undefined): void {
-    const stored = hardState ?? (this.#hardStateIsNews ? this.#hardState : undefined);
+    const stored = hardState ?? (this.#hardStateDirty ? this.#hardState : undefined);
     if (entries.length === 0 && stored === undefined) return;
     this.#guard(() => this.#appendRecord(entries, stored));
     if (hardState !== undefined) this.#hardState = hardState;
-    this.#hardStateIsNews = false;
+    this.#hardStateDirty = false;
     this.#bootstrapped = true;
     this.#tail.shrink(this.#hardState.commit);
   }
 
   #appendRecord(entries: readonly Entry[], hardState: HardState | undefined): void {
     const index = this.firstIndex() - 1;
-    const compaction = this.#compactionIsNews ? { index, term: this.#compactedTerm } : undefined;
+    const compaction = this.#compactionDirty ? { index, term: this.#compactedTerm } : undefined;
     const write = { compaction, hardState, entries };
     const payloadBytes = logRecordBytes(write);
     if (!this.#wal.fits(payloadBytes)) {
       this.#appendToEnvironment(entries, hardState);
       return;
     }
-    this.#makeRoom(payloadBytes);
+    this.#makeSpace(payloadBytes);
     const type = writeLogRecord(this.#beginRecord(), write);
     this.#writeRecord(type, entries);
-    this.#compactionIsNews = false;
+    this.#compactionDirty = false;
   }
 
-  /** Writes entries that are larger than a write-ahead file to LMDB at once, in one transaction. */
+  /** Writes entries that are larger than a WAL file to LMDB at once, in one transaction. */
   #appendToEnvironment(entries: readonly Entry[], hardState: HardState | undefined): void {
-    while (this.#tail.waiting.length > 0) this.#movePiece();
+    while (this.#tail.waiting.length > 0) this.#moveBatch();
     this.#tail.acceptUnrecorded(entries);
     if (hardState !== undefined) this.#hardState = hardState;
     this.#bootstrapped = true;
@@ -558,22 +558,22 @@ export class RaftLog implements LogStorage {
   }
 
   /**
-   * Whether entries of this size have room. If so, it is reserved until the next append: LMDB now takes records that
-   * are in the way.
+   * Returns whether entries of this size fit. If so, the space is reserved until the next append, by moving records to
+   * LMDB now if necessary.
    */
-  #hasRoomFor(pending: readonly Proposal[], entries: readonly Proposal[], bytes: number): boolean {
-    const isInFile = () => this.#wal.payloadBytesMax >= bytes + KEPT_BYTES;
+  #hasSpaceFor(pending: readonly Proposal[], entries: readonly Proposal[], bytes: number): boolean {
+    const isInFile = () => this.#wal.payloadBytesMax >= bytes + WAL_RESERVE_BYTES;
     const mayMove = () => this.#tail.waiting.length > 0 || this.#wal.waitsForMove;
     while (!isInFile()) {
-      if (this.#lacksRoom) return false;
-      if (mayMove()) this.#ifRoom(() => this.#movePiece());
-      else return this.#ifRoom(() => this.#environment.reserve([...pending, ...entries], this.#garbage));
+      if (this.#areMovesBlocked) return false;
+      if (mayMove()) this.#tryMove(() => this.#moveBatch());
+      else return this.#tryMove(() => this.#environment.reserve([...pending, ...entries], this.#garbage));
     }
     return true;
   }
 
-  #makeRoom(payloadBytes: number): void {
-    while (this.#wal.mustMoveFirst(payloadBytes)) this.#movePiece();
+  #makeSpace(payloadBytes: number): void {
+    while (this.#wal.mustMoveFirst(payloadBytes)) this.#moveBatch();
   }
 
   #beginRecord(): Scratch {
@@ -594,7 +594,7 @@ export class RaftLog implements LogStorage {
       this.#hardState = { ...hardState, commit: Math.max(hardState.commit, this.#hardState.commit) };
     }
     const first = entries[0]?.index ?? 0;
-    if (first > this.lastIndex() + 1) throw gapInLog(this.#directory, this.lastIndex(), first);
+    if (first > this.lastIndex() + 1) throw logGapError(this.#directory, this.lastIndex(), first);
     this.#tail.accept(entries, sequence);
     if (confState !== undefined) this.#confStates = withConfState(this.#confStates, confState);
     this.#bootstrapped = true;
@@ -608,14 +608,16 @@ export class RaftLog implements LogStorage {
   }
 
   get #isMoveDue(): boolean {
-    return this.#wal.waitsForMove && this.#wal.fillRatio >= (this.#isHeavy ? MOVE_HEAVY_FROM_RATIO : MOVE_FROM_RATIO);
+    return (
+      this.#wal.waitsForMove && this.#wal.fillRatio >= (this.#hasLargeEntries ? MOVE_LARGE_FROM_RATIO : MOVE_FROM_RATIO)
+    );
   }
 
-  get #isHeavy(): boolean {
-    return this.#tail.meanBytes >= HEAVY_ENTRY_BYTES_MIN;
+  get #hasLargeEntries(): boolean {
+    return this.#tail.meanBytes >= LARGE_ENTRY_BYTES_MIN;
   }
 
-  #movePiece(): void {
+  #moveBatch(): void {
     this.#move(this.#moveEntriesMax, MOVE_BYTES_MAX);
   }
 
@@ -623,35 +625,38 @@ export class RaftLog implements LogStorage {
    * One synced transaction: moves entries to LMDB, removes replaced entries and garbage, and updates everything else.
    */
   #move(entriesMax: number, bytesMax: number): void {
-    // The hard state that goes with the move may call them committed.
+    // The hard state that is stored with the move may mark the deferred entries as committed.
     this.writeDeferred();
     const environment = this.#environment;
-    const { entries, lastIndex } = this.#tail.nextPiece(entriesMax, bytesMax);
+    const { entries, lastIndex } = this.#tail.nextBatch(entriesMax, bytesMax);
     const garbage = environment.presentIndexes(this.#presentFirst, this.firstIndex(), REMOVE_ENTRIES_MAX);
     const replaced = environment.presentIndexes(
       Math.max(this.#tail.movedIndex + 1, this.firstIndex()),
       this.#presentEnd,
       Number.MAX_SAFE_INTEGER,
     );
-    const taken = this.#tail.waiting.countUpTo(lastIndex);
-    const takenSequence = this.#tail.waiting.sequenceAt(taken) ?? this.#wal.nextSequence;
-    environment.commit(this.#metaWith(takenSequence, lastIndex), { remove: garbage.concat(replaced), append: entries });
+    const flushed = this.#tail.waiting.countUpTo(lastIndex);
+    const flushedSequence = this.#tail.waiting.sequenceAt(flushed) ?? this.#wal.nextSequence;
+    environment.commit(this.#metaWith(flushedSequence, lastIndex), {
+      remove: garbage.concat(replaced),
+      append: entries,
+    });
 
-    this.#tail.setMoved(lastIndex, taken);
+    this.#tail.setMoved(lastIndex, flushed);
     this.#tail.shrink(this.#hardState.commit);
-    this.#wal.setTaken(takenSequence);
+    this.#wal.setFlushed(flushedSequence);
     this.#presentEnd = entries.length > 0 ? lastIndex + 1 : Math.min(this.#presentEnd, lastIndex + 1);
     const allGarbageGone = garbage.length < REMOVE_ENTRIES_MAX;
     this.#presentFirst = allGarbageGone ? this.firstIndex() : garbage[garbage.length - 1]! + 1;
-    this.#hardStateIsNews = false;
-    this.#compactionIsNews = false;
+    this.#hardStateDirty = false;
+    this.#compactionDirty = false;
     this.#bytesWhileFull = 0;
   }
 
-  #metaWith(takenSequence: number, lastIndex: number): LogMeta {
+  #metaWith(flushedSequence: number, lastIndex: number): LogMeta {
     return {
       stamp: this.stamp,
-      takenSequence,
+      flushedSequence,
       compactedIndex: this.firstIndex() - 1,
       compactedTerm: this.#compactedTerm,
       lastIndex,
@@ -662,16 +667,16 @@ export class RaftLog implements LogStorage {
     };
   }
 
-  /** Makes a move that can wait. Returns false if there is no room for it. */
-  #ifRoom(move: () => void): boolean {
+  /** Attempts a move that can be postponed. Returns false if there is no space for it. */
+  #tryMove(move: () => void): boolean {
     return this.#guard(() => {
       try {
         move();
         return true;
       } catch (error) {
-        // The shortage was detected before anything was written.
+        // The lack of space was detected before anything was written.
         if (!isShortage(error)) throw error;
-        this.#lacksRoom = true;
+        this.#areMovesBlocked = true;
         return false;
       }
     });
@@ -685,7 +690,7 @@ export class RaftLog implements LogStorage {
 
   #setHardState(hardState: HardState): void {
     this.#hardState = hardState;
-    this.#hardStateIsNews = true;
+    this.#hardStateDirty = true;
   }
 
   #checkEntries(entries: readonly Entry[]): void {
@@ -707,7 +712,7 @@ export class RaftLog implements LogStorage {
     );
   }
 
-  /** Runs a write. Any error in it is final. */
+  /** Runs a write. Any error in it is fatal. */
   #guard<T>(write: () => T): T {
     try {
       return write();

@@ -24,7 +24,7 @@ export class TermRuns {
     return run !== undefined && run.first <= index ? run.term : undefined;
   }
 
-  /** The entry at `index` has this term. */
+  /** Records the term of the entry at `index`. */
   learn(index: number, term: number): void {
     const newest = this.#runs[this.#runs.length - 1];
     if (newest !== undefined && newest.term === term && newest.last === index - 1) {
@@ -37,19 +37,19 @@ export class TermRuns {
     else if (before?.term === term) before.last = index;
     else {
       const fits = (before?.term ?? 0) < term && (after === undefined || (index < after.first && term < after.term));
-      assert(fits, 'terms never go down along a log', { index, term, before: before?.term, after: after?.term });
+      assert(fits, 'terms never decrease along a log', { index, term, before: before?.term, after: after?.term });
       this.#runs.splice(at, 0, { term, first: index, last: index });
     }
   }
 
-  /** The entries from `index` on were replaced or removed. */
+  /** Drops the terms from `index` on, after those entries were replaced or removed. */
   truncate(index: number): void {
     while (this.#runs.length > 0 && this.#runs[this.#runs.length - 1]!.first >= index) this.#runs.pop();
     const newest = this.#runs[this.#runs.length - 1];
     if (newest !== undefined) newest.last = Math.min(newest.last, index - 1);
   }
 
-  /** The entries before `index` were compacted. */
+  /** Drops the terms before `index`, after those entries were compacted. */
   dropBefore(index: number): void {
     this.#runs.splice(0, this.#position(index));
     const oldest = this.#runs[0];

@@ -1,6 +1,6 @@
 /**
- * The write-ahead records that LMDB has not taken yet, oldest first. Each has the last log index for which it is still
- * needed, or 0 without entries. When LMDB has the log up to an index, it has taken all records up to that index.
+ * The WAL records that have not been moved to LMDB yet, oldest first. Each has the last log index for which it is still
+ * needed, or 0 if it has no entries. Once LMDB has the log up to an index, all records up to that index are flushed.
  */
 import type { Entry } from '../raft/types.js';
 
@@ -25,13 +25,13 @@ export class WaitingRecords {
   truncate(from: number): void {
     for (let at = this.#records.length - 1; at >= 0; at -= 1) {
       const record = this.#records[at]!;
-      // Those with entries ascend.
+      // The indexes of records with entries ascend.
       if (record.lastIndex > 0 && record.lastIndex < from) return;
       record.lastIndex = Math.min(record.lastIndex, from - 1);
     }
   }
 
-  /** How many records LMDB has taken once it has the log up to `index`. */
+  /** Returns how many records are flushed once LMDB has the log up to `index`. */
   countUpTo(index: number): number {
     let count = 0;
     while (count < this.#records.length && this.#records[count]!.lastIndex <= index) count += 1;

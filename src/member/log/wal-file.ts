@@ -1,18 +1,18 @@
 /**
- * A write-ahead file. It is preallocated, written from front to back, and reused.
+ * A WAL file. It is preallocated, written from front to back, and reused.
  *
  *   0      header, first copy   (own sector)      magic, format, generation, seed, first sequence, stamp, crc32c
  *   4096   header, second copy  (own sector)      the same bytes
  *   8192   record, record, record, ...            each starts at a multiple of 8
- *          zeros, or the bytes of a former use
+ *          zeros, or the bytes of a previous use
  *
  *   record:  0 u32 crc32c of bytes 4..end, seeded with the header's seed
  *            4 u32 payload length     8 u32 crc of the record before (the seed for the first)
  *           12 u32 type              16 u32 generation
  *           20 u32 zero              24 u64 sequence         32 payload, zero padding to 8
  *
- * A record belongs to the present use of the file if its checksum, generation and sequence are right and it has the
- * checksum of its predecessor. Bytes of a former use have another generation, another seed and smaller sequences.
+ * A record belongs to the current use of the file if its checksum, generation and sequence are right and it has the
+ * checksum of its predecessor. Bytes of a previous use have another generation, another seed and smaller sequences.
  *
  * Both copies of a header are on disk before the first record of its generation is written, and a record is on disk
  * before the next one is written. Reading therefore stops at the first invalid record, which is
@@ -56,7 +56,7 @@ export interface WalContent {
   readonly header: WalHeader;
   readonly records: readonly WalRecord[];
   readonly capacityBytes: number;
-  /** The last record as it lies in the file; no bytes if there is none. */
+  /** The last record as stored in the file; no bytes if there is none. */
   readonly last: WalSpan;
   readonly tail: WalTail;
 }
@@ -81,8 +81,9 @@ export function walRecordBytes(payloadBytes: number): number {
 }
 
 /**
- * Creates an empty file of the given generation. It gets its name when it is complete. The zeros are really written,
- * because blocks that are only reserved cost a journal commit at their first use. The caller syncs the directory.
+ * Creates an empty file of the given generation, and renames it into place when it is complete. The zeros are actually
+ * written, because blocks that are only reserved cost a journal commit at their first use. The caller syncs the
+ * directory.
  */
 export function createWalFile(
   files: Files,
@@ -96,7 +97,7 @@ export function createWalFile(
   try {
     fillWithZeros(files, handle, 0, capacityBytes);
     const block = encodeHeader(stamp, header);
-    writeWhole(files, handle, block, block.length, 0);
+    writeFully(files, handle, block, block.length, 0);
     files.datasync(handle);
   } finally {
     files.close(handle);
@@ -144,7 +145,7 @@ export class WalFile {
   }
 
   /** The bytes that are left for records. */
-  get roomBytes(): number {
+  get freeBytes(): number {
     return this.#capacityBytes - this.#position;
   }
 
@@ -160,7 +161,9 @@ export class WalFile {
     this.#capacityBytes += bytes;
   }
 
-  /** Cuts the file to `bytes`. No record in it may be needed, and it is full until its next use. Durable on return. */
+  /**
+   * Truncates the file to `bytes`. No record in it may be needed, and it is full until its next use. Durable on return.
+   */
   shrink(bytes: number): void {
     this.#files.truncate(this.#handle, bytes);
     this.#files.datasync(this.#handle);
@@ -168,16 +171,16 @@ export class WalFile {
     this.#position = bytes;
   }
 
-  /** Writes bytes that were read from the file to their place again. Durable on return. */
+  /** Rewrites bytes that were read from the file in place. Durable on return. */
   rewrite({ position, bytes }: WalSpan): void {
-    writeWhole(this.#files, this.#handle, bytes, bytes.length, position);
+    writeFully(this.#files, this.#handle, bytes, bytes.length, position);
     this.#files.datasync(this.#handle);
   }
 
-  /** Starts a new use of the file, which makes its present content void. Durable on return. */
+  /** Starts a new use of the file, which invalidates its current content. Durable on return. */
   reset(header: WalHeader): void {
     const block = encodeHeader(this.#stamp, header);
-    writeWhole(this.#files, this.#handle, block, block.length, 0);
+    writeFully(this.#files, this.#handle, block, block.length, 0);
     this.#files.datasync(this.#handle);
     this.#generation = header.generation;
     this.#seed = header.seed;
@@ -192,7 +195,7 @@ export class WalFile {
   append(scratch: Scratch, type: number, sequence: number): void {
     const payloadBytes = scratch.length - WAL_RECORD_HEADER_BYTES;
     const total = walRecordBytes(payloadBytes);
-    assert(payloadBytes > 0 && total <= this.roomBytes, 'record does not fit', { total, room: this.roomBytes });
+    assert(payloadBytes > 0 && total <= this.freeBytes, 'record does not fit', { total, space: this.freeBytes });
     scratch.reserve(total - scratch.length);
     const { bytes, view, gaps } = scratch;
     bytes.fill(0, scratch.length, total);
@@ -205,8 +208,8 @@ export class WalFile {
     const crc = crc32cAround(bytes, 4, scratch.length, gaps, this.#seed);
     view.setUint32(0, crc, true);
     const beganMs = performance.now();
-    if (gaps.length === 0) writeWhole(this.#files, this.#handle, bytes, total, this.#position);
-    else checkWhole(this.#files.writePieces(this.#handle, piecesOf(scratch, total), this.#position), total);
+    if (gaps.length === 0) writeFully(this.#files, this.#handle, bytes, total, this.#position);
+    else checkFullWrite(this.#files.writePieces(this.#handle, splitAtGaps(scratch, total), this.#position), total);
     const writtenMs = performance.now();
     this.#files.datasync(this.#handle);
     this.#wrote?.(total, writtenMs - beganMs, performance.now() - writtenMs);
@@ -222,27 +225,27 @@ export class WalFile {
 function fillWithZeros(files: Files, handle: number, start: number, length: number): void {
   const zeros = new Uint8Array(Math.min(FILL_CHUNK_BYTES, length));
   for (let done = 0; done < length; done += zeros.length) {
-    writeWhole(files, handle, zeros, Math.min(zeros.length, length - done), start + done);
+    writeFully(files, handle, zeros, Math.min(zeros.length, length - done), start + done);
   }
 }
 
-function writeWhole(files: Files, handle: number, bytes: Uint8Array, length: number, position: number): void {
-  checkWhole(files.write(handle, bytes, length, position), length);
+function writeFully(files: Files, handle: number, bytes: Uint8Array, length: number, position: number): void {
+  checkFullWrite(files.write(handle, bytes, length, position), length);
 }
 
-function checkWhole(written: number, length: number): void {
+function checkFullWrite(written: number, length: number): void {
   if (written !== length) throw new Error(`short write: ${written} of ${length} bytes`);
 }
 
 /** The first `length` bytes of `scratch`, with the data that belong into its gaps. */
-function piecesOf({ bytes, gaps }: Scratch, length: number): Uint8Array[] {
-  const pieces: Uint8Array[] = [];
+function splitAtGaps({ bytes, gaps }: Scratch, length: number): Uint8Array[] {
+  const chunks: Uint8Array[] = [];
   let next = 0;
   for (const { at, data } of gaps) {
-    pieces.push(bytes.subarray(next, at), data);
+    chunks.push(bytes.subarray(next, at), data);
     next = at + data.length;
   }
-  return next < length ? [...pieces, bytes.subarray(next, length)] : pieces;
+  return next < length ? [...chunks, bytes.subarray(next, length)] : chunks;
 }
 
 /** The first two blocks of the file. */
@@ -266,7 +269,7 @@ function encodeHeader(stamp: Stamp, header: WalHeader): Uint8Array {
  * damage.
  */
 function decodeHeader(bytes: Uint8Array, stamp: Stamp, file: string): WalHeader {
-  const copies = [0, HEADER_SECOND_COPY].map(at => bytes.subarray(at, at + HEADER_BYTES)).filter(isWhole);
+  const copies = [0, HEADER_SECOND_COPY].map(at => bytes.subarray(at, at + HEADER_BYTES)).filter(isValidHeader);
   const expected = encodeStamp(stamp);
   const headers = copies
     .filter(copy => viewOf(copy).getUint32(4, true) === FORMAT && Buffer.compare(stampIn(copy), expected) === 0)
@@ -283,11 +286,11 @@ function decodeHeader(bytes: Uint8Array, stamp: Stamp, file: string): WalHeader 
     throw new StorageError(StorageErrorKind.Format, text);
   }
   checkStamp(stamp, decodeStamp(stampIn(other), `the log file ${file}`), `the log file ${file}`);
-  fail('a stamp is expected and refused', { file });
+  fail('checkStamp must reject a stamp that does not match', { file });
 }
 
-/** All formats of these files have the magic number, the format number and the checksum at the same places. */
-function isWhole(copy: Uint8Array): boolean {
+/** All formats of these files have the magic number, the format number and the checksum at the same offsets. */
+function isValidHeader(copy: Uint8Array): boolean {
   if (copy.length < HEADER_BYTES) return false;
   const view = viewOf(copy);
   const checksum = crc32c(copy.subarray(0, HEADER_BYTES - 4));
@@ -321,7 +324,7 @@ function readRecords(bytes: Uint8Array, header: WalHeader, file: string): Pick<W
     at += walRecordBytes(record.payload.length);
     sequence += 1;
   }
-  for (const later of placesOfGeneration(bytes, at, header.generation)) {
+  for (const later of findCandidateOffsets(bytes, at, header.generation)) {
     const record = readRecord(bytes, view, later, header);
     if (record === undefined || record.sequence < sequence) continue;
     throw new StorageError(
@@ -343,10 +346,10 @@ function classifyTail(tail: Uint8Array, generation: number, sequence: number, pr
   return WAL_RECORD_HEADER_BYTES + view.getUint32(4, true) > tail.length ? 'cut' : 'unreadable';
 }
 
-/** The places from `from` on at which a record of this generation may start. */
-function* placesOfGeneration(bytes: Uint8Array, from: number, generation: number): Generator<number> {
+/** Yields the offsets from `from` on at which a record of this generation may start. */
+function* findCandidateOffsets(bytes: Uint8Array, from: number, generation: number): Generator<number> {
   const file = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  // The generation and the zeros after it. Buffer's search is native: this loop runs once, too seldom to be optimised.
+  // The generation and the zeros after it. Buffer's search is native: this loop runs once, too seldom to be optimized.
   const field = Buffer.alloc(8);
   field.writeUInt32LE(generation);
   for (let at = file.indexOf(field, from + 16); at >= 0; at = file.indexOf(field, at + 1)) {

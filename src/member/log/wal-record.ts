@@ -1,10 +1,10 @@
 /**
- * The content of a write-ahead record: up to four parts in this order, which the bits of its type announce.
+ * The content of a WAL record: up to four parts in this order, each indicated by a bit of the record's type.
  *
- *   8  compaction   index u64, term u64 of the last entry that is forgotten
+ *   8  compaction   index u64, term u64 of the last entry that is compacted
  *   1  hard state
- *   2  entries      count u32, first index u64, then each entry behind its length u32
- *   4  conf state   index u64 of the entry that brought it, then the configuration
+ *   2  entries      count u32, first index u64, then each entry after its length u32
+ *   4  conf state   index u64 of the entry that created it, then the configuration
  */
 import { assert } from '../../base/assert.js';
 import type { Entry, HardState } from '../raft/types.js';
@@ -30,7 +30,7 @@ const HAS_CONF_STATE = 4;
 const HAS_COMPACTION = 8;
 const COMPACTION_BYTES = 16;
 const ENTRIES_HEADER_BYTES = 12;
-/** The most that the record of an append has besides its entries. */
+/** Maximum size of an append's record, excluding its entries. */
 export const RECORD_PARTS_BYTES = COMPACTION_BYTES + HARD_STATE_BYTES + ENTRIES_HEADER_BYTES;
 
 /** Entries up to `index` are compacted; `term` is that of the last one. */
@@ -94,7 +94,7 @@ export function writeConfStateRecord(target: Scratch, { index, confState }: Inde
   return HAS_CONF_STATE;
 }
 
-/** The compaction that a record announces, if any. */
+/** The compaction that a record contains, if any. */
 export function compactionIn({ type, payload }: WalRecord): Compaction | undefined {
   if ((type & HAS_COMPACTION) === 0) return undefined;
   const source = new Cursor(payload);
@@ -102,9 +102,9 @@ export function compactionIn({ type, payload }: WalRecord): Compaction | undefin
 }
 
 /**
- * Returns the other parts of a record, without the entries up to `compactedIndex`: after a crash under load these are most.
- * The last entry always stays, because it tells that what followed it in the log was replaced. The data of entries above
- * `compactedIndex` are copies, for the log keeps them long; those of the others are views of the record.
+ * Returns the other parts of a record, without the entries up to `compactedIndex`, which are the majority after a crash
+ * under load. The last entry is always returned, because it shows that later entries in the log were replaced. Entries
+ * above `compactedIndex` are copied, because the log retains them for a long time; the others are views of the record.
  */
 export function readLogRecord({ type, payload, sequence }: WalRecord, compactedIndex: number): LogRecord {
   const source = new Cursor(payload, (type & HAS_COMPACTION) !== 0 ? COMPACTION_BYTES : 0);
@@ -133,7 +133,7 @@ function readEntries(source: Cursor, compactedIndex: number): Entry[] {
   const count = source.uint32();
   let index = source.uint64();
   const lastIndex = index + count - 1;
-  // A compacted entry is passed over by its length, without an object for it.
+  // Skip compacted entries by their length, without allocating objects.
   for (; index <= compactedIndex && index < lastIndex; index += 1) source.skip(source.uint32());
   const rest = source.bytes.subarray(source.at);
   const kept = new Cursor(index <= compactedIndex ? rest : rest.slice());

@@ -1,14 +1,14 @@
 /**
- * Two write-ahead files that are used alternately and form one sequence of records.
+ * Two WAL files that are used alternately and form one sequence of records.
  *
- *     file 0: [ 17 18 19 20 21 ]  full     -> becomes free once LMDB has durably taken everything before sequence 22
+ *     file 0: [ 17 18 19 20 21 ]  full     -> becomes free once LMDB durably has everything before sequence 22
  *     file 1: [ 22 23 24 .     ]  current
  *
  * When the current file is full, appends continue in the other one if that is free. Otherwise the caller first moves
- * records to LMDB; a file is never reused before that. Sequences increase during the whole life of the log, generations
- * count the uses of files. `taken`, which LMDB stores, is the first sequence that LMDB does not have.
+ * records to LMDB; a file is never reused before that. Sequences increase during the lifetime of the log, generations
+ * count the uses of files. `flushed`, which LMDB stores, is the first sequence that LMDB does not have.
  *
- * Invariants, checked at open: the records from `taken` on have no gaps across both files, and the older file reaches
+ * Invariants, checked at open: the records from `flushed` on have no gaps across both files, and the older file reaches
  * up to the newer one's first sequence. Anything else means that acknowledged records are damaged, and is reported.
  */
 import { join } from 'node:path';
@@ -35,7 +35,7 @@ const NO_RECORDS = -1;
 /** Files begin small: a cluster that writes little neither waits for more zeros nor keeps them on disk. */
 const FILE_BYTES_INITIAL = 256 << 10;
 const GROW_BYTES = 1 << 20;
-/** From this part of the current file on, the other one is made longer while it is free. */
+/** Once the current file is filled to this ratio, the other one is extended while it is free. */
 const GROW_FROM_RATIO = 0.25;
 
 export interface WriteAheadLogOptions {
@@ -47,7 +47,7 @@ export interface WriteAheadLogOptions {
   readonly wrote?: WalObserver | undefined;
 }
 
-/** Creates both files and replaces what a former attempt has left. Durable on return. */
+/** Creates both files and replaces the leftovers of a previous attempt. Durable on return. */
 export function createWriteAheadLog(options: WriteAheadLogOptions): void {
   const { files, directory, stamp, fileBytesMax } = options;
   const fileBytes = Math.min(FILE_BYTES_INITIAL, fileBytesMax);
@@ -82,60 +82,60 @@ export interface Recovered {
 }
 
 /**
- * Reads both files. `taken` is the first sequence that LMDB does not have. Throws StorageError `corrupt` if
+ * Reads both files. `flushed` is the first sequence that LMDB does not have. Throws StorageError `corrupt` if
  * acknowledged records are damaged or missing, and `inconsistent` if a file is missing.
  */
-export function recoverWriteAheadLog(options: WriteAheadLogOptions, taken: number): Recovered {
+export function recoverWriteAheadLog(options: WriteAheadLogOptions, flushed: number): Recovered {
   const contents = NAMES.map(name => readWalFile(options.files, join(options.directory, name), options.stamp));
   const newest = contents[0]!.header.generation > contents[1]!.header.generation ? 0 : 1;
   const inOrder = [contents[1 - newest]!, contents[newest]!];
-  const records = inOrder.flatMap(content => content.records).filter(record => record.sequence >= taken);
-  let next = taken;
+  const records = inOrder.flatMap(content => content.records).filter(record => record.sequence >= flushed);
+  let next = flushed;
   for (const record of records) {
-    if (record.sequence !== next) throw missing(options.directory, next, record.sequence);
+    if (record.sequence !== next) throw missingRecordError(options.directory, next, record.sequence);
     next += 1;
   }
   const { firstSequence, generation } = contents[newest]!.header;
-  if (firstSequence > next) throw missing(options.directory, next, firstSequence);
+  if (firstSequence > next) throw missingRecordError(options.directory, next, firstSequence);
   const files = contents.map(content => ({
     fileBytes: content.capacityBytes,
     lastSequence: content.records[content.records.length - 1]?.sequence ?? NO_RECORDS,
   }));
-  const isUncertain = mayHaveLostRecords(contents[newest]!, taken, options.fileBytesMax);
+  const isUncertain = mayHaveLostRecords(contents[newest]!, flushed, options.fileBytesMax);
   const uncertainFile = isUncertain ? join(options.directory, NAMES[newest]) : undefined;
   return { records, nextSequence: next, generation, newest, last: contents[newest]!.last, uncertainFile, files };
 }
 
-function mayHaveLostRecords(newest: WalContent, taken: number, fileBytesMax: number): boolean {
+function mayHaveLostRecords(newest: WalContent, flushed: number, fileBytesMax: number): boolean {
   const { header, records, tail, capacityBytes } = newest;
-  const lacksTakenRecords = header.firstSequence + records.length < taken;
-  if (tail === 'unwritten') return lacksTakenRecords;
+  const lacksFlushedRecords = header.firstSequence + records.length < flushed;
+  if (tail === 'unwritten') return lacksFlushedRecords;
   if (tail === 'unreadable') return true;
-  // shrink() cuts off records that LMDB has taken.
-  if (lacksTakenRecords) return capacityBytes !== FILE_BYTES_INITIAL;
+  // shrink() cuts off records that LMDB already has.
+  if (lacksFlushedRecords) return capacityBytes !== FILE_BYTES_INITIAL;
   return tail === 'cut' || capacityBytes < Math.min(FILE_BYTES_INITIAL, fileBytesMax);
 }
 
 export class WriteAheadLog {
   readonly #wals: readonly WalFile[];
   readonly #fileBytesMax: number;
-  /** The size of the last record for which neither file had room. */
-  #refusedBytes = 0;
+  /** Size of the last record that fit in neither file. */
+  #rejectedBytes = 0;
   /** The highest sequence in each file, or NO_RECORDS. */
   readonly #lastSequences: number[];
   #current: number;
   #generation: number;
   #nextSequence: number;
-  #taken: number;
+  #flushed: number;
 
   /**
-   * `taken` as for recoverWriteAheadLog(). start() must be called before the first append, when LMDB has taken the
-   * records of the older file.
+   * For `flushed`, see recoverWriteAheadLog(). start() must be called before the first append, once the records of the
+   * older file are in LMDB.
    */
-  constructor(options: WriteAheadLogOptions, recovered: Recovered, taken: number) {
+  constructor(options: WriteAheadLogOptions, recovered: Recovered, flushed: number) {
     this.#generation = recovered.generation;
     this.#nextSequence = recovered.nextSequence;
-    this.#taken = taken;
+    this.#flushed = flushed;
     this.#fileBytesMax = options.fileBytesMax;
     this.#wals = NAMES.map((name, at) => {
       const file = join(options.directory, name);
@@ -146,19 +146,19 @@ export class WriteAheadLog {
   }
 
   /**
-   * Makes sure that the recovered records are on disk. The last one may only be in the page cache, and after a failed sync
-   * another sync would succeed without it, so it is written again. Throws the error of the disk.
+   * Makes sure that the recovered records are on disk. The last one may only be in the page cache, and after a failed
+   * sync another sync would succeed without it, so it is written again. Throws the error of the disk.
    */
-  secure({ records, newest, last }: Recovered): void {
+  rewriteLastRecord({ records, newest, last }: Recovered): void {
     if (records.length > 0 && last.bytes.length > 0) this.#wals[newest]!.rewrite(last);
   }
 
   /**
-   * Starts a new use of the older file, which must be free. The newer one is only reused after LMDB has taken it, so
-   * that a torn record at its end stays in place. Throws the error of the disk.
+   * Starts a new use of the older file, which must be free. The newer one is reused only after its records are in LMDB,
+   * so that a torn record at its end stays in place. Throws on a disk error.
    */
   start(): void {
-    assert(!this.waitsForMove, 'write-ahead file begun anew before LMDB has taken its records');
+    assert(!this.waitsForMove, 'WAL file restarted before its records were moved to LMDB');
     this.#begin(1 - this.#current);
   }
 
@@ -170,61 +170,61 @@ export class WriteAheadLog {
    * Whether the other file waits for LMDB. The caller should then move records before the current file is full, too.
    */
   get waitsForMove(): boolean {
-    return this.#lastSequences[1 - this.#current]! >= this.#taken;
+    return this.#lastSequences[1 - this.#current]! >= this.#flushed;
   }
 
   /** The used share of the current file, from 0 to 1. */
   get fillRatio(): number {
     const wal = this.#wals[this.#current]!;
-    return 1 - wal.roomBytes / (wal.capacityBytes - WAL_RECORDS_START);
+    return 1 - wal.freeBytes / (wal.capacityBytes - WAL_RECORDS_START);
   }
 
   /**
-   * Whether the current file, or the other one, has room for a payload of this size. If not, the other one will grow
-   * until it has.
+   * Whether a payload of this size fits in the current file or in the other one. If not, the other one will grow until
+   * it does.
    */
   fits(payloadBytes: number): boolean {
     const needed = walRecordBytes(payloadBytes);
-    if (needed <= this.#wals[this.#current]!.roomBytes || needed <= this.#otherRoomBytes) return true;
-    this.#refusedBytes = needed;
+    if (needed <= this.#wals[this.#current]!.freeBytes || needed <= this.#otherCapacityBytes) return true;
+    this.#rejectedBytes = needed;
     return false;
   }
 
-  /** The largest payload that can be written before LMDB takes any record. */
+  /** The largest payload that can be written before any record is moved to LMDB. */
   get payloadBytesMax(): number {
-    const room = this.#wals[this.#current]!.roomBytes;
-    const bytes = this.waitsForMove ? room : Math.max(room, this.#otherRoomBytes);
+    const space = this.#wals[this.#current]!.freeBytes;
+    const bytes = this.waitsForMove ? space : Math.max(space, this.#otherCapacityBytes);
     return Math.max(0, bytes - WAL_RECORD_HEADER_BYTES);
   }
 
-  /** Whether the current file has room for a payload of this size. */
-  hasRoomFor(payloadBytes: number): boolean {
-    return walRecordBytes(payloadBytes) <= this.#wals[this.#current]!.roomBytes;
+  /** Whether a payload of this size fits in the current file. */
+  hasSpaceFor(payloadBytes: number): boolean {
+    return walRecordBytes(payloadBytes) <= this.#wals[this.#current]!.freeBytes;
   }
 
-  /** Whether LMDB must take the other file's records before a payload of this size can be written. */
+  /** Whether the other file's records must be moved to LMDB before a payload of this size can be written. */
   mustMoveFirst(payloadBytes: number): boolean {
-    return this.waitsForMove && !this.hasRoomFor(payloadBytes);
+    return this.waitsForMove && !this.hasSpaceFor(payloadBytes);
   }
 
   /**
-   * Extends the other file if the current one is filling up, or if neither had room for a record. Returns whether it
-   * did. Throws like append().
+   * Extends the other file if the current one is filling up, or if a record fit in neither. Returns whether it did.
+   * Throws like append().
    */
   growIfDue(): boolean {
     const other = this.#wals[1 - this.#current]!;
     const missing = this.#fileBytesMax - other.capacityBytes;
-    const isDue = this.fillRatio >= GROW_FROM_RATIO || this.#otherRoomBytes < this.#refusedBytes;
+    const isDue = this.fillRatio >= GROW_FROM_RATIO || this.#otherCapacityBytes < this.#rejectedBytes;
     if (missing <= 0 || !isDue) return false;
     other.grow(Math.min(GROW_BYTES, missing));
     return true;
   }
 
-  /** Writes one record, which is durable on return, and returns its sequence. An error of the disk is final. */
+  /** Writes one record, which is durable on return, and returns its sequence. A disk error is fatal. */
   append(scratch: Scratch, type: number): number {
     const payloadBytes = scratch.length - WAL_RECORD_HEADER_BYTES;
-    if (!this.hasRoomFor(payloadBytes)) {
-      assert(!this.waitsForMove, 'write-ahead file reused before LMDB has taken its records');
+    if (!this.hasSpaceFor(payloadBytes)) {
+      assert(!this.waitsForMove, 'WAL file reused before its records were moved to LMDB');
       this.#begin(1 - this.#current);
     }
     const sequence = this.#nextSequence;
@@ -234,22 +234,22 @@ export class WriteAheadLog {
     return sequence;
   }
 
-  /** LMDB durably has everything before `sequence`. */
-  setTaken(sequence: number): void {
-    assert(sequence >= this.#taken && sequence <= this.#nextSequence, 'taken sequence out of order', {
+  /** Records that LMDB durably has everything before `sequence`. */
+  setFlushed(sequence: number): void {
+    assert(sequence >= this.#flushed && sequence <= this.#nextSequence, 'flushed sequence out of order', {
       sequence,
-      taken: this.#taken,
+      flushed: this.#flushed,
       next: this.#nextSequence,
     });
-    this.#taken = sequence;
+    this.#flushed = sequence;
   }
 
   /**
-   * Gives both files their first size again, if LMDB has taken all records. A record that is cut is dropped at the next
-   * open. Returns whether a file was longer. Throws the error of the disk.
+   * Truncates both files to their initial size, if all records are in LMDB. A truncated record is dropped at the next
+   * open. Returns whether a file was longer. Throws on a disk error.
    */
   shrink(): boolean {
-    if (this.#taken < this.#nextSequence) return false;
+    if (this.#flushed < this.#nextSequence) return false;
     const long = this.#wals.filter(wal => wal.capacityBytes > FILE_BYTES_INITIAL);
     for (const wal of long) wal.shrink(FILE_BYTES_INITIAL);
     return long.length > 0;
@@ -259,7 +259,7 @@ export class WriteAheadLog {
     for (const wal of this.#wals) wal.close();
   }
 
-  get #otherRoomBytes(): number {
+  get #otherCapacityBytes(): number {
     return this.#wals[1 - this.#current]!.capacityBytes - WAL_RECORDS_START;
   }
 
@@ -275,7 +275,7 @@ function newSeed(): number {
   return (Math.random() * 2 ** 32) >>> 0;
 }
 
-function missing(directory: string, expected: number, found: number): StorageError {
+function missingRecordError(directory: string, expected: number, found: number): StorageError {
   return new StorageError(
     StorageErrorKind.Corrupt,
     `the log files ${join(directory, 'wal-*')} are damaged: record ${expected} is missing, the next one is ${found}`,

@@ -13,7 +13,9 @@ export class StorageMaintenance {
     this.#host = host;
   }
 
-  /** Does the work that is due. The log is not compacted while a snapshot is sent, because its receiver needs the rest. */
+  /**
+   * Does the work that is due. The log is not compacted while a snapshot is sent, because its receiver needs the rest.
+   */
   run(nowMs: number, isSendingSnapshot: boolean): void {
     const { log, state, boot } = this.#open;
     const { store } = state;
@@ -32,10 +34,10 @@ export class StorageMaintenance {
    */
   #compactLargeEntries(): void {
     const { log, raft, state } = this.#open;
-    const { heavyIndex } = log;
-    if (heavyIndex === undefined) return;
+    const { largeEntriesIndex } = log;
+    if (largeEntriesIndex === undefined) return;
     const matches = raft.isLeader ? raft.status.progress.map(({ match }) => match) : [];
-    const index = Math.min(heavyIndex, state.store.durableAppliedIndex, ...matches);
+    const index = Math.min(largeEntriesIndex, state.store.durableAppliedIndex, ...matches);
     if (index >= log.firstIndex()) log.compact(index);
   }
 

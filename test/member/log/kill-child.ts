@@ -1,8 +1,7 @@
 /**
- * One life of a member's storage, for random-kills.test.ts: opens log and state in the directory given as argument,
- * checks that everything is as its deterministic content says, replays, reports `open <last index>`, then appends until
- * it is killed, reporting each index once append() has returned. Small files and limits, so that moves, reuse and
- * compaction happen. The state is written anew now and then.
+ * Child process of random-kills.test.ts. Opens the log and state in the given directory, verifies their deterministic
+ * content, replays, prints `open <last index>`, and then appends until it is killed, printing each index after append()
+ * returns. Small files and limits force moves, file reuse and compaction. The state is defragmented occasionally.
  */
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs';
@@ -42,7 +41,7 @@ for (let nowMs = 0; ; nowMs += 20) {
   defragment();
 }
 
-/** Now and then a beginning; then a slice, or the switch to the new state: as the member does it. */
+/** Occasionally starts a defragmentation, then runs one slice per call and switches over, as the member does. */
 function defragment(): void {
   const generation = log.stateGeneration + 1;
   if (defragmenter === undefined) {
@@ -60,10 +59,10 @@ function defragment(): void {
   store.commit();
   const environment = defragmenter.finish();
   defragmenter = undefined;
-  const former = stateDirectory(directory, log.stateGeneration);
+  const previous = stateDirectory(directory, log.stateGeneration);
   log.switchState(generation);
   void store.adopt(environment).close();
-  fs.rmSync(former, { recursive: true });
+  fs.rmSync(previous, { recursive: true });
 }
 
 function contentAt(index: number) {

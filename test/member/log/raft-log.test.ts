@@ -32,14 +32,14 @@ function fails(kind: StorageErrorKind, text?: RegExp): (error: unknown) => boole
     error instanceof StorageError && error.kind === kind && (text === undefined || text.test(error.message));
 }
 
-/** Moves everything to LMDB, as a quiet second would. */
+/** Moves everything to LMDB, as happens after an idle second. */
 function moveAll(log: RaftLog, nowMs = 1_000_000): void {
   log.flushIfDue(nowMs);
   for (let later = nowMs + 5000; log.flushIfDue(later); later += 5000);
 }
 
 describe('raft log', () => {
-  test('a new log is empty and says so', async context => {
+  test('a new log is empty and not bootstrapped', async context => {
     const directory = await temporaryDirectory(context);
     assert.equal(inspectStamp(nodeFiles, directory), undefined);
     const log = openLog(directory);
@@ -54,14 +54,14 @@ describe('raft log', () => {
     await log.close();
   });
 
-  test('a sync fails, then the power goes during the next start: the record is there whole or not at all', () => {
-    const former = entries(1, 4, 1);
-    const replaced = [...former.slice(0, 2), ...entries(3, 6, 2)];
+  test('a record stays atomic after a failed sync and a power cut during the next start', () => {
+    const previous = entries(1, 4, 1);
+    const replaced = [...previous.slice(0, 2), ...entries(3, 6, 2)];
     for (let calls = 0; calls < 16; calls += 1) {
       const disk = new SimulatedDisk(new Prng(calls));
       const open = () => openLog('/m1', { disk, moveEntriesMax: 1 });
       const first = open();
-      first.append(former, hardState(1, 0), true);
+      first.append(previous, hardState(1, 0), true);
       first.append([], hardState(2, 0), true);
       disk.failAfter(1);
       assert.throws(() => first.append(replaced.slice(2), hardState(2, 4), true), /EIO/);
@@ -74,11 +74,11 @@ describe('raft log', () => {
       disk.cutPower();
       const log = open();
       const { commit } = log.initialState().hardState;
-      assert.deepEqual(contentOf(log), described(commit === 4 ? replaced : former), `after ${calls} calls`);
+      assert.deepEqual(contentOf(log), described(commit === 4 ? replaced : previous), `after ${calls} calls`);
     }
   });
 
-  test('a creation that an older version did not finish begins anew in the format of now', async context => {
+  test('a directory that an older version left unfinished is recreated in the current format', async context => {
     const directory = await temporaryDirectory(context);
     await openLog(directory).abandon();
     await fs.rm(path.join(directory, STAMP_FILE));
@@ -92,7 +92,7 @@ describe('raft log', () => {
     await again.close();
   });
 
-  test('bootstrap, appends and a replaced suffix are there after a crash, from records alone', async context => {
+  test('bootstrap, appends and a replaced suffix are recovered from WAL records after a crash', async context => {
     const directory = await temporaryDirectory(context);
     const log = openLog(directory);
     log.bootstrap(entries(1, 3, 1), hardState(1, 3), CONF_STATE);
@@ -111,7 +111,7 @@ describe('raft log', () => {
     await again.close();
   });
 
-  test('a commit index alone is not written, and travels with the next write', async context => {
+  test('a change of only the commit index is deferred to the next write', async context => {
     const directory = await temporaryDirectory(context);
     const log = openLog(directory);
     log.append(entries(1, 5, 1), hardState(1, 0), true);
@@ -148,7 +148,7 @@ describe('raft log', () => {
     await log.close();
   });
 
-  test('compaction moves the first index and survives a close; LMDB gets rid of the garbage', async context => {
+  test('compaction moves the first index and survives a close; the garbage is removed from LMDB', async context => {
     const directory = await temporaryDirectory(context);
     let log = openLog(directory);
     log.append(entries(1, 3000, 1, 10), hardState(1, 2500), true);
@@ -188,36 +188,36 @@ describe('raft log', () => {
     await log.close();
   });
 
-  test('large entries can be forgotten before they are due in LMDB; 8 MiB of them stay for followers', async context => {
+  test('large entries can be compacted before they reach LMDB, and 8 MiB of them stay for followers', async context => {
     const bytes = 100_000;
     const log = openLog(await temporaryDirectory(context), { walFileBytes: 16 << 20 });
     let last = 0;
-    let forgotten = 0;
+    let compactions = 0;
     while (last < 600) {
       log.append(entries(last + 1, last + 4, 1, bytes), hardState(1, last), true);
       last += 4;
       log.append([], hardState(1, last), false);
-      const { heavyIndex } = log;
-      if (heavyIndex !== undefined) {
-        forgotten += 1;
-        log.compact(heavyIndex);
-        assert.ok((last - heavyIndex) * bytes > 7.9 * 2 ** 20, 'what followers may ask for stays');
+      const { largeEntriesIndex } = log;
+      if (largeEntriesIndex !== undefined) {
+        compactions += 1;
+        log.compact(largeEntriesIndex);
+        assert.ok((last - largeEntriesIndex) * bytes > 7.9 * 2 ** 20, 'the tail is retained for followers');
       }
       log.flushIfDue(0);
     }
-    assert.ok(forgotten > 0);
+    assert.ok(compactions > 0);
     assert.ok(log.sizeBytes() < 16 << 20, `${log.sizeBytes()} bytes of 60 MB are in LMDB`);
     await log.close();
     const small = openLog(await temporaryDirectory(context));
     for (let index = 1; index < 4_000; index += 100) {
       small.append(entries(index, index + 99, 1, 200), hardState(1, index - 1), true);
-      assert.equal(small.heavyIndex, undefined);
+      assert.equal(small.largeEntriesIndex, undefined);
       small.flushIfDue(0);
     }
     await small.close();
   });
 
-  test('a compaction that an append carried holds after a crash', async context => {
+  test('a compaction that was written with an append survives a crash', async context => {
     const directory = await temporaryDirectory(context);
     let log = openLog(directory);
     log.append(entries(1, 100, 1), hardState(1, 0), true);
@@ -236,7 +236,7 @@ describe('raft log', () => {
     await log.close();
   });
 
-  test('write-ahead files grow under load, and the log reads the same after a crash', async context => {
+  test('WAL files grow under load, and the log reads the same after a crash', async context => {
     const directory = await temporaryDirectory(context);
     const log = openLog(directory, { walFileBytes: 4 << 20 });
     const sizes = () =>
@@ -253,14 +253,14 @@ describe('raft log', () => {
     }
     log.append(entries(last + 1, last + 50, 1, 2000), undefined, true);
     const expected = contentOf(log);
-    assert.ok(log.sizeBytes() < 1 << 20, 'what is compacted in time never reaches LMDB');
+    assert.ok(log.sizeBytes() < 1 << 20, 'entries that are compacted in time never reach LMDB');
     await log.abandon();
     const again = openLog(directory);
     assert.deepEqual(contentOf(again).slice(-expected.length), expected);
     await again.close();
   });
 
-  test('a close gives back what the write-ahead files have grown by, and a power cut in it loses nothing', async () => {
+  test('close shrinks the WAL files, and a power cut during it loses nothing', async () => {
     for (let calls = 0, isCut = true; isCut; calls += 1) {
       const { disk, open, sizes, log } = grownLog(calls);
       assert.deepEqual(sizes(), [1 << 20, 1 << 20]);
@@ -277,7 +277,7 @@ describe('raft log', () => {
     }
   });
 
-  test('a long rest gives that room back too, and the log goes on through any power cut', () => {
+  test('a long idle period shrinks the WAL files, and a power cut during it loses nothing', () => {
     for (let calls = 0, isCut = true; isCut; calls += 1) {
       const { disk, open, sizes, log } = grownLog(calls);
       while (log.flushIfDue(29_999));
@@ -299,7 +299,7 @@ describe('raft log', () => {
     }
   });
 
-  test('an append larger than a write-ahead file goes to LMDB in one piece', async context => {
+  test('an append larger than a WAL file is written to LMDB in one transaction', async context => {
     const directory = await temporaryDirectory(context);
     const log = openLog(directory, { walFileBytes: 64 << 10 });
     log.append(entries(1, 4, 1, 100), hardState(1, 0), true);
@@ -333,7 +333,7 @@ describe('raft log', () => {
     moveAll(log);
     log.append([entry(31, 4, 100_000)], hardState(4, 30), true);
     moveAll(log);
-    assert.equal(log.entries(31, 32, 1).length, 1, 'what is not committed is about to be sent and applied');
+    assert.equal(log.entries(31, 32, 1).length, 1, 'uncommitted entries stay cached');
     const termsOf = () => [1, 14, 15, 30, 31].map(index => log.term(index));
     assert.deepEqual(termsOf(), [1, 1, 2, 2, 4]);
     log.append([], hardState(4, 31), false);
@@ -344,7 +344,7 @@ describe('raft log', () => {
     assert.equal(log.entries(31, 33, 1000, 0).length, 0);
     assert.equal(readSince(0), 2);
     await log.close();
-    // A log that is opened knows no terms: each is read once, and one between two of a term not at all.
+    // A reopened log knows no terms. Each is read once, except between two known entries of the same term.
     log = openLog(directory, { cacheBytesMax: 0 });
     const opened = reading.callCount();
     for (let vote = 0; vote < 3; vote += 1) assert.deepEqual([log.term(31), log.term(15), log.term(30)], [4, 2, 2]);
@@ -353,7 +353,7 @@ describe('raft log', () => {
     await log.close();
   });
 
-  test('holes, and replacing what was committed, are broken laws', async context => {
+  test('append asserts that it leaves no gap and replaces no committed entry', async context => {
     const log = openLog(await temporaryDirectory(context));
     log.append(entries(1, 10, 1), hardState(1, 5), true);
     assert.throws(() => log.append(entries(12, 13, 1), undefined, true), AssertionError);
@@ -362,7 +362,7 @@ describe('raft log', () => {
     await log.close();
   });
 
-  test('configurations are durable and chosen by what the state has applied', async context => {
+  test('configurations are durable and chosen by the applied index', async context => {
     const directory = await temporaryDirectory(context);
     let log = openLog(directory);
     log.bootstrap(entries(1, 1, 1), hardState(1, 1), CONF_STATE);
@@ -385,7 +385,7 @@ describe('raft log', () => {
     await log.close();
   });
 
-  test('reconcile raises the commit index and refuses a state that is not of this log', async context => {
+  test('reconcile raises the commit index and rejects a state that does not match the log', async context => {
     const log = openLog(await temporaryDirectory(context));
     log.append(entries(1, 10, 2), hardState(2, 3), true);
     log.reconcile(7, 2);
@@ -397,7 +397,7 @@ describe('raft log', () => {
     await log.close();
   });
 
-  test('a snapshot empties the log and names the new state at once', async context => {
+  test('installSnapshot atomically empties the log and switches to the new state', async context => {
     const directory = await temporaryDirectory(context);
     let log = openLog(directory);
     log.append(entries(1, 2000, 1, 20), hardState(1, 100), true);
@@ -421,7 +421,7 @@ describe('raft log', () => {
     await log.close();
   });
 
-  test('directories of another cluster, another member or another time are refused by name', async context => {
+  test('a directory of another cluster, member or format is rejected with a specific error', async context => {
     const directory = await temporaryDirectory(context);
     const log = openLog(directory);
     log.append(entries(1, 3, 1), hardState(1, 0), true);
@@ -436,7 +436,7 @@ describe('raft log', () => {
     assert.deepEqual(inspectStamp(nodeFiles, directory), STAMP);
   });
 
-  test('a directory that lost its log or a write-ahead file is refused', async context => {
+  test('a directory without its log or one of its WAL files is rejected', async context => {
     const directory = await temporaryDirectory(context);
     const log = openLog(directory);
     log.append(entries(1, 3, 1), hardState(1, 0), true);
@@ -463,7 +463,7 @@ describe('raft log', () => {
     await damaged.close();
   });
 
-  test('after a failed write the log refuses every further one', async context => {
+  test('after a failed write the log rejects all further writes', async context => {
     const directory = await temporaryDirectory(context);
     let failing = false;
     const disk = watchedDisk(lmdbDisk, what => {
@@ -483,19 +483,19 @@ describe('raft log', () => {
     assert.throws(() => log.append([], hardState(2, 0), true), fails('unusable', /closed/));
   });
 
-  test('without room entries are refused before an append would fail; votes and new leaders go on', async context => {
+  test('a full log rejects entries before an append would fail, but accepts elections', async context => {
     const directory = await temporaryDirectory(context);
-    // The map is full as a disk would be.
+    // A full map behaves like a full disk.
     const full = openLog(directory, { mapSizeBytes: (4 << 20) + (200 << 10) });
     let last = 0;
-    let taken = 5;
-    for (let turn = 1; taken === 5; turn += 1) {
+    let accepted = 5;
+    for (let turn = 1; accepted === 5; turn += 1) {
       const next = entries(last + 1, last + 5, 1, 1_000);
-      taken = full.countAppendable([], next);
-      if (taken > 0) full.append(next.slice(0, taken), hardState(1, last), true);
-      last += taken;
+      accepted = full.countAppendable([], next);
+      if (accepted > 0) full.append(next.slice(0, accepted), hardState(1, last), true);
+      last += accepted;
       full.flushIfDue(turn * 200);
-      assert.ok(turn < 400, 'two files of 256 KiB are full at some time');
+      assert.ok(turn < 400, 'two files of 256 KiB must fill up');
     }
     assert.equal(full.countAppendable([], entries(last + 1, last + 5, 1, 1_000)), 0);
     for (let term = 2; term < 100; term += 1) {
@@ -504,7 +504,7 @@ describe('raft log', () => {
       full.append(elected, hardState(term, last), true);
       last += 1;
     }
-    assert.equal(full.isPressed, true, 'clients are refused');
+    assert.equal(full.isBackedUp, true, 'client writes are rejected');
     const expected = contentOf(full);
     await full.abandon();
     const log = openLog(directory);
@@ -515,7 +515,7 @@ describe('raft log', () => {
     await log.close();
   });
 
-  test('what a failed sync left in the page cache is written anew before anything follows it', async context => {
+  test('a record that a failed sync left in the page cache is rewritten before the next record', async context => {
     const directory = await temporaryDirectory(context);
     const files = new SimulatedFiles();
     const disk = { ...lmdbDisk, files };
@@ -538,7 +538,7 @@ describe('raft log', () => {
   });
 });
 
-/** A log on a disk in memory, whose 18 entries have made both write-ahead files grow. */
+/** Creates a log on an in-memory disk, with 18 entries that have made both WAL files grow. */
 function grownLog(seed: number) {
   const disk = new SimulatedDisk(new Prng(seed));
   const open = () => openLog('/m1', { disk, walFileBytes: 1 << 20 });

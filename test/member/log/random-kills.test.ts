@@ -8,20 +8,20 @@ import { Prng } from '../../../src/base/prng.js';
 import { fewOrMany } from '../../support/seeds.js';
 import { temporaryDirectory } from './support.js';
 
-const LIVES = fewOrMany(4, 20);
+const RUNS = fewOrMany(4, 20);
 const CHILD = fileURLToPath(new URL('kill-child.js', import.meta.url));
 
-test('what was acknowledged survives kill -9, life after life', async context => {
+test('acknowledged entries survive repeated kill -9', async context => {
   const directory = await temporaryDirectory(context);
   const prng = new Prng(11);
   let acknowledged = 0;
-  for (let life = 0; life < LIVES; life += 1) {
+  for (let run = 0; run < RUNS; run += 1) {
     const child = spawn(process.execPath, [CHILD, directory], { stdio: ['ignore', 'pipe', 'pipe'] });
     context.after(() => child.kill('SIGKILL'));
     const exited = once(child, 'exit');
-    let complaint = '';
+    let stderr = '';
     child.stderr.setEncoding('utf8').on('data', text => {
-      complaint += text;
+      stderr += text;
     });
     let reportsLeft = 1 + prng.nextBelow(200);
     let opened = false;
@@ -29,7 +29,7 @@ test('what was acknowledged survives kill -9, life after life', async context =>
       const index = Number(line.replace('open ', ''));
       if (!opened) {
         assert.ok(line.startsWith('open '), line);
-        assert.ok(index >= acknowledged, `life ${life}: the log ends at ${index}, ${acknowledged} was acknowledged`);
+        assert.ok(index >= acknowledged, `run ${run}: the log ends at ${index}, ${acknowledged} was acknowledged`);
         opened = true;
       }
       acknowledged = index;
@@ -37,8 +37,8 @@ test('what was acknowledged survives kill -9, life after life', async context =>
       if (reportsLeft === 0) child.kill('SIGKILL');
     }
     await exited;
-    assert.ok(opened, `life ${life} did not open: ${complaint}`);
-    assert.equal(child.signalCode, 'SIGKILL', complaint);
+    assert.ok(opened, `run ${run} did not open: ${stderr}`);
+    assert.equal(child.signalCode, 'SIGKILL', stderr);
   }
-  assert.ok(acknowledged > LIVES * 50, 'the lives were too short to mean something');
+  assert.ok(acknowledged > RUNS * 50, 'the runs were too short to be meaningful');
 });

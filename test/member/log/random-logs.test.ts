@@ -1,8 +1,8 @@
 /**
- * The log against a model of it, with power cuts. The write-ahead files live on a simulated disk that keeps, of what
- * was not synced, any choice of sectors; LMDB commits (unsynced, to be quick) are cut before or after they happen. What
- * append() and its siblings returned from must be there afterwards, exactly; what they threw from may be there whole,
- * or not at all, except that a new term is written ahead of its entries.
+ * Compares the log with a model under power cuts. The WAL files are on a simulated disk that retains an arbitrary
+ * subset of the unsynced sectors. LMDB commits (unsynced, for speed) are cut before or after they happen. A write that
+ * returned must be present afterwards, exactly. A write that threw must be either complete or absent, except that a new
+ * term is written before its entries.
  */
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs/promises';
@@ -20,13 +20,13 @@ import { confStateOf, entries, STAMP, temporaryDirectory } from './support.js';
 
 const STEPS = 200;
 
-/** What must be there. Immutable: a step that was cut leaves a choice of two. */
+/** The expected state. Immutable, because after an interrupted step either of two models is valid. */
 interface Model {
   readonly compacted: number;
   readonly compactedTerm: number;
   readonly entries: readonly Entry[];
   readonly hardState: HardState;
-  /** The configuration, and the entry that brought it. */
+  /** The configuration, and the entry that created it. */
   readonly voters: bigint;
   readonly votersIndex: number;
   readonly generation: number;
@@ -34,7 +34,7 @@ interface Model {
 
 class PowerCut extends Error {}
 
-test('whatever returned is there after a power cut', async context => {
+test('every completed log write survives a power cut', async context => {
   for (const seed of seeds(3, 12)) {
     const directory = path.join(await temporaryDirectory(context), `seed-${seed}`);
     await fs.mkdir(directory);
@@ -149,7 +149,7 @@ function nextModel(model: Model, prng: Prng): Model {
   }
 }
 
-/** Does to the log what leads from `before` to `after`, and some housekeeping. */
+/** Applies the change from `before` to `after` to the log, and runs some maintenance. */
 function perform(log: RaftLog, before: Model, after: Model, prng: Prng): void {
   if (after.generation !== before.generation) {
     const metadata = { index: after.compacted, term: after.compactedTerm, confState: confStateOf(after.voters) };
@@ -160,14 +160,14 @@ function perform(log: RaftLog, before: Model, after: Model, prng: Prng): void {
     log.setConfState(confStateOf(after.voters), before.hardState.commit);
   } else if (after !== before) {
     const common = after.entries.findIndex((entry, at) => entry !== before.entries[at]);
-    log.append(common < 0 ? [] : after.entries.slice(common).map(oftenSummed), after.hardState, true);
+    log.append(common < 0 ? [] : after.entries.slice(common).map(addChecksum), after.hardState, true);
   }
   const nowMs = prng.nextBelow(3) === 0 ? prng.nextBelow(100_000_000) : 0;
   log.flushIfDue(nowMs);
 }
 
-/** Entries with a checksum take another way into a record. */
-function oftenSummed(entry: Entry): Entry {
+/** Adds a checksum to most entries, because checksummed entries take a different write path. */
+function addChecksum(entry: Entry): Entry {
   return entry.index % 3 === 0 ? entry : { ...entry, checksum: crc32c(entry.data) };
 }
 
@@ -192,7 +192,7 @@ function compare(log: RaftLog, candidates: readonly Model[], seed: number, step:
       found.vote === vote &&
       found.voters === model.voters;
     if (!matches) continue;
-    // Compaction is not durable by itself: after a crash the log may begin earlier.
+    // A compaction alone is not durable, so after a crash the log may begin earlier.
     const from = Math.max(found.compacted, model.compacted);
     assert.ok(candidates.length === 1 || found.compacted <= model.compacted);
     const content = from < found.last ? log.entries(from + 1, found.last + 1, Number.MAX_SAFE_INTEGER) : [];

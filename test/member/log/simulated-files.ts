@@ -1,6 +1,6 @@
 /**
- * A disk in memory that keeps what was synced apart from what was only written, so that a test can cut the power: of
- * every unsynced 512-byte sector either the old or the new content survives, as `survives` decides.
+ * An in-memory disk that tracks synced and unsynced data separately, so that a test can cut the power. For every
+ * unsynced 512-byte sector, `survives` decides whether the old or the new content remains.
  */
 import type { Files } from '../../../src/member/store/files.js';
 
@@ -86,7 +86,7 @@ export class SimulatedFiles implements Files {
     return found;
   }
 
-  /** The power goes. `survives` is asked for every sector that differs from what was synced. */
+  /** Simulates a power cut. `survives` is called for every sector that differs from the synced content. */
   crash(survives: () => boolean): void {
     this.#handles.clear();
     for (const file of this.#files.values()) {
@@ -101,7 +101,7 @@ export class SimulatedFiles implements Files {
     }
   }
 
-  /** Replaces bytes on disk, synced: what a bad sector or a stray write does. */
+  /** Modifies the synced bytes, as a bad sector or a stray write would. */
   damage(file: string, change: (bytes: Uint8Array) => void): void {
     const content = this.content(file);
     change(content.synced);

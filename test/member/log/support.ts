@@ -1,4 +1,4 @@
-/** What the storage tests share: a temporary directory, a stamp, entries. */
+/** Shared helpers of the storage tests: a temporary directory, a stamp, entries. */
 import * as fs from 'node:fs/promises';
 import * as os from 'node:os';
 import * as path from 'node:path';
@@ -11,7 +11,7 @@ import { FORMAT_VERSION, type Stamp } from '../../../src/member/store/stamp.js';
 export const STAMP: Stamp = { clusterId: 0xc1n, memberId: 0xa1n, formatVersion: FORMAT_VERSION };
 export const CONF_STATE: ConfState = confStateOf(0xa1n);
 
-/** A directory that is gone after the test. */
+/** Creates a directory that is removed after the test. */
 export async function temporaryDirectory(context: TestContext): Promise<string> {
   const directory = await fs.mkdtemp(path.join(os.tmpdir(), 'kvorum-storage-'));
   context.after(() => fs.rm(directory, { recursive: true, force: true }));

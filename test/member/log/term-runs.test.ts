@@ -1,14 +1,14 @@
-/** The terms of a log, asked in any order, beside a plain list of them. */
+/** Compares TermRuns with a plain array of terms. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
 import { TermRuns } from '../../../src/member/log/term-runs.js';
 
-test('random appends, replaced suffixes, compactions and readings: what is known is right', () => {
+test('known terms stay correct under random appends, truncations, compactions and reads', () => {
   const prng = new Prng(7);
   for (let run = 0; run < 200; run += 1) {
     const runs = new TermRuns();
-    /** By index, from `first`; those of the log that was opened are unknown at first. */
+    /** Terms by index. The entries present at open are initially unknown to TermRuns. */
     const terms = Array.from({ length: 20 }, (_, index) => 1 + Math.floor(index / 4));
     const known = new Set<number>();
     let first = 0;
@@ -41,13 +41,13 @@ test('random appends, replaced suffixes, compactions and readings: what is known
   }
 });
 
-test('terms never go down', () => {
+test('TermRuns asserts that terms never decrease', () => {
   const runs = new TermRuns();
   runs.learn(5, 2);
   runs.learn(9, 4);
-  assert.throws(() => runs.learn(7, 5), /never go down/);
-  assert.throws(() => runs.learn(10, 3), /never go down/);
-  assert.throws(() => runs.learn(4, 3), /never go down/);
+  assert.throws(() => runs.learn(7, 5), /never decrease/);
+  assert.throws(() => runs.learn(10, 3), /never decrease/);
+  assert.throws(() => runs.learn(4, 3), /never decrease/);
   runs.learn(7, 2);
   assert.deepEqual(
     [4, 5, 6, 7, 8, 9, 10].map(index => runs.at(index)),

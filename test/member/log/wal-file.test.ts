@@ -47,8 +47,8 @@ function sequences(files: SimulatedFiles): number[] {
 
 const corrupt = (error: unknown) => error instanceof StorageError && error.kind === 'corrupt';
 
-describe('write-ahead file', () => {
-  test('gives back records of every length as they were written', () => {
+describe('WAL file', () => {
+  test('reads back records of every length as they were written', () => {
     const { files, wal } = fresh();
     const lengths = [1, 2, 7, 8, 9, 31, 511, 512, 513, 5000];
     lengths.forEach((length, at) => {
@@ -118,7 +118,7 @@ describe('write-ahead file', () => {
     assert.throws(() => sequences(files), corrupt);
   });
 
-  test('records of a former use are never taken, however the reset and the next records tear', () => {
+  test('records of a previous use are never returned, however the reset and later records are torn', () => {
     for (let seed = 0; seed < 200; seed += 1) {
       const { files, wal } = fresh();
       for (let sequence = 10; sequence < 60; sequence += 1) append(wal, sequence, payloadOf(sequence, 300));
@@ -155,16 +155,20 @@ describe('write-ahead file', () => {
     }
   });
 
-  test('refuses the files of another member and of another format by name, not as damage', () => {
+  test('rejects files of another member or format with a specific error, not as corruption', () => {
     const { files } = fresh();
-    const refuses = (stamp: Partial<Stamp>, kind: string, text: RegExp) => {
+    const assertRejects = (stamp: Partial<Stamp>, kind: string, text: RegExp) => {
       const isRight = (error: unknown) =>
         error instanceof StorageError && error.kind === kind && text.test(error.message);
       assert.throws(() => readWalFile(files, FILE, { ...STAMP, ...stamp }), isRight);
     };
-    refuses({ memberId: 5n }, 'otherMember', /wal-0 belongs to member a1, not to member 5/);
-    refuses({ formatVersion: 0 }, 'format', /wal-0 was written in format 1, newer than format 0/);
-    refuses({ formatVersion: 2 }, 'format', /wal-0 was written in format 1 and belongs to a directory in format 2/);
+    assertRejects({ memberId: 5n }, 'otherMember', /wal-0 belongs to member a1, not to member 5/);
+    assertRejects({ formatVersion: 0 }, 'format', /wal-0 was written in format 1, newer than format 0/);
+    assertRejects(
+      { formatVersion: 2 },
+      'format',
+      /wal-0 was written in format 1 and belongs to a directory in format 2/,
+    );
     const bytes = files.read(FILE) as Uint8Array;
     for (const at of [0, 4096]) {
       const copy = new DataView(bytes.buffer, bytes.byteOffset + at, 64);
@@ -172,6 +176,6 @@ describe('write-ahead file', () => {
       copy.setUint32(60, crc32c(bytes.subarray(at, at + 60)), true);
     }
     files.write(files.open(FILE, false), bytes, bytes.length, 0);
-    refuses({}, 'format', /wal-0 has format 7; this version reads format 1/);
+    assertRejects({}, 'format', /wal-0 has format 7; this version reads format 1/);
   });
 });
