@@ -1,5 +1,6 @@
 /**
- * A whole cluster in this thread: real members, their real rings and the host's real ports, on simulated disks, by seed.
+ * A whole cluster in this thread: real members, their real rings and the host's real ports, on simulated disks, by
+ * seed.
  *
  *     earliest of: a member's turn (bell rung, tick or deadline due, and not busy) | the host's drain | a timer
  *     a turn takes virtual time: some of its own, and some for every call of its disk
@@ -11,7 +12,7 @@ import { Prng } from '../base/prng.js';
 import { createLink, KvorumError, MEMBER_DEFAULTS } from '../internal.js';
 import type { MemberLimits } from '../member/open.js';
 import { Member } from '../member/server/member.js';
-import { isShortage, StorageError } from '../member/store/storage-error.js';
+import { isOutOfSpace, StorageError } from '../member/store/storage-error.js';
 import { ClockOffset } from '../transport/clock-offset.js';
 import {
   Cell,
@@ -346,7 +347,7 @@ export class SimulatedCluster {
     const isCut = cause instanceof PowerCut;
     this.tell(`${member.identity.name} ends: ${error.message}`);
     // Not `code`: failed assertions and Node's own TypeErrors have one, too.
-    const isOfDisk = 'syscall' in cause || isShortage(error);
+    const isOfDisk = 'syscall' in cause || isOutOfSpace(error);
     const isRefusal = member.disk.isRotten && error instanceof StorageError;
     if (!isCut && !isOfDisk && !isRefusal) {
       throw new MemberFailure(`${member.identity.name}: ${error.message}`, { cause: error });

@@ -403,7 +403,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   'a rollback keeps the old index image': {
     file: 'store/state-store',
-    from: 'if (this.#image !== undefined && this.#image.revision > main)',
+    from: 'if (this.#indexSnapshot !== undefined && this.#indexSnapshot.revision > main)',
     to: 'if (false)',
     by: [...lostWrite, 'TypeError'],
     plan: { ...repeated('checkpoints'), limits: { indexSnapshotRecordsMin: 1 } },

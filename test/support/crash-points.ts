@@ -17,7 +17,7 @@ class Crash extends Error {}
 
 const FILE_CHANGES = [
   'write',
-  'writePieces',
+  'writeChunks',
   'datasync',
   'rename',
   'syncDirectory',

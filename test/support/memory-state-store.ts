@@ -5,7 +5,7 @@
  */
 import { Prng } from '../../src/base/prng.js';
 import type { RecordVisitor, Revision } from '../../src/member/mvcc/storage.js';
-import { ImageFile, removeOtherImages } from '../../src/member/store/image-file.js';
+import { IndexSnapshotFile, removeOtherIndexSnapshots } from '../../src/member/store/index-snapshot-file.js';
 import { mapSizeFor } from '../../src/member/store/sizes.js';
 import { FORMAT_VERSION } from '../../src/member/store/stamp.js';
 import { StateStore } from '../../src/member/store/state-store.js';
@@ -19,7 +19,7 @@ export class MemoryStateStore extends StateStore {
   /** The size that quota checks see. */
   reportedSizeBytes = 0;
   /** Whether the disk reports free space for client writes. */
-  hasRoom = true;
+  hasSpace = true;
   readonly #disk: SimulatedDisk;
   #lent: Uint8Array = new Uint8Array(0);
 
@@ -47,22 +47,22 @@ export class MemoryStateStore extends StateStore {
   }
 
   /** Like `crash`, but the index snapshot is lost too. */
-  withoutImage(): MemoryStateStore {
+  withoutIndexSnapshot(): MemoryStateStore {
     const store = this.crash();
-    removeOtherImages(store.#disk.files, DIRECTORY, undefined);
+    removeOtherIndexSnapshots(store.#disk.files, DIRECTORY, undefined);
     return store;
   }
 
   /** Writes an index snapshot, which the next commit refers to. */
-  writeImage(revision: number, bytes: Uint8Array): void {
-    removeOtherImages(this.#disk.files, DIRECTORY, this.image);
-    const file = new ImageFile(this.#disk.files, DIRECTORY);
+  writeIndexSnapshot(revision: number, bytes: Uint8Array): void {
+    removeOtherIndexSnapshots(this.#disk.files, DIRECTORY, this.indexSnapshot);
+    const file = new IndexSnapshotFile(this.#disk.files, DIRECTORY);
     file.write(bytes);
-    this.nameImage(file.finish(revision));
+    this.setIndexSnapshot(file.finish(revision));
   }
 
   override admits(): boolean {
-    return this.hasRoom;
+    return this.hasSpace;
   }
 
   override sizeBytes(): number {

@@ -13,9 +13,9 @@ export function watchedDisk(disk: Disk, beforeWrite: BeforeWrite): Disk {
         beforeWrite('files');
         return disk.files.write(handle, bytes, length, position);
       },
-      writePieces: (handle, pieces, position) => {
+      writeChunks: (handle, pieces, position) => {
         beforeWrite('files');
-        return disk.files.writePieces(handle, pieces, position);
+        return disk.files.writeChunks(handle, pieces, position);
       },
     },
     open: options => {

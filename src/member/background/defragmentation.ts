@@ -123,7 +123,7 @@ export class Defragmentation {
     let environment: ReturnType<Defragmenter['finish']>;
     try {
       environment = defragmenter.finish();
-      log.requireRoom();
+      log.requireSpace();
     } catch (error) {
       this.#fail(error);
       return;
@@ -166,8 +166,8 @@ export class Defragmentation {
    */
   #commit(): boolean {
     const { store } = this.#open.state;
-    if (store.commitIfRoom()) return true;
-    this.#fail(new StorageError(StorageErrorKind.NoSpace, store.shortage ?? ''));
+    if (store.tryCommit()) return true;
+    this.#fail(new StorageError(StorageErrorKind.NoSpace, store.noSpaceReason ?? ''));
     return false;
   }
 

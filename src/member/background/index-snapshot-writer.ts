@@ -14,7 +14,7 @@
 import type { HostLink } from '../host-link.js';
 import type { IndexSnapshot } from '../mvcc/index-snapshot.js';
 import type { MemberLimits, OpenMember } from '../open.js';
-import { ImageFile, type ImageName, removeOtherImages } from '../store/image-file.js';
+import { IndexSnapshotFile, type IndexSnapshotRef, removeOtherIndexSnapshots } from '../store/index-snapshot-file.js';
 import { stateDirectory } from '../store/state-directory.js';
 import type { StateStore } from '../store/state-store.js';
 
@@ -38,8 +38,8 @@ const INTERVAL_RECORDS_FACTOR = 10;
 const IDLE_DELAY_MS = 1_000;
 
 interface PendingSnapshot {
-  readonly image: IndexSnapshot;
-  readonly file: ImageFile;
+  readonly indexSnapshot: IndexSnapshot;
+  readonly file: IndexSnapshotFile;
 }
 
 export class IndexSnapshotWriter {
@@ -104,7 +104,7 @@ export class IndexSnapshotWriter {
   take(): IndexSnapshot | undefined {
     const { store, applier } = this.#open.state;
     const isSmall = store.treeEntries() < this.#recordsMin;
-    if (isSmall || store.image !== undefined || applier.mvcc.needsSweep) return undefined;
+    if (isSmall || store.indexSnapshot !== undefined || applier.mvcc.needsSweep) return undefined;
     this.abandon();
     return applier.mvcc.createIndexSnapshot();
   }
@@ -118,7 +118,7 @@ export class IndexSnapshotWriter {
     this.abandon();
     const isRead = applier.mvcc.indexSnapshotRevision > 0;
     if (store !== this.#store && !isRead) this.#logRebuild(store);
-    removeOtherImages(disk.files, directory, isRead ? store.image : undefined);
+    removeOtherIndexSnapshots(disk.files, directory, isRead ? store.indexSnapshot : undefined);
     if (store !== this.#store) this.#records = { committed: 0, begun: applier.mvcc.addedRecords, seen: 0 };
     this.#store = store;
     this.#directory = directory;
@@ -128,13 +128,13 @@ export class IndexSnapshotWriter {
   /** Logs why startup was slow. */
   #logRebuild(store: StateStore): void {
     const fields = { records: store.treeEntries() };
-    if (store.image !== undefined) {
+    if (store.indexSnapshot !== undefined) {
       this.#host.log(
         'warn',
         'rebuilt the key index from all records: the index snapshot is damaged or missing',
         fields,
       );
-      store.nameImage(undefined);
+      store.setIndexSnapshot(undefined);
     } else if (fields.records >= this.#recordsMin) {
       this.#host.log('info', 'rebuilt the key index from all records: there is no index snapshot', fields);
     }
@@ -145,36 +145,36 @@ export class IndexSnapshotWriter {
     const { store, applier } = this.#open.state;
     if (applier.mvcc.needsSweep) return false;
     const records = store.treeEntries();
-    const behind = store.image === undefined ? records : applier.mvcc.addedRecords - this.#records.committed;
+    const behind = store.indexSnapshot === undefined ? records : applier.mvcc.addedRecords - this.#records.committed;
     return behind >= Math.max(this.#recordsMin, records * shareMin);
   }
 
   #begin(): void {
     const { disk, state } = this.#open;
     this.#records.begun = state.applier.mvcc.addedRecords;
-    const image = state.applier.mvcc.createIndexSnapshot();
+    const indexSnapshot = state.applier.mvcc.createIndexSnapshot();
     try {
-      if (disk.hasPlenty(this.#directory, image.bytes)) {
-        this.#pending = { image, file: new ImageFile(disk.files, this.#directory) };
+      if (disk.hasAmpleSpace(this.#directory, indexSnapshot.bytes)) {
+        this.#pending = { indexSnapshot, file: new IndexSnapshotFile(disk.files, this.#directory) };
       }
     } catch (error) {
       this.#logDiskError(error);
     }
-    if (this.#pending === undefined) image.close();
+    if (this.#pending === undefined) indexSnapshot.close();
   }
 
   /** Copies up to `bytesMax`. Returns whether there is more. */
   #copy(bytesMax: number): boolean {
     if (this.#pending === undefined) return false;
-    const { image, file } = this.#pending;
+    const { indexSnapshot, file } = this.#pending;
     try {
       // Other files grow on the same disk, so its space is checked for every slice.
-      if (!this.#open.disk.hasPlenty(this.#directory, 0)) return this.abandon();
+      if (!this.#open.disk.hasAmpleSpace(this.#directory, 0)) return this.abandon();
       for (let bytes = 0; bytes < bytesMax; ) {
-        const chunk = image.next();
+        const chunk = indexSnapshot.next();
         if (chunk === undefined) {
           this.#pending = undefined;
-          this.#commitReference(file.finish(image.revision));
+          this.#commitReference(file.finish(indexSnapshot.revision));
           return false;
         }
         file.write(chunk);
@@ -188,19 +188,19 @@ export class IndexSnapshotWriter {
   }
 
   /** Commits the reference to the new snapshot and removes the previous one. */
-  #commitReference(image: ImageName): void {
+  #commitReference(indexSnapshot: IndexSnapshotRef): void {
     const { disk, state } = this.#open;
     const { store } = state;
-    const previous = store.image;
-    store.nameImage(image);
-    if (store.commitIfRoom()) this.#records.committed = this.#records.begun;
-    else store.nameImage(previous);
-    removeOtherImages(disk.files, this.#directory, store.image);
+    const previous = store.indexSnapshot;
+    store.setIndexSnapshot(indexSnapshot);
+    if (store.tryCommit()) this.#records.committed = this.#records.begun;
+    else store.setIndexSnapshot(previous);
+    removeOtherIndexSnapshots(disk.files, this.#directory, store.indexSnapshot);
   }
 
   /** Aborts the snapshot in progress, if any. Called when the index is rolled back or the member stops. */
   abandon(): false {
-    this.#pending?.image.close();
+    this.#pending?.indexSnapshot.close();
     this.#pending?.file.abandon();
     this.#pending = undefined;
     return false;

@@ -103,7 +103,7 @@ export class LabCalls {
   fork(call: OpenCall, { members, rebuilt_term }: Message<'kvorumpb.Fork'>): void {
     const { open, reads, indexSnapshots } = this.#context;
     const fork = (): void => {
-      if (!open.state.store.commitIfRoom()) {
+      if (!open.state.store.tryCommit()) {
         call.end(EtcdErrorCode.NoSpace);
         return;
       }

@@ -216,7 +216,7 @@ export class Maintenance {
       raftAppliedIndex: BigInt(raft.appliedIndex),
       isLearner: state.members.get(raft.id)?.isLearner ?? false,
       storageVersion: state.members.clusterVersion ?? '',
-      errors: statusErrors(raft.leader === NO_MEMBER, state.applier.alarms(), state.store.shortage),
+      errors: statusErrors(raft.leader === NO_MEMBER, state.applier.alarms(), state.store.noSpaceReason),
       downgradeInfo: state.members.downgrade,
     });
     call.reply(response);
@@ -233,9 +233,13 @@ function withHashRevision(response: Uint8Array, revision: bigint): Uint8Array {
  * Builds StatusResponse.errors with etcd's texts, including the trailing space of an alarm. etcd has no text for a full
  * disk, because it exits in that case.
  */
-function statusErrors(leaderless: boolean, alarms: readonly AlarmMember[], shortage: string | undefined): string[] {
+function statusErrors(
+  leaderless: boolean,
+  alarms: readonly AlarmMember[],
+  noSpaceReason: string | undefined,
+): string[] {
   const errors = leaderless ? ['etcdserver: no leader'] : [];
-  if (shortage !== undefined) errors.push(shortage);
+  if (noSpaceReason !== undefined) errors.push(noSpaceReason);
   for (const { memberID, alarm } of alarms) errors.push(`memberID:${memberID} alarm:${alarmName(alarm)} `);
   return errors;
 }

@@ -59,7 +59,7 @@ export class SnapshotStreams {
   }
 
   open(call: OpenCall): void {
-    if (!this.#open.state.store.commitIfRoom()) {
+    if (!this.#open.state.store.tryCommit()) {
       call.end(EtcdErrorCode.NoSpace);
       return;
     }

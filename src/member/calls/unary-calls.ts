@@ -103,13 +103,13 @@ export class UnaryCalls {
   background(recordsMax: number, compacts: boolean): boolean {
     const { state, raft } = this.#context.open;
     // Removed records stay in memory until they are committed, so nothing is removed while the disk is full.
-    const more = this.#compactionTimer.step(state.applier, recordsMax, compacts && !state.store.waitsForRoom);
+    const more = this.#compactionTimer.step(state.applier, recordsMax, compacts && !state.store.waitsForSpace);
     if (this.#compactions.length === 0) return more;
     this.#compactions = this.#compactions.filter(({ call }) => !call.closed);
     const done = this.#compactions.filter(({ revision }) => state.applier.compacted(revision));
     if (done.length === 0) return more;
     // Respond to a physical compaction only once it is on disk (etcd: after a backend commit).
-    if (!state.store.commitIfRoom()) return false;
+    if (!state.store.tryCommit()) return false;
     for (const { call } of done) call.reply(state.applier.compactionReply(raft.term));
     return more;
   }

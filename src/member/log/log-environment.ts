@@ -141,8 +141,8 @@ export class LogEnvironment {
   }
 
   /** Throws `mapFull` or `noSpace` if a commit would. */
-  requireRoom(): void {
-    this.#environment.requireRoom(META_BYTES);
+  requireSpace(): void {
+    this.#environment.requireSpace(META_BYTES);
   }
 
   /** Like `requireSpace`, and reserves the space for a commit that appends `entries` and removes up to `removals`. */

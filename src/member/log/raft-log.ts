@@ -37,7 +37,7 @@ import {
   type SnapshotMetadata,
 } from '../raft/types.js';
 import type { Stamp } from '../store/stamp.js';
-import { asStorageError, isShortage, StorageError, StorageErrorKind } from '../store/storage-error.js';
+import { asStorageError, isOutOfSpace, StorageError, StorageErrorKind } from '../store/storage-error.js';
 import type { ConfStateHistory } from './conf-state-history.js';
 import { confStateAt, confStatesFrom, confStatesUpTo, withConfState } from './conf-state-history.js';
 import { Scratch } from './log-codec.js';
@@ -411,7 +411,7 @@ export class RaftLog implements LogStorage {
   switchState(stateGeneration: number): void {
     this.#checkUsable();
     assert(stateGeneration !== this.#stateGeneration, 'the state moves to another directory', { stateGeneration });
-    this.requireRoom();
+    this.requireSpace();
     this.#guard(() => {
       this.#stateGeneration = stateGeneration;
       this.#move(0, 0);
@@ -439,8 +439,8 @@ export class RaftLog implements LogStorage {
   }
 
   /** Throws StorageError `mapFull` or `noSpace` if switchState() would. */
-  requireRoom(): void {
-    this.#environment.requireRoom();
+  requireSpace(): void {
+    this.#environment.requireSpace();
   }
 
   // Maintenance.
@@ -675,7 +675,7 @@ export class RaftLog implements LogStorage {
         return true;
       } catch (error) {
         // The lack of space was detected before anything was written.
-        if (!isShortage(error)) throw error;
+        if (!isOutOfSpace(error)) throw error;
         this.#areMovesBlocked = true;
         return false;
       }

@@ -209,7 +209,7 @@ export class WalFile {
     view.setUint32(0, crc, true);
     const beganMs = performance.now();
     if (gaps.length === 0) writeFully(this.#files, this.#handle, bytes, total, this.#position);
-    else checkFullWrite(this.#files.writePieces(this.#handle, splitAtGaps(scratch, total), this.#position), total);
+    else checkFullWrite(this.#files.writeChunks(this.#handle, splitAtGaps(scratch, total), this.#position), total);
     const writtenMs = performance.now();
     this.#files.datasync(this.#handle);
     this.#wrote?.(total, writtenMs - beganMs, performance.now() - writtenMs);

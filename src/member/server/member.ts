@@ -112,7 +112,7 @@ export class Member implements LoopMember, PeerHandler {
     const { proposals, peers, reads } = this.#services;
     const { raft, state } = this.#open;
     const canPropose = proposals.hasUnsent && !peers.isBackedUp(raft.leader);
-    const more = canPropose && proposals.offer(raft, state.store.roomFor(proposals.bytes));
+    const more = canPropose && proposals.offer(raft, state.store.inFlightLimitFor(proposals.bytes));
     reads.requestReadIndex(raft, nowMs);
     return more;
   }
@@ -258,7 +258,7 @@ export class Member implements LoopMember, PeerHandler {
     openCalls.endAll(EtcdErrorCode.Stopped);
     this.#background.cancelCopies();
     host.flush();
-    this.#open.state.store.commitIfRoom();
+    this.#open.state.store.tryCommit();
     indexSnapshots.close();
     await this.#open.state.store.close();
     await this.#open.log.close();

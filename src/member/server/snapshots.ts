@@ -31,7 +31,7 @@ export class Snapshots {
     const { open, host, scheduler } = this.#services;
     scheduler.scheduleBackground();
     if (this.sender.isSendingTo(message.to)) return;
-    if (!open.state.store.commitIfRoom()) {
+    if (!open.state.store.tryCommit()) {
       open.raft.reportSnapshot(message.to, false);
       return;
     }

@@ -23,7 +23,7 @@ export class StorageMaintenance {
     store.commitIfDue(nowMs);
     if (!isSendingSnapshot) this.#compactLargeEntries();
     log.flushIfDue(nowMs);
-    this.#reportSpace(store.shortage);
+    this.#reportSpace(store.noSpaceReason);
     const compactIndex = store.durableAppliedIndex - snapshotCatchUpEntries;
     if (compactIndex - log.firstIndex() >= snapshotCount && !isSendingSnapshot) log.compact(compactIndex);
   }

@@ -1,7 +1,4 @@
-/**
- * Copies the state of a member for another member: the same content with another stamp, and with its image of the key
- * index.
- */
+/** Copies a member's state, including its index snapshot, for another member. Only the stamp differs. */
 import { closeSync, constants, copyFileSync, fsyncSync, mkdirSync, openSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { lmdbDisk, lmdbDiskUnsynced } from './lmdb-disk.js';

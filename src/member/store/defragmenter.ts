@@ -1,15 +1,14 @@
 /**
- * Writes the state of a member to a new file without the gaps that deletions have left, so that the disk gets space
- * back.
+ * Rewrites a member's state to a new file without the gaps that deletions have left, to reclaim disk space.
  *
- *   step()*    copies the small tables and then the records, in the order of the tree, into a new environment; before each
- *              slice, copies again what commits have changed behind the position          nothing refers to the copy yet
- *   finish()   copies what the last commit has changed, then the applied index and the stamp; compares the counts
+ *   step()*    copies the small tables and then the records, in tree order, into a new environment; before each slice,
+ *              recopies the already copied keys that commits have changed                 nothing refers to the copy yet
+ *   finish()   copies the changes of the last commit, then the applied index and the stamp; compares the counts
  *   log.switchState(generation), store.adopt(environment)        makes the copy current, atomically
  *
- * The member continues meanwhile, including writes and compactions: records never change, they are only removed, and
- * every commit reports the keys that it has touched. After a crash before the switch, the old state is current and the
- * next open removes the new directory. A state without a stamp is never opened.
+ * Writes and compactions continue meanwhile: records are never modified, only removed, and every commit reports the
+ * keys that it has touched. After a crash before the switch, the old state is current and the next open removes the new
+ * directory. A state without a stamp is never opened.
  *
  * Pages are filled in the order of the keys. LMDB's own compacting copy leaves out free pages but copies half-empty
  * ones as they are.
@@ -25,7 +24,7 @@ import type { StateStore } from './state-store.js';
 import { StorageError, StorageErrorKind } from './storage-error.js';
 import { APPLIED_KEY, beforeRevision, CHECKSUM_BYTES, mainOf, RECORD_PREFIX, STAMP_KEY, subOf } from './tables.js';
 
-/** Which records up to a revision are copied (mvcc/retained-revisions.ts). */
+/** Selects the records up to a revision that are copied (mvcc/retained-revisions.ts). */
 export interface CopiedRecords {
   readonly revision: number;
   /** The number of these records. */
@@ -38,7 +37,7 @@ export interface DefragmenterOptions {
   readonly disk: Disk;
   /** The member's data directory. */
   readonly directory: string;
-  /** The new generation, which nobody else uses. A directory that already has this number is removed. */
+  /** The new generation, which must be unused. A directory that already has this number is removed. */
   readonly generation: number;
   readonly stamp: Stamp;
   readonly mapSizeBytes: number;
@@ -50,7 +49,7 @@ export interface DefragmenterOptions {
 const SLICE_BYTES = 256 << 10;
 const TUPLE_OVERHEAD_BYTES = 40;
 /** Records that are left out are skipped one at a time; after this many revisions, a new search is faster. */
-const PASSED_REVISIONS_MAX = 16;
+const SKIPPED_REVISIONS_MAX = 16;
 
 interface Tuple {
   readonly key: Uint8Array;
@@ -68,12 +67,12 @@ export class Defragmenter {
   /** Everything up to this key is copied, except what is in `#touched`. The two keys before the tables come last. */
   #position: Uint8Array = STAMP_KEY;
   #touched: Uint8Array[] = [];
-  /** The number of copied records up to the revision of the survivors. */
-  #survived = 0;
+  /** Number of copied records up to `retained.revision`. */
+  #retainedCopied = 0;
   #state: 'open' | 'finished' | 'abandoned' = 'open';
 
   /**
-   * Starts with what is committed. Throws StorageError `noSpace` if the disk has no room for a second state, and `io`
+   * Starts with what is committed. Throws StorageError `noSpace` if the disk has no space for a second state, and `io`
    * if the new environment cannot be created.
    */
   constructor(store: StateStore, options: DefragmenterOptions) {
@@ -84,15 +83,15 @@ export class Defragmenter {
     this.#files = disk.files;
     this.directory = stateDirectory(options.directory, options.generation);
     this.#files.remove(this.directory);
-    const shortage = disk.shortageFor(options.directory, store.sizeInUseBytes());
-    if (shortage !== undefined) throw new StorageError(StorageErrorKind.NoSpace, shortage);
+    const problem = disk.checkSpace(options.directory, store.sizeInUseBytes());
+    if (problem !== undefined) throw new StorageError(StorageErrorKind.NoSpace, problem);
     this.#environment = disk.open({
       what: 'state',
       directory: this.directory,
       mapSizeBytes,
       pageBytes: store.pageBytes(),
     });
-    store.follow(keys => {
+    store.setCommitListener(keys => {
       for (const key of keys) this.#touched.push(key);
     });
   }
@@ -101,7 +100,7 @@ export class Defragmenter {
    * Copies a slice. Returns false when everything committed is copied. After a StorageError the run must be abandoned.
    */
   step(): boolean {
-    assert(this.#state === 'open', 'defragmenter used after its end');
+    assert(this.#state === 'open', 'defragmenter used after finish or abandon');
     const changes: Tuple[] = [];
     let bytes = 0;
     const add = (key: Uint8Array, value: Uint8Array | undefined): void => {
@@ -112,8 +111,8 @@ export class Defragmenter {
       if (compareBytes(key, this.#position) <= 0) add(key, this.#store.readTree(key));
     }
     const { retained } = this.#options;
-    for (let goesOn = true; goesOn; ) {
-      goesOn = false;
+    for (let seeks = true; seeks; ) {
+      seeks = false;
       this.#store.scanTree(this.#position, (key, value) => {
         if (bytes >= SLICE_BYTES) return false;
         this.#position = key;
@@ -122,15 +121,15 @@ export class Defragmenter {
           return true;
         }
         if (retained.keeps(mainOf(key), subOf(key), value.subarray(0, value.length - CHECKSUM_BYTES))) {
-          this.#survived += 1;
+          this.#retainedCopied += 1;
           add(key, value.slice());
           return true;
         }
         bytes += TUPLE_OVERHEAD_BYTES;
         const next = retained.nextMain(mainOf(key));
-        if (next - mainOf(key) <= PASSED_REVISIONS_MAX) return true;
+        if (next - mainOf(key) <= SKIPPED_REVISIONS_MAX) return true;
         this.#position = beforeRevision(next);
-        goesOn = true;
+        seeks = true;
         return false;
       });
     }
@@ -139,40 +138,40 @@ export class Defragmenter {
   }
 
   /**
-   * To be called in the same turn as a commit of the store. Copies the rest, completes the new state and returns its
-   * environment, which is on disk and can be named by the log and adopted. After a StorageError the run must be
-   * abandoned.
+   * Copies the rest, completes the new state and returns its environment, which is durable and ready for the log and
+   * the store to switch to. Must be called in the same turn as a commit of the store. After a StorageError the run must
+   * be abandoned.
    */
   finish(): Environment {
     while (this.step());
     const applied = this.#store.readTree(APPLIED_KEY);
     assert(applied !== undefined, 'a state has an applied index');
-    // The image of the key index stays in the old directory.
+    // The index snapshot stays in the old directory.
     const { index, term } = decodeApplied(applied);
     this.#environment.commit(0, writer => {
       writer.put(APPLIED_KEY, encodeApplied({ index, term }));
       writer.put(STAMP_KEY, encodeStamp(this.#options.stamp));
     });
     const { retained } = this.#options;
-    const [copied, there] =
+    const [copied, expected] =
       retained === undefined
         ? [this.#environment.entries(), this.#store.treeEntries()]
-        : [this.#survived, retained.count];
-    if (copied !== there) {
-      throw this.#store.damaged(`a copy has ${copied} entries where the state has ${there}`);
+        : [this.#retainedCopied, retained.count];
+    if (copied !== expected) {
+      throw this.#store.damaged(`a copy has ${copied} entries where the state has ${expected}`);
     }
     this.#files.syncDirectory(this.directory);
     this.#files.syncDirectory(this.#options.directory);
     this.#state = 'finished';
-    this.#store.follow(undefined);
+    this.#store.setCommitListener(undefined);
     return this.#environment;
   }
 
-  /** Abandons the run before the log has named the copy, and removes what was written. Has no effect a second time. */
+  /** Aborts the run before the log has switched to the copy, and removes the copy. Idempotent. */
   abandon(): void {
     if (this.#state === 'abandoned') return;
     this.#state = 'abandoned';
-    this.#store.follow(undefined);
+    this.#store.setCommitListener(undefined);
     void this.#environment.close();
     this.#files.remove(this.directory);
   }

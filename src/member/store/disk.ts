@@ -20,14 +20,14 @@ export interface Disk {
   readonly durable: boolean;
   readonly files: Files;
   /**
-   * Throws StorageError: `corrupt` if the environment is damaged, `inconsistent` if it must exist and does not, `noSpace`
-   * if there is no room for a new one, and `io` if it cannot be opened for another reason.
+   * Throws StorageError: `corrupt` if the environment is damaged, `inconsistent` if it must exist and does not,
+   * `noSpace` if a new one does not fit, and `io` if it cannot be opened for another reason.
    */
   open(options: EnvironmentOptions): Environment;
-  /** The reason why the directory has no room for `bytes` of new data; undefined if it has. */
-  shortageFor(directory: string, bytes: number): string | undefined;
+  /** Returns the reason why `bytes` of new data do not fit in the directory, or undefined if they do. */
+  checkSpace(directory: string, bytes: number): string | undefined;
   /** Whether optional data of `bytes` would leave plenty of free space. */
-  hasPlenty(directory: string, bytes: number): boolean;
+  hasAmpleSpace(directory: string, bytes: number): boolean;
 }
 
 export interface EnvironmentOptions {
@@ -38,7 +38,9 @@ export interface EnvironmentOptions {
   readonly mustExist?: boolean | undefined;
   /** The size to which the map may grow. A file that is already larger than half of this may double. */
   readonly mapSizeBytes: number;
-  /** The page size of the environment that this one replaces. In other pages the same content could exceed the quota. */
+  /**
+   * The page size of the environment that this one replaces. In other pages the same content could exceed the quota.
+   */
   readonly pageBytes?: number | undefined;
 }
 
@@ -48,7 +50,7 @@ export type Visitor = (key: Uint8Array, value: Uint8Array) => boolean;
 /** The changes of a commit. Keys and values are copied before the call returns. */
 export interface Writer {
   put(key: Uint8Array, value: Uint8Array): void;
-  /** Puts a key that must be greater than all present ones; throws otherwise. Pages are filled completely. */
+  /** Puts a key that must be greater than all existing ones; throws otherwise. Pages are filled completely. */
   append(key: Uint8Array, value: Uint8Array): void;
   /** Returns false if there was no such key. */
   remove(key: Uint8Array): boolean;
@@ -84,8 +86,8 @@ export interface Environment {
    */
   commit(bytesEstimate: number, changes: (writer: Writer) => void, removals?: number): void;
   /** Throws `mapFull` or `noSpace` if a commit of this size would. */
-  requireRoom(bytesEstimate: number, removals?: number): void;
-  /** The same, and reserves the room for the next commit of this size. */
+  requireSpace(bytesEstimate: number, removals?: number): void;
+  /** Like `requireSpace`, and reserves the space for the next commit of this size. */
   reserve(bytesEstimate: number, removals: number): void;
   /** Opens a view of the last commit. It must be closed with done(). */
   holdView(): View;
@@ -96,15 +98,15 @@ export interface Environment {
   pageBytes(): number;
   /** The number of keys. */
   entries(): number;
-  /** How much clients may add before this is called again. Far less than there is room for. */
+  /** Number of bytes that clients may add before this must be called again. Far less than the free space. */
   admissibleBytes(): number;
   /** The reason why a client may not add `bytes`, in one line. */
-  refusalOf(bytes: number): string;
+  explainRejection(bytes: number): string;
   /**
-   * Closes the environment; has no effect a second time. Every commit is already on disk. On return the file is closed
+   * Closes the environment (idempotent). Every commit is already on disk. On return the file is closed
    * and can be opened again, unless views are open: they stay valid, and the promise resolves after the last.
    */
   close(): Promise<void>;
-  /** Closes the environment for good, and removes its directory when no view is open any more. */
+  /** Closes the environment permanently, and removes its directory when no view is open any more. */
   discard(): void;
 }

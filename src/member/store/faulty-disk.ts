@@ -1,8 +1,8 @@
 /**
  * A disk that the host can make slow, full or faulty. Otherwise it behaves like the disk that it wraps.
  *
- * The disk is full as long as the host says so. New data are refused, and commits and moves find no room and wait. As
- * on a real disk, files can still be written where they have blocks (disk-room.ts).
+ * While the host marks the disk as full, new data is rejected, and commits and moves wait. As on a real disk, files can
+ * still be written where they have blocks (disk-space.ts).
  */
 import type { DiskFaultCells } from '../../transport/disk-faults.js';
 import type { Disk, Environment, Writer } from './disk.js';
@@ -20,21 +20,22 @@ export function faultyDisk(disk: Disk, faults: DiskFaultCells): Disk {
       },
     },
     open: options => withFaults(disk.open(options), faults),
-    shortageFor: (directory, bytes) => (faults.isFull ? shortageIn(directory) : disk.shortageFor(directory, bytes)),
-    hasPlenty: (directory, bytes) => !faults.isFull && disk.hasPlenty(directory, bytes),
+    checkSpace: (directory, bytes) =>
+      faults.isFull ? formatInjectedNoSpace(directory) : disk.checkSpace(directory, bytes),
+    hasAmpleSpace: (directory, bytes) => !faults.isFull && disk.hasAmpleSpace(directory, bytes),
   };
 }
 
-/** Wraps an environment. Only what depends on syncs and on room changes. */
+/** Wraps an environment, overriding only the methods that depend on syncs and free space. */
 function withFaults(environment: Environment, faults: DiskFaultCells): Environment {
-  const { commit, requireRoom, reserve, admissibleBytes, refusalOf } = environment;
+  const { commit, requireSpace, reserve, admissibleBytes, explainRejection } = environment;
   let isReserved = false;
-  const refuseIfFull = (): void => {
-    if (faults.isFull) throw new StorageError(StorageErrorKind.NoSpace, shortageIn(environment.directory));
+  const throwIfFull = (): void => {
+    if (faults.isFull) throw new StorageError(StorageErrorKind.NoSpace, formatInjectedNoSpace(environment.directory));
   };
   return Object.assign(environment, {
     commit: (bytes: number, changes: (writer: Writer) => void, removals?: number): void => {
-      if (!isReserved) refuseIfFull();
+      if (!isReserved) throwIfFull();
       isReserved = false;
       const synced = (writer: Writer): void => {
         changes(writer);
@@ -42,21 +43,21 @@ function withFaults(environment: Environment, faults: DiskFaultCells): Environme
       };
       commit.call(environment, bytes, synced, removals);
     },
-    requireRoom: (bytes: number, removals?: number): void => {
-      refuseIfFull();
-      requireRoom.call(environment, bytes, removals);
+    requireSpace: (bytes: number, removals?: number): void => {
+      throwIfFull();
+      requireSpace.call(environment, bytes, removals);
     },
     reserve: (bytes: number, removals: number): void => {
-      refuseIfFull();
+      throwIfFull();
       reserve.call(environment, bytes, removals);
       isReserved = true;
     },
     admissibleBytes: (): number => (faults.isFull ? 0 : admissibleBytes.call(environment)),
-    refusalOf: (bytes: number): string =>
-      faults.isFull ? shortageIn(environment.directory) : refusalOf.call(environment, bytes),
+    explainRejection: (bytes: number): string =>
+      faults.isFull ? formatInjectedNoSpace(environment.directory) : explainRejection.call(environment, bytes),
   });
 }
 
-function shortageIn(directory: string): string {
+function formatInjectedNoSpace(directory: string): string {
   return `no space left on the disk of ${directory}: it counts as full until that is taken back`;
 }

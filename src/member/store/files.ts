@@ -23,9 +23,9 @@ export interface Files {
   open(file: string, create: boolean): number;
   /** Writes `bytes[0, length)` at `position` in one call; returns the number of bytes written. */
   write(handle: number, bytes: Uint8Array, length: number, position: number): number;
-  /** The same for several pieces, one behind the other. */
-  writePieces(handle: number, pieces: readonly Uint8Array[], position: number): number;
-  /** Cuts a file to `length` bytes, which is not more than it has. */
+  /** Like `write`, for several consecutive chunks. */
+  writeChunks(handle: number, chunks: readonly Uint8Array[], position: number): number;
+  /** Truncates a file to `length` bytes, which must not exceed its size. */
   truncate(handle: number, length: number): void;
   /** On return, the data and the metadata needed to read them are on disk. */
   datasync(handle: number): void;
@@ -46,7 +46,7 @@ export interface Files {
 export const nodeFiles: Files = {
   open: (file, create) => openSync(file, create ? 'w+' : 'r+', 0o600),
   write: (handle, bytes, length, position) => writeSync(handle, bytes, 0, length, position),
-  writePieces: (handle, pieces, position) => writevSync(handle, pieces, position),
+  writeChunks: (handle, chunks, position) => writevSync(handle, chunks, position),
   truncate: (handle, length) => ftruncateSync(handle, length),
   datasync: handle => fdatasyncSync(handle),
   close: handle => closeSync(handle),

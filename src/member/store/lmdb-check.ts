@@ -1,6 +1,7 @@
 /**
- * Validates the structure of an LMDB data file before LMDB maps it. LMDB has no checksums and trusts every page: a wrong
- * offset ends the process with a signal, and a wrong count hides keys. This check uses plain, bounds-checked reads.
+ * Validates the structure of an LMDB data file before LMDB maps it. LMDB has no checksums and trusts every page: a
+ * wrong offset crashes the process with a signal, and a wrong count hides keys. This check uses plain, bounds-checked
+ * reads.
  *
  *   page    number u64, transaction u64, unused u16, flags u16, lower u16, upper u16 | node offsets u16* | gap | nodes
  *   node    branch: child page u48, key length u16, key
@@ -270,7 +271,9 @@ class TreeCheck {
     return transaction;
   }
 
-  /** Checks the overflow pages of a value. `referenceAt` is the position of their reference in the buffer for leaves. */
+  /**
+   * Checks the overflow pages of a value. `referenceAt` is the position of their reference in the buffer for leaves.
+   */
   #checkOverflow(leaf: number, referenceAt: number, valueBytes: number, leafTransaction: number): void {
     const page = readUint64(this.#leavesView, referenceAt);
     const count = readUint64(this.#leavesView, referenceAt + OVERFLOW_REFERENCE_PAGES_OFFSET);
@@ -341,7 +344,9 @@ class TreeCheck {
     this.#keepKey(view, at, bytes, isSeparator);
   }
 
-  /** Makes a key the last one. It needs no copy: the next separator replaces it before the buffer is read into again. */
+  /**
+   * Makes a key the last one. It needs no copy: the next separator replaces it before the buffer is read into again.
+   */
   #keepKey(view: DataView, at: number, bytes: number, isSeparator: boolean): void {
     this.#lastKey = new DataView(view.buffer, view.byteOffset + at, bytes);
     this.#lastKeyIsSeparator = isSeparator;

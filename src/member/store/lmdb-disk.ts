@@ -1,6 +1,6 @@
 /** The real disk: the file system, and environments that LMDB keeps. */
 import type { Disk } from './disk.js';
-import { hasPlenty, shortageFor } from './disk-room.js';
+import { checkSpace, hasAmpleSpace } from './disk-space.js';
 import { nodeFiles, nodeFilesUnsynced } from './files.js';
 import { LmdbEnvironment } from './lmdb-environment.js';
 
@@ -8,11 +8,11 @@ export const lmdbDisk: Disk = {
   durable: true,
   files: nodeFiles,
   open: options => LmdbEnvironment.open(options, true),
-  shortageFor,
-  hasPlenty,
+  checkSpace,
+  hasAmpleSpace,
 };
 
-/** The same without syncs, for data that may be lost with the machine. */
+/** Like `lmdbDisk`, but without syncs, for data that may be lost with the machine. */
 export const lmdbDiskUnsynced: Disk = {
   ...lmdbDisk,
   durable: false,

@@ -3,17 +3,17 @@
  *
  *   - overlappingSync off: a commit is on disk when it returns, never "visible first, flushed later".
  *   - safeRestore on: nothing that was not flushed is ever trusted by a reopen. (With overlappingSync off LMDB has no
- *     unflushed commit to trust: the flag guards the day somebody turns the other one on.)
+ *     unflushed commit to trust: the flag is a safeguard in case overlappingSync is ever enabled.)
  *   - synchronous transactions only, all through commit(): one place that writes, fails and is measured. No
  *     asynchronous puts: they keep pointers to their values.
  *   - one unnamed tree, binary keys and values; tables are key prefixes (schema of the owner). One tree means one path
- *     of dirty pages a commit and an exact count of the pages in use.
+ *     of dirty pages per commit and an exact count of the pages in use.
  *   - the map starts small, and LMDB doubles it when the file outgrows it. Earlier maps stay valid for open views. LMDB
- *     crashes if it cannot grow the map, so a commit that might not fit is refused before it begins.
- *   - the same for the disk: LMDB never writes where there may be no room (disk-room.ts).
+ *     crashes if it cannot grow the map, so a commit that might not fit is rejected before it begins.
+ *   - likewise for the disk: LMDB never writes unless there is enough free space (disk-space.ts).
  *   - LMDB crashes on a damaged file, so every existing file is validated before it is opened (lmdb-check.ts).
  *
- * Invariants: after a failed commit the environment refuses every use, because a later fsync can succeed although pages
+ * Invariants: after a failed commit the environment rejects every use, because a later fsync can succeed although pages
  * of the failed one are gone. A process has one LmdbEnvironment for each file, and awaits close() before it opens the
  * file again. A thread with an open environment is never terminated from outside.
  */
@@ -24,7 +24,13 @@ import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
 import { addressSpaceLimit, addressSpaceShortage } from '../../transport/address-space.js';
 import { dataFileIn, type Environment, type EnvironmentOptions, type View, type Visitor, type Writer } from './disk.js';
-import { admissibleBytes, FileRoom, makeWholeFile, refusalOf, shortageFor } from './disk-room.js';
+import {
+  admissibleBytes,
+  checkSpace,
+  createPreallocatedFile,
+  explainRejection,
+  FileReservation,
+} from './disk-space.js';
 import { checkLmdbFile } from './lmdb-check.js';
 import { hasCommit, META_PAGES } from './lmdb-meta.js';
 import { initialMapBytes, pageBytesFor } from './sizes.js';
@@ -39,9 +45,9 @@ const MAPS_GROWING_TOGETHER = 3;
 /** While this much of the current map is unused, the address space for the next one is not checked. */
 const MAP_HEADROOM_BYTES = 128 << 20;
 const NOTHING_RESERVED = { bytes: 0, removals: 0 };
-/** The full size of LMDB's lock file, which has room for at least 126 readers. */
+/** The full size of LMDB's lock file, which holds at least 126 readers. */
 const LOCK_FILE_BYTES = 12288;
-/** The room that a new environment needs. */
+/** Free space that a new environment needs. */
 const NEW_ENVIRONMENT_BYTES = 128 << 10;
 /** Keys are used as they are. Keys that were read are Uint8Arrays with their own memory, not Buffers. */
 const PLAIN_KEYS = {
@@ -84,16 +90,16 @@ function removeUncommitted(directory: string): void {
 }
 
 /**
- * Creates LMDB's lock file with all its blocks. LMDB would create it as a sparse file and write to it through memory,
- * which ends the process on a full disk. Nobody else may have the environment open.
+ * Creates LMDB's lock file with all its blocks. LMDB would create a sparse file and write to it through a memory map,
+ * which crashes the process on a full disk. The environment must not be open elsewhere.
  */
 function makeLockFile(directory: string): boolean {
   const file = join(directory, 'lock.mdb');
   const found = statSync(file, { throwIfNoEntry: false });
-  const isWhole = found !== undefined && found.size >= LOCK_FILE_BYTES && found.blocks * 512 >= found.size;
-  if (isWhole) return true;
+  const isAllocated = found !== undefined && found.size >= LOCK_FILE_BYTES && found.blocks * 512 >= found.size;
+  if (isAllocated) return true;
   rmSync(file, { force: true });
-  return makeWholeFile(file, LOCK_FILE_BYTES);
+  return createPreallocatedFile(file, LOCK_FILE_BYTES);
 }
 
 export class LmdbEnvironment implements Environment {
@@ -105,7 +111,7 @@ export class LmdbEnvironment implements Environment {
   readonly #mapSizeBytes: number;
   #mappedBytes: number;
   readonly #writer: Writer;
-  readonly #room: FileRoom;
+  readonly #reservation: FileReservation;
   #state: 'open' | 'writing' | 'failed' | 'closed' = 'open';
   #pageBytes = 4096;
   #pagesAllocated = 0;
@@ -113,7 +119,7 @@ export class LmdbEnvironment implements Environment {
   #treePages = 0;
   #entries = 0;
   #statsAreCurrent = false;
-  /** The room reserved for the next commit. */
+  /** The space reserved for the next commit. */
   #reserved = NOTHING_RESERVED;
   /** The number of open views. The file is closed after the last of them. */
   #views = 0;
@@ -131,12 +137,12 @@ export class LmdbEnvironment implements Environment {
       else if (options.mustExist === true) throw new StorageError(StorageErrorKind.Inconsistent, `${path} is missing`);
       const doubledBytes = 2 * (file?.size ?? 0);
       const mappedBytes = Math.max(Math.min(mapSizeBytes, initialMapBytes(addressSpaceLimit())), doubledBytes);
-      const mapShortage = addressSpaceShortage(mappedBytes);
-      if (mapShortage !== undefined)
-        throw new StorageError(StorageErrorKind.MapFull, `cannot map ${path}: ${mapShortage}`);
+      const mapProblem = addressSpaceShortage(mappedBytes);
+      if (mapProblem !== undefined)
+        throw new StorageError(StorageErrorKind.MapFull, `cannot map ${path}: ${mapProblem}`);
       mkdirSync(directory, { recursive: true, mode: 0o700 });
-      const shortage = file === undefined ? shortageFor(directory, NEW_ENVIRONMENT_BYTES) : undefined;
-      if (shortage !== undefined) throw new StorageError(StorageErrorKind.NoSpace, shortage);
+      const problem = file === undefined ? checkSpace(directory, NEW_ENVIRONMENT_BYTES) : undefined;
+      if (problem !== undefined) throw new StorageError(StorageErrorKind.NoSpace, problem);
       if (!makeLockFile(directory)) {
         throw new StorageError(
           StorageErrorKind.NoSpace,
@@ -158,7 +164,7 @@ export class LmdbEnvironment implements Environment {
     this.directory = options.directory;
     this.#mapSizeBytes = options.mapSizeBytes;
     this.#mappedBytes = mappedBytes;
-    this.#room = new FileRoom(options.directory, dataFileIn(options.directory));
+    this.#reservation = new FileReservation(options.directory, dataFileIn(options.directory));
     const pageSize = pageBytesFor(options);
     const lmdbOptions = {
       path: options.directory,
@@ -180,7 +186,7 @@ export class LmdbEnvironment implements Environment {
     const database = this.#database;
     this.#writer = {
       put: (key, value) => {
-        assert(database.putSync(key, value) as unknown as boolean, 'LMDB refused a put');
+        assert(database.putSync(key, value) as unknown as boolean, 'LMDB rejected a put');
       },
       append: (key, value) => {
         // The types expect a version here, but the library's source takes these options (write.js, putSync).
@@ -193,7 +199,7 @@ export class LmdbEnvironment implements Environment {
 
   /** The value, or undefined. A view into a buffer that the next call on any environment of this thread overwrites. */
   get(key: Uint8Array): Uint8Array | undefined {
-    if (this.#state !== 'open') this.#refuse();
+    if (this.#state !== 'open') this.#throwUnusable();
     const found = this.#database.getBinaryFast(key);
     return found === undefined ? undefined : new Uint8Array(found.buffer, found.byteOffset, found.length);
   }
@@ -205,7 +211,7 @@ export class LmdbEnvironment implements Environment {
 
   /** Entries with start <= key < end in order, until the visitor returns false. */
   scan(start: Uint8Array, end: Uint8Array, visit: Visitor): void {
-    if (this.#state !== 'open') this.#refuse();
+    if (this.#state !== 'open') this.#throwUnusable();
     for (const { key, value } of this.#database.getRange({ start, end })) {
       if (!visit(key, value)) return;
     }
@@ -213,13 +219,13 @@ export class LmdbEnvironment implements Environment {
 
   /** Keys with start <= key < end in order, at most `limit`. */
   scanKeys(start: Uint8Array, end: Uint8Array, limit: number, visit: (key: Uint8Array) => void): void {
-    if (this.#state !== 'open') this.#refuse();
+    if (this.#state !== 'open') this.#throwUnusable();
     for (const key of this.#database.getKeys({ start, end, limit })) visit(key);
   }
 
   /** The greatest key with start <= key < end, or undefined. */
   lastKey(start: Uint8Array, end: Uint8Array): Uint8Array | undefined {
-    if (this.#state !== 'open') this.#refuse();
+    if (this.#state !== 'open') this.#throwUnusable();
     for (const key of this.#database.getKeys({ start: end, end: start, reverse: true, limit: 2 })) {
       if (compareBytes(key, end) < 0) return compareBytes(key, start) >= 0 ? key : undefined;
     }
@@ -232,10 +238,10 @@ export class LmdbEnvironment implements Environment {
    * which the environment is unusable.
    */
   commit(bytesEstimate: number, changes: (writer: Writer) => void, removals = 0): void {
-    if (this.#state !== 'open') this.#refuse();
+    if (this.#state !== 'open') this.#throwUnusable();
     const reserved = this.#reserved;
     this.#reserved = NOTHING_RESERVED;
-    if (bytesEstimate > reserved.bytes || removals > reserved.removals) this.requireRoom(bytesEstimate, removals);
+    if (bytesEstimate > reserved.bytes || removals > reserved.removals) this.requireSpace(bytesEstimate, removals);
     this.#state = 'writing';
     try {
       this.#database.transactionSync(() => changes(this.#writer));
@@ -249,7 +255,7 @@ export class LmdbEnvironment implements Environment {
 
   /** A read transaction that sees the last commit for as long as it is held; release it with done(). */
   holdView(): View {
-    if (this.#state !== 'open') this.#refuse();
+    if (this.#state !== 'open') this.#throwUnusable();
     const transaction = this.#database.useReadTransaction();
     let held = true;
     this.#views += 1;
@@ -275,7 +281,7 @@ export class LmdbEnvironment implements Environment {
     return this.#pagesAllocated * this.#pageBytes;
   }
 
-  /** Bytes of pages that hold something: what etcd calls dbSizeInUse. */
+  /** Bytes of the pages in use: etcd's dbSizeInUse. */
   sizeInUseBytes(): number {
     this.#readStats();
     return this.#pagesInUse * this.#pageBytes;
@@ -286,13 +292,12 @@ export class LmdbEnvironment implements Environment {
     return this.#pageBytes;
   }
 
-  /** How many keys there are. */
   entries(): number {
     this.#readStats();
     return this.#entries;
   }
 
-  /** Read transactions that are held. */
+  /** Number of open read transactions. */
   get heldViews(): number {
     return this.#views;
   }
@@ -302,8 +307,9 @@ export class LmdbEnvironment implements Environment {
   }
 
   /**
-   * Idempotent. Nothing is flushed: every commit already was. The file is closed when the call returns, so that it may
-   * be opened again, unless views are held: they go on seeing their commit, and the promise resolves behind the last.
+   * Closes the environment. Idempotent. Nothing is flushed, because every commit already was. The file is closed on
+   * return and may be reopened, unless views are open: they keep seeing their commit, and the promise resolves after
+   * the last is closed.
    */
   close(): Promise<void> {
     if (this.#closed !== undefined) return this.#closed;
@@ -314,11 +320,11 @@ export class LmdbEnvironment implements Environment {
         : new Promise((resolve, reject) => {
             this.#lastViewDone = () => this.#database.close().then(resolve, reject);
           });
-    this.#room.close();
+    this.#reservation.close();
     return this.#closed;
   }
 
-  /** Closes it for good, and removes its directory as soon as nobody holds a view. */
+  /** Closes the environment permanently, and removes its directory once no view is open. */
   discard(): void {
     const remove = () => rmSync(this.directory, { recursive: true, force: true });
     const closed = this.close();
@@ -327,40 +333,40 @@ export class LmdbEnvironment implements Environment {
   }
 
   /** Throws what a commit of this size would throw before it begins: `mapFull` or `noSpace`. */
-  requireRoom(bytesEstimate: number, removals = 0): void {
-    if (this.#state !== 'open') this.#refuse();
+  requireSpace(bytesEstimate: number, removals = 0): void {
+    if (this.#state !== 'open') this.#throwUnusable();
     this.#readStats();
     this.#requireAddresses(bytesEstimate);
-    // Each changed page is written elsewhere; its former place is free for later commits.
+    // Each changed page is written elsewhere; the old page is free for later commits.
     const changed = Math.min(removals, this.#treePages);
     const pages = Math.ceil((bytesEstimate * 2) / this.#pageBytes) + changed + PAGES_OF_ANY_COMMIT;
-    const shortage = this.#room.take(pages * this.#pageBytes, (this.#pagesAllocated + pages) * this.#pageBytes);
-    if (shortage !== undefined) throw new StorageError(StorageErrorKind.NoSpace, shortage);
+    const problem = this.#reservation.take(pages * this.#pageBytes, (this.#pagesAllocated + pages) * this.#pageBytes);
+    if (problem !== undefined) throw new StorageError(StorageErrorKind.NoSpace, problem);
   }
 
-  /** The same, and the next commit of this size finds its room, whoever fills the disk meanwhile. */
+  /** Like `requireSpace`, and reserves the space for the next commit of this size, even if the disk fills up. */
   reserve(bytesEstimate: number, removals: number): void {
-    this.requireRoom(bytesEstimate, removals);
+    this.requireSpace(bytesEstimate, removals);
     this.#reserved = { bytes: bytesEstimate, removals };
   }
 
-  /** What clients may add until this is asked again: far less than there is room for. */
+  /** Number of bytes that clients may add before this must be called again. Far less than the free space. */
   admissibleBytes(): number {
     this.#readStats();
-    const mapBytes = this.#growthShortage(0) === undefined ? this.#mapSizeBytes : this.#mappedBytes;
+    const mapBytes = this.#checkMapGrowth(0) === undefined ? this.#mapSizeBytes : this.#mappedBytes;
     const addressable = mapBytes - (this.#pagesAllocated + PAGE_RESERVE) * this.#pageBytes;
     return Math.min(addressable / 4, admissibleBytes(this.directory));
   }
 
   /** Why a client may not add `bytes`, in one line. */
-  refusalOf(bytes: number): string {
+  explainRejection(bytes: number): string {
     const full = `the map of the ${this.#what} in ${this.directory} is nearly full`;
-    const remedy = this.#growthShortage(0) ?? 'start the member again for a larger one';
-    return refusalOf(this.directory, bytes) ?? `${full}; ${remedy}`;
+    const remedy = this.#checkMapGrowth(0) ?? 'start the member again for a larger one';
+    return explainRejection(this.directory, bytes) ?? `${full}; ${remedy}`;
   }
 
   /** Returns the reason why the map cannot grow, if it has to soon after the file has grown by `bytes`. */
-  #growthShortage(bytes: number): string | undefined {
+  #checkMapGrowth(bytes: number): string | undefined {
     const endBytes = this.#pagesAllocated * this.#pageBytes + bytes;
     if (endBytes + MAP_HEADROOM_BYTES <= this.#mappedBytes || this.#mappedBytes >= this.#mapSizeBytes) return undefined;
     return addressSpaceShortage(MAPS_GROWING_TOGETHER * 2 * Math.max(endBytes, this.#mappedBytes));
@@ -369,22 +375,23 @@ export class LmdbEnvironment implements Environment {
   #requireAddresses(bytesEstimate: number): void {
     // Twice the bytes, for half-filled pages and copies of the path to the root. Free pages do not count, on purpose.
     const pagesNeeded = Math.ceil((bytesEstimate * 2) / this.#pageBytes) + PAGE_RESERVE;
-    const shortage = this.#growthShortage(pagesNeeded * this.#pageBytes);
-    const mapBytes = shortage === undefined ? this.#mapSizeBytes : this.#mappedBytes;
+    const problem = this.#checkMapGrowth(pagesNeeded * this.#pageBytes);
+    const mapBytes = problem === undefined ? this.#mapSizeBytes : this.#mappedBytes;
     const free = Math.floor(mapBytes / this.#pageBytes) - this.#pagesAllocated;
     // Free pages may be too scattered for a commit. The map then grows, which it must not do without address space.
-    const reusable = shortage === undefined ? this.#pagesAllocated - this.#pagesInUse : 0;
+    const reusable = problem === undefined ? this.#pagesAllocated - this.#pagesInUse : 0;
     if (pagesNeeded <= free + (bytesEstimate < this.#pageBytes * PAGE_RESERVE ? reusable : 0)) return;
+    const detail = problem === undefined ? '' : `; ${problem}`;
     throw new StorageError(
       StorageErrorKind.MapFull,
       `the ${this.#what} environment is full: ${bytesEstimate} bytes more do not fit into ${mapBytes} ` +
-        `bytes of which ${this.#pagesAllocated * this.#pageBytes} are allocated${shortage === undefined ? '' : `; ${shortage}`}`,
+        `bytes of which ${this.#pagesAllocated * this.#pageBytes} are allocated${detail}`,
     );
   }
 
   #readStats(): void {
     if (this.#statsAreCurrent) return;
-    if (this.#state !== 'open') this.#refuse();
+    if (this.#state !== 'open') this.#throwUnusable();
     const stats = this.#database.getStats() as LmdbStats;
     this.#pageBytes = stats.pageSize;
     this.#mappedBytes = stats.mapSize;
@@ -395,7 +402,7 @@ export class LmdbEnvironment implements Environment {
     this.#statsAreCurrent = true;
   }
 
-  #refuse(): never {
+  #throwUnusable(): never {
     assert(this.#state !== 'writing', 'environment used inside its own commit');
     throw new StorageError(
       StorageErrorKind.Unusable,

@@ -7,16 +7,16 @@
  *   starts  [ . . . . . . ]       where each value is in the block, checksum at the end
  *   lengths [ . . . . . . ]       0: deleted again
  *
- * clear() reuses the block, so views taken before are void then.
+ * clear() reuses the block, so views taken before are invalid then.
  */
 import { assert } from '../../base/assert.js';
 import { allocateAligned, EMPTY_BYTES } from '../../base/bytes.js';
 import type { ChecksummedPart } from '../../base/crc32c.js';
 import { CHECKSUM_BYTES, recordSeed, sealInto } from './tables.js';
 
-/** The block doubles until it holds what a commit takes. One that has grown beyond the usual is not kept. */
+/** The block doubles until it holds a commit's records. A block above RETAINED_BYTES_MAX is freed after use. */
 const BLOCK_BYTES_MIN = 16 << 10;
-const KEPT_BYTES_MAX = 16 << 20;
+const RETAINED_BYTES_MAX = 16 << 20;
 
 export class RecordBuffer {
   readonly mains: number[] = [];
@@ -39,8 +39,8 @@ export class RecordBuffer {
     return this.#bytes;
   }
 
-  /** Copies the value, of which `summed` is a part. The record must be greater than all others. */
-  push(main: number, sub: number, tombstone: boolean, value: Uint8Array, summed?: ChecksummedPart): void {
+  /** Copies the value, of which `checksummed` is a part. The record must be greater than all others. */
+  push(main: number, sub: number, tombstone: boolean, value: Uint8Array, checksummed?: ChecksummedPart): void {
     const last = this.mains.length - 1;
     assert(
       last < 0 || main > this.mains[last]! || (main === this.mains[last]! && sub > this.subs[last]!),
@@ -49,7 +49,7 @@ export class RecordBuffer {
     );
     const length = value.length + CHECKSUM_BYTES;
     if (this.#used + length > this.#block.length) this.#moveTo(2 * this.#used + length);
-    sealInto(this.#block, this.#used, value, recordSeed(main, sub), summed);
+    sealInto(this.#block, this.#used, value, recordSeed(main, sub), checksummed);
     this.mains.push(main);
     this.subs.push(sub);
     this.tombstones.push(tombstone);
@@ -105,7 +105,7 @@ export class RecordBuffer {
     this.#keep(0);
     this.#used = 0;
     this.#bytes = 0;
-    if (this.#block.length > KEPT_BYTES_MAX) this.#moveTo(BLOCK_BYTES_MIN);
+    if (this.#block.length > RETAINED_BYTES_MAX) this.#moveTo(BLOCK_BYTES_MIN);
   }
 
   #keep(records: number): void {

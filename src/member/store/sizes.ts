@@ -1,4 +1,4 @@
-/** How large the map and the pages of an LMDB environment are. */
+/** Sizes of the map and the pages of an LMDB environment. */
 import type { EnvironmentOptions } from './disk.js';
 
 const GIBIBYTE = 2 ** 30;
@@ -28,8 +28,9 @@ const SMALL_QUOTA_BYTES = GIBIBYTE / 2;
 const LARGE_PAGE_BYTES = 16_384;
 
 /**
- * The page size of a new environment, or undefined for the system's; an existing one keeps its own. A value of more than
- * half a page gets whole pages to itself, so in pages of 4 KiB the usual objects of 2 to 5 KB take up to twice their size.
+ * The page size of a new environment, or undefined for the system's; an existing one keeps its own. A value of more
+ * than half a page gets whole pages to itself, so in pages of 4 KiB the usual objects of 2 to 5 KB take up to twice
+ * their size.
  */
 export function pageBytesFor({ what, mapSizeBytes, pageBytes }: EnvironmentOptions): number | undefined {
   if (pageBytes !== undefined) return pageBytes;

@@ -1,8 +1,8 @@
 /**
- * The stamp in a member's files tells to which cluster and member they belong (base/format.ts). The log environment and
- * every state environment have one, written in their first transaction; these count. The headers of the write-ahead
- * files have it, too. The file `stamp` beside them is a copy, by which the host can refuse a directory without opening
- * an environment.
+ * The stamp is the identity header of a member's files: it records their cluster and member (base/format.ts). The log
+ * environment and every state environment get one in their first transaction; these are authoritative. The WAL file
+ * headers contain it too. The file `stamp` is a copy with which the host can reject a directory without opening an
+ * environment.
  *
  * Invariant: if the file `stamp` exists, the log of that directory was created completely.
  */

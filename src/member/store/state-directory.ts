@@ -1,7 +1,7 @@
 /**
- * The directories of a member's state. The log names the current generation. A received snapshot is written as the next
- * generation and becomes current in the log transaction that names it. Any other `state-<n>` is left over from a crash
- * or from an earlier generation.
+ * The directories of a member's state. The log records the current generation. A received snapshot is written as the
+ * next generation and becomes current in the log transaction that references it. Any other `state-<n>` is left over
+ * from a crash or from an earlier generation.
  */
 import { join } from 'node:path';
 import type { Files } from './files.js';
@@ -16,7 +16,8 @@ export function stateDirectory(directory: string, generation: number): string {
 
 /**
  * Removes every state directory except the current one. No environment in them may be open. Throws StorageError
- * `inconsistent`, and removes nothing, if only others exist: the log may be an older copy, and one of them the good state.
+ * `inconsistent`, and removes nothing, if only others exist: the log may be an older copy, and one of them the good
+ * state.
  */
 export function removeOtherStateDirectories(files: Files, directory: string, currentGeneration: number): void {
   const current = stateDirectory(directory, currentGeneration);

@@ -8,15 +8,15 @@
  * member then applies those entries again from its log, beginning after the stored applied index. Every commit writes
  * that index in the same transaction as the effects of the entries up to it.
  *
- * A commit also names the image of the key index that belongs to this state, if there is one (image-file.ts). When a
- * record newer than the image is deleted, the image is void, and that commit no longer names it. Releases without
- * images name none.
+ * A commit also references the state's index snapshot, if there is one (index-snapshot-file.ts). Deleting a record that
+ * is newer than the snapshot invalidates it, and that commit drops the reference. Releases without index snapshots
+ * reference none.
  *
- * If there is no room for a commit, the buffer waits. Reads still see it, the log still has its entries, and new writes
- * are refused until there is room.
+ * If a commit does not fit on the disk, the buffer waits. Reads still see it, the log still has its entries, and new
+ * writes are rejected until space is available.
  *
  * Invariants: appliedIndex increases. The revisions of records ascend. Every value that is read has passed its
- * checksum. After a failed commit the store refuses every use. A commit without room has not failed.
+ * checksum. After a failed commit the store rejects every use. A commit that did not fit does not count as failed.
  */
 import { dirname } from 'node:path';
 import { assert } from '../../base/assert.js';
@@ -26,10 +26,10 @@ import type { RecordVisitor, Revision } from '../mvcc/storage.js';
 import { decodeApplied, encodeApplied } from './applied.js';
 import { type Disk, dataFileIn, type Environment, type View, type Visitor, type Writer } from './disk.js';
 import type { Files } from './files.js';
-import { type ImageName, readImageFile } from './image-file.js';
+import { type IndexSnapshotRef, readIndexSnapshotFile } from './index-snapshot-file.js';
 import { RecordBuffer } from './record-buffer.js';
 import { checkStamp, decodeStamp, encodeStamp, type Stamp } from './stamp.js';
-import { damagedFile, isShortage, StorageError, StorageErrorKind } from './storage-error.js';
+import { damagedFile, isOutOfSpace, StorageError, StorageErrorKind } from './storage-error.js';
 import {
   APPLIED_KEY,
   beforeRevision,
@@ -83,7 +83,7 @@ export interface StateStoreOptions {
 export type CommitObserver = (deleteMs: number, putMs: number, commitMs: number) => void;
 
 /** Called after every commit with the keys of the tree that existed before and were changed or removed. */
-export type CommitFollower = (keys: readonly Uint8Array[]) => void;
+export type CommitListener = (keys: readonly Uint8Array[]) => void;
 
 interface SmallChange {
   readonly treeKey: Uint8Array;
@@ -91,21 +91,21 @@ interface SmallChange {
   readonly stored: Uint8Array | undefined;
 }
 
-/** A commit has two syncs, whatever its size. Within these limits it holds a turn up for some milliseconds. */
+/** A commit has two syncs, whatever its size. Within these limits it delays a turn by a few milliseconds. */
 const COMMIT_BYTES_MAX = 4 << 20;
 const COMMIT_RECORDS_MAX = 6000;
-/** Deletions and changes of small tables may each dirty a page of their own. */
+/** Deletions and changes of small tables may each dirty a separate page. */
 const COMMIT_CHANGES_MAX = 2000;
 const COMMIT_INTERVAL_MS = 100;
-/** How long the known free space of the disk is valid. */
-const ROOM_KNOWN_MS = 100;
+/** How long a free-space measurement stays valid. */
+const SPACE_CHECK_INTERVAL_MS = 100;
 /**
- * For requests of at least this size the free space is checked again, because a few of them fill a write-ahead file.
+ * For requests of at least this size the free space is checked again, because a few of them fill a WAL file.
  */
 const LARGE_REQUEST_BYTES = 16 * 1024;
-/** This much may always be on its way to the disks, which have a reserve for it (disk-room.ts). */
+/** This many bytes may always be in flight to the disks, which have a reserve for them (disk-space.ts). */
 const RESERVED_FOR_WRITES_BYTES = 256 * 1024;
-/** A buffer without room grows with the writes that other members admit. Beyond this the member must stop. */
+/** A buffer that waits for space grows with the writes that other members admit. Beyond this the member must stop. */
 const WAITING_BYTES_MAX = 256 << 20;
 /** A put's key, node header and share of the pages around it. */
 const PUT_OVERHEAD_BYTES = 40;
@@ -123,9 +123,9 @@ export class StateStore {
   #appliedIndex: number;
   #appliedTerm: number;
   #durableIndex: number;
-  /** The image that the next commits will name, and the one that the last commit has named. */
-  #image: ImageName | undefined;
-  #durableImage: ImageName | undefined;
+  /** The index snapshot that the next commits will reference, and the one that the last commit references. */
+  #indexSnapshot: IndexSnapshotRef | undefined;
+  #durableIndexSnapshot: IndexSnapshotRef | undefined;
   /** The highest revision of which a record was deleted. */
   #deletedMain = 0;
   /** The highest revision ever put. It makes sure that records ascend across commits. */
@@ -133,17 +133,15 @@ export class StateStore {
   #lastSub = 0;
   #pendingSinceMs: number | undefined;
   /** The reason why the last commit had to wait. */
-  #shortage: string | undefined;
-  /**
-   * Why clients are refused, the largest request among those refused, and when the free space was last checked for it.
-   */
-  #refusal: string | undefined;
-  #refusedBytes = 0;
-  #refusalSeenMs = Number.NEGATIVE_INFINITY;
+  #noSpaceReason: string | undefined;
+  /** Why client writes are rejected, the largest rejected request, and when the free space was last checked for it. */
+  #rejection: string | undefined;
+  #rejectedBytes = 0;
+  #rejectionCheckedMs = Number.NEGATIVE_INFINITY;
   /** What may still be admitted before the free space is checked again, and when it was last checked. */
   #admittedBytes = 0;
   #admittedMs = Number.NEGATIVE_INFINITY;
-  #follower: CommitFollower | undefined;
+  #listener: CommitListener | undefined;
   readonly #committing: (() => void) | undefined;
   readonly #committed: CommitObserver | undefined;
 
@@ -170,16 +168,16 @@ export class StateStore {
     const found = environment.getCopy(STAMP_KEY);
     if (found === undefined) createState(environment, directory, stamp, disk.files);
     else checkStamp(stamp, decodeStamp(found, dataFileIn(directory)), directory);
-    refuseUnknownTables(environment, directory);
+    checkForUnknownTables(environment, directory);
     const applied = environment.get(APPLIED_KEY);
-    if (applied === undefined) throw incomplete(directory);
+    if (applied === undefined) throw incompleteStateError(directory);
     this.#verify(APPLIED_KEY, applied);
-    const { index, term, image } = decodeApplied(applied);
+    const { index, term, indexSnapshot } = decodeApplied(applied);
     this.#appliedIndex = index;
     this.#appliedTerm = term;
     this.#durableIndex = index;
-    this.#image = image;
-    this.#durableImage = image;
+    this.#indexSnapshot = indexSnapshot;
+    this.#durableIndexSnapshot = indexSnapshot;
     const lastRecord = environment.lastKey(new Uint8Array([RECORD_PREFIX]), END_KEY);
     if (lastRecord !== undefined) {
       this.#lastMain = mainOf(lastRecord);
@@ -189,14 +187,14 @@ export class StateStore {
 
   // Records.
 
-  /** Buffers a record, copying its value. Revisions must ascend. `summed` is a part of the value. */
-  putRecord(main: number, sub: number, tombstone: boolean, value: Uint8Array, summed?: ChecksummedPart): void {
+  /** Buffers a record, copying its value. Revisions must ascend. `checksummed` is a part of the value. */
+  putRecord(main: number, sub: number, tombstone: boolean, value: Uint8Array, checksummed?: ChecksummedPart): void {
     assert(main > this.#lastMain || (main === this.#lastMain && sub > this.#lastSub), 'records must ascend', {
       main,
       sub,
       lastMain: this.#lastMain,
     });
-    this.#records.push(main, sub, tombstone, value, summed);
+    this.#records.push(main, sub, tombstone, value, checksummed);
     this.#lastMain = main;
     this.#lastSub = sub;
   }
@@ -234,8 +232,8 @@ export class StateStore {
     });
     this.#lastMain = main;
     this.#lastSub = Number.MAX_SAFE_INTEGER;
-    // Later commits may reuse revisions that the image shows and that are deleted here.
-    if (this.#image !== undefined && this.#image.revision > main) this.#image = undefined;
+    // Later commits may reuse revisions that are in the index snapshot and are deleted here.
+    if (this.#indexSnapshot !== undefined && this.#indexSnapshot.revision > main) this.#indexSnapshot = undefined;
     this.#deletedMain = Math.min(this.#deletedMain, main);
   }
 
@@ -245,23 +243,23 @@ export class StateStore {
   scanRecords(from: Revision, visit: RecordVisitor): void {
     writeRecordKey(this.#recordKey, from.main, from.sub);
     const start = this.#recordKey.slice();
-    let going = true;
+    let continues = true;
     this.#environment.scan(start, END_KEY, (key, stored) => {
       const main = mainOf(key);
       const sub = subOf(key);
       if (this.#deletions.size > 0 && this.#deletions.has(deletionKey(main, sub))) return true;
       const seed = recordSeed(main, sub);
-      going = visit(main, sub, isTombstone(key), this.#verify(key, stored, seed), checksumOf(stored), seed);
-      return going;
+      continues = visit(main, sub, isTombstone(key), this.#verify(key, stored, seed), checksumOf(stored), seed);
+      return continues;
     });
     const records = this.#records;
-    for (let at = records.position(from.main, from.sub); going && at < records.length; at += 1) {
+    for (let at = records.position(from.main, from.sub); continues && at < records.length; at += 1) {
       const sealed = records.sealedAt(at);
       const value = withoutChecksum(sealed);
       if (sealed === undefined || value === undefined) continue;
       const main = records.mains[at]!;
       const sub = records.subs[at]!;
-      going = visit(main, sub, records.tombstones[at]!, value, checksumOf(sealed), recordSeed(main, sub));
+      continues = visit(main, sub, records.tombstones[at]!, value, checksumOf(sealed), recordSeed(main, sub));
     }
   }
 
@@ -348,23 +346,23 @@ export class StateStore {
     return this.#durableIndex;
   }
 
-  // The image of the key index.
+  // The index snapshot.
 
-  /** The image that the last commit has named; undefined if there is none or it is void. */
-  get image(): ImageName | undefined {
-    return this.#durableImage;
+  /** The index snapshot that the last commit references; undefined if there is none or it is invalid. */
+  get indexSnapshot(): IndexSnapshotRef | undefined {
+    return this.#durableIndexSnapshot;
   }
 
-  /** Sets the image that the next commit names; undefined for none. Its revision must be applied. */
-  nameImage(image: ImageName | undefined): void {
-    this.#image = image;
+  /** Sets the index snapshot that the next commit references; undefined for none. Its revision must be applied. */
+  setIndexSnapshot(indexSnapshot: IndexSnapshotRef | undefined): void {
+    this.#indexSnapshot = indexSnapshot;
   }
 
-  /** The bytes of the named image; undefined if it is missing or damaged. */
+  /** Reads the referenced index snapshot. Returns undefined if it is missing or damaged. */
   readIndexSnapshot(): Uint8Array | undefined {
-    return this.#durableImage === undefined
+    return this.#durableIndexSnapshot === undefined
       ? undefined
-      : readImageFile(this.#files, this.#environment.directory, this.#durableImage);
+      : readIndexSnapshotFile(this.#files, this.#environment.directory, this.#durableIndexSnapshot);
   }
 
   /** The bytes that the next commit will put. */
@@ -374,63 +372,64 @@ export class StateStore {
 
   /** The number of puts and deletions that the next commit will make. */
   get pendingOperations(): number {
-    const names = this.#validImage === this.#durableImage ? 0 : 1;
+    const names = this.#validIndexSnapshot === this.#durableIndexSnapshot ? 0 : 1;
     return this.#records.length + this.#deletions.size + this.#small.size + names;
   }
 
   /**
    * Commits if something has been pending for 100 ms, or if so much is pending that a later commit would take longer
-   * than a turn may. `nowMs` is on any monotonic clock. Returns whether it committed. Without room it tries again
+   * than a turn may. `nowMs` is on any monotonic clock. Returns whether it committed. Without free space it retries
    * later, as long as the buffer fits into memory. Throws like commit().
    */
   commitIfDue(nowMs: number): boolean {
-    if (this.#refusal !== undefined && nowMs - this.#refusalSeenMs >= ROOM_KNOWN_MS) this.#reviewRefusal(nowMs);
+    if (this.#rejection !== undefined && nowMs - this.#rejectionCheckedMs >= SPACE_CHECK_INTERVAL_MS)
+      this.#recheckRejection(nowMs);
     if (this.#appliedIndex === this.#durableIndex && this.pendingOperations === 0) {
       this.#pendingSinceMs = undefined;
       return false;
     }
     this.#pendingSinceMs ??= nowMs;
     const isLate = nowMs - this.#pendingSinceMs >= COMMIT_INTERVAL_MS;
-    const isMuch =
+    const isLarge =
       this.#records.length >= COMMIT_RECORDS_MAX ||
       this.#deletions.size + this.#small.size >= COMMIT_CHANGES_MAX ||
       this.pendingBytes >= COMMIT_BYTES_MAX;
-    if (!isLate && (!isMuch || this.#shortage !== undefined)) return false;
-    if (this.commitIfRoom()) return true;
+    if (!isLate && (!isLarge || this.#noSpaceReason !== undefined)) return false;
+    if (this.tryCommit()) return true;
     this.#pendingSinceMs = nowMs;
     return false;
   }
 
   /**
-   * Commits, or returns false if there is no room. Nothing is lost then, because the log still has the entries. Throws
-   * like commit().
+   * Commits, or returns false if the commit does not fit. Nothing is lost then, because the log still has the entries.
+   * Throws like commit().
    */
-  commitIfRoom(): boolean {
+  tryCommit(): boolean {
     try {
       this.commit();
       return true;
     } catch (error) {
-      if (!isShortage(error) || this.pendingBytes > WAITING_BYTES_MAX) throw error;
-      this.#shortage = error.message;
+      if (!isOutOfSpace(error) || this.pendingBytes > WAITING_BYTES_MAX) throw error;
+      this.#noSpaceReason = error.message;
       return false;
     }
   }
 
-  /** Whether the buffer waits for room on the disk. */
-  get waitsForRoom(): boolean {
-    return this.#shortage !== undefined;
+  /** Whether the buffer waits for space on the disk. */
+  get waitsForSpace(): boolean {
+    return this.#noSpaceReason !== undefined;
   }
 
-  /** The reason why clients are refused; undefined if they are not. */
-  get shortage(): string | undefined {
-    return this.#shortage ?? this.#refusal;
+  /** The reason why client writes are rejected; undefined if they are not. */
+  get noSpaceReason(): string | undefined {
+    return this.#noSpaceReason ?? this.#rejection;
   }
 
-  /** Whether a client may add `bytes`: the disk has room for them and for what was admitted before. */
+  /** Whether a client may add `bytes`: the disk has space for them and for what was admitted before. */
   admits(bytes: number): boolean {
-    if (this.#shortage !== undefined) return false;
+    if (this.#noSpaceReason !== undefined) return false;
     const nowMs = performance.now();
-    const isOld = bytes >= LARGE_REQUEST_BYTES || nowMs - this.#admittedMs >= ROOM_KNOWN_MS;
+    const isOld = bytes >= LARGE_REQUEST_BYTES || nowMs - this.#admittedMs >= SPACE_CHECK_INTERVAL_MS;
     if (isOld || bytes > this.#admittedBytes) {
       this.#admittedBytes = this.#environment.admissibleBytes();
       this.#admittedMs = nowMs;
@@ -439,40 +438,40 @@ export class StateStore {
     if (isAdmitted) {
       this.#admittedBytes -= bytes;
     } else {
-      this.#refusedBytes = Math.max(this.#refusedBytes, bytes);
-      this.#refusal = this.#environment.refusalOf(this.#refusedBytes);
+      this.#rejectedBytes = Math.max(this.#rejectedBytes, bytes);
+      this.#rejection = this.#environment.explainRejection(this.#rejectedBytes);
     }
     return isAdmitted;
   }
 
   /**
-   * How much of the admitted `bytes` may be on its way to the members' disks at a time. Writing uses up room, and a
-   * member whose log finds none stops.
+   * Returns how many of the admitted `bytes` may be in flight to the members' disks at a time. Writing consumes space,
+   * and a member whose log runs out of it stops.
    */
-  roomFor(bytes: number): number {
+  inFlightLimitFor(bytes: number): number {
     if (bytes <= RESERVED_FOR_WRITES_BYTES) return Number.POSITIVE_INFINITY;
     return Math.max(RESERVED_FOR_WRITES_BYTES, this.#environment.admissibleBytes() - this.pendingBytes);
   }
 
   /**
-   * A refused client may never ask again, and others may ask for less. The refusal therefore only ends when there is
-   * room for the largest refused request.
+   * Rechecks a rejection. A rejected client may never retry, and others may send smaller requests, so the rejection is
+   * lifted only when the largest rejected request fits.
    */
-  #reviewRefusal(nowMs: number): void {
-    this.#refusalSeenMs = nowMs;
-    const hasRoom = this.#refusedBytes <= this.#environment.admissibleBytes();
-    this.#refusal = hasRoom ? undefined : this.#environment.refusalOf(this.#refusedBytes);
-    if (hasRoom) this.#refusedBytes = 0;
+  #recheckRejection(nowMs: number): void {
+    this.#rejectionCheckedMs = nowMs;
+    const hasSpace = this.#rejectedBytes <= this.#environment.admissibleBytes();
+    this.#rejection = hasSpace ? undefined : this.#environment.explainRejection(this.#rejectedBytes);
+    if (hasSpace) this.#rejectedBytes = 0;
   }
 
   /**
    * Writes the buffer and the applied index in one synced transaction. Throws StorageError `mapFull` or `noSpace`,
-   * after which nothing is written and the store can still be used, or `io`, which is final.
+   * after which nothing is written and the store can still be used, or `io`, which is fatal.
    */
   commit(): void {
     if (this.#appliedIndex === this.#durableIndex && this.pendingOperations === 0) return;
     this.#committing?.();
-    const image = this.#validImage;
+    const indexSnapshot = this.#validIndexSnapshot;
     const beganMs = performance.now();
     let [deletedMs, putMs] = [beganMs, beganMs];
     const changes = (writer: Writer): void => {
@@ -482,16 +481,16 @@ export class StateStore {
         if (stored === undefined) writer.remove(treeKey);
         else writer.put(treeKey, stored);
       }
-      writer.put(APPLIED_KEY, encodeApplied({ index: this.#appliedIndex, term: this.#appliedTerm, image }));
+      writer.put(APPLIED_KEY, encodeApplied({ index: this.#appliedIndex, term: this.#appliedTerm, indexSnapshot }));
       this.#appendRecords(writer);
       putMs = performance.now();
     };
     this.#environment.commit(this.pendingBytes, changes, this.#deletions.size + this.#small.size);
-    this.#shortage = undefined;
+    this.#noSpaceReason = undefined;
     this.#committed?.(deletedMs - beganMs, putMs - deletedMs, performance.now() - putMs);
     this.#durableIndex = this.#appliedIndex;
-    this.#durableImage = image;
-    if (this.#follower !== undefined) this.#follower(this.#changedKeys());
+    this.#durableIndexSnapshot = indexSnapshot;
+    if (this.#listener !== undefined) this.#listener(this.#changedKeys());
     this.#records.clear();
     this.#deletions.clear();
     this.#small.clear();
@@ -523,7 +522,7 @@ export class StateStore {
 
   /** Opens a view of everything committed, as it is in the tree. Nothing may be pending. Scans verify checksums. */
   holdView(): View {
-    assert(this.pendingOperations === 0, 'a view was asked for with changes pending');
+    assert(this.pendingOperations === 0, 'a view was requested with changes pending');
     const view = this.#environment.holdView();
     return { scan: (start, end, visit) => view.scan(start, end, this.#verifying(visit)), done: () => view.done() };
   }
@@ -531,8 +530,8 @@ export class StateStore {
   // Replacing the file of the same state (defragmenter.ts).
 
   /** Sets the function that is called after every commit; undefined for none. */
-  follow(follower: CommitFollower | undefined): void {
-    this.#follower = follower;
+  setCommitListener(listener: CommitListener | undefined): void {
+    this.#listener = listener;
   }
 
   /**
@@ -554,21 +553,21 @@ export class StateStore {
     return this.#environment.entries();
   }
 
-  /** Continues with an environment that has the same content. Returns the former one, which the caller discards. */
+  /** Continues with an environment that has the same content. Returns the previous one, which the caller discards. */
   adopt(environment: Environment): Environment {
     assert(
       this.pendingOperations === 0 && this.#durableIndex === this.#appliedIndex,
-      'an environment is exchanged right behind a commit',
+      'an environment is replaced only right after a commit',
     );
-    const former = this.#environment;
+    const previous = this.#environment;
     this.#environment = environment;
-    // The image is in the former environment's directory, which will be removed.
-    this.#image = undefined;
-    this.#durableImage = undefined;
-    return former;
+    // The index snapshot is in the previous environment's directory, which will be removed.
+    this.#indexSnapshot = undefined;
+    this.#durableIndexSnapshot = undefined;
+    return previous;
   }
 
-  /** Closes the store without a commit. Has no effect a second time. */
+  /** Closes the store without a commit. Idempotent. */
   close(): Promise<void> {
     return this.#environment.close();
   }
@@ -578,8 +577,10 @@ export class StateStore {
     this.#environment.discard();
   }
 
-  get #validImage(): ImageName | undefined {
-    return this.#image !== undefined && this.#deletedMain > this.#image.revision ? undefined : this.#image;
+  get #validIndexSnapshot(): IndexSnapshotRef | undefined {
+    return this.#indexSnapshot !== undefined && this.#deletedMain > this.#indexSnapshot.revision
+      ? undefined
+      : this.#indexSnapshot;
   }
 
   /** Returns a stored value without its checksum, as a view. Throws StorageError `corrupt`. */
@@ -589,7 +590,7 @@ export class StateStore {
     throw this.damaged(`${describeKey(key)} fails its checksum`);
   }
 
-  /** Wraps a visitor so that it only sees intact entries. The stamp has a checksum of its own. */
+  /** Wraps a visitor so that it only sees intact entries. The stamp has its own checksum. */
   #verifying(visit: Visitor): Visitor {
     return (key, stored) => {
       if (key[0] !== STAMP_KEY[0]) this.#verify(key, stored);
@@ -640,7 +641,7 @@ export class StateStore {
 /** Makes the first commit of a new state. Throws StorageError `inconsistent` if there is content without a stamp. */
 function createState(environment: Environment, directory: string, stamp: Stamp, files: Files): void {
   environment.scanKeys(FIRST_KEY, END_KEY, 1, () => {
-    throw incomplete(directory);
+    throw incompleteStateError(directory);
   });
   environment.commit(0, writer => {
     writer.put(STAMP_KEY, encodeStamp(stamp));
@@ -650,8 +651,8 @@ function createState(environment: Environment, directory: string, stamp: Stamp, 
   files.syncDirectory(dirname(directory));
 }
 
-/** A table that a newer release has added would be ignored silently, with all the users in it, for example. */
-function refuseUnknownTables(environment: Environment, directory: string): void {
+/** Throws on a table that a newer release has added. It would otherwise be ignored silently, with all its content. */
+function checkForUnknownTables(environment: Environment, directory: string): void {
   const unknown = findUnknownKey((start, end) => {
     let first: Uint8Array | undefined;
     environment.scanKeys(start, end, 1, key => {
@@ -660,7 +661,7 @@ function refuseUnknownTables(environment: Environment, directory: string): void 
     return first;
   });
   if (unknown === undefined) return;
-  // The checksum of a value depends on the prefix of its key, which tells a flipped bit there from a new table.
+  // The checksum of a value depends on the prefix of its key, which distinguishes a flipped bit there from a new table.
   const stored = environment.get(unknown)!;
   for (let bit = 1; bit <= 0x80; bit <<= 1) {
     const original = unknown.with(0, unknown[0]! ^ bit);
@@ -671,7 +672,7 @@ function refuseUnknownTables(environment: Environment, directory: string): void 
   throw new StorageError(StorageErrorKind.Format, text);
 }
 
-function incomplete(directory: string): StorageError {
+function incompleteStateError(directory: string): StorageError {
   return new StorageError(
     StorageErrorKind.Inconsistent,
     `${dataFileIn(directory)} holds an incomplete state: it was never finished or lost a part`,

@@ -1,11 +1,11 @@
 /**
  * The one error type of a member's storage: log, state store and state transfer.
  *
- * A shortage (`mapFull`, `noSpace`) is detected before anything is written, so the operation can be repeated later. Any
- * other error is final for the object that threw it. After an error of kind `io` the state of the page cache is
- * unknown: a later fsync may succeed although pages were dropped. The member therefore does not retry but stops, and
- * its files are opened again from what is known to be on disk. The text is for the operator, who reads it as the
- * member's exit reason; `kind` is for the code.
+ * Running out of space (`mapFull`, `noSpace`) is detected before anything is written, so the operation can be retried
+ * later. Any other error is fatal for the object that threw it. After an error of kind `io` the state of the page cache
+ * is unknown: a later fsync may succeed although pages were dropped. The member therefore does not retry but stops, and
+ * its files are reopened from what is known to be on disk. The message is for the operator, who sees it as the member's
+ * exit reason; `kind` is for the code.
  */
 import { AssertionError } from '../../base/assert.js';
 
@@ -24,7 +24,7 @@ export const StorageErrorKind = {
   Io: 'io',
   /** The change does not fit into the map of the environment. Nothing was written. */
   MapFull: 'mapFull',
-  /** The disk has no room for the change. Nothing was written. */
+  /** The change does not fit on the disk. Nothing was written. */
   NoSpace: 'noSpace',
   /** The object was used after close() or after an earlier failure. */
   Unusable: 'unusable',
@@ -51,8 +51,8 @@ export function isCorruption(error: unknown): error is StorageError & { kind: ty
   return error instanceof StorageError && error.kind === StorageErrorKind.Corrupt;
 }
 
-/** Whether the error is a shortage: nothing was written, and there may be room later. */
-export function isShortage(error: unknown): error is StorageError {
+/** Returns whether the error reports a lack of space: nothing was written, and a later retry may succeed. */
+export function isOutOfSpace(error: unknown): error is StorageError {
   return (
     error instanceof StorageError &&
     (error.kind === StorageErrorKind.NoSpace || error.kind === StorageErrorKind.MapFull)

@@ -13,14 +13,14 @@
  * Small tables: kind 0 precedes a key as it is. Kind 1 precedes the SHA-256 of a key that is too long for LMDB; the
  * value then begins with the key's length (u32) and the key. Keys may be empty.
  *
- * Every value ends with a crc32c (u32, little-endian) of the rest. Its seed is the place of the value: the revision of
- * a record, or the first byte of any other key. Reads return values without it.
+ * Every value ends with a crc32c (u32, little-endian) of the rest. Its seed is the location of the value: the revision
+ * of a record, or the first byte of any other key. Reads return values without it.
  */
 import { type ChecksummedPart, crc32c, crc32cAround } from '../../base/crc32c.js';
 import { getKeyUint64, setKeyUint64, viewOf } from './numbers.js';
 import { StorageError, StorageErrorKind } from './storage-error.js';
 
-/** etcd's buckets except `key`, and one table of kvorum's own. Names and numbers are kvorum's. */
+/** etcd's buckets except `key`, and one table that is specific to kvorum. Names and numbers are kvorum's. */
 const TABLE_PREFIXES = {
   meta: 0x10,
   members: 0x11,
@@ -38,10 +38,10 @@ export type Table = keyof typeof TABLE_PREFIXES;
 
 /** The small table with this prefix; undefined if there is none. */
 export function tableOf(prefix: number): Table | undefined {
-  return tables.find(table => TABLE_PREFIXES[table] === prefix);
+  return TABLES.find(table => TABLE_PREFIXES[table] === prefix);
 }
 
-const tables = Object.keys(TABLE_PREFIXES) as Table[];
+const TABLES = Object.keys(TABLE_PREFIXES) as Table[];
 
 /**
  * The first key that belongs to no table of this format; undefined if all do. `firstKey` returns the first
@@ -184,16 +184,17 @@ export function seal(bytes: Uint8Array, seed: number): void {
   writeChecksum(bytes, end, crc32c(bytes.subarray(0, end), seed));
 }
 
-/** Writes `value` and its checksum to `target` at `offset`. `summed` is a part of the value. */
+/** Writes `value` and its checksum to `target` at `offset`. `checksummed` is a part of the value. */
 export function sealInto(
   target: Uint8Array,
   offset: number,
   value: Uint8Array,
   seed: number,
-  summed?: ChecksummedPart,
+  checksummed?: ChecksummedPart,
 ): void {
   target.set(value, offset);
-  const checksum = summed === undefined ? crc32c(value, seed) : crc32cAround(value, 0, value.length, [summed], seed);
+  const checksum =
+    checksummed === undefined ? crc32c(value, seed) : crc32cAround(value, 0, value.length, [checksummed], seed);
   writeChecksum(target, offset + value.length, checksum);
 }
 

@@ -10,7 +10,7 @@ import type { IndexSnapshot } from '../mvcc/index-snapshot.js';
 import { NO_MEMBER, type SnapshotMetadata } from '../raft/types.js';
 import { copyState } from '../store/copy-state.js';
 import type { Disk } from '../store/disk.js';
-import { ImageFile } from '../store/image-file.js';
+import { IndexSnapshotFile } from '../store/index-snapshot-file.js';
 import { stateDirectory } from '../store/state-directory.js';
 import { StateStore, type StateStoreOptions } from '../store/state-store.js';
 
@@ -74,11 +74,11 @@ function copyLog(from: RaftLog, to: RaftLog, term: number): void {
 
 /** Adds the index snapshot, so that the new members start without reading every record. */
 function addIndexSnapshot(options: StateStoreOptions, indexSnapshot: IndexSnapshot): void {
-  const file = new ImageFile(options.disk.files, options.directory);
+  const file = new IndexSnapshotFile(options.disk.files, options.directory);
   for (let chunk = indexSnapshot.next(); chunk !== undefined; chunk = indexSnapshot.next()) file.write(chunk);
   const store = StateStore.open(options);
   try {
-    store.nameImage(file.finish(indexSnapshot.revision));
+    store.setIndexSnapshot(file.finish(indexSnapshot.revision));
     store.commit();
   } finally {
     void store.close();

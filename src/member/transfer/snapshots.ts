@@ -20,7 +20,7 @@ import { Histogram, type MetricCells, PeerHistogram, PeerScalar } from '../../tr
 import type { PeerLinks } from '../peer-links.js';
 import { decodeMessage, MessageEncoder } from '../raft/codec.js';
 import type { MemberId, Message } from '../raft/types.js';
-import { isCorruption, isShortage } from '../store/storage-error.js';
+import { isCorruption, isOutOfSpace } from '../store/storage-error.js';
 import type { StateExporter } from './exporter.js';
 import type { StateImporter } from './importer.js';
 
@@ -208,7 +208,7 @@ export class SnapshotReceiver {
       this.#recordSuccess(finishMs);
     } catch (error) {
       // A corrupted chunk or a full disk aborts this transfer, not the member. The sender times out and retries.
-      if (!isCorruption(error) && !isShortage(error)) throw error;
+      if (!isCorruption(error) && !isOutOfSpace(error)) throw error;
       this.abandon();
       return { acknowledge: false };
     }
@@ -235,7 +235,7 @@ export class SnapshotReceiver {
     try {
       return this.#createImporter();
     } catch (error) {
-      if (!isShortage(error)) throw error;
+      if (!isOutOfSpace(error)) throw error;
       return undefined;
     }
   }

@@ -5,8 +5,8 @@
  *     create, rename, remove ──> visible ──sync of the directory──> survives; else the first of them do, in their order
  *     commit of an environment ──> visible and synced at once, or not at all
  *
- * It breaks on demand, in any call: the power goes before it, behind it or in the middle of a write; it fails; syncs lie;
- * the room is used up; a bit that was written changes; a page of an environment is damaged (page-damage.ts).
+ * It breaks on demand, in any call: the power goes before it, behind it or in the middle of a write; it fails; syncs
+ * lie; the room is used up; a bit that was written changes; a page of an environment is damaged (page-damage.ts).
  */
 import * as path from 'node:path';
 import { concatBytes } from '../../base/bytes.js';
@@ -31,7 +31,7 @@ const MARGIN_BYTES = 64 << 10;
 /** What clients leave to them; each of their bytes is written several times. */
 const RESERVE_BYTES = 256 << 10;
 const WRITES_OF_A_BYTE = 16;
-/** The name of a complete index image ends with its checksum (member/store/image-file.ts). */
+/** The name of a complete index image ends with its checksum (member/store/index-snapshot-file.ts). */
 const INDEX_IMAGE = /index-([0-9a-f]{8})$/;
 
 type Content = SimulatedFile | SimulatedTree;
@@ -102,7 +102,7 @@ export class SimulatedDisk implements Disk {
       if (isCut) throw new PowerCut('in a write');
       return length;
     },
-    writePieces: (handle, pieces, position) => {
+    writeChunks: (handle, pieces, position) => {
       const bytes = concatBytes(...pieces);
       return this.files.write(handle, bytes, bytes.length, position);
     },
@@ -173,7 +173,7 @@ export class SimulatedDisk implements Disk {
     let tree = this.#names.get(name);
     if (!(tree instanceof SimulatedTree)) {
       if (options.mustExist === true) throw new StorageError(StorageErrorKind.Inconsistent, `${name} is missing`);
-      const shortage = this.shortageFor(directory, MARGIN_BYTES);
+      const shortage = this.checkSpace(directory, MARGIN_BYTES);
       if (shortage !== undefined) throw new StorageError(StorageErrorKind.NoSpace, shortage);
       this.#call();
       tree = new SimulatedTree();
@@ -183,12 +183,12 @@ export class SimulatedDisk implements Disk {
     return new SimulatedEnvironment(this, tree, options);
   }
 
-  shortageFor(directory: string, bytes: number): string | undefined {
+  checkSpace(directory: string, bytes: number): string | undefined {
     if (this.capacityBytes === Number.POSITIVE_INFINITY) return undefined;
     return this.#freeBytes() >= bytes + MARGIN_BYTES ? undefined : `no space left on the disk of ${directory}`;
   }
 
-  hasPlenty(_directory: string, bytes: number): boolean {
+  hasAmpleSpace(_directory: string, bytes: number): boolean {
     return this.#freeBytes() >= bytes + RESERVE_BYTES;
   }
 
@@ -254,7 +254,9 @@ export class SimulatedDisk implements Disk {
     this.#handles.clear();
   }
 
-  /** A second disk on which everything that is visible now is synced. Environments share their trees; files are copied. */
+  /**
+   * A second disk on which everything that is visible now is synced. Environments share their trees; files are copied.
+   */
   fork(): SimulatedDisk {
     const fork = new SimulatedDisk(this.#prng);
     for (const [name, content] of this.#names) {

@@ -32,7 +32,7 @@ export class SimulatedTree implements DamageableTree {
 /** The operations that an environment needs from the simulated disk that holds it. */
 interface BackingDisk {
   readonly files: Files;
-  shortageFor(directory: string, bytes: number): string | undefined;
+  checkSpace(directory: string, bytes: number): string | undefined;
   admissibleBytes(): number;
   commit(tree: SimulatedTree, root: TreeRoot): void;
 }
@@ -98,7 +98,7 @@ export class SimulatedEnvironment implements Environment {
   }
 
   commit(bytesEstimate: number, changes: (writer: Writer) => void, removals = 0): void {
-    this.requireRoom(bytesEstimate, removals);
+    this.requireSpace(bytesEstimate, removals);
     this.#state = 'writing';
     try {
       const tree = new TreeWriter(this.#root);
@@ -121,19 +121,19 @@ export class SimulatedEnvironment implements Environment {
     this.#tree.pages = Math.max(this.#tree.pages, this.#pagesInUse());
   }
 
-  requireRoom(bytesEstimate: number, removals = 0): void {
+  requireSpace(bytesEstimate: number, removals = 0): void {
     this.#check();
     const bytes = bytesEstimate * 2 + removals * PAGE_BYTES;
     if (this.sizeBytes() + bytes > this.#mapSizeBytes) {
       throw new StorageError(StorageErrorKind.MapFull, `the ${this.#what} environment is full`);
     }
-    const shortage = this.#disk.shortageFor(this.directory, bytes);
+    const shortage = this.#disk.checkSpace(this.directory, bytes);
     if (shortage !== undefined) throw new StorageError(StorageErrorKind.NoSpace, shortage);
   }
 
   /** Nobody else writes before the commit. */
   reserve(bytesEstimate: number, removals: number): void {
-    this.requireRoom(bytesEstimate, removals);
+    this.requireSpace(bytesEstimate, removals);
   }
 
   /** Costs nothing: the tree of now is never changed. */
@@ -173,7 +173,7 @@ export class SimulatedEnvironment implements Environment {
     return Math.min((this.#mapSizeBytes - this.sizeBytes()) / 4, this.#disk.admissibleBytes());
   }
 
-  refusalOf(bytes: number): string {
+  explainRejection(bytes: number): string {
     return `no space left on the disk of ${this.directory} for ${bytes} bytes`;
   }
 

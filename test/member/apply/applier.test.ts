@@ -309,10 +309,10 @@ test('the quota is also checked before a request is proposed', () => {
   assert.equal(subject.applier.wantsNoSpaceAlarm, true);
   // A full disk also rejects writes, but raises no alarm, which would need disarming after space is freed.
   const full = createSubject();
-  full.store.hasRoom = false;
+  full.store.hasSpace = false;
   assert.equal(full.applier.admitsLeaseGrant(), false);
   assert.equal(full.applier.wantsNoSpaceAlarm, false);
-  full.store.hasRoom = true;
+  full.store.hasSpace = true;
   assert.equal(full.applier.admitsLeaseGrant(), true);
   const unlimited = createSubject({ quotaBackendBytes: -1 });
   unlimited.store.reportedSizeBytes = Number.MAX_SAFE_INTEGER;

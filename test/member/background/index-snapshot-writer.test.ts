@@ -62,7 +62,7 @@ class MemberRun {
 
   /** The revision of the committed index snapshot. */
   get snapshotRevision(): number | undefined {
-    return this.member.state.store.image?.revision;
+    return this.member.state.store.indexSnapshot?.revision;
   }
 
   /** Writes keys and commits. */
@@ -102,7 +102,7 @@ class MemberRun {
 async function describeStartup(
   directory: string,
   bare = false,
-): Promise<{ lines: string[]; log: string[]; image: number }> {
+): Promise<{ lines: string[]; log: string[]; indexSnapshot: number }> {
   if (bare) for (const file of listSnapshotFiles(directory)) rmSync(file);
   const run = new MemberRun(directory);
   const { index, currentRevision, indexSnapshotRevision } = run.mvcc;
@@ -126,7 +126,7 @@ async function describeStartup(
     );
   }
   await run.close();
-  return { lines, log: run.log, image: indexSnapshotRevision };
+  return { lines, log: run.log, indexSnapshot: indexSnapshotRevision };
 }
 
 async function assertSameAsRebuild(directory: string, what: string): Promise<void> {
@@ -169,8 +169,8 @@ test('an index snapshot is written once enough records are new, and replaces the
   assert.ok(second !== first && others.length === 0);
   run.put(3, 50);
   await run.close();
-  const { image, log } = await describeStartup(directory);
-  assert.ok(image > MANY, `the start began at revision ${image}`);
+  const { indexSnapshot, log } = await describeStartup(directory);
+  assert.ok(indexSnapshot > MANY, `the start began at revision ${indexSnapshot}`);
   assert.deepEqual(log, []);
   await assertSameAsRebuild(directory, 'after two index snapshots');
 });
@@ -183,7 +183,7 @@ test('a durable member writes an index snapshot when it stops, and a non-durable
     run.writer.close();
     await run.close();
     assert.equal(listSnapshotFiles(directory).length, durable ? 1 : 0);
-    if (durable) assert.equal((await describeStartup(directory)).image, MANY + 1);
+    if (durable) assert.equal((await describeStartup(directory)).indexSnapshot, MANY + 1);
   }
 });
 
@@ -226,8 +226,8 @@ test('F5: a torn index snapshot causes a full rebuild and one log line', async t
     const directory = join(await temporaryDirectory(t), 'm1');
     cpSync(origin, directory, { recursive: true });
     make(join(directory, name!));
-    const { lines, log, image } = await describeStartup(directory);
-    assert.equal(image, 0, damage);
+    const { lines, log, indexSnapshot } = await describeStartup(directory);
+    assert.equal(indexSnapshot, 0, damage);
     assert.deepEqual(
       log,
       ['warn rebuilt the key index from all records: the index snapshot is damaged or missing'],
@@ -256,8 +256,8 @@ test('F5: an index snapshot that is newer than the state is ignored', async t =>
   const [newer] = listSnapshotFiles(later);
   cpSync(newer!, newer!.replace(later, origin));
   for (const file of listSnapshotFiles(origin)) if (!file.endsWith(newer!.slice(later.length))) rmSync(file);
-  const { image, lines } = await describeStartup(origin);
-  assert.equal(image, 0);
+  const { indexSnapshot, lines } = await describeStartup(origin);
+  assert.equal(indexSnapshot, 0);
   assert.deepEqual(lines, (await describeStartup(origin, true)).lines);
 });
 
@@ -265,12 +265,12 @@ test('an index snapshot is ignored after an older version without snapshot suppo
   const directory = await prepareDirectory(t);
   const older = new MemberRun(directory);
   // Such a version writes records and drops the snapshot reference.
-  older.member.state.store.nameImage(undefined);
+  older.member.state.store.setIndexSnapshot(undefined);
   older.put(5, 30);
   await older.close();
   assert.equal(listSnapshotFiles(directory).length, 1);
-  const { image, log } = await describeStartup(directory);
-  assert.equal(image, 0);
+  const { indexSnapshot, log } = await describeStartup(directory);
+  assert.equal(indexSnapshot, 0);
   assert.deepEqual(log, ['info rebuilt the key index from all records: there is no index snapshot']);
   await assertSameAsRebuild(directory, 'after an older version');
 });

@@ -35,8 +35,8 @@ export class SimulatedFiles implements Files {
     return length;
   }
 
-  writePieces(handle: number, pieces: readonly Uint8Array[], position: number): number {
-    const bytes = Buffer.concat(pieces);
+  writeChunks(handle: number, chunks: readonly Uint8Array[], position: number): number {
+    const bytes = Buffer.concat(chunks);
     return this.write(handle, bytes, bytes.length, position);
   }
 

@@ -137,7 +137,7 @@ class CrashLoop {
         this.#chunks.push(chunk.slice());
         continue;
       }
-      this.#keySpace.store.writeImage(this.#snapshot.revision, concat(this.#chunks));
+      this.#keySpace.store.writeIndexSnapshot(this.#snapshot.revision, concat(this.#chunks));
       this.#snapshot = undefined;
     }
   }
@@ -146,10 +146,10 @@ class CrashLoop {
     const { store } = this.#keySpace;
     // Everything was committed.
     store.commit();
-    const bare = new KeySpace(store.withoutImage());
+    const bare = new KeySpace(store.withoutIndexSnapshot());
     const next = new KeySpace(store.crash());
-    assert.equal(next.mvcc.indexSnapshotRevision > 0, store.image !== undefined);
-    if (store.image !== undefined) this.restored += 1;
+    assert.equal(next.mvcc.indexSnapshotRevision > 0, store.indexSnapshot !== undefined);
+    if (store.indexSnapshot !== undefined) this.restored += 1;
     assert.deepEqual(next.describe(), bare.describe());
     this.#keySpace = next;
     this.#snapshot = undefined;

@@ -4,8 +4,8 @@
  *
  *   node damage-child.js DIRECTORY state|log SEED TRIALS
  *
- * Prints each damage before it is tried, and the number of each outcome at the end. Fails if a damaged file gives a wrong
- * result, or any error but a StorageError that names the file.
+ * Prints each damage before it is tried, and the number of each outcome at the end. Fails if a damaged file gives a
+ * wrong result, or any error but a StorageError that names the file.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync, writeSync } from 'node:fs';
@@ -170,7 +170,7 @@ while (original.steps < STEPS + LATER_STEPS) {
 }
 await original.close();
 
-const outcomes = { refusedAtOpen: 0, refusedAtRead: 0, harmless: 0, previousCommit: 0 };
+const outcomes = { rejectedAtOpen: 0, rejectedAtRead: 0, harmless: 0, previousCommit: 0 };
 for (let trial = 0; trial < Number(trials); trial += 1) {
   const [description, bytes] = damage(intact);
   writeSync(1, `${description}\n`);
@@ -188,11 +188,11 @@ for (let trial = 0; trial < Number(trials); trial += 1) {
   } catch (error) {
     if (!(error instanceof StorageError) || !['corrupt', 'inconsistent'].includes(error.kind)) throw error;
     assert.ok(error.message.includes(file), error.message);
-    outcome = subject === undefined ? 'refusedAtOpen' : 'refusedAtRead';
+    outcome = subject === undefined ? 'rejectedAtOpen' : 'rejectedAtRead';
   }
   await subject?.close();
   if (outcome === 'harmless') checkLmdbFile(file);
-  if (outcome === 'refusedAtOpen') assert.ok(readFileSync(file).equals(bytes), 'a refused file is not changed');
+  if (outcome === 'rejectedAtOpen') assert.ok(readFileSync(file).equals(bytes), 'a rejected file is not changed');
   outcomes[outcome] += 1;
 }
 writeSync(1, `${JSON.stringify(outcomes)}\n`);

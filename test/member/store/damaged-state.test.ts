@@ -1,4 +1,4 @@
-/** Damage that the structure of the file does not show: it is found when it is read, and never copied. */
+/** Tests damage that leaves the file structure intact: it is detected when it is read, and never copied. */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
@@ -89,7 +89,7 @@ test('a state that must exist is not created again when its file is empty or mis
   assert.equal(existsSync(directory), false);
 });
 
-test('a log that names a missing state does not remove the state that exists', async t => {
+test('a log that references a missing state does not remove the state that exists', async t => {
   const directory = await temporaryDirectory(t);
   await openLog(directory).close();
   mkdirSync(stateDirectory(directory, 2));

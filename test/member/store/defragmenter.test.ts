@@ -1,6 +1,6 @@
 /**
- * The state written anew: the same content in less space, whatever is committed meanwhile, and nothing but the old or
- * the new state after a crash at any step.
+ * Tests that defragmentation keeps the content and reduces the size, despite concurrent commits, and that a crash at
+ * any step leaves either the old or the new state.
  */
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs/promises';
@@ -31,7 +31,11 @@ function openStore(directory: string, generation = 1): StateStore {
 function createDefragmenter(store: StateStore, directory: string, options: Partial<DefragmenterOptions> = {}) {
   const generation = 2;
   return new Defragmenter(store, {
-    ...{ disk: lmdbDiskUnsynced, directory, generation, stamp: STAMP, mapSizeBytes: MAP_SIZE_BYTES },
+    disk: lmdbDiskUnsynced,
+    directory,
+    generation,
+    stamp: STAMP,
+    mapSizeBytes: MAP_SIZE_BYTES,
     ...options,
   });
 }
@@ -48,8 +52,8 @@ function contentOf(store: StateStore): unknown {
   return { records, tables, applied: [store.appliedIndex, store.appliedTerm] };
 }
 
-/** Some megabytes of records of which four in five are deleted again, so that pages are left nearly empty. */
-function worn(directory: string, records: number, valueBytes = 400): StateStore {
+/** Creates a store with a few megabytes of records and deletes four in five, which leaves pages nearly empty. */
+function createFragmentedStore(directory: string, records: number, valueBytes = 400): StateStore {
   const store = openStore(directory);
   for (let main = 1; main <= records; main += 1) {
     store.putRecord(main, 0, main % 9 === 0, new Uint8Array(valueBytes).fill(main));
@@ -67,9 +71,9 @@ function worn(directory: string, records: number, valueBytes = 400): StateStore 
 }
 
 describe('defragmentation', () => {
-  test('a file of small pages keeps them, for its values may need more room in large ones', async context => {
+  test('keeps a small page size, because the values may need more space in large pages', async context => {
     const directory = await temporaryDirectory(context);
-    const store = worn(directory, 500, 17_000);
+    const store = createFragmentedStore(directory, 500, 17_000);
     const inUseBefore = store.sizeInUseBytes();
     const defragmenter = createDefragmenter(store, directory, { mapSizeBytes: mapSizeFor(2 ** 31) });
     while (defragmenter.step());
@@ -78,16 +82,16 @@ describe('defragmentation', () => {
     await store.close();
   });
 
-  test('the same content in the space it needs', async context => {
+  test('preserves the content and shrinks the file', async context => {
     const directory = await temporaryDirectory(context);
-    const store = worn(directory, 20_000);
+    const store = createFragmentedStore(directory, 20_000);
     const before = contentOf(store);
     const [sizeBefore, inUseBefore] = [store.sizeBytes(), store.sizeInUseBytes()];
     const defragmenter = createDefragmenter(store, directory);
     let steps = 1;
     while (defragmenter.step()) steps += 1;
-    const former = store.adopt(defragmenter.finish());
-    await former.close();
+    const previous = store.adopt(defragmenter.finish());
+    await previous.close();
     assert.ok(steps > 1, 'in slices');
     assert.deepEqual(contentOf(store), before);
     assert.ok(store.sizeBytes() < sizeBefore / 3, `${store.sizeBytes()} of ${sizeBefore} bytes`);
@@ -106,10 +110,10 @@ describe('defragmentation', () => {
   });
 
   for (const seed of [1, 2, 3, 4]) {
-    test(`whatever is written, deleted and compacted meanwhile is in it (${seed})`, async context => {
+    test(`includes concurrent writes, deletions and compactions (${seed})`, async context => {
       const directory = await temporaryDirectory(context);
       const prng = new Prng(seed);
-      const store = worn(directory, 8_000);
+      const store = createFragmentedStore(directory, 8_000);
       const kept = Array.from({ length: 1_600 }, (_, at) => (at + 1) * 5);
       let main = 8_000;
       const change = (): void => {
@@ -123,8 +127,8 @@ describe('defragmentation', () => {
           const name = Buffer.from(`lease ${prng.nextBelow(400)}`);
           if (prng.nextBelow(2) === 0) store.delete('lease', name);
           else store.put('lease', name, new Uint8Array(prng.nextBelow(90)));
-          const [doomed] = kept.splice(prng.nextBelow(kept.length), 1);
-          if (doomed !== undefined) store.deleteRecord(doomed, 0, doomed <= 8_000 && doomed % 9 === 0);
+          const [deleted] = kept.splice(prng.nextBelow(kept.length), 1);
+          if (deleted !== undefined) store.deleteRecord(deleted, 0, deleted <= 8_000 && deleted % 9 === 0);
         }
         if (prng.nextBelow(3) > 0) store.commit();
       };
@@ -145,7 +149,7 @@ describe('defragmentation', () => {
     });
   }
 
-  test('R3: a crash at any step leaves the old state or the new one, whole (etcd #14685)', async context => {
+  test('R3: a crash at any step leaves the old state or the new one, intact (etcd #14685)', async context => {
     const base = await temporaryDirectory(context);
     let switched = 0;
     let steps = 0;
@@ -153,7 +157,7 @@ describe('defragmentation', () => {
       const directory = path.join(base, `step-${step}`);
       const log = openLog(directory);
       log.append(entries(1, 4_000, 1), hardState(1, 4_000), true);
-      const store = worn(directory, 4_000, 3_000);
+      const store = createFragmentedStore(directory, 4_000, 3_000);
       const expected = contentOf(store);
       const crashed = crashAt(step, directory, log, store);
       await Promise.all([log.abandon(), store.close()]);
@@ -169,12 +173,12 @@ describe('defragmentation', () => {
       if (!crashed) break;
     }
     assert.ok(steps > 6, `${steps} steps`);
-    assert.equal(switched, 2, 'behind the switch, and to the end');
+    assert.equal(switched, 2, 'one crash after the switch, and one complete run');
   });
 
-  test('a disk that refuses leaves the store as it was', async context => {
+  test('a disk error leaves the store unchanged', async context => {
     const directory = await temporaryDirectory(context);
-    const store = worn(directory, 4_000);
+    const store = createFragmentedStore(directory, 4_000);
     const before = contentOf(store);
     const disk = watchedDisk(lmdbDiskUnsynced, () => {
       throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
@@ -191,14 +195,14 @@ describe('defragmentation', () => {
     await store.close();
   });
 
-  test('a view of the former file stays valid, and the file is closed after it', async context => {
+  test('a view of the previous file stays valid, and the file is closed after it', async context => {
     const directory = await temporaryDirectory(context);
-    const store = worn(directory, 4_000);
+    const store = createFragmentedStore(directory, 4_000);
     const view = store.holdView();
     const defragmenter = createDefragmenter(store, directory);
-    const former = store.adopt(defragmenter.finish());
+    const previous = store.adopt(defragmenter.finish());
     let isClosed = false;
-    const closed = former.close().then(() => {
+    const closed = previous.close().then(() => {
       isClosed = true;
     });
     await new Promise(resolve => setImmediate(resolve));
@@ -217,7 +221,7 @@ describe('defragmentation', () => {
 
 class Crash extends Error {}
 
-/** Runs a defragmentation and cuts it at its `step`th write or move; false when it came to its end before. */
+/** Runs a defragmentation and crashes it at step number `step`. Returns false if it finished before that. */
 function crashAt(step: number, directory: string, log: ReturnType<typeof openLog>, store: StateStore): boolean {
   let left = step;
   const point = (): void => {

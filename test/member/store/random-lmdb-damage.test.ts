@@ -1,4 +1,6 @@
-/** The validation of LMDB files against real LMDB: it accepts every intact file, and no damage gets past it unnoticed. */
+/**
+ * The validation of LMDB files against real LMDB: it accepts every intact file, and no damage gets past it unnoticed.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
@@ -14,13 +16,13 @@ const CHILD = fileURLToPath(new URL('damage-child.js', import.meta.url));
 
 for (const seed of seeds(1, 3)) {
   for (const kind of ['state', 'log']) {
-    test(`a damaged ${kind} file is refused or read correctly, without a signal (SEEDS=${seed})`, async t => {
+    test(`a damaged ${kind} file is rejected or read correctly, without a signal (SEEDS=${seed})`, async t => {
       const args = [CHILD, await temporaryDirectory(t), kind, String(seed), String(fewOrMany(120, 600))];
       const { status, signal, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
       const lastLine = stdout.trimEnd().split('\n').at(-1) ?? '';
       assert.deepEqual({ status, signal, stderr }, { status: 0, signal: null, stderr: '' }, `${lastLine}\n${stderr}`);
-      const { refusedAtOpen, harmless } = JSON.parse(lastLine);
-      assert.ok(refusedAtOpen > 0 && harmless > 0, lastLine);
+      const { rejectedAtOpen, harmless } = JSON.parse(lastLine);
+      assert.ok(rejectedAtOpen > 0 && harmless > 0, lastLine);
     });
   }
 }

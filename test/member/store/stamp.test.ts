@@ -25,7 +25,7 @@ test('a stamp is read without opening anything; a damaged one is reported', asyn
   assert.throws(() => inspectStamp(nodeFiles, directory), StorageError);
 });
 
-test('a newer format is named before anything else, so that its other fields need not be understood', () => {
+test('checkStamp reports a newer format first, without interpreting the other fields', () => {
   const found = { clusterId: 1n, memberId: 2n, formatVersion: STAMP.formatVersion + 1 };
   assert.throws(
     () => checkStamp(STAMP, found, 'the directory'),

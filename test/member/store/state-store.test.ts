@@ -44,7 +44,7 @@ function tableOf(store: StateStore, table: Table): Record<string, string> {
   return Object.fromEntries(store.list(table).map(([key, value]) => [text(key), text(value)]));
 }
 
-/** The disk says what the test wants it to. */
+/** Mocks statfs, so that the test controls the free space. */
 function smallDisk(context: TestContext): { freeBytes: number } {
   const disk = { freeBytes: 2 ** 40 };
   context.mock.method(nodeFs, 'statfsSync', () => {
@@ -68,7 +68,7 @@ describe('state store', () => {
     store.putRecord(3, 0, false, bytes(''));
     const check = () => {
       assert.equal(text(store.getRecord(2, 0)), 'a');
-      assert.equal(store.getRecord(2, 1), undefined, 'a tombstone is no put');
+      assert.equal(store.getRecord(2, 1), undefined, 'a tombstone is not a put');
       assert.equal(text(store.getRecord(2, 2)), 'b');
       assert.equal(text(store.getRecord(3, 0)), '');
       assert.equal(store.getRecord(1, 0), undefined);
@@ -90,7 +90,7 @@ describe('state store', () => {
     await store.close();
   });
 
-  test('revisions ascend, also over a reopen', async context => {
+  test('revisions ascend, even across a reopen', async context => {
     const directory = await temporaryDirectory(context);
     let store = openStore(directory);
     store.putRecord(5, 1, false, bytes('x'));
@@ -132,7 +132,7 @@ describe('state store', () => {
     await store.close();
   });
 
-  test('small tables: empty, binary and very long keys, merged lists in order', async context => {
+  test('small tables support empty, binary and very long keys, and list merges them in order', async context => {
     const directory = await temporaryDirectory(context);
     let store = openStore(directory);
     const long = 'k'.repeat(5000);
@@ -163,7 +163,7 @@ describe('state store', () => {
     await store.close();
   });
 
-  test('without a commit everything since the last one is gone, and the applied index says so', async context => {
+  test('uncommitted changes are lost on close, and the applied index reflects that', async context => {
     const directory = await temporaryDirectory(context);
     let store = openStore(directory);
     const apply = (index: number) => {
@@ -201,7 +201,7 @@ describe('state store', () => {
     await store.close();
   });
 
-  test('much to commit makes a commit due at once', async context => {
+  test('a large buffer makes a commit due immediately', async context => {
     const store = openStore(await temporaryDirectory(context));
     store.putRecord(2, 0, false, new Uint8Array(4 << 20));
     store.setApplied(1, 1);
@@ -211,7 +211,7 @@ describe('state store', () => {
     await store.close();
   });
 
-  test('128 values of 1.5 MiB in one commit, and one beyond LMDB-js’s shared buffer', async context => {
+  test("one commit holds 128 values of 1.5 MiB and a value larger than lmdb-js's shared buffer", async context => {
     const store = openStore(await temporaryDirectory(context), { disk: lmdbDiskUnsynced });
     const value = new Uint8Array(1.5 * 2 ** 20);
     for (let sub = 0; sub < 128; sub += 1) store.putRecord(2, sub, false, value.fill(sub, 0, 9));
@@ -249,7 +249,7 @@ describe('state store', () => {
     await damaged.close();
   });
 
-  test('a full map is refused before anything is written, and the store stays usable', async context => {
+  test('a commit that exceeds the map is rejected before any write, and the store stays usable', async context => {
     const store = openStore(await temporaryDirectory(context), { mapSizeBytes: 64 << 20 });
     store.putRecord(2, 0, false, new Uint8Array(40 << 20));
     store.setApplied(1, 1);
@@ -264,13 +264,13 @@ describe('state store', () => {
     assert.ok(mapSizeFor(-1) >= 2 ** 38, 'without a quota');
   });
 
-  test('a full map: changes wait, reads see them, writes are refused; a restart gets a larger one', async context => {
+  test('with a full map, changes wait, writes are rejected, and a restart enlarges the map', async context => {
     const directory = await temporaryDirectory(context);
     const options = { mapSizeBytes: 32 << 20, disk: lmdbDiskUnsynced };
     let store = openStore(directory, options);
     const value = new Uint8Array(1 << 20).fill(7);
     let main = 1;
-    while (!store.waitsForRoom) {
+    while (!store.waitsForSpace) {
       main += 1;
       assert.ok(main < 40, 'it fills up');
       store.putRecord(main, 0, false, value);
@@ -278,8 +278,8 @@ describe('state store', () => {
       for (const laterMs of [0, 100]) store.commitIfDue(main * 1_000 + laterMs);
     }
     assert.equal(store.admits(1), false);
-    assert.match(store.shortage ?? '', /do not fit/);
-    assert.equal(store.commitIfDue(100_000), false, 'again, and nothing happens');
+    assert.match(store.noSpaceReason ?? '', /do not fit/);
+    assert.equal(store.commitIfDue(100_000), false, 'a retry has no effect');
     assert.deepEqual(store.getRecord(main, 0), value);
     assert.equal(store.durableAppliedIndex, main - 1);
     await store.close();
@@ -291,32 +291,32 @@ describe('state store', () => {
     await store.close();
   });
 
-  test('a disk without room: changes wait, and go on when there is some', async context => {
+  test('with a full disk, changes stay buffered and are committed once space is available', async context => {
     const directory = await temporaryDirectory(context);
     const store = openStore(directory, { disk: lmdbDiskUnsynced });
     const disk = smallDisk(context);
     store.putRecord(2, 0, false, bytes('a'));
     store.setApplied(1, 1);
     disk.freeBytes = 500_000;
-    assert.equal(store.commitIfRoom(), false);
+    assert.equal(store.tryCommit(), false);
     assert.throws(() => store.commit(), fails('noSpace', /^no space left on the disk of .*make room there/));
     assert.equal(store.admits(10), false);
     assert.equal(text(store.getRecord(2, 0)), 'a');
     assert.throws(() => openStore(path.join(directory, 'other')), fails('noSpace', /no space left/));
     disk.freeBytes = 50 << 20;
-    assert.equal(store.commitIfRoom(), true);
+    assert.equal(store.tryCommit(), true);
     assert.equal(store.admits(10), true);
     assert.equal(store.admits(40 << 20), false, 'more than there is');
-    assert.match(store.shortage ?? '', /no space left on the disk/);
+    assert.match(store.noSpaceReason ?? '', /no space left on the disk/);
     assert.equal(store.admits(10), true);
     store.commitIfDue(1_000);
-    assert.match(store.shortage ?? '', /no space left on the disk/, 'still none for as much as was refused');
+    assert.match(store.noSpaceReason ?? '', /no space left on the disk/, 'the rejected request still does not fit');
     disk.freeBytes = 700 << 20;
     store.commitIfDue(1_050);
-    assert.match(store.shortage ?? '', /no space left on the disk/, 'looked at not long ago');
+    assert.match(store.noSpaceReason ?? '', /no space left on the disk/, 'the last check is still valid');
     store.commitIfDue(1_100);
-    assert.equal(store.shortage, undefined);
-    // Between the look and the write somebody else may take everything: what LMDB is about to write is there before.
+    assert.equal(store.noSpaceReason, undefined);
+    // Another process may fill the disk between the check and the write, so the blocks are allocated in advance.
     const { size } = await fs.stat(path.join(directory, 'data.mdb'));
     store.putRecord(3, 0, false, new Uint8Array(300_000));
     store.setApplied(2, 1);
@@ -326,7 +326,7 @@ describe('state store', () => {
     await store.close();
   });
 
-  test('a failed commit is final', async context => {
+  test('a failed commit is fatal', async context => {
     const directory = await temporaryDirectory(context);
     let failing = false;
     const disk = watchedDisk(lmdbDisk, () => {
@@ -367,7 +367,7 @@ describe('state store', () => {
     await store.close();
   });
 
-  test('a state of another member, or one without a stamp, is refused', async context => {
+  test('a state of another member, or one without a stamp, is rejected', async context => {
     const directory = await temporaryDirectory(context);
     const store = openStore(directory);
     await store.close();
@@ -376,7 +376,7 @@ describe('state store', () => {
     assert.throws(() => openStore(directory, { stamp: { ...STAMP, formatVersion: 0 } }), fails('format', /newer/));
   });
 
-  test('a table that this version does not know is refused, instead of missing without a word', async context => {
+  test('an unknown table is rejected instead of being ignored silently', async context => {
     for (const key of [0x00, 0x0f, 0x1a, 0x7f, 0x81]) {
       const directory = await temporaryDirectory(context);
       await openStore(directory).close();
@@ -388,9 +388,9 @@ describe('state store', () => {
     }
   });
 
-  test('what a power cut left of an environment before its first commit is made anew', async context => {
-    const unborn = [Buffer.alloc(0), Buffer.alloc(8192), Buffer.alloc(11_776), Buffer.alloc(300)];
-    for (const content of unborn) {
+  test('an environment whose creation was interrupted by a power cut is recreated', async context => {
+    const contents = [Buffer.alloc(0), Buffer.alloc(8192), Buffer.alloc(11_776), Buffer.alloc(300)];
+    for (const content of contents) {
       const directory = await temporaryDirectory(context);
       await fs.writeFile(path.join(directory, 'data.mdb'), content);
       const store = openStore(directory);

@@ -1,37 +1,37 @@
 /**
- * Checks the room on the disk before LMDB writes. On a full disk LMDB ends the process: it writes to a lock file
+ * Checks free disk space before LMDB writes. On a full disk LMDB crashes the process: it writes to a lock file
  * without blocks (SIGBUS), and corrupts the heap when it reports a page that could not be written.
  *
  *   free space on the disk:
  *     ------------- 1 GiB -------------- 4 MiB -------------------- 1 MiB ------------------ 0
  *      LMDB writes  |  blocks are        |  clients' writes are     |  nothing is committed,
- *      directly     |  reserved before   |  refused; accepted ones  |  reads are answered
+ *      directly     |  reserved before   |  rejected; accepted ones |  reads are answered
  *                   |  each write        |  are committed           |
  *
  * Below 1 GiB another process may fill the disk while a commit writes. The file is therefore first extended with zeros.
- * Nobody can take these blocks away, and a failed extension is an ordinary error. With more free space this would be
- * wasted work.
+ * No other process can take these blocks, and a failed extension is an ordinary error. With more free space this would
+ * be wasted work.
  *
  * The margins cover what six environments and the write-ahead files of three members may write at the same time.
  */
 import { closeSync, fstatSync, ftruncateSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
 
 const MEBIBYTE = 2 ** 20;
-const PLENTY_BYTES = 1024 * MEBIBYTE;
+const AMPLE_SPACE_BYTES = 1024 * MEBIBYTE;
 /** The free space that clients' writes must leave. */
 const RESERVE_BYTES = 4 * MEBIBYTE;
-const WRITES_OF_A_BYTE = 16;
+const WRITE_AMPLIFICATION = 16;
 /** The free space that commits must leave, for the host's own files and for file systems that never write in place. */
 const MARGIN_BYTES = 1 * MEBIBYTE;
-/** The least by which a file is extended. */
+/** The increment by which a file is extended. */
 const STEP_BYTES = 128 * 1024;
-const NO_ROOM = new Set(['ENOSPC', 'EDQUOT']);
+const NO_SPACE_CODES = new Set(['ENOSPC', 'EDQUOT']);
 
 /** The free bytes for this process on the disk of a directory. Infinity if the system does not report them. */
 function freeBytes(directory: string): number {
   try {
     const { bavail, bfree, blocks, bsize } = statfsSync(directory);
-    // Root may use the reserved blocks. If it may not after all, writing the zeros fails.
+    // Root may use the reserved blocks. If it turns out that it may not, writing the zeros fails.
     return blocks === 0 ? Number.POSITIVE_INFINITY : (process.geteuid?.() === 0 ? bfree : bavail) * bsize;
   } catch {
     return Number.POSITIVE_INFINITY;
@@ -39,36 +39,36 @@ function freeBytes(directory: string): number {
 }
 
 /**
- * How much clients may add before the disk is checked again. Each of their bytes is written by several members, to the
- * log and to the state, and pages are not full.
+ * Returns how many bytes clients may add before the disk must be checked again. Each byte is written by several
+ * members, to the log and to the state, and pages are not full.
  */
 export function admissibleBytes(directory: string): number {
-  return (freeBytes(directory) - RESERVE_BYTES) / WRITES_OF_A_BYTE;
+  return (freeBytes(directory) - RESERVE_BYTES) / WRITE_AMPLIFICATION;
 }
 
 /** Whether optional data of `bytes` would leave plenty of free space. */
-export function hasPlenty(directory: string, bytes: number): boolean {
-  return freeBytes(directory) >= PLENTY_BYTES + bytes;
+export function hasAmpleSpace(directory: string, bytes: number): boolean {
+  return freeBytes(directory) >= AMPLE_SPACE_BYTES + bytes;
 }
 
-/** The reason why the directory has no room for `bytes` of new data; undefined if it has. */
-export function shortageFor(directory: string, bytes: number): string | undefined {
+/** Returns the reason why `bytes` of new data do not fit in the directory, or undefined if they do. */
+export function checkSpace(directory: string, bytes: number): string | undefined {
   const free = freeBytes(directory);
-  return free >= bytes + RESERVE_BYTES ? undefined : shortageText(directory, free, bytes + RESERVE_BYTES);
+  return free >= bytes + RESERVE_BYTES ? undefined : formatNoSpace(directory, free, bytes + RESERVE_BYTES);
 }
 
-/** The same for what a client wants to add. */
-export function refusalOf(directory: string, bytes: number): string | undefined {
-  return shortageFor(directory, bytes * WRITES_OF_A_BYTE);
+/** Like `checkSpace`, for `bytes` of client data, including write amplification. */
+export function explainRejection(directory: string, bytes: number): string | undefined {
+  return checkSpace(directory, bytes * WRITE_AMPLIFICATION);
 }
 
-/** The room for one file that LMDB extends. */
-export class FileRoom {
+/** Reserves disk space for one file that LMDB extends. */
+export class FileReservation {
   readonly #directory: string;
   readonly #file: string;
   #handle: number | undefined;
   /** The file has blocks up to here; 0 if that is not known yet. */
-  #heldBytes = 0;
+  #allocatedBytes = 0;
 
   constructor(directory: string, file: string) {
     this.#directory = directory;
@@ -81,10 +81,10 @@ export class FileRoom {
    */
   take(bytes: number, endBytes: number): string | undefined {
     const free = freeBytes(this.#directory);
-    if (free >= PLENTY_BYTES + bytes) return undefined;
-    if (free >= bytes + MARGIN_BYTES && this.#hold(endBytes)) return undefined;
+    if (free >= AMPLE_SPACE_BYTES + bytes) return undefined;
+    if (free >= bytes + MARGIN_BYTES && this.#preallocate(endBytes)) return undefined;
     // The free space is read again, because another process has just used it up.
-    return shortageText(this.#directory, Math.min(free, freeBytes(this.#directory)), bytes + MARGIN_BYTES);
+    return formatNoSpace(this.#directory, Math.min(free, freeBytes(this.#directory)), bytes + MARGIN_BYTES);
   }
 
   close(): void {
@@ -92,8 +92,8 @@ export class FileRoom {
     this.#handle = undefined;
   }
 
-  #hold(endBytes: number): boolean {
-    if (endBytes <= this.#heldBytes) return true;
+  #preallocate(endBytes: number): boolean {
+    if (endBytes <= this.#allocatedBytes) return true;
     this.#handle ??= openSync(this.#file, 'r+');
     const from = fstatSync(this.#handle).size;
     const to = Math.ceil(endBytes / STEP_BYTES) * STEP_BYTES;
@@ -101,13 +101,13 @@ export class FileRoom {
       ftruncateSync(this.#handle, from);
       return false;
     }
-    this.#heldBytes = Math.max(from, to);
+    this.#allocatedBytes = Math.max(from, to);
     return true;
   }
 }
 
-/** Creates a file of `bytes` zeros with all its blocks. Returns false, and leaves no file, if there was no room. */
-export function makeWholeFile(file: string, bytes: number): boolean {
+/** Creates a file of `bytes` zeros with all its blocks. Returns false, and leaves no file, if the disk is full. */
+export function createPreallocatedFile(file: string, bytes: number): boolean {
   const handle = openSync(file, 'w', 0o600);
   try {
     if (writeZeros(handle, 0, bytes)) return true;
@@ -118,20 +118,20 @@ export function makeWholeFile(file: string, bytes: number): boolean {
   return false;
 }
 
-/** Returns false if the disk has no room. */
+/** Returns false if the disk is full. */
 function writeZeros(handle: number, from: number, to: number): boolean {
   const zeros = new Uint8Array(Math.min(to - from, MEBIBYTE));
   try {
     for (let at = from; at < to; ) at += writeSync(handle, zeros, 0, Math.min(zeros.length, to - at), at);
     return true;
   } catch (error) {
-    if (NO_ROOM.has((error as NodeJS.ErrnoException).code ?? '')) return false;
+    if (NO_SPACE_CODES.has((error as NodeJS.ErrnoException).code ?? '')) return false;
     throw error;
   }
 }
 
-function shortageText(directory: string, free: number, needed: number): string {
+function formatNoSpace(directory: string, free: number, needed: number): string {
   const [has, wants] = [free, needed].map(bytes => (bytes / MEBIBYTE).toFixed(1));
-  const room = `${has} MiB are free, ${wants} MiB are needed`;
-  return `no space left on the disk of ${directory}: ${room}; make room there, or keep the data elsewhere`;
+  const detail = `${has} MiB are free, ${wants} MiB are needed`;
+  return `no space left on the disk of ${directory}: ${detail}; make room there, or keep the data elsewhere`;
 }
