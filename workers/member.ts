@@ -1,4 +1,4 @@
-/** The entry of a member thread; src/member/server/thread.ts is what runs in it. */
+/** Entry point of a member thread. See src/member/server/thread.ts. */
 import { runMemberThread } from '../src/member/server/thread.js';
 
 runMemberThread();

@@ -1,6 +1,6 @@
 /**
- * The entry of a task thread: every export is a job that a pool runs by its name. The jobs' modules are loaded with the
- * first of them, not with the pool.
+ * Entry point of a task thread. Every export is a job that the pool runs by name. A job's module is loaded on first
+ * use, not when the pool starts.
  */
 import { StoreGate } from '../src/transport/store-gate.js';
 import type {

@@ -1,34 +1,34 @@
 /**
- * Issues X.509 certificates: an authority of one's own, and what it signs (ECDSA P-256).
+ * Issues X.509 certificates (ECDSA P-256): a self-signed CA and the certificates that it signs.
  *
- * A job of a task thread: the library that knows the format takes 200 ms to load, and wants functions on the global
- * Reflect that no program should find there because it started a cluster.
+ * This runs in a task thread, because the X.509 library takes 200 ms to load and needs functions on the global Reflect,
+ * which starting a cluster must not add to the user's program.
  */
 import { randomBytes, webcrypto } from 'node:crypto';
 import type * as X509 from '@peculiar/x509';
 import type { CertificateTask, CredentialsPem, IssuedCertificates } from '../transport/tasks.js';
 
-const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
-/** A certificate is valid from a little before it was made: clocks differ. */
-const clockSkewMs = 5 * 60_000;
-const organization = 'kvorum';
-const ipAddress = /^\d+(\.\d+){3}$|:/;
+const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
+/** Certificates are backdated by this much to tolerate clock skew. */
+const CLOCK_SKEW_MS = 5 * 60_000;
+const ORGANIZATION = 'kvorum';
+const IP_ADDRESS = /^\d+(\.\d+){3}$|:/;
 
 export interface CertificateRequest {
   readonly commonName: string;
-  /** Names and addresses it is for. */
+  /** Host names and IP addresses for the subject alternative names. */
   readonly hosts?: readonly string[];
   readonly usages: readonly ('serverAuth' | 'clientAuth')[];
-  /** Milliseconds of the epoch; `fromMs` by default a little before now. */
+  /** Validity period, in milliseconds since the epoch. `fromMs` defaults to shortly before now. */
   readonly fromMs?: number;
   readonly untilMs: number;
-  /** It may sign others. */
+  /** Whether the certificate may sign other certificates. */
   readonly isAuthority?: boolean;
 }
 
 let loading: Promise<typeof X509> | undefined;
 
-/** The certificates of --auto-tls: all of them, or those that an existing authority is to sign anew. */
+/** Issues the server and client certificates for --auto-tls, and a CA unless the task has one. */
 export async function issueCertificates(task: CertificateTask): Promise<IssuedCertificates> {
   const { hosts, untilMs, authorityUntilMs } = task;
   const authority =
@@ -38,39 +38,39 @@ export async function issueCertificates(task: CertificateTask): Promise<IssuedCe
   return { authority, server: await issue(authority, server), client: await issue(authority, client) };
 }
 
-/** A certificate that signs itself, and its key. */
+/** Issues a self-signed CA certificate and its key. */
 export async function issueAuthority(request: CertificateRequest): Promise<CredentialsPem> {
   const x509 = await load();
-  const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
+  const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
-    ...(await common(x509, { ...request, isAuthority: true }, keys.publicKey)),
+    ...(await buildCommonParameters(x509, { ...request, isAuthority: true }, keys.publicKey)),
     name: nameOf(request.commonName),
     keys,
   });
-  return { cert: `${certificate.toString('pem')}\n`, key: await keyPem(x509, keys.privateKey) };
+  return { cert: `${certificate.toString('pem')}\n`, key: await exportKeyPem(x509, keys.privateKey) };
 }
 
-/** A certificate that `authority` signs, and its key. */
+/** Issues a certificate signed by `authority`, and its key. */
 export async function issue(authority: CredentialsPem, request: CertificateRequest): Promise<CredentialsPem> {
   const x509 = await load();
-  const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
+  const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
   const issuer = new x509.X509Certificate(authority.cert);
-  const parameters = await common(x509, request, keys.publicKey);
+  const parameters = await buildCommonParameters(x509, request, keys.publicKey);
   const certificate = await x509.X509CertificateGenerator.create({
     ...parameters,
     subject: nameOf(request.commonName),
     issuer: issuer.subjectName,
     publicKey: keys.publicKey,
-    signingKey: await signingKeyOf(x509, authority),
+    signingKey: await importSigningKey(x509, authority),
     extensions: [
       ...parameters.extensions,
       await x509.AuthorityKeyIdentifierExtension.create(await issuer.publicKey.export()),
     ],
   });
-  return { cert: `${certificate.toString('pem')}\n`, key: await keyPem(x509, keys.privateKey) };
+  return { cert: `${certificate.toString('pem')}\n`, key: await exportKeyPem(x509, keys.privateKey) };
 }
 
-/** A list, in PEM, of certificates that `authority` takes back. */
+/** Issues a certificate revocation list (CRL) in PEM format. */
 export async function issueRevocationList(authority: CredentialsPem, revoked: readonly string[]): Promise<string> {
   const x509 = await load();
   const entries = revoked.map(pem => ({
@@ -79,17 +79,17 @@ export async function issueRevocationList(authority: CredentialsPem, revoked: re
   }));
   const list = await x509.X509CrlGenerator.create({
     issuer: new x509.X509Certificate(authority.cert).subject,
-    thisUpdate: new Date(Date.now() - clockSkewMs),
+    thisUpdate: new Date(Date.now() - CLOCK_SKEW_MS),
     nextUpdate: new Date(Date.now() + 24 * 3_600_000),
     entries,
-    signingAlgorithm: algorithm,
-    signingKey: await signingKeyOf(x509, authority),
+    signingAlgorithm: ALGORITHM,
+    signingKey: await importSigningKey(x509, authority),
   });
   return `${x509.PemConverter.encode(list.rawData, 'X509 CRL')}\n`;
 }
 
-async function common(x509: typeof X509, request: CertificateRequest, publicKey: webcrypto.CryptoKey) {
-  const { hosts = [], usages, isAuthority = false, fromMs = Date.now() - clockSkewMs, untilMs } = request;
+async function buildCommonParameters(x509: typeof X509, request: CertificateRequest, publicKey: webcrypto.CryptoKey) {
+  const { hosts = [], usages, isAuthority = false, fromMs = Date.now() - CLOCK_SKEW_MS, untilMs } = request;
   const { KeyUsageFlags, ExtendedKeyUsage } = x509;
   const keyUsage = isAuthority ? KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign : KeyUsageFlags.digitalSignature;
   const extensions: X509.Extension[] = [
@@ -98,24 +98,24 @@ async function common(x509: typeof X509, request: CertificateRequest, publicKey:
     await x509.SubjectKeyIdentifierExtension.create(publicKey),
   ];
   if (usages.length > 0) extensions.push(new x509.ExtendedKeyUsageExtension(usages.map(one => ExtendedKeyUsage[one])));
-  const names = hosts.map(value => ({ type: ipAddress.test(value) ? 'ip' : 'dns', value }) as const);
+  const names = hosts.map(value => ({ type: IP_ADDRESS.test(value) ? 'ip' : 'dns', value }) as const);
   if (names.length > 0) extensions.push(new x509.SubjectAlternativeNameExtension(names));
-  // The first bit is clear: the number is positive whoever reads it.
+  // Clear the top bit, so that every parser reads the serial number as positive.
   const serialNumber = (0x40 | ((randomBytes(1)[0] as number) & 0x3f)).toString(16) + randomBytes(15).toString('hex');
   const dates = { notBefore: new Date(fromMs), notAfter: new Date(untilMs) };
-  return { serialNumber, ...dates, signingAlgorithm: algorithm, extensions };
+  return { serialNumber, ...dates, signingAlgorithm: ALGORITHM, extensions };
 }
 
-/** Common names are ours, but may come from a test: `,` and `=` mean something in a name's text. */
+/** Builds the name in structured form, because `,` and `=` in a test's common name would be special in a string. */
 function nameOf(commonName: string): X509.JsonName {
-  return [{ O: [organization] }, { CN: [commonName] }];
+  return [{ O: [ORGANIZATION] }, { CN: [commonName] }];
 }
 
-async function signingKeyOf(x509: typeof X509, { key }: CredentialsPem): Promise<webcrypto.CryptoKey> {
-  return webcrypto.subtle.importKey('pkcs8', x509.PemConverter.decodeFirst(key), algorithm, false, ['sign']);
+async function importSigningKey(x509: typeof X509, { key }: CredentialsPem): Promise<webcrypto.CryptoKey> {
+  return webcrypto.subtle.importKey('pkcs8', x509.PemConverter.decodeFirst(key), ALGORITHM, false, ['sign']);
 }
 
-async function keyPem(x509: typeof X509, key: webcrypto.CryptoKey): Promise<string> {
+async function exportKeyPem(x509: typeof X509, key: webcrypto.CryptoKey): Promise<string> {
   return `${x509.PemConverter.encode(await webcrypto.subtle.exportKey('pkcs8', key), 'PRIVATE KEY')}\n`;
 }
 
@@ -124,14 +124,17 @@ function load(): Promise<typeof X509> {
   return loading;
 }
 
-/** The library injects its parts into one another by declared types, of which it has none: nothing is ever found. */
+/**
+ * Loads the library with stubs for the Reflect metadata API. Its dependency injection queries type metadata, but
+ * declares none, so the stubs can return undefined.
+ */
 async function loadOnce(): Promise<typeof X509> {
   const reflect = Reflect as { getMetadata?: unknown; getOwnMetadata?: unknown; defineMetadata?: unknown };
   const isMissing = reflect.getMetadata === undefined;
-  if (isMissing) Object.assign(reflect, { getMetadata: nothing, getOwnMetadata: nothing, defineMetadata: nothing });
+  if (isMissing) Object.assign(reflect, { getMetadata: noop, getOwnMetadata: noop, defineMetadata: noop });
   const x509 = await import('@peculiar/x509');
   if (isMissing) for (const name of ['getMetadata', 'getOwnMetadata', 'defineMetadata'] as const) delete reflect[name];
   return x509;
 }
 
-function nothing(): undefined {}
+function noop(): undefined {}

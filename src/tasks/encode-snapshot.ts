@@ -1,8 +1,8 @@
 /**
- * A member's state, frame by frame, becomes a snapshot file as etcd writes them.
+ * Encodes a member's state, frame by frame, as an etcd snapshot file.
  *
- * Each frame is answered before the next is looked at, so that no more of them wait here than the member was given
- * credit for. The file is complete when the task resolves; whoever opened it gives it a name or throws it away.
+ * Each frame is acknowledged before the next is processed, so no more frames queue here than the member has credit for.
+ * The file is complete when the task resolves; the caller that opened it renames or discards it.
  */
 import { fdatasyncSync } from 'node:fs';
 import type { MessagePort } from 'node:worker_threads';
@@ -19,9 +19,9 @@ import {
   type EncodeTask,
   type TaskOutcome,
 } from '../transport/tasks.js';
-import { messageOf } from './problems.js';
+import { formatProblem } from './problems.js';
 
-/** Resolves at the feed's end. The disk's and the state's failures are problems. */
+/** Resolves after the last frame. Disk and state errors are returned as a `problem`. */
 export async function encodeSnapshot({ target, port }: EncodeTask): Promise<TaskOutcome<EncodedSnapshot>> {
   conserveAddressSpace();
   let file: AtomicFile | undefined;
@@ -31,14 +31,14 @@ export async function encodeSnapshot({ target, port }: EncodeTask): Promise<Task
     if (encoded === undefined) return { problem: 'given up' };
     if (file !== undefined) {
       fdatasyncSync(file.descriptor);
-      const problem = problemOf(file.partPath);
+      const problem = findProblem(file.partPath);
       if (problem !== undefined) return { problem: `the file that was written is not whole: ${problem}` };
       file.commit();
       file = undefined;
     }
     return { value: encoded };
   } catch (error) {
-    const problem = messageOf(error);
+    const problem = formatProblem(error);
     return { problem: 'path' in target ? `cannot write ${target.path}: ${problem}` : problem };
   } finally {
     file?.abandon();
@@ -46,16 +46,16 @@ export async function encodeSnapshot({ target, port }: EncodeTask): Promise<Task
   }
 }
 
-/** Undefined: given up. */
+/** Writes the snapshot to `descriptor`. Returns undefined if the sender aborted. */
 async function encode(descriptor: number, port: MessagePort): Promise<EncodedSnapshot | undefined> {
   const file = new SnapshotFileWriter(descriptor);
   let content: Content | undefined;
   const stream = new TupleStream((key, value) => visitTuple(key, value, content as Content));
-  const take = (bytes: Uint8Array): void => {
+  const handle = (bytes: Uint8Array): void => {
     if (content !== undefined) stream.write(bytes);
     else content = new Content(new EtcdExporter(file.writer, decodeStateHead(bytes)));
   };
-  if (!(await fed(port, take)) || content === undefined) return undefined;
+  if (!(await receiveFrames(port, handle)) || content === undefined) return undefined;
   stream.finish();
   content.finish();
   const { records, revision } = content;
@@ -65,8 +65,8 @@ async function encode(descriptor: number, port: MessagePort): Promise<EncodedSna
   return encoded;
 }
 
-/** What is wrong with the file as it is on the disk; undefined: nothing. */
-function problemOf(path: string): string | undefined {
+/** Verifies the file on disk. Returns its first problem, or undefined. */
+function findProblem(path: string): string | undefined {
   const file = SnapshotFile.open(path);
   try {
     const { problems } = checkSnapshot(file);
@@ -77,7 +77,7 @@ function problemOf(path: string): string | undefined {
   }
 }
 
-/** The converter wants to own what it keeps; tuples are views of frames that are gone by then. */
+/** Passes tuples to the exporter. Table entries are copied, because the exporter retains them beyond their frame. */
 class Content {
   records = 0;
   revision = 0;
@@ -101,13 +101,13 @@ class Content {
   }
 }
 
-/** Takes what comes, until the end; false: it was given up. */
-function fed(port: MessagePort, take: (frame: Uint8Array) => void): Promise<boolean> {
+/** Passes each incoming frame to `handle`. Resolves to true after the last one, and to false if the sender aborted. */
+function receiveFrames(port: MessagePort, handle: (frame: Uint8Array) => void): Promise<boolean> {
   return new Promise((resolve, reject) => {
     port.on('message', (feed: EncodeFeed) => {
       if (feed === 'end' || feed === 'abort') return resolve(feed === 'end');
       try {
-        take(feed);
+        handle(feed);
         port.postMessage(feed.length);
       } catch (error) {
         reject(error as Error);

@@ -1,40 +1,40 @@
 /**
- * bcrypt, which takes a tenth of a second by design.
+ * Password hashing with bcrypt, which takes about 100 ms by design.
  *
- * The thread steps back behind those that serve, and while they do it rests for as long as it works (pace.ts): a login
- * is to be slow for whoever logs in, and for nobody else. Its hashes are in the form that etcd writes (`$2a$`).
+ * The thread has a lower priority than the serving threads, and while they are busy it sleeps as long as it works
+ * (throttle.ts), so that a login slows down only the client that logs in. Hashes use etcd's format (`$2a$`).
  */
 import { getPriority, setPriority } from 'node:os';
 import { compareSync, genSaltSync, hashSync } from 'bcryptjs';
 import type { ComparePasswordTask, HashPasswordTask } from '../transport/tasks.js';
-import { paced, type Surroundings } from './pace.js';
+import { runThrottled, type ThrottleClock } from './throttle.js';
 
-/** Of nice; ten of them leave a tenth of a processor that another thread wants, and all of one that nobody does. */
-const stepsBack = 10;
+/** Added to the nice value. With 10, the thread gets a tenth of a contended CPU, and all of an idle one. */
+const NICE_INCREMENT = 10;
 
-// On Linux alone this is said of the thread; elsewhere it would be of the whole process.
-if (process.platform === 'linux') setPriority(Math.min(getPriority() + stepsBack, 19));
+// Only on Linux is the priority per thread; elsewhere this would affect the whole process.
+if (process.platform === 'linux') setPriority(Math.min(getPriority() + NICE_INCREMENT, 19));
 
-/** Nobody notifies this cell: to wait for that is to sleep. */
-const cell = new Int32Array(new SharedArrayBuffer(4));
+/** Never notified, so waiting on it is a sleep. */
+const sleepCell = new Int32Array(new SharedArrayBuffer(4));
 
-const thread: Surroundings = {
+const realClock: ThrottleClock = {
   nowMs: () => performance.now(),
-  rest: durationMs => void Atomics.wait(cell, 0, 0, durationMs),
+  sleep: durationMs => void Atomics.wait(sleepCell, 0, 0, durationMs),
 };
 
-/** The bcrypt text of a password. */
-export function hashPassword({ password, cost, isThrottled }: HashPasswordTask, surroundings = thread): string {
+/** Returns the bcrypt hash of a password. */
+export function hashPassword({ password, cost, isThrottled }: HashPasswordTask, clock = realClock): string {
   const salt = genSaltSync(cost).replace(/^\$2b\$/, '$2a$');
   const hash = (): string => hashSync(password, salt);
-  return isThrottled ? paced(hash, surroundings) : hash();
+  return isThrottled ? runThrottled(hash, clock) : hash();
 }
 
-/** Whether this is the password; a text that is no bcrypt text is nobody's. */
-export function comparePassword({ password, hash, isThrottled }: ComparePasswordTask, surroundings = thread): boolean {
+/** Returns whether the password matches the hash. A malformed hash matches no password. */
+export function comparePassword({ password, hash, isThrottled }: ComparePasswordTask, clock = realClock): boolean {
   const compare = (): boolean => compareSync(password, hash);
   try {
-    return isThrottled ? paced(compare, surroundings) : compare();
+    return isThrottled ? runThrottled(compare, clock) : compare();
   } catch {
     return false;
   }

@@ -1,20 +1,18 @@
-/**
- * What a task may fail of without being broken: a file that is not what it should be, a disk that refuses.
- */
+/** Formats the expected failures of a task, which are not bugs: invalid files and disk errors. */
 import { StorageError } from '../member/store/storage-error.js';
 import { BboltError } from '../snapshot/bbolt/format.js';
 import { SnapshotError } from '../snapshot/buckets.js';
 
 /**
- * The error's one line for whoever asked, with the name of the snapshot file if that is to blame; an error that no file
- * or disk explains is thrown on.
+ * Returns a one-line message for the error, prefixed with `file` if the snapshot file caused it. Rethrows any error
+ * that is not a file or disk error.
  */
-export function messageOf(error: unknown, file = ''): string {
+export function formatProblem(error: unknown, file = ''): string {
   if (error instanceof SnapshotError || error instanceof BboltError) {
     return error.message.includes(file) ? error.message : `${file}: ${error.message}`;
   }
-  // The operating system's: no space, no permission, a failing disk.
-  const isSystems = error instanceof Error && typeof (error as NodeJS.ErrnoException).syscall === 'string';
-  if (error instanceof StorageError || isSystems) return (error as Error).message;
+  // An operating system error: no space, no permission, or a failing disk.
+  const isSystemError = error instanceof Error && typeof (error as NodeJS.ErrnoException).syscall === 'string';
+  if (error instanceof StorageError || isSystemError) return (error as Error).message;
   throw error;
 }

@@ -2,7 +2,7 @@
  * Rebuilds members of a stopped cluster from the member with the most recent log.
  *
  * No leader or candidate is running. If the members that open are a majority, the most recent of their logs has every
- * committed entry and the highest of their terms covers every election, so the copies forget nothing.
+ * committed entry and the highest of their terms covers every election, so the copies lose nothing.
  */
 
 import { MEMBER_DEFAULTS } from '../host/config/defaults.js';

@@ -1,15 +1,15 @@
 /**
- * A snapshot file becomes the stores of a new cluster: every member's log and state, as if each had just been sent the
- * whole state by another.
+ * Restores a snapshot file into the stores of a new cluster: every member's log and state, as if each had just received
+ * a snapshot from a leader.
  *
- *     check the digest -> m1: state from the file, its log behind it -> m2, m3 …: a copy of that state, own logs
+ *     check the digest -> m1: state from the file, then its log -> m2, m3 …: a copy of that state, separate logs
  *
- *   log    starts behind index N, term 1, with the N members as voters: the founding entries are in the state already
+ *   log    starts after index N, term 1, with the N members as voters: the bootstrap entries are already in the state
  *   state  the file's records, leases, users, roles and alarms; the new members; applied to index N
  *
- * A log that starts behind its state makes a member refuse a state that was lost, instead of beginning an empty one. The
- * directory is nobody's until whoever asked gives it its name, so a crash here leaves nothing that could be taken for a
- * cluster. Memory: one commit.
+ * Because the log starts after the applied index, a member whose state is lost fails instead of starting empty. The
+ * directory is temporary until the caller renames it, so a crash here leaves nothing that could be mistaken for a
+ * cluster. Memory use is bounded by one commit.
  */
 import { QUOTA_BYTES_DEFAULT } from '../member/apply/quota.js';
 import { RaftLog } from '../member/log/raft-log.js';
@@ -28,30 +28,30 @@ import { SnapshotFile } from '../snapshot/file.js';
 import { type ImportResult, importFromEtcd } from '../snapshot/from-etcd.js';
 import { conserveAddressSpace } from '../transport/address-space.js';
 import type { RestoredSnapshot, RestoreProgress, RestoreTask, TaskOutcome } from '../transport/tasks.js';
-import { messageOf } from './problems.js';
+import { formatProblem } from './problems.js';
 
-const commitBytesMax = 8 << 20;
-const commitOperationsMax = 50_000;
-const progressBytes = 4 << 20;
+const COMMIT_BYTES_MAX = 8 << 20;
+const COMMIT_OPERATIONS_MAX = 50_000;
+const PROGRESS_INTERVAL_BYTES = 4 << 20;
 
-/** Everything is on disk when it resolves. What is wrong with the file, and the disk's failures, are problems. */
+/** Everything is durable when this resolves. An invalid file and disk errors are returned as a `problem`. */
 export async function restoreSnapshot(task: RestoreTask): Promise<TaskOutcome<RestoredSnapshot>> {
   conserveAddressSpace();
   let file: SnapshotFile | undefined;
   try {
     file = SnapshotFile.open(task.path);
     checkDigest(file, task);
-    const taken = await restoreMembers(file, task);
-    return { value: { records: taken.records, revision: taken.revision, bytes: file.length } };
+    const imported = await restoreMembers(file, task);
+    return { value: { records: imported.records, revision: imported.revision, bytes: file.length } };
   } catch (error) {
-    return { problem: messageOf(error, task.path) };
+    return { problem: formatProblem(error, task.path) };
   } finally {
     file?.close();
     task.port.close();
   }
 }
 
-/** Its texts are etcd's, as far as they do not print bytes. */
+/** Verifies the file's digest. The error messages match etcd's, except where those print bytes. */
 function checkDigest(file: SnapshotFile, { skipHashCheck }: RestoreTask): void {
   if (skipHashCheck) return;
   if (!file.hasDigest) throw new SnapshotError('snapshot missing hash but --skip-hash-check=false');
@@ -59,62 +59,63 @@ function checkDigest(file: SnapshotFile, { skipHashCheck }: RestoreTask): void {
 }
 
 async function restoreMembers(file: SnapshotFile, task: RestoreTask): Promise<ImportResult> {
-  const founding = bootstrapLog(task.members);
+  const bootstrap = bootstrapLog(task.members);
   const sizes = { mapSizeBytes: mapSizeBytes(file, task), durable: task.durable };
-  let first: { directory: string; taken: ImportResult } | undefined;
+  let first: { directory: string; imported: ImportResult } | undefined;
   for (const { id, directory } of task.stores) {
     const stamp = { clusterId: task.clusterId, memberId: id, formatVersion: FORMAT_VERSION };
     const log = RaftLog.open({ disk: diskOf(task), directory, stamp });
     try {
-      log.bootstrap(founding.entries, founding.hardState, founding.confState);
+      log.bootstrap(bootstrap.entries, bootstrap.hardState, bootstrap.confState);
       const stateGeneration = log.stateGeneration + 1;
       const state = stateDirectory(directory, stateGeneration);
-      if (first === undefined) first = { directory: state, taken: await makeState(file, task, founding, state, stamp) };
+      if (first === undefined)
+        first = { directory: state, imported: await createState(file, task, bootstrap, state, stamp) };
       else copyState({ from: first.directory, to: state, stamp, ...sizes });
-      const index = founding.entries.length;
-      const metadata = { index, term: founding.hardState.term, confState: founding.confState };
-      log.installSnapshot(metadata, stateGeneration, founding.hardState);
+      const index = bootstrap.entries.length;
+      const metadata = { index, term: bootstrap.hardState.term, confState: bootstrap.confState };
+      log.installSnapshot(metadata, stateGeneration, bootstrap.hardState);
     } finally {
       await log.close();
     }
   }
-  return (first as { taken: ImportResult }).taken;
+  return (first as { imported: ImportResult }).imported;
 }
 
-async function makeState(
+async function createState(
   file: SnapshotFile,
   task: RestoreTask,
-  founding: BootstrapLog,
+  bootstrap: BootstrapLog,
   directory: string,
   stamp: Stamp,
 ): Promise<ImportResult> {
   const store = StateStore.open({ disk: diskOf(task), directory, stamp, mapSizeBytes: mapSizeBytes(file, task) });
   try {
-    const taken = takeInto(store, file, task);
+    const imported = importInto(store, file, task);
     const members = new Members(store, 0);
-    for (const { data } of founding.entries) members.applyConfChange(data);
-    store.setApplied(founding.entries.length, founding.hardState.term);
+    for (const { data } of bootstrap.entries) members.applyConfChange(data);
+    store.setApplied(bootstrap.entries.length, bootstrap.hardState.term);
     store.commit();
-    return taken;
+    return imported;
   } finally {
     await store.close();
   }
 }
 
-function takeInto(store: StateStore, file: SnapshotFile, { bumpRevision, port }: RestoreTask): ImportResult {
+function importInto(store: StateStore, file: SnapshotFile, { bumpRevision, port }: RestoreTask): ImportResult {
   let doneBytes = 0;
-  let toldBytes = 0;
+  let reportedBytes = 0;
   const progress = (bytes: number): void => {
     doneBytes += bytes;
-    if (doneBytes - toldBytes < progressBytes) return;
-    toldBytes = doneBytes;
+    if (doneBytes - reportedBytes < PROGRESS_INTERVAL_BYTES) return;
+    reportedBytes = doneBytes;
     port.postMessage({ doneBytes, totalBytes: file.length } satisfies RestoreProgress);
   };
-  const taking = importFromEtcd(Database.open(file), store, { keepAlarms: true, bumpRevision, progress });
+  const steps = importFromEtcd(Database.open(file), store, { keepAlarms: true, bumpRevision, progress });
   for (;;) {
-    const step = taking.next();
+    const step = steps.next();
     if (step.done === true) return step.value;
-    if (store.pendingBytes >= commitBytesMax || store.pendingOperations >= commitOperationsMax) store.commit();
+    if (store.pendingBytes >= COMMIT_BYTES_MAX || store.pendingOperations >= COMMIT_OPERATIONS_MAX) store.commit();
   }
 }
 
@@ -122,7 +123,7 @@ function diskOf({ durable }: RestoreTask): Disk {
   return durable ? lmdbDisk : lmdbDiskUnsynced;
 }
 
-/** A file may be larger than the quota of the cluster it becomes. */
+/** Returns the map size, allowing for a file that is larger than the new cluster's quota. */
 function mapSizeBytes(file: SnapshotFile, { quotaBackendBytes }: RestoreTask): number {
   return mapSizeFor(
     quotaBackendBytes < 0 ? quotaBackendBytes : Math.max(quotaBackendBytes || QUOTA_BYTES_DEFAULT, file.length),
