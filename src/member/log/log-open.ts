@@ -15,7 +15,8 @@ import { checkStamp, encodeStamp, inspectStamp, STAMP_FILE, type Stamp } from '.
 import { removeOtherStateDirectories } from '../store/state-directory.js';
 import { asStorageError, StorageError, StorageErrorKind } from '../store/storage-error.js';
 import { emptyMeta, LogEnvironment, type LogMeta } from './log-environment.js';
-import type { WalObserver } from './wal-file.js';
+import type { WalObserver, WalRecord } from './wal-file.js';
+import { type Compaction, compactionIn } from './wal-record.js';
 import {
   createWriteAheadLog,
   type Recovered,
@@ -84,6 +85,29 @@ export function openLog(options: RaftLogOptions): OpenedLog {
     void environment.close();
     throw asStorageError(error, `cannot open the log in ${directory}`);
   }
+}
+
+/** Returns the latest compaction, which is either in LMDB or in a recovered WAL record. */
+export function latestCompaction(meta: LogMeta, records: readonly WalRecord[]): Compaction {
+  let latest: Compaction = { index: meta.compactedIndex, term: meta.compactedTerm };
+  for (const compaction of records.map(compactionIn)) {
+    if (compaction !== undefined && compaction.index > latest.index) latest = compaction;
+  }
+  return latest;
+}
+
+/** Returns the error for WAL records that do not continue the entries in LMDB. */
+export function logGapError(directory: string, last: number, next: number): StorageError {
+  const file = dataFileIn(join(directory, LOG_DIRECTORY));
+  const detail = `its entries end at index ${last}, and theirs begin at ${next}`;
+  const text = `${file} is older than the write-ahead files: ${detail}`;
+  return new StorageError(StorageErrorKind.Inconsistent, text);
+}
+
+/** Returns the error for a log whose last entries are missing. */
+export function lostEntriesError(directory: string, commit: number, last: number): StorageError {
+  const text = `the log in ${directory} ends at index ${last}, but index ${commit} was committed: a part of it is gone`;
+  return new StorageError(StorageErrorKind.Inconsistent, text);
 }
 
 function openEnvironment({ disk, directory, mapSizeBytes }: RaftLogOptions, mustExist: boolean): LogEnvironment {

@@ -40,10 +40,17 @@ import type { Stamp } from '../store/stamp.js';
 import { asStorageError, isOutOfSpace, StorageError, StorageErrorKind } from '../store/storage-error.js';
 import type { ConfStateHistory } from './conf-state-history.js';
 import { confStateAt, confStatesFrom, confStatesUpTo, withConfState } from './conf-state-history.js';
+import { FreeSpaceTracker } from './free-space.js';
 import { Scratch } from './log-codec.js';
 import type { LogEnvironment, LogMeta } from './log-environment.js';
-import { type OpenedLog, openLog, type RaftLogOptions } from './log-open.js';
-import { hardStateAfterSnapshot, latestCompaction, logGapError, lostEntriesError } from './log-recovery.js';
+import {
+  latestCompaction,
+  logGapError,
+  lostEntriesError,
+  type OpenedLog,
+  openLog,
+  type RaftLogOptions,
+} from './log-open.js';
 import { LogTail } from './log-tail.js';
 import { UncertainTermFile } from './uncertain-term.js';
 import { WAL_RECORD_HEADER_BYTES } from './wal-file.js';
@@ -81,19 +88,10 @@ const LARGE_ENTRY_BYTES_MIN = 4 << 10;
 const IDLE_MS = 1000;
 /** After this time without writes, the WAL files shrink to their initial size. */
 const SHRINK_AFTER_MS = 30_000;
-/** How long a free-space measurement stays valid. */
-const SPACE_CHECK_INTERVAL_MS = 100;
-/** The WAL files grow only if this much space is left for clients, so they stay small on a small disk. */
-const GROWTH_FREE_BYTES_MIN = 16 << 20;
 /**
  * Space in a WAL file that is reserved for writes that cannot wait: hundreds of votes, and new leaders' first entries.
  */
 const WAL_RESERVE_BYTES = 16 << 10;
-/**
- * Once the disk is full, at most this many bytes are accepted from clients at a time. Every member then has space for
- * them, wherever its files are.
- */
-const BYTES_WHILE_FULL_MAX = 48 << 10;
 
 export class RaftLog implements LogStorage {
   readonly stamp: Stamp;
@@ -106,6 +104,7 @@ export class RaftLog implements LogStorage {
   readonly #moveEntriesMax: number;
   readonly #scratch = new Scratch(SCRATCH_BYTES);
   readonly #tail: LogTail;
+  readonly #freeSpace: FreeSpaceTracker;
   #hardState: HardState;
   /** Whether the hard state has changed since the last write. */
   #hardStateDirty = false;
@@ -124,13 +123,6 @@ export class RaftLog implements LogStorage {
   #presentEnd: number;
   #activitySequence = 0;
   #activityMs = 0;
-  /** Time and results of the last free-space check: whether the WAL files may grow, and whether moves are blocked. */
-  #spaceCheckedMs = Number.NEGATIVE_INFINITY;
-  #mayGrow = false;
-  #areMovesBlocked = false;
-  /** Whether the disk was too full for client writes, and the bytes written since then or since the last move. */
-  #isFull = false;
-  #bytesWhileFull = 0;
   #state: 'open' | 'failed' | 'closed' = 'open';
 
   /**
@@ -154,6 +146,7 @@ export class RaftLog implements LogStorage {
     this.#directory = options.directory;
     this.#environment = environment;
     this.#wal = wal;
+    this.#freeSpace = new FreeSpaceTracker(environment);
     this.#moveEntriesMax = options.moveEntriesMax ?? MOVE_ENTRIES_MAX_DEFAULT;
     this.#hardState = meta.hardState;
     this.#confStates = meta.confStates;
@@ -256,7 +249,7 @@ export class RaftLog implements LogStorage {
    */
   countAppendable(pending: readonly Proposal[], entries: readonly Proposal[]): number {
     // That much free space cannot be used up before the append.
-    if (this.#mayGrow) return entries.length;
+    if (this.#freeSpace.mayGrow) return entries.length;
     this.writeDeferred();
     const pendingBytes = recordedBytes(pending);
     if (this.#hasSpaceFor(pending, entries, pendingBytes + recordedBytes(entries))) return entries.length;
@@ -319,7 +312,8 @@ export class RaftLog implements LogStorage {
     this.#checkUsable();
     this.#checkEntries(entries);
     const bytes = this.#deferredBytes + recordedBytes(entries);
-    const hasSpace = this.#mayGrow && bytes <= DEFERRED_BYTES_MAX && this.#wal.hasSpaceFor(bytes + RECORD_PARTS_BYTES);
+    const hasSpace =
+      this.#freeSpace.mayGrow && bytes <= DEFERRED_BYTES_MAX && this.#wal.hasSpaceFor(bytes + RECORD_PARTS_BYTES);
     const continues = entries.length > 0 ? entries[0]!.index > this.lastIndex() : this.#deferred.length > 0;
     if (!hasSpace || !continues || this.#changesTermOrVote(hardState ?? this.#hardState)) return false;
     this.#tail.acceptUnrecorded(entries);
@@ -460,15 +454,8 @@ export class RaftLog implements LogStorage {
    */
   flushIfDue(nowMs: number): boolean {
     this.#checkUsable();
-    if (nowMs - this.#spaceCheckedMs >= SPACE_CHECK_INTERVAL_MS) {
-      this.#spaceCheckedMs = nowMs;
-      const freeBytes = this.#environment.admissibleBytes();
-      this.#mayGrow = freeBytes >= GROWTH_FREE_BYTES_MIN;
-      if (!this.#isFull) this.#bytesWhileFull = 0;
-      this.#isFull = freeBytes <= 0;
-      this.#areMovesBlocked = false;
-    }
-    if (this.#areMovesBlocked) return false;
+    this.#freeSpace.checkIfDue(nowMs);
+    if (this.#freeSpace.areMovesBlocked) return false;
     if (this.#activitySequence !== this.#wal.nextSequence) {
       this.#activitySequence = this.#wal.nextSequence;
       this.#activityMs = nowMs;
@@ -486,7 +473,7 @@ export class RaftLog implements LogStorage {
     }
     if (garbage >= REMOVE_ENTRIES_MAX) return this.#tryMove(() => this.#move(0, 0));
     // When disk space is low, the next writes depend on the files' current capacity.
-    if (!this.#mayGrow) return false;
+    if (!this.#freeSpace.mayGrow) return false;
     return this.#guard(() => (isLongIdle ? this.#wal.shrink() : this.#wal.growIfDue()));
   }
 
@@ -495,8 +482,7 @@ export class RaftLog implements LogStorage {
    * rejected.
    */
   get isBackedUp(): boolean {
-    const isOverLimit = this.#bytesWhileFull >= BYTES_WHILE_FULL_MAX;
-    return this.#isFull ? isOverLimit : this.#areMovesBlocked && this.#wal.waitsForMove;
+    return this.#freeSpace.mustRejectWrites(this.#wal.waitsForMove);
   }
 
   /** Moves everything to LMDB, as far as it fits, and closes the log. After a failure it is only closed. */
@@ -565,7 +551,7 @@ export class RaftLog implements LogStorage {
     const isInFile = () => this.#wal.payloadBytesMax >= bytes + WAL_RESERVE_BYTES;
     const mayMove = () => this.#tail.waiting.length > 0 || this.#wal.waitsForMove;
     while (!isInFile()) {
-      if (this.#areMovesBlocked) return false;
+      if (this.#freeSpace.areMovesBlocked) return false;
       if (mayMove()) this.#tryMove(() => this.#moveBatch());
       else return this.#tryMove(() => this.#environment.reserve([...pending, ...entries], this.#garbage));
     }
@@ -584,7 +570,7 @@ export class RaftLog implements LogStorage {
   }
 
   #writeRecord(type: number, entries: readonly Entry[]): void {
-    this.#bytesWhileFull += this.#scratch.length;
+    this.#freeSpace.recordWrite(this.#scratch.length);
     const sequence = this.#wal.append(this.#scratch, type);
     this.#tail.accept(entries, sequence);
   }
@@ -650,7 +636,7 @@ export class RaftLog implements LogStorage {
     this.#presentFirst = allGarbageGone ? this.firstIndex() : garbage[garbage.length - 1]! + 1;
     this.#hardStateDirty = false;
     this.#compactionDirty = false;
-    this.#bytesWhileFull = 0;
+    this.#freeSpace.recordMove();
   }
 
   #metaWith(flushedSequence: number, lastIndex: number): LogMeta {
@@ -676,7 +662,7 @@ export class RaftLog implements LogStorage {
       } catch (error) {
         // The lack of space was detected before anything was written.
         if (!isOutOfSpace(error)) throw error;
-        this.#areMovesBlocked = true;
+        this.#freeSpace.blockMoves();
         return false;
       }
     });
@@ -727,4 +713,10 @@ function recordedBytes(entries: readonly Proposal[]): number {
   let bytes = 0;
   for (const { data } of entries) bytes += loggedEntryBytes(data.length);
   return bytes;
+}
+
+/** Returns the hard state after a snapshot was installed. */
+function hardStateAfterSnapshot(state: HardState, { index, term }: SnapshotMetadata): HardState {
+  const vote = term > state.term ? 0n : state.vote;
+  return { term: Math.max(term, state.term), vote, commit: Math.max(state.commit, index) };
 }
