@@ -5,7 +5,7 @@
  *     MoveLeader     on the leader only: starts a transfer, responds once the target is the leader
  *     Hash, HashKV   computed incrementally, between the other work of the turns
  *     Downgrade      confirmed read -> checks -> DowngradeInfoSet entry (not for VALIDATE)
- *     Defragment     upkeep/defragmentation.ts
+ *     Defragment     background/defragmentation.ts
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { ETCD_VERSION } from '../../base/version.js';
