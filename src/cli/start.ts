@@ -1,8 +1,8 @@
 /**
- * `kvorum start`: runs a cluster until a signal ends it.
+ * `kvorum start`: runs a cluster until it receives SIGINT or SIGTERM.
  *
- * On a terminal it prints a short summary for people; otherwise its output is pino's JSON lines on stderr, the last of
- * the start being etcd's own `ready to serve client requests`.
+ * On a terminal it prints a short summary. Otherwise it logs JSON lines on stderr, and the last line of the startup is
+ * etcd's `ready to serve client requests`.
  */
 import { Cluster, type ClusterMember } from '../host/cluster/cluster.js';
 import type { ClusterOptions } from '../host/config/options.js';
@@ -13,12 +13,12 @@ import { withServer } from './from.js';
 import { wrapped } from './help.js';
 import { watchNpm } from './npm-parent.js';
 
-/** `threads`: of the first members, loading already. */
+/** Starts the cluster and reports that it is ready. `threads` are the initial members' threads, already loading. */
 export async function start(values: FlagValues, options: ClusterOptions, threads: MemberThreads): Promise<void> {
-  const person = process.stdout.isTTY === true;
+  const isTerminal = process.stdout.isTTY === true;
   const startedMs = performance.now();
-  const forgetNpm = watchNpm(() => process.kill(process.pid, 'SIGTERM'));
-  const quiet = person && values.get('log-level') === undefined;
+  const stopWatchingNpm = watchNpm(() => process.kill(process.pid, 'SIGTERM'));
+  const quiet = isTerminal && values.get('log-level') === undefined;
   const settings = {
     ...(await withServer(options)),
     ...(quiet ? { logLevel: 'warn' as const } : {}),
@@ -26,14 +26,14 @@ export async function start(values: FlagValues, options: ClusterOptions, threads
   };
   const cluster = await Cluster.start(settings, threads);
   const voters = (await cluster.client().memberList({ serializable: true })).filter(({ isLearner }) => !isLearner);
-  stopOnSignals(cluster, forgetNpm);
+  stopOnSignals(cluster, stopWatchingNpm);
   const lab = booleanOf(values, 'lab') ? await (await import('../lab/server.js')).openLab(cluster) : undefined;
   const warnings = [evenSizeWarning(voters.length)].filter(text => text !== undefined);
   for (const name of unknownVariables(process.env)) warnings.push(`unrecognized environment variable ${name}`);
   const tookMs = Math.round(performance.now() - startedMs);
-  if (person) process.stdout.write(summary(cluster, warnings, options.ephemeral === true, tookMs, lab));
+  if (isTerminal) process.stdout.write(formatSummary(cluster, warnings, options.ephemeral === true, tookMs, lab));
   else {
-    // The token belongs into no log.
+    // The token must not appear in the log.
     if (lab !== undefined) process.stdout.write(`${lab.url}\nKVORUM_LAB=${lab.variable}\n`);
     logReady(cluster, warnings, tookMs);
   }
@@ -55,7 +55,7 @@ function logReady(cluster: Cluster, warnings: readonly string[], tookMs: number)
   );
 }
 
-function summary(
+function formatSummary(
   cluster: Cluster,
   warnings: readonly string[],
   ephemeral: boolean,
@@ -91,30 +91,30 @@ function summary(
   ].join('\n');
 }
 
-/** The first signal closes in order (the cluster bounds its own steps), the second ends the process at once. */
+/** Shuts down gracefully on the first signal (each step has its own timeout), and exits immediately on the second. */
 export function stopOnSignals(
   cluster: Pick<Cluster, 'close' | 'logger'>,
-  stopping: () => void,
+  onStopping: () => void,
   end: (signal: NodeJS.Signals) => void = () => process.exit(0),
 ): void {
   let closingSinceMs: number | undefined;
   const onSignal = (signal: NodeJS.Signals): void => {
     if (closingSinceMs !== undefined) {
-      if (performance.now() - closingSinceMs < sameSignalMs) return;
+      if (performance.now() - closingSinceMs < DUPLICATE_SIGNAL_MS) return;
       process.exit(signal === 'SIGINT' ? 130 : 143);
     }
     closingSinceMs = performance.now();
-    stopping();
+    onStopping();
     cluster.logger.info({ signal }, 'received signal; shutting down');
-    setTimeout(() => process.exit(1), closeMs).unref();
+    setTimeout(() => process.exit(1), SHUTDOWN_TIMEOUT_MS).unref();
     void cluster.close().then(() => end(signal));
   };
   process.on('SIGINT', onSignal);
   process.on('SIGTERM', onSignal);
 }
 
-/** Under `npm start` one Ctrl-C arrives twice, from the terminal and from npm: that is not a second signal. */
-const sameSignalMs = 200;
+/** Under `npm start` one Ctrl-C arrives twice, from the terminal and from npm. Signals this close count as one. */
+const DUPLICATE_SIGNAL_MS = 200;
 
-/** The whole close takes less than this, or the process ends without it; nothing acknowledged depends on it. */
-const closeMs = 5_000;
+/** The process exits anyway if the shutdown takes longer. No acknowledged write depends on the shutdown. */
+const SHUTDOWN_TIMEOUT_MS = 5_000;

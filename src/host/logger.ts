@@ -4,7 +4,7 @@
  *     a member's record (ring) --,
  *     the host's own record -----+--> pino: level, ts, msg and fields, named as in etcd --> each output, json or console
  *
- * If an output is too slow, records wait in memory up to a limit. Later ones are dropped, counted and reported. A slow
+ * If an output is too slow, records are buffered up to a limit. Later ones are dropped, counted and reported. A slow
  * output never blocks the main thread or a member.
  */
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs';
@@ -38,12 +38,12 @@ export interface Log {
   readonly logger: Logger;
   /** Returns the same log for one more owner. */
   share(): Log;
-  /** When the last owner calls it, writes what it can and closes the files. Later records are lost. */
+  /** Releases one owner. The last call flushes and closes the outputs. Later records are lost. */
   close(): void;
 }
 
-/** The memory for records that wait for a slow output. */
-const waitingBytesMax = 4 * 1024 * 1024;
+/** Maximum size of the records that are buffered for a slow output. */
+const BUFFERED_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Throws StartError if an output cannot be opened. */
 export function openLog({ level, format, outputs }: LogSettings): Log {
@@ -62,7 +62,7 @@ export function openLog({ level, format, outputs }: LogSettings): Log {
   };
   let owners = 1;
   const log: Log = {
-    logger: pino({ ...shape, level: pinoLevel(level) }, { write }),
+    logger: pino({ ...PINO_OPTIONS, level: pinoLevel(level) }, { write }),
     share: () => {
       owners += 1;
       return log;
@@ -82,7 +82,7 @@ export function logMemberRecord(logger: Logger, payload: Uint8Array): void {
 }
 
 /** etcd's keys: `level` by name, `ts`, `msg`, `error` and `stacktrace`. */
-const shape: pino.LoggerOptions = {
+const PINO_OPTIONS: pino.LoggerOptions = {
   base: null,
   timestamp: () => `,"ts":"${new Date(realClock.wallMs()).toISOString()}"`,
   formatters: {
@@ -98,88 +98,88 @@ function pinoLevel(level: LogLevel): pino.LevelWithSilent {
 }
 
 /**
- * An output for log lines. Each line is written at once, so that a crash of the process loses none. Lines for which a
- * pipe or terminal has no room wait. pino's own destination writes in Node's thread pool, which loses lines at exit,
+ * An output for log lines. Each line is written at once, so that a crash of the process loses none. Lines are buffered
+ * while a pipe or terminal is full. pino's own destination writes in Node's thread pool, which loses lines at exit,
  * and it loops forever at exit if the disk is full.
  */
 class Target {
   readonly #fd: number;
   readonly #isOwn: boolean;
   readonly #format: (line: string) => string;
-  /** A record that was written only in part. */
-  #begun: Uint8Array = EMPTY_BYTES;
-  #waiting: string[] = [];
-  #waitingBytes = 0;
-  #again: Timer | undefined;
+  /** The remainder of a partial write. */
+  #remainder: Uint8Array = EMPTY_BYTES;
+  #buffered: string[] = [];
+  #bufferedBytes = 0;
+  #retryTimer: Timer | undefined;
   #dropped = 0;
 
   constructor(output: string, format: LogFormat | undefined) {
-    const standard = standardOutputs[output];
-    this.#fd = standard === undefined ? openFile(output) : withoutWaiting(standard);
+    const standard = STANDARD_OUTPUTS[output];
+    this.#fd = standard === undefined ? openFile(output) : reopenNonBlocking(standard);
     this.#isOwn = this.#fd !== standard;
     const isTerminal = isatty(this.#fd);
     this.#format =
       (format ?? (isTerminal ? 'console' : 'json')) === 'json'
-        ? asItIs
+        ? identity
         : consoleFormat(isTerminal && !process.env.NO_COLOR);
-    if (open.size === 0) process.once('exit', writeOutAll);
-    open.add(this);
+    if (openTargets.size === 0) process.once('exit', flushAll);
+    openTargets.add(this);
   }
 
   write(line: string): void {
-    if (this.#waitingBytes > waitingBytesMax) {
+    if (this.#bufferedBytes > BUFFERED_BYTES_MAX) {
       this.#dropped += 1;
       return;
     }
     const text = this.#format(line);
-    this.#waiting.push(text);
-    this.#waitingBytes += text.length;
-    if (this.#again === undefined) this.#write();
+    this.#buffered.push(text);
+    this.#bufferedBytes += text.length;
+    if (this.#retryTimer === undefined) this.#write();
   }
 
-  /** Writes everything, and waits for the reader as long as it keeps reading. */
-  writeOut(): void {
+  /** Writes all buffered records. Blocks for as long as the reader makes progress. */
+  flush(): void {
     let left = Number.POSITIVE_INFINITY;
-    for (let idleMs = 0; idleMs < patienceMs && !this.#write(); idleMs += againMs) {
-      const leftNow = this.#begun.length + this.#waitingBytes;
+    for (let idleMs = 0; idleMs < FLUSH_TIMEOUT_MS && !this.#write(); idleMs += RETRY_MS) {
+      const leftNow = this.#remainder.length + this.#bufferedBytes;
       if (leftNow < left) idleMs = 0;
       left = leftNow;
-      Atomics.wait(bell, 0, 0, againMs);
+      Atomics.wait(SLEEP_CELL, 0, 0, RETRY_MS);
     }
-    this.#again?.close();
+    this.#retryTimer?.close();
   }
 
   close(): void {
-    this.writeOut();
-    open.delete(this);
-    if (open.size === 0) process.off('exit', writeOutAll);
+    this.flush();
+    openTargets.delete(this);
+    if (openTargets.size === 0) process.off('exit', flushAll);
     if (this.#isOwn) closeSync(this.#fd);
   }
 
-  /** Writes what there is room for. Returns false if the rest has to wait. */
+  /** Writes as much as the output accepts. Returns false if records remain buffered. */
   #write(): boolean {
-    this.#again = undefined;
+    this.#retryTimer = undefined;
     let records = 0;
     try {
-      while (this.#begun.length > 0 || this.#waiting.length > 0) {
-        if (this.#begun.length === 0) {
-          records = this.#waiting.length;
-          this.#begun = this.#take();
+      while (this.#remainder.length > 0 || this.#buffered.length > 0) {
+        if (this.#remainder.length === 0) {
+          records = this.#buffered.length;
+          this.#remainder = this.#take();
         }
-        this.#begun = this.#begun.subarray(writeSync(this.#fd, this.#begun));
+        this.#remainder = this.#remainder.subarray(writeSync(this.#fd, this.#remainder));
       }
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'EAGAIN') {
-        this.#again = realClock.setTimeout(() => this.#write(), againMs).unref();
+        this.#retryTimer = realClock.setTimeout(() => this.#write(), RETRY_MS).unref();
         return false;
       }
-      this.#begun = EMPTY_BYTES;
+      this.#remainder = EMPTY_BYTES;
       this.#dropped += records;
     }
     return true;
   }
 
-  /** Returns everything that waits, with a record about those that were dropped. */
+  /** Removes and returns the buffered records, followed by a record that counts the dropped ones. */
   #take(): Uint8Array {
     if (this.#dropped > 0) {
       const notice = {
@@ -188,26 +188,26 @@ class Target {
         msg: 'log records were dropped',
         dropped: this.#dropped,
       };
-      this.#waiting.push(this.#format(`${JSON.stringify(notice)}\n`));
+      this.#buffered.push(this.#format(`${JSON.stringify(notice)}\n`));
     }
-    const text = this.#waiting.join('');
-    this.#waiting = [];
-    this.#waitingBytes = 0;
+    const text = this.#buffered.join('');
+    this.#buffered = [];
+    this.#bufferedBytes = 0;
     this.#dropped = 0;
     return Buffer.from(text);
   }
 }
 
-const againMs = 20;
-/** How long the end of the process waits for a reader that does not read. */
-const patienceMs = 3_000;
-const bell = new Int32Array(new SharedArrayBuffer(4));
+const RETRY_MS = 20;
+/** How long an exiting process waits for a stalled reader. */
+const FLUSH_TIMEOUT_MS = 3_000;
+const SLEEP_CELL = new Int32Array(new SharedArrayBuffer(4));
 
 /** Outputs that may still have records to write. */
-const open = new Set<Target>();
+const openTargets = new Set<Target>();
 
-function writeOutAll(): void {
-  for (const target of open) target.writeOut();
+function flushAll(): void {
+  for (const target of openTargets) target.flush();
 }
 
 /**
@@ -215,7 +215,7 @@ function writeOutAll(): void {
  * processes, so the given descriptor must not be changed. Files do not need this. A socket (of systemd or a parent in
  * Node) cannot be opened again; writing to it waits for its reader, as in etcd.
  */
-function withoutWaiting(fd: number): number {
+function reopenNonBlocking(fd: number): number {
   if (fstatSync(fd).isFile()) return fd;
   try {
     const { O_WRONLY, O_APPEND, O_NONBLOCK, O_NOCTTY } = constants;
@@ -225,7 +225,7 @@ function withoutWaiting(fd: number): number {
   }
 }
 
-const standardOutputs: Readonly<Record<string, number>> = { default: 2, stderr: 2, stdout: 1 };
+const STANDARD_OUTPUTS: Readonly<Record<string, number>> = { default: 2, stderr: 2, stdout: 1 };
 
 function openFile(path: string): number {
   if (path === 'systemd/journal') {
@@ -241,11 +241,11 @@ function openFile(path: string): number {
   }
 }
 
-function asItIs(line: string): string {
+function identity(line: string): string {
   return line;
 }
 
-/** Loads pino-pretty when it is needed. */
+/** Loads pino-pretty lazily. */
 function consoleFormat(colorize: boolean): (line: string) => string {
   const pretty = createRequire(import.meta.url)('pino-pretty') as typeof import('pino-pretty');
   const format = pretty.prettyFactory({

@@ -14,7 +14,7 @@ const TYPES = {
 
 export type OptionType = keyof typeof TYPES;
 
-/** The type of each option, or the types of which it may have one. */
+/** The type of each option, or a list of alternative types. */
 export type OptionTypes<Options = Record<string, unknown>> = {
   readonly [Name in keyof Required<Options>]: OptionType | readonly OptionType[];
 };
@@ -43,7 +43,7 @@ export function isOptionsObject(value: unknown): value is object {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !('then' in value);
 }
 
-/** Names the type of a wrong value for a message. Strings are not quoted, because they may be secrets. */
+/** Describes the type of an invalid value for a message. Strings are not quoted, because they may be secrets. */
 export function describeValue(value: unknown): string {
   if (value === undefined || value === null) return String(value);
   if (Array.isArray(value)) return 'an array';

@@ -1,14 +1,14 @@
 /**
- * Log records that any client can cause. Only one per interval is written, with the number of those left out.
+ * A rate-limited log for events that any client can trigger. It writes one record per interval and counts the others.
  *
- *     event, event, event …  -->  a record | nothing for `pauseMs` | the next record says `unlogged: 998`
+ *     event, event, event …  -->  a record | nothing for `INTERVAL_MS` | the next record has `unlogged: 998`
  *
- * A client that causes a thousand records a second thus cannot fill the log.
+ * A client that triggers a thousand events per second therefore cannot fill the log.
  */
 import type { Logger } from 'pino';
 import { realClock } from '../runtime/real-clock.js';
 
-const pauseMs = 1_000;
+const INTERVAL_MS = 1_000;
 
 export class PacedLog {
   readonly #logger: Logger;
@@ -24,7 +24,7 @@ export class PacedLog {
 
   warn(fields: Readonly<Record<string, unknown>>, message: string): void {
     const nowMs = this.#nowMs();
-    if (nowMs - this.#loggedAtMs < pauseMs) {
+    if (nowMs - this.#loggedAtMs < INTERVAL_MS) {
       this.#unlogged += 1;
       return;
     }

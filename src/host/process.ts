@@ -1,12 +1,12 @@
 /**
- * What clusters do to their process: what keeps it alive, and what is done when it ends.
+ * The process lifecycle of clusters: what keeps the process alive, and the cleanup on exit.
  *
  * A cluster's threads, sockets and timers do not keep the process alive, so a test that fails without closing its
- * cluster still ends. A pending call, start or close does keep it alive. Node has no handle for a pending promise, so
- * one timer stands for all of them and is ref'd while there are any.
+ * cluster still exits. A pending call, start or close does keep it alive. Node has no handle for a pending promise, so
+ * one timer represents all of them and is ref'd while there are any.
  *
- * A process may end while clusters are open: it has nothing left to do, calls process.exit, or has an uncaught error.
- * The clusters then end as by kill -9, and what was acknowledged is on disk. The process only waits until every member
+ * A process may exit while clusters are open: it has nothing left to do, calls process.exit, or has an uncaught error.
+ * The clusters then stop as if killed; acknowledged writes are on disk. The process only waits until every member
  * is between two turns (transport/store-gate.ts), and removes the directories of ephemeral clusters.
  */
 import { getEnvironmentData } from 'node:worker_threads';
@@ -17,25 +17,25 @@ import { realClock } from '../runtime/real-clock.js';
 import { STORE_GATE_KEY, StoreGate } from '../transport/store-gate.js';
 import { StartError } from './start-error.js';
 
-/** A member's turn takes milliseconds. One that takes this long waits for a disk that does not answer. */
-const patienceMs = 10_000;
-const cleanUpsMax = 10;
+/** A member's turn takes milliseconds. One that takes this long is blocked by an unresponsive disk. */
+const EXIT_TIMEOUT_MS = 10_000;
+const CLEANUP_ATTEMPTS_MAX = 10;
 
-let waiting = 0;
+let holdCount = 0;
 let handle: Timer | undefined;
 
-/** Keeps the process alive until `releaseProcess` was called as often. */
+/** Keeps the process alive until `releaseProcess` has been called as many times. */
 export function holdProcess(): void {
   keepNodeTicksRunning();
-  waiting += 1;
-  if (waiting > 1) return;
+  holdCount += 1;
+  if (holdCount > 1) return;
   handle ??= realClock.setInterval(() => {}, TIMER_MS_MAX);
   handle.ref();
 }
 
 export function releaseProcess(): void {
-  waiting -= 1;
-  if (waiting === 0) handle?.unref();
+  holdCount -= 1;
+  if (holdCount === 0) handle?.unref();
 }
 
 /** Returns `work`, and keeps the process alive until it settles. */
@@ -53,11 +53,12 @@ const stores = StoreGate.forThreads();
 const cleanUps = new Set<() => void>();
 
 /**
- * To be called before a thread starts that will open a store: it then knows the gate, and where lmdb's addon is. Returns
- * these environment data, for a thread that has started already. Throws StartError if the addon cannot be loaded.
+ * Publishes the store gate and the path of lmdb's addon to new threads. Call it before starting a thread that opens a
+ * store. Returns the same environment data, for a thread that is already running.
+ * Throws StartError if the addon cannot be loaded.
  *
- * The host never opens a store, but it holds the addon. Otherwise that would be unloaded when the last thread that uses it
- * ends, and late finalizers of a restarted member would jump into unmapped memory.
+ * The host never opens a store, but it keeps the addon loaded. Otherwise the addon would be unloaded with the last
+ * thread that uses it, and late finalizers of a restarted member would jump into unmapped memory.
  */
 export function prepareStoreThreads(): ReadonlyMap<string, unknown> {
   try {
@@ -73,27 +74,27 @@ export function prepareStoreThreads(): ReadonlyMap<string, unknown> {
 }
 
 /**
- * Registers an open cluster until the returned function is called. If the process ends before that, `cleanUp` runs once
- * no member uses its store. If it throws it is tried again, because threads may still create files.
+ * Registers an open cluster until the returned function is called. If the process exits first, `cleanUp` runs when
+ * no member uses its store. It is retried if it throws, because threads may still create files.
  */
 export function clusterOpened(cleanUp: () => void): () => void {
-  if (cleanUps.size === 0) process.on('exit', endClusters);
+  if (cleanUps.size === 0) process.on('exit', stopClustersOnExit);
   cleanUps.add(cleanUp);
   return () => {
     cleanUps.delete(cleanUp);
-    if (cleanUps.size === 0) process.off('exit', endClusters);
+    if (cleanUps.size === 0) process.off('exit', stopClustersOnExit);
   };
 }
 
-function endClusters(): void {
-  stores.shut(patienceMs);
+function stopClustersOnExit(): void {
+  stores.shut(EXIT_TIMEOUT_MS);
   for (const cleanUp of cleanUps) {
-    for (let attempt = 0; attempt < cleanUpsMax; attempt += 1) {
+    for (let attempt = 0; attempt < CLEANUP_ATTEMPTS_MAX; attempt += 1) {
       try {
         cleanUp();
         break;
       } catch {
-        // What is left is removed by the next process that starts an ephemeral cluster.
+        // The next process that starts an ephemeral cluster removes any leftovers.
       }
     }
   }

@@ -1,9 +1,9 @@
 /**
- * A pool of task threads for long work that must not block the main thread or a member's turn. It is created when
- * needed.
+ * A pool of task threads for long work that must not block the main thread or a member's turn. It is created
+ * lazily.
  *
- * Two tasks run at a time; others have not started while they wait for a thread. An idle thread ends by itself after a
- * while. None is terminated from outside, because it may have a store open.
+ * Two tasks run at a time; the others are queued. An idle thread exits after a timeout.
+ * A thread is never terminated from outside, because it may have a store open.
  */
 import type { Piscina } from 'piscina';
 import type { KvorumErrorCode } from '../base/errors.js';
@@ -23,8 +23,8 @@ import { bundledPath } from './bundled.js';
 import { inherited } from './inherited.js';
 import { StartError } from './start-error.js';
 
-const threadsMax = 2;
-const idleMs = 5_000;
+const THREADS_MAX = 2;
+const IDLE_TIMEOUT_MS = 5_000;
 
 /** The argument and the result of each job. */
 interface Tasks {
@@ -46,11 +46,11 @@ const FAILURE_CODES: Readonly<Record<keyof Tasks, KvorumErrorCode>> = {
 let pool: Promise<Piscina> | undefined;
 
 /**
- * Runs a job of workers/task.ts. If it has a port, that is moved to the thread. Rejects with StartError, one line, if
+ * Runs a job of workers/task.ts. Its port, if any, is transferred to the thread. Rejects with a one-line StartError if
  * the job fails.
  */
 export async function runTask<Name extends keyof Tasks>(name: Name, task: Tasks[Name][0]): Promise<Tasks[Name][1]> {
-  pool ??= taskPool(threadsMax, idleMs);
+  pool ??= taskPool(THREADS_MAX, IDLE_TIMEOUT_MS);
   const transferList = 'port' in task ? [task.port] : [];
   const outcome: TaskOutcome<Tasks[Name][1]> = await (await pool).run(task, { name, transferList });
   if ('problem' in outcome) throw new StartError(FAILURE_CODES[name], outcome.problem);
@@ -59,7 +59,7 @@ export async function runTask<Name extends keyof Tasks>(name: Name, task: Tasks[
 
 /** Creates a pool of threads for jobs of workers/task.ts. It starts no thread before there is a job. */
 export async function taskPool(maxThreads: number, idleTimeout: number): Promise<Piscina> {
-  // Loaded when needed, so that clusters without such jobs start faster.
+  // Loaded lazily, so that clusters without such jobs start faster.
   const { Piscina } = await import('piscina');
   return new Piscina({
     filename: bundledPath('workers/task.js'),

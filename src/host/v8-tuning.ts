@@ -1,40 +1,40 @@
 /**
  * Two settings of V8 that a cluster changes while it is under load.
  *
- * V8's flags hold for the whole process, and a thread that starts while one is set takes no code cache, not even Node's
- * own. So they are only set under load, for a while, and taken back before a member's thread starts. A flag that the user
- * has given to node is left alone.
+ * V8's flags apply to the whole process, and a thread that starts while one is changed rejects every code cache, even
+ * Node's own. The flags are therefore only set temporarily, under load, and reset before a member's thread starts. A
+ * flag that the user has passed to node is not changed.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import type { Timer } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 
-const keptMs = 10_000;
+const FLAG_DURATION_MS = 10_000;
 
-class PassingFlag {
+class TemporaryFlag {
   readonly #name: string;
-  readonly #usual: number;
+  readonly #defaultValue: number;
   #value: number;
   #expiry: Timer | undefined;
 
-  constructor(name: string, usual: number) {
+  constructor(name: string, defaultValue: number) {
     this.#name = name;
-    this.#usual = usual;
-    this.#value = usual;
+    this.#defaultValue = defaultValue;
+    this.#value = defaultValue;
   }
 
-  /** Sets the flag for `keptMs` from now on. */
+  /** Sets the flag for `FLAG_DURATION_MS` from now on. */
   set(value: number): void {
     if (`${process.execArgv}`.replaceAll('_', '-').includes(this.#name)) return;
     this.#change(value);
-    this.#expiry ??= realClock.setTimeout(() => this.takeBack(), keptMs).unref();
+    this.#expiry ??= realClock.setTimeout(() => this.reset(), FLAG_DURATION_MS).unref();
     this.#expiry.refresh();
   }
 
-  takeBack(): void {
+  reset(): void {
     this.#expiry?.close();
     this.#expiry = undefined;
-    this.#change(this.#usual);
+    this.#change(this.#defaultValue);
   }
 
   #change(value: number): void {
@@ -44,46 +44,46 @@ class PassingFlag {
 }
 
 /**
- * The bytecode that a function runs between two looks of the optimiser. With one put under way Node 20 takes ten seconds to
- * optimise a new cluster, in which a put costs twice as much. Later releases do not have this flag.
+ * The amount of bytecode that a function runs between two checks of the optimizer. With one put in flight, Node 20 takes
+ * ten seconds to optimize a new cluster, and meanwhile a put costs twice as much. Later releases lack this flag.
  */
-const earlyOptimising = new PassingFlag('--interrupt-budget', 67_584);
-const earlyBudget = 24_000;
+const interruptBudget = new TemporaryFlag('--interrupt-budget', 67_584);
+const WARM_UP_BUDGET = 24_000;
 /**
- * By how much a heap and the buffers outside of it grow between two full collections. V8 chooses by what is allocated in
- * the heap alone, from 10 to 300 %, and so collects for every 9 MB of large values: a third of the processor time.
+ * The growth of a heap and its external buffers between two full collections. V8 chooses 10 to 300 % from heap
+ * allocations alone, and therefore collects after every 9 MB of large values, which takes a third of the CPU time.
  */
-const rareCollections = new PassingFlag('--heap-growing-percent', 0);
+const heapGrowth = new TemporaryFlag('--heap-growing-percent', 0);
 
-const lookEveryMs = 250;
-const busyRoundsPerSecond = 150;
-const heavyBytesPerSecond = 8 * 2 ** 20;
+const SAMPLE_INTERVAL_MS = 250;
+const BUSY_ROUNDS_PER_SECOND = 150;
+const HIGH_BYTES_PER_SECOND = 8 * 2 ** 20;
 
-/** Watches the load of a cluster and sets the flags. */
+/** Monitors the load of a cluster and sets the flags. */
 export class V8Tuning {
   readonly #ringBytes: () => number;
   #last = { atMs: realClock.nowMs(), bytes: 0 };
   #rounds = 0;
   #isWarm = !process.version.startsWith('v20.');
 
-  /** `ringBytes` tells how much has passed between the host and the members so far. */
+  /** `ringBytes` returns the number of bytes exchanged between the host and the members so far. */
   constructor(ringBytes: () => number) {
     this.#ringBytes = ringBytes;
   }
 
-  /** The host has woken for the members' answers at `nowMs`, of performance.now(). */
+  /** Records that the host woke up to read the members' responses. `nowMs` is from performance.now(). */
   round(nowMs: number): void {
     this.#rounds += 1;
-    if (nowMs - this.#last.atMs < lookEveryMs) return;
+    if (nowMs - this.#last.atMs < SAMPLE_INTERVAL_MS) return;
     const seconds = (nowMs - this.#last.atMs) / 1_000;
     const bytes = this.#ringBytes();
     const bytesPerSecond = (bytes - this.#last.bytes) / seconds;
-    if (bytesPerSecond >= heavyBytesPerSecond) {
-      rareCollections.set(growingPercent(bytesPerSecond, getHeapStatistics().used_heap_size));
+    if (bytesPerSecond >= HIGH_BYTES_PER_SECOND) {
+      heapGrowth.set(growingPercent(bytesPerSecond, getHeapStatistics().used_heap_size));
     }
-    if (!this.#isWarm && this.#rounds >= busyRoundsPerSecond * seconds) {
+    if (!this.#isWarm && this.#rounds >= BUSY_ROUNDS_PER_SECOND * seconds) {
       this.#isWarm = true;
-      earlyOptimising.set(earlyBudget);
+      interruptBudget.set(WARM_UP_BUDGET);
     }
     this.#last = { atMs: nowMs, bytes };
     this.#rounds = 0;
@@ -91,15 +91,15 @@ export class V8Tuning {
 }
 
 /**
- * Room for two seconds of traffic, from 200 to 900 % of the host's heap. A large heap is that of the user's program, which
- * must not grow tenfold.
+ * Returns the heap growth that fits two seconds of traffic, from 200 to 900 %. A large heap belongs to the user's
+ * program and must not grow tenfold.
  */
 export function growingPercent(bytesPerSecond: number, heapBytes: number): number {
   return 100 * Math.min(9, Math.max(2, Math.floor((2 * bytesPerSecond) / heapBytes)));
 }
 
-/** Gives both flags their usual values again. */
+/** Resets both flags to their defaults. */
 export function endV8Tuning(): void {
-  earlyOptimising.takeBack();
-  rareCollections.takeBack();
+  interruptBudget.reset();
+  heapGrowth.reset();
 }

@@ -1,7 +1,7 @@
 /**
  * What the host and a member's thread exchange besides ring records: the boot message, control calls and status cells.
  *
- * Control calls use comlink and are rare (start, campaign, stop, pause). Clients' requests never use it.
+ * Control calls use comlink and are rare (start, campaign, stop, pause). Clients' requests never use them.
  */
 import { Cells } from './cells.js';
 import type { DoorbellBuffer } from './doorbell.js';
@@ -15,7 +15,7 @@ export const Cell = {
   leaderPosition: 2,
   alarms: 3,
   publishedAttributes: 4,
-  /** The member that has this one's vote in its term, as a position; -1 for none. */
+  /** Position of the member that this member voted for in its current term; -1 for none. */
   votePosition: 5,
   /** The cluster version as major * 1000 + minor; 0 until it is decided. */
   clusterVersion: 12,
@@ -41,7 +41,7 @@ export class StatusCells extends Cells {
   }
 }
 
-/** One member as its own thread knows it. Ids are uint64, carried as bigint (structured clone keeps them). */
+/** The identity of a member. IDs are uint64, carried as bigint (structured clone keeps them). */
 export interface MemberIdentity {
   readonly id: bigint;
   readonly name: string;
@@ -67,19 +67,19 @@ export interface MemberSettings {
   readonly maxRequestBytes: number;
   /** 0 = etcd's default of 2 GiB, negative = no quota. */
   readonly quotaBackendBytes: number;
-  /** How often an idle watcher gets a progress notification, if it asked for them. */
+  /** How often an idle watcher gets a progress notification, if it requested them. */
   readonly watchProgressNotifyIntervalMs: number;
   /** How often the remaining time of long leases is replicated; 0 for never (etcd's gate LeaseCheckpoint). */
   readonly leaseCheckpointIntervalMs: number;
   /** Refuse membership changes that could cost the quorum (etcd's --strict-reconfig-check). */
   readonly strictReconfigCheck: boolean;
-  /** When the leader compacts by itself: how much history to keep, in milliseconds or revisions; 0 for never. */
+  /** The history that auto-compaction retains, in milliseconds or revisions; 0 for never. */
   readonly autoCompaction: { readonly mode: 'periodic' | 'revision'; readonly retention: number };
   /** How often the leader compares the members' hashes; 0 for never. */
   readonly corruptCheckIntervalMs: number;
   /** How often the leader compares the hashes of compactions; 0 for never (etcd's gate CompactHashCheck). */
   readonly compactHashCheckIntervalMs: number;
-  /** Whether health says NOT_SERVING during a defragmentation (etcd's gate StopGRPCServiceOnDefrag). */
+  /** Whether health reports NOT_SERVING during a defragmentation (etcd's gate StopGRPCServiceOnDefrag). */
   readonly stopGrpcServiceOnDefrag: boolean;
   /** Whether a member compares its hash with the others' before it is ready. */
   readonly initialCorruptCheck: boolean;
@@ -93,12 +93,12 @@ export interface MemberSettings {
   readonly durable: boolean;
 }
 
-/** How long a request may wait for Raft: 5 s and two election timeouts, as in etcd. */
+/** Returns how long a request may wait for Raft: 5 s and two election timeouts, as in etcd. */
 export function requestTimeoutMs({ electionTimeoutMs }: Pick<MemberSettings, 'electionTimeoutMs'>): number {
   return 5_000 + 2 * electionTimeoutMs;
 }
 
-/** An election timeout in heartbeats, rounded down as in etcd. */
+/** Returns the election timeout in heartbeats, rounded down as in etcd. */
 export function electionTicksOf({
   electionTimeoutMs,
   heartbeatIntervalMs,
@@ -121,17 +121,17 @@ export interface MemberBoot {
   readonly position: number;
   readonly clusterId: bigint;
   readonly identity: MemberIdentity;
-  /** The founding members, including this one. Empty for a member that joins a running cluster. */
+  /** The members of the initial cluster, including this one. Empty for a member that joins a running cluster. */
   readonly founding: readonly MemberIdentity[];
   readonly directory: string;
-  /** False if this member was founded before. If its directory is empty, its data were lost. */
+  /** False if this member was bootstrapped before. An empty directory then means that its data was lost. */
   readonly mayFound: boolean;
   readonly settings: MemberSettings;
-  /** The number of this run of the cluster. Checkpoints end with it. */
+  /** The number of this run of the cluster. Checkpoints are only valid within one run. */
   readonly session: bigint;
   /** How often this member was started in this process, from 1. Every record that it sends carries this number. */
   readonly incarnation: number;
-  /** The Unix time of the start in milliseconds. Request ids are counted from it. */
+  /** The Unix time of the start in milliseconds. Request IDs are counted from it. */
   readonly startTimeMs: number;
   readonly seed: number;
   readonly doorbell: DoorbellBuffer;
@@ -145,7 +145,7 @@ export interface MemberBoot {
   readonly metrics: SharedArrayBuffer;
   readonly fromHost: LinkBuffers;
   readonly toHost: LinkBuffers;
-  /** The present peers. Later ones are added by `connect`. */
+  /** The current peers. Later ones are added by `connect`. */
   readonly peers: readonly PeerConnection[];
 }
 
@@ -153,13 +153,13 @@ export interface MemberBoot {
 export interface MemberReport {
   readonly lastTerm: number;
   readonly lastIndex: number;
-  /** Whether this start has founded the member's log. */
+  /** Whether this start has bootstrapped the member's log. */
   readonly founded: boolean;
   /** Whether the member may be elected, according to its store. */
   readonly isVoter: boolean;
 }
 
-/** A log entry as the lab sees it. */
+/** A log entry, as the lab reports it. */
 export interface LogEntry {
   readonly index: number;
   readonly term: number;
@@ -175,13 +175,13 @@ export interface KeyRevision {
   readonly isDeletion: boolean;
 }
 
-/** A watcher as the lab sees it. */
+/** A watcher, as the lab reports it. */
 export interface WatcherView {
   readonly streamId: number;
   readonly key: Uint8Array;
   /** As in a request: empty for a single key, one zero byte for no end. */
   readonly rangeEnd: Uint8Array;
-  /** The start revision that the client asked for; 0 means from the watcher's creation on. */
+  /** The start revision that the client requested; 0 means from the watcher's creation on. */
   readonly startRevision: number;
   /** The watcher was sent everything up to this revision. */
   readonly revision: number;
@@ -193,9 +193,9 @@ export interface WatcherView {
 export interface MemberControl {
   /** Opens the store and starts the loop. Throws an Error whose message is for the operator. */
   start(boot: MemberBoot): MemberReport;
-  /** A member was added to the host. Does nothing if the peer is already connected. */
+  /** Connects a member that was added to the host. Does nothing if the peer is already connected. */
   connect(peer: PeerConnection): void;
-  /** The member at this position was removed and its thread has ended. */
+  /** Disconnects the member at `position` after it was removed and its thread has exited. */
   disconnect(position: number): void;
   /** Tells the member to campaign at once, in a new cluster or after all members were restarted. */
   campaign(): void;
@@ -204,15 +204,15 @@ export interface MemberControl {
    * most one election timeout.
    */
   stop(handOver: boolean): void;
-  /** Ends the member after the current turn without a commit, like kill -9. */
+  /** Stops the member after the current turn without a commit, like kill -9. */
   crash(): void;
-  /** The log's entries [from, to), newest first; fewer when they are large. */
+  /** Returns the log entries [from, to), newest first; fewer when they are large. */
   entries(from: number, to: number): LogEntry[];
-  /** The last revisions of a key below `before`, newest first. */
+  /** Returns the last revisions of a key below `before`, newest first. */
   revisions(key: Uint8Array, before: number, limit: number): KeyRevision[];
-  /** Watchers, those that are furthest behind first. */
+  /** Returns the watchers, ordered by decreasing lag. */
   watchers(limit: number): WatcherView[];
-  /** The member takes no turn until it is resumed, stopped or crashed. Calls are served between two turns. */
+  /** Suspends the member's loop until it is resumed, stopped or crashed. Calls are served between two turns. */
   pause(): void;
   resume(): void;
 }
@@ -222,19 +222,19 @@ export interface ThreadControl {
   /** The members that the thread runs, by the numbers given to `run`. */
   readonly members: Readonly<Record<number, MemberControl>>;
   /**
-   * Adds a member to `members`, and resolves when it has ended and left nothing behind. A member that crashes or fails
-   * ends its thread instead, unless the thread `isShared`: then a failure rejects the call.
+   * Adds a member to `members`, and resolves when it has stopped and released its resources. A member that crashes or fails
+   * terminates its thread instead, unless the thread `isShared`: then a failure rejects the call.
    */
   run(number: number, isShared: boolean): Promise<void>;
-  /** Whether the thread holds so little memory that it may be kept for another cluster. */
+  /** Returns whether the thread uses little enough memory to be pooled for another cluster. */
   isLight(): boolean;
-  /** Ends a thread that runs no member. */
+  /** Terminates a thread that runs no member. */
   end(): void;
 }
 
 /** The control calls as the host uses them: each returns a promise. */
 export type RemoteMemberControl = {
-  readonly [Verb in keyof MemberControl]: (
-    ...args: Parameters<MemberControl[Verb]>
-  ) => Promise<Awaited<ReturnType<MemberControl[Verb]>>>;
+  readonly [Method in keyof MemberControl]: (
+    ...args: Parameters<MemberControl[Method]>
+  ) => Promise<Awaited<ReturnType<MemberControl[Method]>>>;
 };

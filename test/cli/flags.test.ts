@@ -5,7 +5,7 @@ import { clusterOptions, evenSizeWarning, readFlags, unknownVariables } from '..
 import { tlsOptionsOf } from '../../src/cli/tls.js';
 import { OPTIONS, type OptionSpecs, TLS_OPTIONS } from '../../src/host/config/schema.js';
 
-test('flags in all of etcd’s spellings', () => {
+test("readFlags accepts all of etcd's flag syntaxes", () => {
   const values = readFlags(['--members', '5', '-data-dir=x', '--ephemeral=false', '--log-level', 'warn'], {});
   assert.deepEqual(
     [...values],
@@ -18,7 +18,7 @@ test('flags in all of etcd’s spellings', () => {
   );
 });
 
-test('every flag is an environment variable, but not both at once', () => {
+test('readFlags reads environment variables, and rejects a flag whose variable is also set', () => {
   const environment = { ETCD_ELECTION_TIMEOUT: '2000', ETCD_MAX_TXN_OPS: '7', HOME: '/' };
   const options = clusterOptions(readFlags([], environment), [1, 2, 3]);
   assert.equal(options.electionTimeoutMs, 2000);
@@ -30,14 +30,14 @@ test('every flag is an environment variable, but not both at once', () => {
   assert.deepEqual(unknownVariables({ ...environment, ETCD_NONSENSE: '1' }), ['ETCD_NONSENSE']);
 });
 
-test('an empty variable is none, as in etcd', () => {
+test('an empty environment variable counts as unset, as in etcd', () => {
   const environment = { ETCD_LOG_LEVEL: '', ETCD_MAX_TXN_OPS: '', ETCD_AUTO_TLS: '', ETCD_LISTEN_CLIENT_URLS: '' };
   assert.deepEqual([...readFlags(['--log-level=warn'], environment)], [['log-level', 'warn']]);
   assert.deepEqual(unknownVariables(environment), []);
   assert.equal(tlsOptionsOf({}, { ETCDCTL_CACERT: '', ETCDCTL_INSECURE_SKIP_TLS_VERIFY: '' }), undefined);
 });
 
-test('bad flags say what to write instead', () => {
+test('an invalid flag is rejected with a remedy', () => {
   assert.throws(() => readFlags(['--datadir', 'x'], {}), /unknown flag --datadir/);
   assert.throws(() => readFlags(['--client-urls', 'x'], {}), /did you mean --listen-client-urls/);
   assert.throws(() => readFlags(['--members'], {}), /--members needs a value/);
@@ -50,7 +50,7 @@ test('bad flags say what to write instead', () => {
   assert.throws(() => clusterOptions(readFlags(['--ephemeral=maybe'], {}), []), /true or false/);
 });
 
-test('the command’s defaults', () => {
+test('clusterOptions applies the defaults of the command', () => {
   const options = clusterOptions(new Map(), [2379, 22379, 32379, 42379]);
   const ports = { ports: [2379, 22379, 32379], nextFreePorts: true };
   assert.deepEqual(options, { members: 3, dataDir: 'kvorum.data', ...ports, logLevel: 'info' });
@@ -63,7 +63,7 @@ test('the command’s defaults', () => {
   });
 });
 
-test('durations and feature gates are Go’s and etcd’s', () => {
+test("durations use Go's syntax, and feature gates use etcd's names", () => {
   const read = (...args: string[]) => clusterOptions(readFlags(args, {}), [1, 2, 3]);
   const intervalMs = (text: string) => read(`--watch-progress-notify-interval=${text}`).watchProgressNotifyIntervalMs;
   assert.deepEqual(['100ms', '1m30s', '2h', '1.5s', '0'].map(intervalMs), [100, 90_000, 7_200_000, 1_500, 0]);
@@ -78,7 +78,7 @@ test('durations and feature gates are Go’s and etcd’s', () => {
   assert.throws(() => read('--feature-gates=LeaseCheckpoint'), /LeaseCheckpoint must be true or false, got no value/);
 });
 
-test('every flag reaches an option, under one name', () => {
+test('every flag except those of the command itself sets an option', () => {
   const known = new Set(Object.values({ ...OPTIONS, ...TLS_OPTIONS } as OptionSpecs).map(({ flag }) => flag));
   const others = START_FLAGS.map(({ flag }) => flag).filter(name => !known.has(name));
   assert.deepEqual(others, ['feature-gates', 'lab', 'help', 'help-all', 'version']);
@@ -89,7 +89,7 @@ test('every flag reaches an option, under one name', () => {
   );
 });
 
-test('even sizes are warned of with the quorum arithmetic', () => {
+test('evenSizeWarning explains the quorum of an even number of members', () => {
   assert.equal(evenSizeWarning(3), undefined);
   assert.equal(
     evenSizeWarning(4),
@@ -98,7 +98,7 @@ test('even sizes are warned of with the quorum arithmetic', () => {
   assert.match(evenSizeWarning(2) as string, /survive 0 failures/);
 });
 
-test('what plain HTTP serves, and to whom', () => {
+test('--cors, --host-whitelist and --enable-grpc-gateway set their options', () => {
   const read = (...args: string[]) => {
     const { cors, hostWhitelist, enableGrpcGateway } = clusterOptions(readFlags(args, {}), [1, 2, 3]);
     return { cors, hostWhitelist, enableGrpcGateway };
@@ -115,7 +115,7 @@ test('what plain HTTP serves, and to whom', () => {
   });
 });
 
-test('how the membership may change', () => {
+test('--strict-reconfig-check and --start-added-members set their options', () => {
   const read = (...args: string[]) => {
     const { strictReconfigCheck, startAddedMembers } = clusterOptions(readFlags(args, {}), [1, 2, 3]);
     return [strictReconfigCheck, startAddedMembers];
@@ -124,7 +124,7 @@ test('how the membership may change', () => {
   assert.deepEqual(read('--strict-reconfig-check=false', '--start-added-members=false'), [false, false]);
 });
 
-test('upkeep: auto-compaction and corruption checks', () => {
+test('the flags for auto-compaction and corruption checks set their options', () => {
   const read = (...args: string[]) => clusterOptions(readFlags(args, {}), [1, 2, 3]);
   const options = read('--auto-compaction-mode=revision', '--auto-compaction-retention=500', '--corrupt-check-time=4h');
   assert.equal(options.autoCompactionMode, 'revision');
@@ -133,7 +133,8 @@ test('upkeep: auto-compaction and corruption checks', () => {
   assert.equal(options.initialCorruptCheck, undefined);
   assert.equal(read('--feature-gates=InitialCorruptCheck=true').initialCorruptCheck, true);
   const { compactHashCheck, compactHashCheckIntervalMs } = read(
-    ...['--feature-gates=CompactHashCheck=true', '--compact-hash-check-time=30s'],
+    '--feature-gates=CompactHashCheck=true',
+    '--compact-hash-check-time=30s',
   );
   assert.deepEqual([compactHashCheck, compactHashCheckIntervalMs], [true, 30_000]);
 });

@@ -1,6 +1,4 @@
-/**
- * The command as its user runs it: a child process, its output, its signals, its refusals.
- */
+/** `kvorum start` as a child process: its output, signal handling and startup errors. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,7 +12,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
-const anyPorts = 'http://127.0.0.1:0,http://127.0.0.1:0,http://127.0.0.1:0';
+const FREE_PORT_URLS = 'http://127.0.0.1:0,http://127.0.0.1:0,http://127.0.0.1:0';
 
 const grpcHeaders = { 'content-type': 'application/grpc', te: 'trailers' };
 
@@ -46,7 +44,7 @@ function run(args: readonly string[], environment: NodeJS.ProcessEnv = {}): Chil
   return child;
 }
 
-/** Reads stderr line by line until etcd's ready line; fails when the process ends before. */
+/** Reads stderr line by line until etcd's ready line; fails if the process exits first. */
 async function ready(child: ChildProcess): Promise<Ready> {
   let text = '';
   for await (const chunk of child.stderr as AsyncIterable<Buffer>) {
@@ -57,7 +55,7 @@ async function ready(child: ChildProcess): Promise<Ready> {
   assert.fail(`ended before it was ready: ${text}`);
 }
 
-async function refusal(args: readonly string[], environment: NodeJS.ProcessEnv = {}): Promise<string> {
+async function startupError(args: readonly string[], environment: NodeJS.ProcessEnv = {}): Promise<string> {
   const child = run(args, environment);
   let text = '';
   child.stderr?.on('data', chunk => {
@@ -70,8 +68,8 @@ async function refusal(args: readonly string[], environment: NodeJS.ProcessEnv =
   return lines[0] as string;
 }
 
-test('starts, serves, and ends in order on SIGTERM', async () => {
-  const child = run(['--data-dir', 'data', '--listen-client-urls', anyPorts]);
+test('kvorum start serves requests and shuts down gracefully on SIGTERM', async () => {
+  const child = run(['--data-dir', 'data', '--listen-client-urls', FREE_PORT_URLS]);
   const { members, leader, 'data-dir': dataDir } = await ready(child);
   assert.equal(members.length, 3);
   assert.equal(dataDir, 'data');
@@ -89,8 +87,8 @@ test('starts, serves, and ends in order on SIGTERM', async () => {
   assert.equal(existsSync(join(base, 'data', 'lock')), false);
 });
 
-test('one Ctrl-C that arrives twice, as under npm, ends it in order', async () => {
-  const child = run(['--ephemeral', '--listen-client-urls', anyPorts]);
+test('kvorum start shuts down gracefully when one Ctrl-C arrives twice, as under npm', async () => {
+  const child = run(['--ephemeral', '--listen-client-urls', FREE_PORT_URLS]);
   const { 'data-dir': dataDir } = await ready(child);
   child.kill('SIGINT');
   child.kill('SIGINT');
@@ -99,7 +97,7 @@ test('one Ctrl-C that arrives twice, as under npm, ends it in order', async () =
   assert.equal(existsSync(dataDir), false);
 });
 
-test('a second signal ends it at once, open calls or not', async () => {
+test('kvorum start exits immediately on a second signal, even with open calls', async () => {
   const child = run(['--data-dir=data', '--members=1', '--listen-client-urls=http://127.0.0.1:0']);
   const { members } = await ready(child);
   const session = connect(members[0]?.endpoint as string);
@@ -117,7 +115,7 @@ test('a second signal ends it at once, open calls or not', async () => {
   session.destroy();
 });
 
-test('an ephemeral cluster leaves nothing behind', async () => {
+test('kvorum start --ephemeral removes its data on exit', async () => {
   const child = run(['start', '--ephemeral', '--members=1', '--listen-client-urls=http://127.0.0.1:0']);
   const { 'data-dir': dataDir } = await ready(child);
   assert.ok(existsSync(dataDir));
@@ -126,22 +124,25 @@ test('an ephemeral cluster leaves nothing behind', async () => {
   assert.equal(existsSync(dataDir), false);
 });
 
-test('refusals are one line that names the fix, exit code 1', async () => {
-  assert.match(await refusal(['--nonsense']), /unknown flag --nonsense/);
-  assert.match(await refusal(['stop']), /unknown command stop/);
-  assert.match(await refusal(['--election-timeout=300']), /should be at least as 5 times/);
-  assert.match(await refusal(['--data-dir=a'], { ETCD_DATA_DIR: 'b' }), /conflicting environment variable/);
-  assert.match(await refusal(['--data-dir=/proc/nowhere', `--listen-client-urls=${anyPorts}`]), /--data-dir/);
+test('kvorum start reports an invalid command line in one line and exits with code 1', async () => {
+  assert.match(await startupError(['--nonsense']), /unknown flag --nonsense/);
+  assert.match(await startupError(['stop']), /unknown command stop/);
+  assert.match(await startupError(['--election-timeout=300']), /should be at least as 5 times/);
+  assert.match(await startupError(['--data-dir=a'], { ETCD_DATA_DIR: 'b' }), /conflicting environment variable/);
+  assert.match(
+    await startupError(['--data-dir=/proc/nowhere', `--listen-client-urls=${FREE_PORT_URLS}`]),
+    /--data-dir/,
+  );
 });
 
-test('a port in use is named, and the data directory stays untouched', async () => {
+test('kvorum start reports a port in use and leaves the data directory unchanged', async () => {
   const server = createServer();
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as { port: number };
   try {
     const urls = `http://127.0.0.1:0,http://127.0.0.1:0,http://127.0.0.1:${port}`;
-    const line = await refusal(['--data-dir=data', `--listen-client-urls=${urls}`]);
+    const line = await startupError(['--data-dir=data', `--listen-client-urls=${urls}`]);
     assert.match(line, new RegExp(`127\\.0\\.0\\.1:${port} is in use; .*--listen-client-urls`));
     assert.equal(existsSync(join(base, 'data', 'cluster.json')), false);
   } finally {
@@ -149,26 +150,26 @@ test('a port in use is named, and the data directory stays untouched', async () 
   }
 });
 
-test('a directory in use, or of another size, is refused', async () => {
+test('kvorum start rejects a data directory that is in use or belongs to another cluster', async () => {
   const child = run(['--data-dir=data', '--members=1', '--listen-client-urls=http://127.0.0.1:0']);
   await ready(child);
   assert.match(
-    await refusal(['--data-dir=data', '--listen-client-urls=http://127.0.0.1:0']),
+    await startupError(['--data-dir=data', '--listen-client-urls=http://127.0.0.1:0']),
     new RegExp(`in use by process ${child.pid}`),
   );
   child.kill('SIGTERM');
   await once(child, 'exit');
   assert.match(
-    await refusal(['--data-dir=data', `--listen-client-urls=${anyPorts}`]),
+    await startupError(['--data-dir=data', `--listen-client-urls=${FREE_PORT_URLS}`]),
     /holds a cluster of 1 members, not 3/,
   );
   assert.match(
-    await refusal(['--data-dir=data', '--listen-client-urls=http://127.0.0.1:0', '--initial-cluster-token=other']),
+    await startupError(['--data-dir=data', '--listen-client-urls=http://127.0.0.1:0', '--initial-cluster-token=other']),
     /belongs to cluster [0-9a-f]+ \(token etcd-cluster\)/,
   );
 });
 
-test('--help and --version', async () => {
+test('kvorum prints its help and version', async () => {
   for (const [flag, expected] of [
     ['--help', /--listen-client-urls/],
     ['-h', /usage: kvorum/],

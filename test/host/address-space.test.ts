@@ -43,7 +43,7 @@ test('a default cluster starts, defragments, forks, saves and restores within 16
   assert.deepEqual(await runLimited(16, source), { statuses: [0, 0, 0], lengths: [5000, 5000] });
 });
 
-test('a limit that is too low for a cluster gives one line with the limit to set', { skip }, async () => {
+test('startCluster reports the required limit in one line if the address space is too small', { skip }, async () => {
   const source = `
     import { startCluster } from 'kvorum';
     await startCluster().catch(({ code, message }) => console.log(JSON.stringify({ code, message })));`;
@@ -54,7 +54,9 @@ test('a limit that is too low for a cluster gives one line with the limit to set
   }
 });
 
-test('a map grows under an open view while there is address space, and then refuses commits', { skip }, async () => {
+test("a store's map grows under an open view until the address space is exhausted, and then rejects commits", {
+  skip,
+}, async () => {
   const source = `
     import { lmdbDiskUnsynced } from './dist/src/member/store/lmdb-disk.js';
     const environment = lmdbDiskUnsynced.open({ what: 'state', directory: process.argv[1], mapSizeBytes: 2 ** 36 });

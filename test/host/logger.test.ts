@@ -1,6 +1,4 @@
-/**
- * Logs in their targets: etcd's keys, both formats, and targets that are slow, full or gone.
- */
+/** Log outputs: etcd's keys, both formats, and outputs that are slow, full or closed. */
 import assert from 'node:assert/strict';
 import { execFileSync, type StdioOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -20,7 +18,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(base, { recursive: true, force: true }));
 
-/** The records of a file, their times checked and taken out. */
+/** Reads the records of a file, and checks and removes their timestamps. */
 function records(file: string): unknown[] {
   const lines = readFileSync(file, 'utf8').trimEnd().split('\n');
   return lines.map(line => {
@@ -30,7 +28,7 @@ function records(file: string): unknown[] {
   });
 }
 
-test("json: etcd's keys, errors as text with their stack, members' records beside the host's", () => {
+test("the json format has etcd's keys and errors with their stack, for records of both host and members", () => {
   const file = join(base, 'log');
   const { logger, close } = openLog({ level: 'info', format: 'json', outputs: [file] });
   const failure = new Error('no space left');
@@ -47,7 +45,7 @@ test("json: etcd's keys, errors as text with their stack, members' records besid
   ]);
 });
 
-test('console: a line a person reads, without colours in a file; several targets get the same records', () => {
+test('the console format has no colors in a file, and all outputs receive the same records', () => {
   const [one, two] = [join(base, 'one'), join(base, 'two')];
   const { logger, close } = openLog({ level: 'debug', format: 'console', outputs: [one, two] });
   logger.info({ term: 2 }, 'became leader');
@@ -56,21 +54,21 @@ test('console: a line a person reads, without colours in a file; several targets
   assert.equal(readFileSync(two, 'utf8'), readFileSync(one, 'utf8'));
 });
 
-test('outputs that cannot be are refused with one line', () => {
+test('openLog rejects an invalid output with a one-line error', () => {
   const open = (...outputs: string[]) => openLog({ level: 'info', format: 'json', outputs });
   assert.throws(() => open('default', 'stdout'), /multi logoutput for "default" is not supported yet/);
   assert.throws(() => open('systemd/journal'), { code: 'KVORUM_INVALID_OPTION' });
   assert.throws(() => open(join(base, 'no', 'such', 'log')), { code: 'KVORUM_FILE_ACCESS' });
 });
 
-test('a full disk costs log records, nothing else', { skip: !existsSync('/dev/full') }, () => {
+test('a full disk drops log records without throwing', { skip: !existsSync('/dev/full') }, () => {
   const { logger, close } = openLog({ level: 'info', format: 'json', outputs: ['/dev/full'] });
   for (let count = 0; count < 1_000; count += 1) logger.info({ filler: 'x'.repeat(10_000) }, 'into the void');
   close();
 });
 
 /**
- * Runs a program that has a `logger` on stderr, a pipe as a shell makes it, which nobody reads until the program has
+ * Runs a program that has a `logger` on stderr, a shell pipe that is not read until the program has
  * written to stdout.
  */
 async function run(program: string): Promise<{ lines: string[]; code: number | null }> {
@@ -96,7 +94,7 @@ async function run(program: string): Promise<{ lines: string[]; code: number | n
   return { lines: Buffer.concat(chunks).toString().trimEnd().split('\n'), code };
 }
 
-test('a reader that does not read stops nobody; what was too much is counted', async () => {
+test('a stalled reader does not block the process, and dropped records are counted', async () => {
   const { lines, code } = await run(`
     const filler = 'x'.repeat(10_000);
     for (let count = 0; count < 1_000; count += 1) logger.info({ count, filler }, 'much');
@@ -113,7 +111,7 @@ test('a reader that does not read stops nobody; what was too much is counted', a
   assert.ok(much > 0 && much + dropped >= 1_000, `${much} came, ${dropped} were counted`);
 });
 
-test('what was logged just before a crash is written', async () => {
+test('a record logged just before a crash is written', async () => {
   const { lines, code } = await run(`
     for (let count = 0; count < 100; count += 1) logger.info({ count }, 'last words');
     process.stdout.write('now');

@@ -1,6 +1,4 @@
-/**
- * Clusters in programs whose Node was given options: they are the program's, and not its threads'.
- */
+/** The Node.js options of a program apply to the program, not to the threads of its clusters. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,7 +16,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(base, { recursive: true, force: true }));
 
-/** A cluster of one member that has used every kind of thread there is: a member's, a task's, and one for passwords. */
+/** Starts a one-member cluster and uses every kind of thread: member, task and password hashing. */
 const useThreads = `
   const { startCluster } = await import(${JSON.stringify(library)});
   const cluster = await startCluster({ members: 1, logLevel: 'silent' });
@@ -36,7 +34,7 @@ async function run(args: readonly string[], environment: NodeJS.ProcessEnv = {})
   assert.equal(code, 0, text);
 }
 
-test('a preloaded module that starts a cluster is run once, not by the clusterâ€™s threads, too', async () => {
+test("a preloaded module that starts a cluster is not run again by the cluster's threads", async () => {
   const program = useThreads.replace('SNAPSHOT', join(base, 'snapshot'));
   writeFileSync(
     join(base, 'etcd.mjs'),
@@ -51,12 +49,12 @@ test('a preloaded module that starts a cluster is run once, not by the clusterâ€
   assert.equal(readFileSync(join(base, 'loaded'), 'utf8'), 'program program ');
 });
 
-test('a program that is given on the command line can start clusters', async () => {
+test('a program passed on the command line can start a cluster', async () => {
   const program = useThreads.replace('SNAPSHOT', join(base, 'snapshot'));
   await run(['--input-type=module', '-e', `${program}; await cluster.close();`]);
 });
 
-test('how packages are found and profiles are handed on, and nothing else', () => {
+test('threads inherit only the options for module resolution and profiling', () => {
   const { execArgv, env } = inherited(
     ['--import', 'tsx', '--expose-gc', '--max-old-space-size=100', '-C', 'development', '--cpu-prof', '--inspect=0'],
     {

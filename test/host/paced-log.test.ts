@@ -1,12 +1,10 @@
-/**
- * Records that outsiders cause: one a second, and the number of the others.
- */
+/** The rate-limited log for events that clients trigger. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pino } from 'pino';
 import { PacedLog } from '../../src/host/paced-log.js';
 
-test('one record a second, which says how many were left out since', () => {
+test('the throttled log writes one record per second, with the number of suppressed records', () => {
   const lines: unknown[] = [];
   const base = { base: null, timestamp: false };
   let nowMs = 0;

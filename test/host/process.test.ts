@@ -1,6 +1,4 @@
-/**
- * Programs that end while their cluster is open: as any other program does, at once, and with nothing left behind.
- */
+/** Programs that exit while their cluster is open: they exit promptly and leave no files behind. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -32,7 +30,7 @@ function start(source: string): ChildProcess {
   return child;
 }
 
-/** Runs a program until it ends by itself: its exit code and what it wrote. */
+/** Runs a program until it exits, and returns its exit code and output. */
 async function run(source: string): Promise<{ code: number | null; text: string }> {
   const child = start(source);
   let text = '';
@@ -46,7 +44,7 @@ const withCluster = `
   const cluster = await startCluster({ logLevel: 'silent', members: 1 });
   const client = cluster.client();`;
 
-test('a program with nothing left to do ends, whatever its cluster still has open', async () => {
+test('an idle program exits although its cluster is open', async () => {
   const { code, text } = await run(`${withCluster}
     await client.put('k', 'v');
     const watch = client.watch('k');
@@ -61,7 +59,7 @@ test('a program with nothing left to do ends, whatever its cluster still has ope
   assert.deepEqual(readdirSync(base), [], 'its temporary directory is gone');
 });
 
-test('a failed test ends its run, though its cluster was never closed', async () => {
+test('a test run exits after a failed test that never closed its cluster', async () => {
   const { code, text } = await run(`${withCluster}
     import { test } from 'node:test';
     test('fails before the close', async () => {
@@ -73,7 +71,7 @@ test('a failed test ends its run, though its cluster was never closed', async ()
   assert.equal(code, 1);
 });
 
-test('who waits for the cluster keeps the process alive', async () => {
+test('a pending call keeps the process alive', async () => {
   const { code, text } = await run(`${withCluster}
     const other = cluster.client();
     const lock = await client.lock('name', { ttlSeconds: 2 });
@@ -91,14 +89,14 @@ test('who waits for the cluster keeps the process alive', async () => {
   assert.equal(code, 0);
 });
 
-test('an embedded cluster stays up when it is to', async () => {
+test('keepProcessAlive keeps an idle process running', async () => {
   const child = start(`
     import { startCluster } from ${JSON.stringify(library)};
     const cluster = await startCluster({ logLevel: 'silent', members: 1, keepProcessAlive: true });
     console.log(cluster.endpoints[0]);
     process.once('SIGTERM', () => cluster.close());`);
   const [line] = (await once(child.stdout as NodeJS.ReadableStream, 'data')) as [Buffer];
-  // Once the program has nothing left to do, a connection alone would not keep it.
+  // Once the program has nothing left to do, a connection alone would not keep it alive.
   for (let round = 0; round < 5; round += 1) {
     const health = await fetch(`${String(line).trim()}/health`, { headers: { connection: 'close' } });
     assert.equal(health.status, 200);
@@ -111,7 +109,7 @@ test('an embedded cluster stays up when it is to', async () => {
   assert.equal(code, 0);
 });
 
-test('a process that ends while its cluster writes ends, and at once', async () => {
+test('a process exits promptly while its cluster is writing', async () => {
   const { code, text } = await run(`${withCluster}
     const value = 'x'.repeat(10_000);
     for (let writer = 0; writer < 50; writer += 1) {
@@ -125,7 +123,7 @@ test('a process that ends while its cluster writes ends, and at once', async () 
   assert.equal(code, 7);
 });
 
-test('a thread that commits is not stopped before it has', async () => {
+test('an exiting process waits for a commit in progress', async () => {
   const { code, text } = await run(`
     import { mkdirSync } from 'node:fs';
     import { Worker } from 'node:worker_threads';

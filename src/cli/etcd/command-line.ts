@@ -1,41 +1,40 @@
 /**
- * etcd's command line and environment, read as Go's flag package reads them, with its messages.
+ * Parses etcd's command line and environment like Go's flag package, with the same messages.
  *
- * `-flag` and `--flag` are the same, a boolean takes its value only behind `=`, the first argument that is no flag ends
- * them. The flags of `kvorum start` that etcd does not have are taken too.
+ * `-flag` and `--flag` are equivalent, a boolean takes its value only after `=`, and the first argument that is not a
+ * flag ends the flags. The flags that only `kvorum start` has are accepted too.
  */
-
 import { parseDurationMs } from '../../host/config/duration.js';
 import { invalidOption } from '../../host/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { settingIn } from '../arguments.js';
 import { describeFlag, START_FLAGS, variableOf } from '../flag-table.js';
 import type { FlagValues } from '../flags.js';
-import { type EtcdFlag, findFlag, gateFlags } from './flags.js';
+import { type EtcdFlag, findFlag, GATE_FLAGS } from './flags.js';
 
-/** A command line that etcd answers with its usage and exit code 2. */
+/** An invalid command line for which etcd prints its usage and exits with code 2. */
 export class UsageError extends Error {
   override readonly name = 'UsageError';
 }
 
-/** For a process that runs the members of others: what follows is where those meet. */
-export const hostVerb = 'host-members';
+/** The internal subcommand that hosts the members of other processes. Its argument is the rendezvous directory. */
+export const HOST_SUBCOMMAND = 'host-members';
 
 /** kvorum's own flags, which etcd does not have. */
-export const ownFlags: readonly EtcdFlag[] = START_FLAGS.filter(
+export const KVORUM_ONLY_FLAGS: readonly EtcdFlag[] = START_FLAGS.filter(
   ({ flag }) => findFlag(flag) === undefined && !flag.startsWith('help'),
-).map(spec => ({ name: spec.flag, kind: spec.kind, help: describeFlag(spec), initial: '', does: 'honour' }));
+).map(spec => ({ name: spec.flag, kind: spec.kind, help: describeFlag(spec), defaultValue: '', handling: 'honor' }));
 
-const aboutItself: readonly EtcdFlag[] = ['help', 'h'].map(name => ({
+const HELP_FLAGS: readonly EtcdFlag[] = ['help', 'h'].map(name => ({
   name,
   kind: 'boolean',
-  initial: 'false',
-  does: 'honour',
+  defaultValue: 'false',
+  handling: 'honor',
   help: '',
 }));
 
-/** Images say in ETCD_VERSION what is in them, and a container beside a service `etcd` has its address in ETCD_PORT. */
-const onlyFlags = ['version', 'port', 'help', 'h'];
+/** Container images set ETCD_VERSION, and platforms set ETCD_PORT to the address of a linked service named `etcd`. */
+const FLAGS_WITHOUT_VARIABLE = ['version', 'port', 'help', 'h'];
 
 /** Reads the arguments; throws UsageError or StartError. */
 export function readArguments(args: readonly string[]): FlagValues {
@@ -49,29 +48,29 @@ export function readArguments(args: readonly string[]): FlagValues {
     }
     const match = /^--?([^-=][^=]*)(?:=(.*))?$/s.exec(argument);
     if (match === null) throw new UsageError(`bad flag syntax: ${argument}`);
-    const [, name = '', behind] = match;
-    const flag = anyFlag(name);
+    const [, name = '', inlineValue] = match;
+    const flag = findAnyFlag(name);
     if (flag === undefined) throw new UsageError(`flag provided but not defined: -${name}`);
-    let value = behind;
+    let value = inlineValue;
     if (value === undefined && flag.kind === 'boolean') value = 'true';
     if (value === undefined) {
       at += 1;
       value = args[at];
       if (value === undefined) throw new UsageError(`flag needs an argument: -${name}`);
     }
-    const fault = faultOf(flag, value);
-    if (fault !== undefined && flag.kind === 'boolean') {
-      throw new UsageError(`invalid boolean value "${value}" for -${name}: ${fault}`);
+    const problem = findValueError(flag, value);
+    if (problem !== undefined && flag.kind === 'boolean') {
+      throw new UsageError(`invalid boolean value "${value}" for -${name}: ${problem}`);
     }
-    if (fault !== undefined) throw new UsageError(`invalid value "${value}" for flag -${name}: ${fault}`);
-    take(values, name, value);
+    if (problem !== undefined) throw new UsageError(`invalid value "${value}" for flag -${name}: ${problem}`);
+    setFlag(values, name, value);
   }
   return values;
 }
 
 /**
- * Adds what ETCD_* variables say. Returns those that mean nothing. Throws StartError when one says something else than a
- * flag, or no value of its flag.
+ * Adds the ETCD_* variables to `values`, and returns the names of the unknown ones. Throws StartError if a variable
+ * conflicts with a flag or has an invalid value.
  */
 export function addVariables(values: FlagValues, environment: NodeJS.ProcessEnv): string[] {
   const given = new Set(values.keys());
@@ -80,7 +79,7 @@ export function addVariables(values: FlagValues, environment: NodeJS.ProcessEnv)
     const value = settingIn(environment, variable);
     if (value === undefined) continue;
     const name = variable.slice('ETCD_'.length).toLowerCase().replaceAll('_', '-');
-    const flag = onlyFlags.includes(name) || variableOf(name) !== variable ? undefined : anyFlag(name);
+    const flag = FLAGS_WITHOUT_VARIABLE.includes(name) || variableOf(name) !== variable ? undefined : findAnyFlag(name);
     if (flag === undefined) {
       unknown.push(variable);
       continue;
@@ -91,22 +90,22 @@ export function addVariables(values: FlagValues, environment: NodeJS.ProcessEnv)
           '(either unset environment variable or disable flag)',
       );
     }
-    const fault = faultOf(flag, value);
-    if (fault !== undefined) throw invalidOption(`invalid value "${value}" for ${variable}: ${fault}`);
-    take(values, name, value);
+    const problem = findValueError(flag, value);
+    if (problem !== undefined) throw invalidOption(`invalid value "${value}" for ${variable}: ${problem}`);
+    setFlag(values, name, value);
   }
   return unknown;
 }
 
-/** Puts a value under the flag's name of today. */
-export function take(values: FlagValues, name: string, value: string): void {
-  const gate = gateFlags[name];
-  if (gate === undefined) values.set(name === 'h' ? 'help' : (anyFlag(name)?.name ?? name), value);
+/** Stores a value under the current name of its flag. */
+export function setFlag(values: FlagValues, name: string, value: string): void {
+  const gate = GATE_FLAGS[name];
+  if (gate === undefined) values.set(name === 'h' ? 'help' : (findAnyFlag(name)?.name ?? name), value);
   else values.set('feature-gates', [values.get('feature-gates'), `${gate}=${isTrue(value)}`].filter(Boolean).join(','));
 }
 
-/** Why a value cannot be that of a flag, in Go's words; undefined: it can. */
-export function faultOf({ kind, choices }: EtcdFlag, value: string): string | undefined {
+/** Returns Go's error text if `value` is invalid for the flag, and otherwise undefined. */
+export function findValueError({ kind, choices }: EtcdFlag, value: string): string | undefined {
   switch (kind) {
     case 'boolean':
       return isTrue(value) || /^(0|f|F|false|FALSE|False)$/.test(value) ? undefined : 'parse error';
@@ -117,7 +116,7 @@ export function faultOf({ kind, choices }: EtcdFlag, value: string): string | un
     case 'choice':
       return choices?.includes(value) === true ? undefined : 'invalid value';
     case 'urls':
-      return value === '' ? undefined : urlsFault(value);
+      return value === '' ? undefined : findUrlsError(value);
     default:
       return undefined;
   }
@@ -127,11 +126,11 @@ export function isTrue(value: string | undefined): boolean {
   return value !== undefined && /^(1|t|T|true|TRUE|True)$/.test(value);
 }
 
-function anyFlag(name: string): EtcdFlag | undefined {
-  return findFlag(name) ?? [...aboutItself, ...ownFlags].find(flag => flag.name === name);
+function findAnyFlag(name: string): EtcdFlag | undefined {
+  return findFlag(name) ?? [...HELP_FLAGS, ...KVORUM_ONLY_FLAGS].find(flag => flag.name === name);
 }
 
-function urlsFault(value: string): string | undefined {
+function findUrlsError(value: string): string | undefined {
   for (const url of value.split(',').map(each => each.trim())) {
     if (!/^(http|unix)s?:/i.test(url)) return `URL scheme must be http, https, unix, or unixs: ${url}`;
     const isTcp = /^http/i.test(url);

@@ -1,5 +1,5 @@
 /**
- * kvorum in place of the `etcd` binary: takes its flags, says what it says, ends as it ends.
+ * A drop-in replacement for the `etcd` binary, with the same flags, log lines and exit codes.
  */
 import { writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -8,12 +8,12 @@ import { invalidOption, StartError } from '../../host/start-error.js';
 import { settingIn } from '../arguments.js';
 import { variableOf } from '../flag-table.js';
 import type { FlagValues } from '../flags.js';
-import { addVariables, hostVerb, isTrue, readArguments, UsageError } from './command-line.js';
-import { type Settings, settingsOf } from './settings.js';
+import { addVariables, HOST_SUBCOMMAND, isTrue, readArguments, UsageError } from './command-line.js';
+import { resolveSettings, type Settings } from './settings.js';
 
 /**
- * The arguments of a command line that is meant for etcd; undefined: it is not. The program was called by a name like
- * `etcd` or `kvorum-etcd`, or gives its member a name, which `kvorum start` does not.
+ * Returns the arguments if the command line is meant for etcd, and otherwise undefined. It is if the program is named
+ * like `etcd` or `kvorum-etcd`, or if it has `--name`, which `kvorum start` lacks.
  */
 export function argumentsForEtcd(program: string, args: readonly string[]): readonly string[] | undefined {
   if (/(^|[\\/])(kvorum-)?etcd(\.[cm]?js|\.exe)?$/i.test(program)) return args;
@@ -22,13 +22,13 @@ export function argumentsForEtcd(program: string, args: readonly string[]): read
   return isNamed ? flags : undefined;
 }
 
-/** Runs a member until a signal ends it, or sets the exit code. */
+/** Runs a member until it receives a signal. On failure, sets the exit code. */
 export async function etcdCommand(args: readonly string[]): Promise<void> {
-  const [verb, place] = args;
+  const [subcommand, rendezvousDir] = args;
   const program = basename(process.argv[1] ?? '', '.js');
-  if (/etcd/i.test(program)) nameProcess(verb === hostVerb ? 'kvorum' : program);
-  if (verb === hostVerb && place !== undefined) {
-    await (await import('../../host/processes/members-host.js')).hostMembers(place);
+  if (/etcd/i.test(program)) setProcessName(subcommand === HOST_SUBCOMMAND ? 'kvorum' : program);
+  if (subcommand === HOST_SUBCOMMAND && rendezvousDir !== undefined) {
+    await (await import('../../host/processes/members-host.js')).hostMembers(rendezvousDir);
     process.exit(0);
   }
   let settings: Settings;
@@ -36,31 +36,31 @@ export async function etcdCommand(args: readonly string[]): Promise<void> {
     const values = readArguments(args);
     if (isTrue(values.get('help'))) return void process.stdout.write((await import('./help.js')).helpText());
     if (isTrue(values.get('version'))) return void process.stdout.write((await import('./help.js')).versionText());
-    settings = await settingsFrom(values);
+    settings = await loadSettings(values);
   } catch (error) {
     if (error instanceof UsageError) {
-      process.stderr.write(`${error.message}\n${(await import('./help.js')).usage}`);
+      process.stderr.write(`${error.message}\n${(await import('./help.js')).USAGE}`);
       process.exitCode = 2;
       return;
     }
     if (!(error instanceof StartError)) throw error;
-    return (await import('./serve.js')).refuse('failed to verify flags', error);
+    return (await import('./serve.js')).logFatal('failed to verify flags', error);
   }
   if (settings.restored !== undefined) {
     const { importBeforeStart } = await import('./import.js');
     if (!(await importBeforeStart(settings, settings.restored))) return;
   }
-  if (settings.company !== undefined) {
-    const { serveInCompany } = await import('./serve-in-company.js');
-    return await serveInCompany(settings);
+  if (settings.initialCluster !== undefined) {
+    const { serveMultiProcess } = await import('./serve-multi-process.js');
+    return await serveMultiProcess(settings);
   }
   const { members = 1 } = settings.options;
   const threads = new MemberThreads(settings.options).load(members);
   await (await import('./serve.js')).serve(settings, threads);
 }
 
-/** Scripts end what they have started by its name, which to the system is `node`. */
-function nameProcess(name: string): void {
+/** Sets the process name, which would be `node`, because scripts stop the server by name (`pkill etcd`). */
+function setProcessName(name: string): void {
   try {
     writeFileSync('/proc/self/comm', name);
   } catch {
@@ -68,12 +68,12 @@ function nameProcess(name: string): void {
   }
 }
 
-/** By the configuration file alone, if there is one. Throws StartError. */
-async function settingsFrom(values: FlagValues): Promise<Settings> {
+/** Reads the settings from the configuration file if there is one, and otherwise from flags and variables. Throws StartError. */
+async function loadSettings(values: FlagValues): Promise<Settings> {
   const path = values.get('config-file') || settingIn(process.env, variableOf('config-file'));
   if (path !== undefined) {
     const file = (await import('./config-file.js')).readConfigFile(path);
-    const { warnings, ...settings } = settingsOf(file.values);
+    const { warnings, ...settings } = resolveSettings(file.values);
     return {
       ...settings,
       warnings: [`${path} is read; flags and environment variables are not`, ...file.warnings, ...warnings],
@@ -83,6 +83,6 @@ async function settingsFrom(values: FlagValues): Promise<Settings> {
   if (values.has('listen-client-urls') && !values.has('advertise-client-urls')) {
     throw invalidOption('--advertise-client-urls is required when --listen-client-urls is set explicitly');
   }
-  const { warnings, ...settings } = settingsOf(values);
+  const { warnings, ...settings } = resolveSettings(values);
   return { ...settings, warnings: [...warnings, ...unknown.map(name => `unrecognized environment variable ${name}`)] };
 }

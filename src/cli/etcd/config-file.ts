@@ -1,23 +1,23 @@
 /**
- * etcd's configuration file, YAML with the names of the flags: read into the same values as a command line.
+ * Parses etcd's configuration file, YAML whose keys are flag names, into the same values as a command line.
  *
  *     name: infra0
  *     client-transport-security:
  *       cert-file: server.crt
  *
- * As people write it: with tabs where YAML wants blanks, lists as lists or between commas, durations as `5s` or in
- * nanoseconds. etcd says nothing of a key that it does not know; here it is named with its line.
+ * The parser is lenient: it accepts tabs as indentation, lists as sequences or comma-separated, and durations as `5s`
+ * or in nanoseconds. etcd ignores an unknown key silently; kvorum warns about it with its line number.
  */
 import { readFileSync } from 'node:fs';
 import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument, type YAMLMap } from 'yaml';
 import { nearest } from '../../base/nearest.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
 import type { FlagValues } from '../flags.js';
-import { faultOf, take } from './command-line.js';
-import { currentFlags, findFlag } from './flags.js';
+import { findValueError, setFlag } from './command-line.js';
+import { CURRENT_FLAGS, findFlag } from './flags.js';
 
-/** What stands before the keys of a section in the flags' names. */
-const sections: Readonly<Record<string, string>> = {
+/** The prefix that turns the keys of each section into flag names. */
+const SECTION_PREFIXES: Readonly<Record<string, string>> = {
   'client-transport-security': '',
   'peer-transport-security': 'peer-',
   'socket-options': 'socket-',
@@ -26,8 +26,8 @@ const sections: Readonly<Record<string, string>> = {
   'discovery-config.auth': 'discovery-',
 };
 
-/** Keys whose flags are called otherwise. */
-const renamed: Readonly<Record<string, string>> = {
+/** Keys whose flags have a different name. */
+const RENAMED_KEYS: Readonly<Record<string, string>> = {
   'allowed-hostname': 'client-cert-allowed-hostname',
   'crl-file': 'client-crl-file',
   'peer-allowed-hostname': 'peer-cert-allowed-hostname',
@@ -42,7 +42,7 @@ export interface ConfigFile {
   readonly warnings: readonly string[];
 }
 
-/** Throws StartError, with the line where there is one. */
+/** Reads and parses the file. Throws StartError, with a line number if there is one. */
 export function readConfigFile(path: string): ConfigFile {
   let text: string;
   try {
@@ -57,53 +57,59 @@ export function readConfigFile(path: string): ConfigFile {
   return parseConfig(text, path);
 }
 
-/** `name`: of the file, for messages. Throws StartError. */
+/** Parses the file's text. `name` is the file name for messages. Throws StartError. */
 export function parseConfig(text: string, name: string): ConfigFile {
   const lines = new LineCounter();
-  const blanks = text.replace(/^[ \t]+/gm, indent => indent.replaceAll('\t', '  '));
-  const document = parseDocument(blanks, { lineCounter: lines, prettyErrors: false, uniqueKeys: false });
+  const normalized = text.replace(/^[ \t]+/gm, indent => indent.replaceAll('\t', '  '));
+  const document = parseDocument(normalized, { lineCounter: lines, prettyErrors: false, uniqueKeys: false });
   const [error] = document.errors;
-  const placeOf = (offset = 0) => `${name}:${lines.linePos(offset).line}`;
-  if (error !== undefined) throw invalidOption(`${placeOf(error.pos[0])}: ${error.message}`);
+  const locate = (offset = 0) => `${name}:${lines.linePos(offset).line}`;
+  if (error !== undefined) throw invalidOption(`${locate(error.pos[0])}: ${error.message}`);
   const values: FlagValues = new Map();
   const warnings: string[] = [];
   const read = (map: YAMLMap, path: string, prefix: string): void => {
     for (const { key, value } of map.items) {
-      const place = placeOf((key as Node).range?.[0]);
+      const location = locate((key as Node).range?.[0]);
       const written = String(isScalar(key) ? key.value : key);
       const found = isAlias(value) ? value.resolve(document) : value;
       const section = path === '' ? written : `${path}.${written}`;
-      const inner = sections[section];
+      const inner = SECTION_PREFIXES[section];
       if (inner !== undefined) {
         if (isMap(found)) read(found, section, inner);
         continue;
       }
-      const flagName = renamed[prefix + written] ?? prefix + written;
+      const flagName = RENAMED_KEYS[prefix + written] ?? prefix + written;
       const flag = findFlag(flagName);
       if (flag === undefined) {
-        const like = nearest(flagName, [...currentFlags.map(each => each.name), ...Object.keys(sections)]);
-        warnings.push(`${place}: unknown key "${written}"${like === undefined ? '' : `; did you mean ${like}?`}`);
+        const suggestion = nearest(flagName, [
+          ...CURRENT_FLAGS.map(each => each.name),
+          ...Object.keys(SECTION_PREFIXES),
+        ]);
+        warnings.push(
+          `${location}: unknown key "${written}"${suggestion === undefined ? '' : `; did you mean ${suggestion}?`}`,
+        );
         continue;
       }
-      const given = isSeq(found) ? found.items.map(textOf).join(',') : textOf(found);
+      const given = isSeq(found) ? found.items.map(scalarText).join(',') : scalarText(found);
       if (given === '') continue;
       const isNanoseconds = flag.kind === 'duration' && /^\d+$/.test(given);
       const setting = isNanoseconds ? `${given}ns` : given;
-      const fault = faultOf(flag, setting);
-      if (fault !== undefined) throw invalidOption(`${place}: invalid value "${given}" for ${written}: ${fault}`);
-      if (values.has(flag.name)) warnings.push(`${place}: "${written}" for the second time; the last one counts`);
-      take(values, flagName, setting);
+      const problem = findValueError(flag, setting);
+      if (problem !== undefined)
+        throw invalidOption(`${location}: invalid value "${given}" for ${written}: ${problem}`);
+      if (values.has(flag.name)) warnings.push(`${location}: "${written}" for the second time; the last one counts`);
+      setFlag(values, flagName, setting);
     }
   };
   if (isMap(document.contents)) read(document.contents, '', '');
-  else if (textOf(document.contents) !== '') {
-    throw invalidOption(`${placeOf()}: expected lines like "name: infra0"`);
+  else if (scalarText(document.contents) !== '') {
+    throw invalidOption(`${locate()}: expected lines suggestion "name: infra0"`);
   }
   return { values, warnings };
 }
 
-/** A value as it was written, without its quotes: 0700 is not 448. */
-function textOf(node: unknown): string {
+/** Returns a scalar as it was written, without quotes, so that 0700 does not become 448. */
+function scalarText(node: unknown): string {
   if (!isScalar(node) || node.value === null) return '';
   return node.source ?? String(node.value);
 }

@@ -9,59 +9,66 @@
  */
 import { findStartFlag, formatDefault, type StartFlag } from '../flag-table.js';
 
-/** `list`: items between commas; `urls`: such a list of URLs; `choice`: one of `choices`. */
+/** `list`: comma-separated items; `urls`: comma-separated URLs; `choice`: one of `choices`. */
 export type Kind = 'text' | 'number' | 'duration' | 'boolean' | 'list' | 'urls' | 'choice';
 
 export interface EtcdFlag {
   readonly name: string;
   readonly kind: Kind;
-  /** Empty: none. */
-  readonly initial: string;
-  readonly does: 'honour' | 'ignore' | 'warn' | { readonly refuse: string };
+  /** The default as etcd's help shows it; empty if there is none. */
+  readonly defaultValue: string;
+  readonly handling: 'honor' | 'ignore' | 'warn' | { readonly reject: string };
   readonly help: string;
   readonly choices?: readonly string[];
 }
 
-type Row = readonly [name: string, kind: Kind | readonly string[], initial: string, help: string];
+type Row = readonly [name: string, kind: Kind | readonly string[], defaultValue: string, help: string];
 
-const honour = (...rows: readonly Row[]) => rows.map(row => flagOf(row, 'honour'));
-const ignore = (...rows: readonly Row[]) => rows.map(row => flagOf(row, 'ignore'));
-const warn = (...rows: readonly Row[]) => rows.map(row => flagOf(row, 'warn'));
-const refuse = (text: string, ...rows: readonly Row[]) =>
-  rows.map(row => flagOf(row, { refuse: `--${row[0]}${text}` }));
+const honor = (...rows: readonly Row[]) => rows.map(row => toFlag(row, 'honor'));
+const ignore = (...rows: readonly Row[]) => rows.map(row => toFlag(row, 'ignore'));
+const warn = (...rows: readonly Row[]) => rows.map(row => toFlag(row, 'warn'));
+const reject = (text: string, ...rows: readonly Row[]) =>
+  rows.map(row => toFlag(row, { reject: `--${row[0]}${text}` }));
 
 /** Declares a flag of `kvorum start` as a flag of etcd. */
 function shared(name: string, differences: Partial<EtcdFlag> = {}): EtcdFlag {
   const spec = findStartFlag(name) as StartFlag;
-  return { name, kind: spec.kind, initial: formatDefault(spec), does: 'honour', help: spec.help, ...differences };
+  return {
+    name,
+    kind: spec.kind,
+    defaultValue: formatDefault(spec),
+    handling: 'honor',
+    help: spec.help,
+    ...differences,
+  };
 }
 
-function flagOf([name, kind, initial, help]: Row, does: EtcdFlag['does']): EtcdFlag {
-  if (typeof kind === 'string') return { name, kind, initial, does, help };
-  return { name, kind: 'choice', choices: kind, initial, does, help };
+function toFlag([name, kind, defaultValue, help]: Row, handling: EtcdFlag['handling']): EtcdFlag {
+  if (typeof kind === 'string') return { name, kind, defaultValue, handling, help };
+  return { name, kind: 'choice', choices: kind, defaultValue, handling, help };
 }
 
-const elsewhere = ' finds members in other processes; kvorum runs all in one: --members N';
-const v2Steps = ['', 'not-yet', 'write-only', 'write-only-skip-check', 'write-only-drop-data', 'gone'];
+const DISCOVERY_REMEDY = ' finds members in other processes; kvorum runs all in one: --members N';
+const V2_DEPRECATION_STAGES = ['', 'not-yet', 'write-only', 'write-only-skip-check', 'write-only-drop-data', 'gone'];
 
-/** As etcd's help groups them. */
-export const flagGroups: Readonly<Record<string, readonly EtcdFlag[]>> = {
+/** The flags by section of etcd's help. */
+export const ETCD_FLAG_GROUPS: Readonly<Record<string, readonly EtcdFlag[]>> = {
   Member: [
-    ...honour(
+    ...honor(
       ['name', 'text', 'default', 'name of this member'],
-      ['listen-peer-urls', 'urls', 'http://localhost:2380', 'checked; nothing listens there'],
-      ['listen-client-http-urls', 'urls', '', 'where clients are served besides'],
-      ['config-file', 'text', '', 'YAML file with the flags; all other flags and variables are ignored then'],
-      ['version', 'boolean', 'false', 'print the release that is followed'],
+      ['listen-peer-urls', 'urls', 'http://localhost:2380', 'validated; nothing listens on them'],
+      ['listen-client-http-urls', 'urls', '', 'additional URLs to listen on for clients'],
+      ['config-file', 'text', '', 'YAML file with the flags; replaces all other flags and variables'],
+      ['version', 'boolean', 'false', 'print the etcd version that kvorum implements'],
     ),
-    shared('data-dir', { initial: `\${name}.etcd` }),
+    shared('data-dir', { defaultValue: `\${name}.etcd` }),
     shared('snapshot-count'),
     shared('snapshot-catchup-entries'),
     shared('heartbeat-interval'),
     shared('election-timeout'),
     shared('listen-client-urls', {
       kind: 'urls',
-      initial: 'http://localhost:2379',
+      defaultValue: 'http://localhost:2379',
       help: 'URLs to listen on for clients: http, https, unix or unixs',
     }),
     shared('quota-backend-bytes'),
@@ -72,7 +79,7 @@ export const flagGroups: Readonly<Record<string, readonly EtcdFlag[]>> = {
     shared('grpc-keepalive-interval'),
     shared('grpc-keepalive-timeout'),
     shared('watch-progress-notify-interval', {
-      initial: '0s',
+      defaultValue: '0s',
       help: 'interval of progress notifications to idle watchers; 0: 10m',
     }),
     shared('feature-gates'),
@@ -83,38 +90,43 @@ export const flagGroups: Readonly<Record<string, readonly EtcdFlag[]>> = {
       ['socket-reuse-address', 'boolean', 'false', 'addresses are not shared'],
     ),
     ...ignore(
-      ['initial-election-tick-advance', 'boolean', 'true', 'the first election is at once'],
+      ['initial-election-tick-advance', 'boolean', 'true', 'the first election starts immediately'],
       ['max-snapshots', 'number', '5', 'there are no such files'],
       ['max-wals', 'number', '5', 'there are no such files'],
       ['backend-bbolt-freelist-type', 'text', '', 'the store is LMDB'],
-      ['backend-batch-interval', 'duration', '0s', 'the store finds its own pace'],
-      ['backend-batch-limit', 'number', '0', 'the store finds its own pace'],
-      ['bootstrap-defrag-threshold-megabytes', 'number', '0', 'a start does not defragment'],
+      ['backend-batch-interval', 'duration', '0s', 'the store batches adaptively'],
+      ['backend-batch-limit', 'number', '0', 'the store batches adaptively'],
+      ['bootstrap-defrag-threshold-megabytes', 'number', '0', 'kvorum does not defragment at startup'],
       ['raft-read-timeout', 'duration', '5s', 'members share memory'],
       ['raft-write-timeout', 'duration', '5s', 'members share memory'],
     ),
   ],
   Clustering: [
-    ...honour(
-      ['initial-advertise-peer-urls', 'urls', 'http://localhost:2380', "this member's peer URLs: they enter its id"],
+    ...honor(
+      [
+        'initial-advertise-peer-urls',
+        'urls',
+        'http://localhost:2380',
+        "this member's peer URLs: they determine its ID",
+      ],
       ['initial-cluster', 'text', `\${name}=http://localhost:2380`, 'NAME=URL,…: members of a new cluster'],
       ['initial-cluster-state', ['new', 'existing'], 'new', 'existing is for members that have data'],
     ),
     shared('initial-cluster-token'),
     shared('advertise-client-urls', {
       kind: 'urls',
-      initial: 'http://localhost:2379',
+      defaultValue: 'http://localhost:2379',
       help: 'client URLs that this member publishes',
     }),
     shared('strict-reconfig-check'),
     shared('max-learners'),
     shared('auto-compaction-mode'),
     shared('auto-compaction-retention'),
-    ...refuse(
-      elsewhere,
-      ['discovery-endpoints', 'list', '', 'refused: members are in one process'],
-      ['discovery-token', 'text', '', 'refused: members are in one process'],
-      ['discovery-srv', 'text', '', 'refused: members are in one process'],
+    ...reject(
+      DISCOVERY_REMEDY,
+      ['discovery-endpoints', 'list', '', 'unsupported: members are in one process'],
+      ['discovery-token', 'text', '', 'unsupported: members are in one process'],
+      ['discovery-srv', 'text', '', 'unsupported: members are in one process'],
     ),
     ...ignore(
       ['discovery-srv-name', 'text', '', 'there is no discovery'],
@@ -130,8 +142,8 @@ export const flagGroups: Readonly<Record<string, readonly EtcdFlag[]>> = {
       ['discovery-user', 'text', '', 'there is no discovery'],
       ['discovery-password', 'text', '', 'there is no discovery'],
       ['discovery-fallback', ['exit', 'proxy'], 'exit', 'there is no discovery'],
-      ['pre-vote', 'boolean', 'true', 'members always ask before an election'],
-      ['v2-deprecation', v2Steps, 'write-only', 'there is no v2 store'],
+      ['pre-vote', 'boolean', 'true', 'pre-vote is always enabled'],
+      ['v2-deprecation', V2_DEPRECATION_STAGES, 'write-only', 'there is no v2 store'],
     ),
   ],
   Security: [
@@ -146,24 +158,24 @@ export const flagGroups: Readonly<Record<string, readonly EtcdFlag[]>> = {
     shared('cipher-suites'),
     shared('tls-min-version'),
     shared('tls-max-version'),
-    shared('cors', { initial: '*', help: 'web origins that may use the HTTP API' }),
+    shared('cors', { defaultValue: '*', help: 'web origins that may use the HTTP API' }),
     shared('host-whitelist'),
     ...ignore(
-      ['client-cert-file', 'text', '', 'the server is nobody’s client'],
-      ['client-key-file', 'text', '', 'the server is nobody’s client'],
+      ['client-cert-file', 'text', '', 'the server opens no client connections'],
+      ['client-key-file', 'text', '', 'the server opens no client connections'],
     ),
     ...warn(
-      ['peer-cert-file', 'text', '', 'no peer connection to protect'],
-      ['peer-key-file', 'text', '', 'no peer connection to protect'],
-      ['peer-client-cert-file', 'text', '', 'no peer connection to protect'],
-      ['peer-client-key-file', 'text', '', 'no peer connection to protect'],
-      ['peer-client-cert-auth', 'boolean', 'false', 'no peer connection to protect'],
-      ['peer-trusted-ca-file', 'text', '', 'no peer connection to protect'],
-      ['peer-cert-allowed-cn', 'list', '', 'no peer connection to protect'],
-      ['peer-cert-allowed-hostname', 'list', '', 'no peer connection to protect'],
-      ['peer-auto-tls', 'boolean', 'false', 'no peer connection to protect'],
-      ['peer-crl-file', 'text', '', 'no peer connection to protect'],
-      ['peer-skip-client-san-verification', 'boolean', 'false', 'no peer connection to protect'],
+      ['peer-cert-file', 'text', '', 'there are no peer connections'],
+      ['peer-key-file', 'text', '', 'there are no peer connections'],
+      ['peer-client-cert-file', 'text', '', 'there are no peer connections'],
+      ['peer-client-key-file', 'text', '', 'there are no peer connections'],
+      ['peer-client-cert-auth', 'boolean', 'false', 'there are no peer connections'],
+      ['peer-trusted-ca-file', 'text', '', 'there are no peer connections'],
+      ['peer-cert-allowed-cn', 'list', '', 'there are no peer connections'],
+      ['peer-cert-allowed-hostname', 'list', '', 'there are no peer connections'],
+      ['peer-auto-tls', 'boolean', 'false', 'there are no peer connections'],
+      ['peer-crl-file', 'text', '', 'there are no peer connections'],
+      ['peer-skip-client-san-verification', 'boolean', 'false', 'there are no peer connections'],
     ),
   ],
   Auth: [shared('auth-token'), shared('bcrypt-cost'), shared('auth-token-ttl')],
@@ -172,9 +184,9 @@ export const flagGroups: Readonly<Record<string, readonly EtcdFlag[]>> = {
     shared('listen-metrics-urls', { kind: 'urls', help: 'additional URLs for /metrics and health checks' }),
     shared('enable-grpc-gateway'),
     shared('corrupt-check-time'),
-    shared('compact-hash-check-time', { initial: '1m0s' }),
+    shared('compact-hash-check-time', { defaultValue: '1m0s' }),
     ...warn(
-      ['enable-pprof', 'boolean', 'false', 'there are no profiles of Go'],
+      ['enable-pprof', 'boolean', 'false', 'there is no Go profiler'],
       ['enable-distributed-tracing', 'boolean', 'false', 'nothing is traced'],
       ['distributed-tracing-address', 'text', 'localhost:4317', 'nothing is traced'],
       ['distributed-tracing-service-name', 'text', 'etcd', 'nothing is traced'],
@@ -184,15 +196,15 @@ export const flagGroups: Readonly<Record<string, readonly EtcdFlag[]>> = {
     ...ignore(
       ['warning-apply-duration', 'duration', '100ms', 'slow entries are in the metrics'],
       ['warning-unary-request-duration', 'duration', '300ms', 'slow calls are in the metrics'],
-      ['compaction-batch-limit', 'number', '0', 'compactions find their own pace'],
-      ['compaction-sleep-interval', 'duration', '0s', 'compactions find their own pace'],
-      ['downgrade-check-time', 'duration', '5s', 'all members are of one version'],
+      ['compaction-batch-limit', 'number', '0', 'compaction is throttled automatically'],
+      ['compaction-sleep-interval', 'duration', '0s', 'compaction is throttled automatically'],
+      ['downgrade-check-time', 'duration', '5s', 'all members have the same version'],
     ),
   ],
   Logging: [
-    ...honour(['logger', 'text', 'zap', 'zap is the only one']),
+    ...honor(['logger', 'text', 'zap', 'only zap is supported']),
     shared('log-level'),
-    shared('log-format', { initial: 'json' }),
+    shared('log-format', { defaultValue: 'json' }),
     shared('log-outputs'),
     ...warn(
       ['enable-log-rotation', 'boolean', 'false', 'log files are not rotated'],
@@ -206,31 +218,31 @@ export const flagGroups: Readonly<Record<string, readonly EtcdFlag[]>> = {
   ],
   'Unsafe feature': [
     shared('unsafe-no-fsync'),
-    ...refuse(
+    ...reject(
       ": use 'kvorum snapshot restore FILE --data-dir DIR --members 1', or after a lost quorum 'kvorum member recover --data-dir DIR'",
-      ['force-new-cluster', 'boolean', 'false', 'refused: see kvorum member recover'],
+      ['force-new-cluster', 'boolean', 'false', 'unsupported: see kvorum member recover'],
     ),
   ],
 };
 
-/** Of older releases. etcd 3.6 and later refuse `enable-v2`, and test harnesses give it still. */
-const olderFlags: readonly EtcdFlag[] = [
+/** Flags of older releases. etcd 3.6 and later reject `enable-v2`, but test harnesses still pass it. */
+const LEGACY_FLAGS: readonly EtcdFlag[] = [
   ...warn(['enable-v2', 'boolean', 'false', 'there is no v2 API']),
   ...ignore(
     ...['cluster-active-size', 'cluster-remove-delay', 'cluster-sync-interval', 'config', 'max-result-buffer'].map(
-      silent,
+      etcd2Row,
     ),
-    ...['max-retry-attempts', 'peer-heartbeat-interval', 'peer-election-timeout', 'retry-interval'].map(silent),
-    ...['force', 'snapshot', 'v', 'vv'].map(name => [name, 'boolean', '', 'of etcd 2'] as const),
+    ...['max-retry-attempts', 'peer-heartbeat-interval', 'peer-election-timeout', 'retry-interval'].map(etcd2Row),
+    ...['force', 'snapshot', 'v', 'vv'].map(name => [name, 'boolean', '', 'flag of etcd 2'] as const),
   ),
 ];
 
-function silent(name: string): Row {
-  return [name, 'text', '', 'of etcd 2'];
+function etcd2Row(name: string): Row {
+  return [name, 'text', '', 'flag of etcd 2'];
 }
 
 /** Flags of etcd 3.5 and 3.6 that have become feature gates. */
-export const gateFlags: Readonly<Record<string, string>> = {
+export const GATE_FLAGS: Readonly<Record<string, string>> = {
   'experimental-compact-hash-check-enabled': 'CompactHashCheck',
   'experimental-initial-corrupt-check': 'InitialCorruptCheck',
   'experimental-enable-lease-checkpoint': 'LeaseCheckpoint',
@@ -239,12 +251,13 @@ export const gateFlags: Readonly<Record<string, string>> = {
   'experimental-txn-mode-write-with-shared-buffer': 'TxnModeWriteWithSharedBuffer',
 };
 
-export const currentFlags: readonly EtcdFlag[] = Object.values(flagGroups).flat();
+export const CURRENT_FLAGS: readonly EtcdFlag[] = Object.values(ETCD_FLAG_GROUPS).flat();
 
-const byName = new Map([...olderFlags, ...currentFlags].map(flag => [flag.name, flag]));
+const FLAGS_BY_NAME = new Map([...LEGACY_FLAGS, ...CURRENT_FLAGS].map(flag => [flag.name, flag]));
 
-/** The flag that a name means, the names of earlier releases among them; undefined: there is none. */
+/** Returns the flag with this name, which may be the name of an earlier release. */
 export function findFlag(name: string): EtcdFlag | undefined {
-  if (gateFlags[name] !== undefined) return { name, kind: 'boolean', initial: 'false', does: 'honour', help: '' };
-  return byName.get(name) ?? byName.get(name.replace(/^experimental-/, ''));
+  if (GATE_FLAGS[name] !== undefined)
+    return { name, kind: 'boolean', defaultValue: 'false', handling: 'honor', help: '' };
+  return FLAGS_BY_NAME.get(name) ?? FLAGS_BY_NAME.get(name.replace(/^experimental-/, ''));
 }

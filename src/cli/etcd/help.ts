@@ -1,9 +1,9 @@
-/** What `--help` and `--version` print in place of etcd: scripts look for flags and for the release in it. */
+/** The output of `kvorum-etcd --help` and `--version`. Scripts search it for flags and for the version. */
 import { ETCD_VERSION, KVORUM_VERSION } from '../../base/version.js';
-import { ownFlags } from './command-line.js';
-import { type EtcdFlag, flagGroups } from './flags.js';
+import { KVORUM_ONLY_FLAGS } from './command-line.js';
+import { ETCD_FLAG_GROUPS, type EtcdFlag } from './flags.js';
 
-export const usage = `Usage:
+export const USAGE = `Usage:
 
   etcd [flags]
     Start an etcd server.
@@ -19,17 +19,17 @@ export const usage = `Usage:
 `;
 
 export function helpText(): string {
-  const groups = [...Object.entries(flagGroups), ['kvorum', ownFlags] as const];
+  const groups = [...Object.entries(ETCD_FLAG_GROUPS), ['kvorum', KVORUM_ONLY_FLAGS] as const];
   const texts = groups.map(([title, flags]) => `${title}:\n${flags.map(flagText).join('')}`);
-  return `${usage}\n${texts.join('\n')}
+  return `${USAGE}\n${texts.join('\n')}
 Flags can be set by environment variables (--data-dir is ETCD_DATA_DIR), except --port, --help and --version.\n`;
 }
 
-function flagText({ name, initial, help }: EtcdFlag): string {
-  return `  --${name} '${initial}'\n    ${help}\n`;
+function flagText({ name, defaultValue, help }: EtcdFlag): string {
+  return `  --${name} '${defaultValue}'\n    ${help}\n`;
 }
 
-/** One line with `Version`, whose third word is the release. */
+/** Returns the version text. Exactly one line contains `Version`, and its third word is etcd's version. */
 export function versionText(): string {
   const { version, platform, arch } = process;
   return `etcd Version: ${ETCD_VERSION}\nkvorum: ${KVORUM_VERSION}\nNode.js: ${version}\nOS/Arch: ${platform}/${arch}\n`;

@@ -3,25 +3,28 @@ import { clusterWithAllMembers, importCluster } from '../../host/cluster/initial
 import type { EtcdIdentity } from '../../host/data/etcd-wal.js';
 import { resolveOptions } from '../../host/resolve-options.js';
 import { StartError } from '../../host/start-error.js';
-import { openLogOf, refuse } from './serve.js';
+import { logFatal, openEtcdLog } from './serve.js';
 import type { Settings } from './settings.js';
 
 /** Returns false, with the exit code set, if the import fails. One of several processes imports only its own member. */
-export async function importBeforeStart({ options, company }: Settings, restored: EtcdIdentity): Promise<boolean> {
+export async function importBeforeStart(
+  { options, initialCluster }: Settings,
+  restored: EtcdIdentity,
+): Promise<boolean> {
   try {
     const resolved = resolveOptions(options);
     const { token, founders, dataDir = '' } = resolved;
     const { clusterId, members } = restored;
     const cluster =
-      company === undefined
+      initialCluster === undefined
         ? clusterWithAllMembers(restored, resolved)
         : { clusterId, token, members, standsFor: founders[0]?.name ?? '' };
-    const log = openLogOf(options);
+    const log = openEtcdLog(options);
     await importCluster(dataDir, cluster, resolved.settings, log.logger).finally(() => log.close());
     return true;
   } catch (error) {
     if (!(error instanceof StartError)) throw error;
-    refuse('failed to start etcd', error, options);
+    logFatal('failed to start etcd', error, options);
     return false;
   }
 }

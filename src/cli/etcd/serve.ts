@@ -1,6 +1,6 @@
 /**
- * A cluster as whoever starts an etcd expects it: JSON lines on stderr, `ready to serve client requests` when it serves,
- * and `address already in use` when it should try another port.
+ * Runs a cluster with the output that etcd's test harnesses expect: JSON lines on stderr, `ready to serve client
+ * requests` on success, and `address already in use` if the harness should try another port.
  */
 import type { Logger } from 'pino';
 import { ETCD_VERSION, KVORUM_VERSION } from '../../base/version.js';
@@ -14,24 +14,25 @@ import { watchNpm } from '../npm-parent.js';
 import { stopOnSignals } from '../start.js';
 import type { Settings } from './settings.js';
 
-/** Runs until a signal ends it, or sets the exit code. `threads`: of the first members, loading already. */
+/** Runs until it receives a signal. On failure, sets the exit code. `threads` are already loading. */
 export async function serve({ options, warnings }: Settings, threads: MemberThreads): Promise<void> {
-  const forgetNpm = watchNpm(() => process.kill(process.pid, 'SIGTERM'));
+  const stopWatchingNpm = watchNpm(() => process.kill(process.pid, 'SIGTERM'));
   let cluster: Cluster;
   try {
     cluster = await Cluster.start({ ...(await withServer(options)), keepProcessAlive: true }, threads);
   } catch (error) {
-    forgetNpm();
+    stopWatchingNpm();
     if (!(error instanceof StartError)) throw error;
-    return refuse('failed to start etcd', error, options);
+    return logFatal('failed to start etcd', error, options);
   }
-  stopOnSignals(cluster, forgetNpm, endBy);
+  stopOnSignals(cluster, stopWatchingNpm, exitWithSignal);
   const { logger } = cluster;
   for (const warning of warnings) logger.warn(warning);
   for (const { name, id, endpoint } of cluster.members.filter(({ damage }) => damage === undefined)) {
     logStarted(logger, name, id, cluster.dataDir);
-    // Some harnesses look for `listening for peers on`, of etcd 3.3.
-    for (const { peerUrls } of options.founders ?? []) logger.info(`not listening for peers on ${peerUrls.join(', ')}`);
+    // Some harnesses look for `listening for peers on`, which etcd 3.3 logs.
+    for (const { peerUrls } of options.initialMembers ?? [])
+      logger.info(`not listening for peers on ${peerUrls.join(', ')}`);
     logReady(logger, [endpoint]);
   }
 }
@@ -41,7 +42,7 @@ export function logStarted(logger: Logger, name: string, id: string, dataDir: st
   logger.info({ ...versions, name, 'local-member-id': id, 'data-dir': dataDir }, 'started an etcd server');
 }
 
-/** What harnesses wait for. */
+/** Logs the lines that harnesses wait for. */
 export function logReady(logger: Logger, urls: readonly string[]): void {
   logger.info('ready to serve client requests');
   for (const url of urls) {
@@ -52,29 +53,29 @@ export function logReady(logger: Logger, urls: readonly string[]): void {
   }
 }
 
-/** Says in one line of the log why there is no server, and sets the exit code. */
-export function refuse(message: string, error: StartError, options: ClusterOptions = {}): void {
-  const log = openLogOf(options);
-  log.logger.fatal({ error: inGo(error.cause) ?? error.message }, message);
+/** Logs why the server cannot start, in one line, and sets the exit code. */
+export function logFatal(message: string, error: StartError, options: ClusterOptions = {}): void {
+  const log = openEtcdLog(options);
+  log.logger.fatal({ error: formatBindError(error.cause) ?? error.message }, message);
   log.close();
   process.exitCode = 1;
 }
 
-export function openLogOf({ logLevel, logFormat, logOutputs }: ClusterOptions): Log {
+export function openEtcdLog({ logLevel, logFormat, logOutputs }: ClusterOptions): Log {
   return openLog({ level: logLevel ?? 'info', format: logFormat ?? 'json', outputs: logOutputs ?? ['default'] });
 }
 
-/** A port in use as Go tells it, which test harnesses look for; undefined: it is something else. */
-function inGo(cause: unknown): string | undefined {
+/** Formats EADDRINUSE as Go does, because harnesses look for that text. Returns undefined for other errors. */
+function formatBindError(cause: unknown): string | undefined {
   const { code, address = '', port } = (cause ?? {}) as NodeJS.ErrnoException & { address?: string; port?: number };
   if (code !== 'EADDRINUSE') return undefined;
   const host = address.includes(':') ? `[${address}]` : address;
-  const place = port === undefined || port < 0 ? `unix ${address}` : `tcp ${host}:${port}`;
-  return `listen ${place}: bind: address already in use`;
+  const target = port === undefined || port < 0 ? `unix ${address}` : `tcp ${host}:${port}`;
+  return `listen ${target}: bind: address already in use`;
 }
 
-/** etcd ends by the signal that it got, except as a container's first process, which cannot. */
-export function endBy(signal: NodeJS.Signals): void {
+/** Exits by re-raising the signal, as etcd does. PID 1 of a container cannot do that and exits with code 0. */
+export function exitWithSignal(signal: NodeJS.Signals): void {
   if (process.pid === 1) process.exit(0);
   process.removeAllListeners(signal);
   process.kill(process.pid, signal);

@@ -21,7 +21,7 @@ import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { Cluster } from '../cluster/cluster.js';
 import type { MemberSupervisor } from '../cluster/supervisor.js';
-import type { Founder } from '../config/options.js';
+import type { InitialMember } from '../config/options.js';
 import { memberFolderName, peekDescription, writeDescription } from '../data/description.js';
 import type { MemberRecord } from '../logger.js';
 import { StartError } from '../start-error.js';
@@ -215,13 +215,13 @@ class MembersHost {
       ...others,
       ...(isSecure && tls !== undefined ? { tls } : {}),
       dataDir: this.#data,
-      founders: (known?.members ?? founders).map(({ name, peerUrls }): Founder => {
+      initialMembers: (known?.members ?? founders).map(({ name, peerUrls }): InitialMember => {
         const request = requests.find(each => each.name === name);
         const { plain, secure, metrics } = this.#socketsOf(requests[0] as JoinRequest, name);
         return {
           name,
           peerUrls,
-          startsLater: request === undefined,
+          autoStart: request !== undefined,
           listenClientUrls: [`unix://${plain}`, ...(isSecure ? [`unixs://${secure}`] : [])],
           listenMetricsUrls: [`unix://${metrics}`],
           ...(request && { advertiseClientUrls: request.clientUrls }),

@@ -1,15 +1,13 @@
-/**
- * etcd's configuration file as people write it.
- */
+/** Parsing of etcd's configuration file, in the variants that occur in practice. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseConfig } from '../../../src/cli/etcd/config-file.js';
-import { settingsOf } from '../../../src/cli/etcd/settings.js';
+import { resolveSettings } from '../../../src/cli/etcd/settings.js';
 
 const read = (text: string) => Object.fromEntries(parseConfig(text, 'etcd.yaml').values);
 const warnings = (text: string) => parseConfig(text, 'etcd.yaml').warnings;
 
-test('quotes or none, comments, tabs, CRLF, a byte-order mark', () => {
+test('the config file may have quotes, comments, tabs, CRLF and a byte-order mark', () => {
   const text = [
     '\uFEFF# This is the configuration file for the etcd server.',
     '',
@@ -47,7 +45,7 @@ test('quotes or none, comments, tabs, CRLF, a byte-order mark', () => {
   assert.deepEqual(warnings(text.join('\r\n')), []);
 });
 
-test('sections have the names of their flags; durations are nanoseconds or as flags have them', () => {
+test('config file sections map to flags, and durations may be in nanoseconds', () => {
   const text = `
 grpc-keepalive-min-time: 5000000000
 grpc-keepalive-interval: 1h
@@ -65,12 +63,12 @@ experimental-initial-corrupt-check: true`;
     'discovery-user': 'u',
     'feature-gates': 'InitialCorruptCheck=true',
   });
-  const { options } = settingsOf(parseConfig(text, 'etcd.yaml').values);
+  const { options } = resolveSettings(parseConfig(text, 'etcd.yaml').values);
   assert.equal(options.grpcKeepaliveMinTimeMs, 5_000);
   assert.equal(options.initialCorruptCheck, true);
 });
 
-test('an unknown key is named with its line, and so is a value that cannot be', () => {
+test('an unknown key or an invalid value in the config file is reported with its line', () => {
   assert.deepEqual(warnings('name: a\n\nlisten-client-url: http://localhost:1\nproxy: off\nname: b\n'), [
     'etcd.yaml:3: unknown key "listen-client-url"; did you mean listen-client-urls?',
     'etcd.yaml:4: unknown key "proxy"',

@@ -1,29 +1,33 @@
-/**
- * etcd's flags beside a real etcd's: which there are, their defaults, and what is said of a wrong command line.
- */
+/** Compares kvorum-etcd with a real etcd: flags, defaults, and errors for invalid command lines. */
 import assert from 'node:assert/strict';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ETCD_VERSION } from '../../../src/base/version.js';
-import { currentFlags, findFlag } from '../../../src/cli/etcd/flags.js';
+import { CURRENT_FLAGS, findFlag } from '../../../src/cli/etcd/flags.js';
 import { requireEtcd } from '../../support/etcd.js';
 import { kvorumEtcd, runToEnd } from '../../support/kvorum-etcd.js';
 import { ownDirectory } from '../../support/server-process.js';
 
-/** Gone since, or with another default since. */
-const changedAfter35 = new Set([
-  ...['snapshot-count', 'enable-v2', 'v2-deprecation', 'discovery-fallback', 'initial-cluster'],
-  ...['backend-bbolt-freelist-type', 'backend-batch-interval', 'max-concurrent-streams'],
+/** Flags that were removed or got another default after etcd 3.5. */
+const CHANGED_AFTER_3_5 = new Set([
+  'snapshot-count',
+  'enable-v2',
+  'v2-deprecation',
+  'discovery-fallback',
+  'initial-cluster',
+  'backend-bbolt-freelist-type',
+  'backend-batch-interval',
+  'max-concurrent-streams',
 ]);
-const goneAfter35 = /^(discovery|discovery-proxy|proxy.*|experimental-enable-v2v3)$/;
+const REMOVED_AFTER_3_5 = /^(discovery|discovery-proxy|proxy.*|experimental-enable-v2v3)$/;
 
-test('there are 113 flags, each once', () => {
-  assert.equal(new Set(currentFlags.map(({ name }) => name)).size, 113);
-  assert.equal(currentFlags.length, 113);
+test("kvorum-etcd has etcd's 113 flags, without duplicates", () => {
+  assert.equal(new Set(CURRENT_FLAGS.map(({ name }) => name)).size, 113);
+  assert.equal(CURRENT_FLAGS.length, 113);
 });
 
-test('the flags of a real etcd are known, with its defaults', async t => {
+test('kvorum-etcd knows every flag of a real etcd, with the same default', async t => {
   const etcd = await requireEtcd(t, '3.5');
   if (etcd === undefined) return;
   const { path, remove } = await ownDirectory('kvorum-test-');
@@ -32,15 +36,15 @@ test('the flags of a real etcd are known, with its defaults', async t => {
   const rows = [...`${help.stdout}${help.stderr}`.matchAll(/^ {2}--([\w-]+)(?: '?([^'\n]*)'?)?$/gm)];
   assert.ok(rows.length > 90);
   for (const [, name = '', initial] of rows) {
-    if (goneAfter35.test(name)) continue;
+    if (REMOVED_AFTER_3_5.test(name)) continue;
     const flag = findFlag(name);
     assert.ok(flag, `--${name}`);
-    if (initial === undefined || changedAfter35.has(name) || name.startsWith('experimental-')) continue;
-    assert.equal(flag.initial, initial, `--${name}`);
+    if (initial === undefined || CHANGED_AFTER_3_5.has(name) || name.startsWith('experimental-')) continue;
+    assert.equal(flag.defaultValue, initial, `--${name}`);
   }
 });
 
-test('help and version are what scripts look for', async t => {
+test('kvorum-etcd --help and --version print what scripts look for', async t => {
   const { path, remove } = await ownDirectory('kvorum-test-');
   t.after(remove);
   for (const flag of ['--help', '-help', '-h']) {
@@ -56,12 +60,12 @@ test('help and version are what scripts look for', async t => {
   );
 });
 
-test('a wrong command line is refused in the words of a real etcd, with its exit code', async t => {
+test('kvorum-etcd rejects an invalid command line with the message and exit code of a real etcd', async t => {
   const etcd = await requireEtcd(t, '3.5');
   if (etcd === undefined) return;
   const { path, remove } = await ownDirectory('kvorum-test-');
   t.after(remove);
-  // The real one leaves data behind.
+  // The real etcd leaves data behind.
   const other = join(path, 'other');
   mkdirSync(other);
   const elsewhere = ['--listen-client-urls', 'http://127.0.0.1:0', '--advertise-client-urls', 'http://127.0.0.1:0'];
@@ -107,6 +111,6 @@ test('a wrong command line is refused in the words of a real etcd, with its exit
 function reasonIn(stderr: string): string | undefined {
   const lines = stderr.split('\n');
   const errors = lines.filter(line => line.startsWith('{')).map(line => (JSON.parse(line) as { error?: string }).error);
-  // Which addresses it found by looking a name up.
+  // etcd appends the addresses that it resolved.
   return (errors.findLast(error => error !== undefined) ?? lines[0])?.replace(/ \(resolved urls: .*\)$/, '');
 }

@@ -1,6 +1,6 @@
 /**
- * Test harnesses of others start an etcd with these command lines, wait for these signs and then use it like this.
- * Only ports, directories and, where they take etcd's own port, the variables that move it are this test's.
+ * The command lines, readiness checks and requests of third-party test harnesses that start an etcd. Only the ports, the
+ * directories and, for harnesses that use etcd's default port, the variables that override it differ from the originals.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -25,12 +25,12 @@ interface Harness {
   readonly name: string;
   readonly args: (place: Place) => readonly string[];
   readonly variables?: (place: Place) => NodeJS.ProcessEnv;
-  /** How it knows that the server is there. */
+  /** The harness's readiness check. */
   readonly wait: (place: Place, server: Started) => Promise<unknown>;
   readonly use: (place: Place) => Promise<void>;
 }
 
-/** Asks again until it is answered: what harnesses do that do not read the log. */
+/** Polls until the server responds, like harnesses that do not read the log. */
 async function until<T>(ask: () => Promise<T | undefined>): Promise<T> {
   for (;;) {
     const answer = await ask().catch(() => undefined);
@@ -62,8 +62,11 @@ const harnesses: readonly Harness[] = [
   {
     name: 'envtest of controller-runtime',
     args: ({ url, directory }) => [
-      ...[`--advertise-client-urls=${url}`, `--data-dir=${directory}`, `--listen-client-urls=${url}`],
-      ...['--listen-peer-urls=http://localhost:0', '--unsafe-no-fsync=true'],
+      `--advertise-client-urls=${url}`,
+      `--data-dir=${directory}`,
+      `--listen-client-urls=${url}`,
+      '--listen-peer-urls=http://localhost:0',
+      '--unsafe-no-fsync=true',
     ],
     wait: healthy,
     use: ({ url }) => putAndGet(url),
@@ -71,7 +74,13 @@ const harnesses: readonly Harness[] = [
   {
     name: 'local-up-cluster of kubernetes',
     args: ({ url, directory }) => [
-      ...['--advertise-client-urls', url, '--data-dir', directory, '--listen-client-urls', url, '--log-level=warn'],
+      '--advertise-client-urls',
+      url,
+      '--data-dir',
+      directory,
+      '--listen-client-urls',
+      url,
+      '--log-level=warn',
     ],
     wait: healthy,
     use: async ({ url }) => {
@@ -83,9 +92,18 @@ const harnesses: readonly Harness[] = [
   {
     name: 'integration tests of kubernetes',
     args: ({ directory }) => [
-      ...['--data-dir', directory, '--listen-client-urls', `unix://${directory}/etcd.sock`],
-      ...['--advertise-client-urls', 'http://127.0.0.111:0', '--listen-peer-urls', 'http://127.0.0.1:0'],
-      ...['-log-level', 'warn', '--quota-backend-bytes', '8589934592'],
+      '--data-dir',
+      directory,
+      '--listen-client-urls',
+      `unix://${directory}/etcd.sock`,
+      '--advertise-client-urls',
+      'http://127.0.0.111:0',
+      '--listen-peer-urls',
+      'http://127.0.0.1:0',
+      '-log-level',
+      'warn',
+      '--quota-backend-bytes',
+      '8589934592',
     ],
     wait: ({ directory }) =>
       until(async () => {
@@ -97,10 +115,26 @@ const harnesses: readonly Harness[] = [
   {
     name: 'end-to-end tests of etcd, one member',
     args: ({ url, directory }) => [
-      ...['--name', 'test-0', '--listen-client-urls', url, '--advertise-client-urls', url],
-      ...['--listen-peer-urls', 'http://localhost:20001', '--initial-advertise-peer-urls', 'http://localhost:20001'],
-      ...['--initial-cluster-token', 'new', '--data-dir', directory, '--snapshot-count', '10000'],
-      ...['--initial-cluster', 'test-0=http://localhost:20001', '--initial-cluster-state', 'new'],
+      '--name',
+      'test-0',
+      '--listen-client-urls',
+      url,
+      '--advertise-client-urls',
+      url,
+      '--listen-peer-urls',
+      'http://localhost:20001',
+      '--initial-advertise-peer-urls',
+      'http://localhost:20001',
+      '--initial-cluster-token',
+      'new',
+      '--data-dir',
+      directory,
+      '--snapshot-count',
+      '10000',
+      '--initial-cluster',
+      'test-0=http://localhost:20001',
+      '--initial-cluster-state',
+      'new',
     ],
     wait: readyLine,
     use: ({ url }) => putAndGet(url),
@@ -108,8 +142,14 @@ const harnesses: readonly Harness[] = [
   {
     name: 'jetcd-launcher',
     args: ({ port, directory }) => [
-      ...['--name', 'etcd0', '--advertise-client-urls', `http://0.0.0.0:${port}`],
-      ...['--listen-client-urls', `http://0.0.0.0:${port}`, '--data-dir', directory],
+      '--name',
+      'etcd0',
+      '--advertise-client-urls',
+      `http://0.0.0.0:${port}`,
+      '--listen-client-urls',
+      `http://0.0.0.0:${port}`,
+      '--data-dir',
+      directory,
     ],
     wait: readyLine,
     use: ({ url }) => putAndGet(url),
@@ -117,8 +157,10 @@ const harnesses: readonly Harness[] = [
   {
     name: 'testcontainers-go',
     args: ({ port, directory }) => [
-      ...['--name=default', `--listen-client-urls=http://0.0.0.0:${port}`],
-      ...[`--advertise-client-urls=http://0.0.0.0:${port}`, `--data-dir=${directory}`],
+      '--name=default',
+      `--listen-client-urls=http://0.0.0.0:${port}`,
+      `--advertise-client-urls=http://0.0.0.0:${port}`,
+      `--data-dir=${directory}`,
     ],
     wait: portOpen,
     use: ({ url }) => putAndGet(url),
@@ -126,8 +168,14 @@ const harnesses: readonly Harness[] = [
   {
     name: 'pifpaf',
     args: ({ url, directory }) => [
-      ...['--data-dir', directory, '--listen-peer-urls', 'http://localhost:2380', '--listen-client-urls', url],
-      ...['--advertise-client-urls', url],
+      '--data-dir',
+      directory,
+      '--listen-peer-urls',
+      'http://localhost:2380',
+      '--listen-client-urls',
+      url,
+      '--advertise-client-urls',
+      url,
     ],
     wait: (_, server) => server.line('listening for client requests on'),
     use: ({ url }) => putAndGet(url),
@@ -142,10 +190,30 @@ const harnesses: readonly Harness[] = [
   {
     name: 'vault',
     args: ({ url, directory }) => [
-      ...['--name', 's1', '--data-dir', directory, '--listen-client-urls', url, '--advertise-client-urls', url],
-      ...['--listen-peer-urls', 'http://0.0.0.0:2380', '--initial-advertise-peer-urls', 'http://0.0.0.0:2380'],
-      ...['--initial-cluster', 's1=http://0.0.0.0:2380', '--initial-cluster-token', 'tkn'],
-      ...['--initial-cluster-state', 'new', '--log-level', 'info', '--logger', 'zap', '--log-outputs', 'stderr'],
+      '--name',
+      's1',
+      '--data-dir',
+      directory,
+      '--listen-client-urls',
+      url,
+      '--advertise-client-urls',
+      url,
+      '--listen-peer-urls',
+      'http://0.0.0.0:2380',
+      '--initial-advertise-peer-urls',
+      'http://0.0.0.0:2380',
+      '--initial-cluster',
+      's1=http://0.0.0.0:2380',
+      '--initial-cluster-token',
+      'tkn',
+      '--initial-cluster-state',
+      'new',
+      '--log-level',
+      'info',
+      '--logger',
+      'zap',
+      '--log-outputs',
+      'stderr',
       '--enable-v2',
     ],
     wait: ({ url }) =>
@@ -158,9 +226,18 @@ const harnesses: readonly Harness[] = [
   {
     name: 'm3',
     args: ({ url }) => [
-      ...['--name', 'node1', '--listen-peer-urls', 'http://0.0.0.0:2380'],
-      ...['--initial-advertise-peer-urls', 'http://127.0.0.1:2380', '--listen-client-urls', url],
-      ...['--advertise-client-urls', url, '--initial-cluster', 'node1=http://127.0.0.1:2380'],
+      '--name',
+      'node1',
+      '--listen-peer-urls',
+      'http://0.0.0.0:2380',
+      '--initial-advertise-peer-urls',
+      'http://127.0.0.1:2380',
+      '--listen-client-urls',
+      url,
+      '--advertise-client-urls',
+      url,
+      '--initial-cluster',
+      'node1=http://127.0.0.1:2380',
     ],
     wait: portOpen,
     use: async ({ url }) => {
@@ -185,7 +262,7 @@ for (const { name, args, variables, wait, use } of harnesses) {
   });
 }
 
-test('apisix: TLS by variables alone', async t => {
+test('kvorum-etcd serves TLS that is configured only by variables, as apisix does', async t => {
   const place = await findPlace(t);
   const { ca, of } = await certificates();
   const url = place.url.replace('http:', 'https:');
@@ -201,7 +278,7 @@ test('apisix: TLS by variables alone', async t => {
   await client.put('greeting', 'hello');
 });
 
-test('what scripts ask before they start it', async t => {
+test('kvorum-etcd responds to the probes that scripts run before they start it', async t => {
   const { directory } = await findPlace(t);
   const script = `etcd() { "${process.execPath}" "${kvorumEtcd}" "$@"; }
     etcd --version | grep Version | head -n 1 | cut -d " " -f 3`;

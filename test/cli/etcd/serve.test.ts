@@ -1,6 +1,4 @@
-/**
- * kvorum-etcd as a server: what its starter waits for, how it tells of a taken port, how it ends.
- */
+/** kvorum-etcd as a server: readiness, bind errors and shutdown. */
 import assert from 'node:assert/strict';
 import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,7 +10,7 @@ import { ownDirectory } from '../../support/server-process.js';
 
 const ready = 'ready to serve client requests';
 
-test('it serves, says so in JSON lines, ends by SIGTERM and has its data again', async t => {
+test('kvorum-etcd logs readiness as JSON, exits by SIGTERM and keeps its data across a restart', async t => {
   const { path, remove } = await ownDirectory('kvorum-test-');
   t.after(remove);
   const [port] = await freePorts(1);
@@ -29,7 +27,7 @@ test('it serves, says so in JSON lines, ends by SIGTERM and has its data again',
   }
   assert.equal(await first.end('SIGTERM'), 'SIGTERM');
   for (const line of first.text().trimEnd().split('\n')) assert.doesNotThrow(() => JSON.parse(line), line);
-  // What founded the cluster means nothing any more: token, peer URLs, other members.
+  // The bootstrap flags are ignored from now on: token, peer URLs, other members.
   const initial = ['--initial-cluster-token', 'other', '--initial-cluster', 'x=http://h:1,y=http://h:2'];
   const again = startEtcdCommand(t, ['--data-dir', 'n1.etcd', ...initial, ...flags], path);
   await again.line(ready);
@@ -37,7 +35,7 @@ test('it serves, says so in JSON lines, ends by SIGTERM and has its data again',
   assert.equal((await client.get('greeting'))?.value, 'hello');
 });
 
-test('a taken port is told in one line as etcd tells it', async t => {
+test("kvorum-etcd reports a port in use in one line, with etcd's text", async t => {
   const { path, remove } = await ownDirectory('kvorum-test-');
   t.after(remove);
   const [port] = await freePorts(1);
@@ -52,7 +50,7 @@ test('a taken port is told in one line as etcd tells it', async t => {
   assert.equal(error, `listen tcp 127.0.0.1:${port}: bind: address already in use`);
 });
 
-test('metrics at several addresses, and a name that scripts find', async t => {
+test('kvorum-etcd serves metrics on several addresses and sets its process name', async t => {
   const { path, remove } = await ownDirectory('kvorum-test-');
   t.after(remove);
   const urls = (await freePorts(3)).map(port => `http://127.0.0.1:${port}`);
@@ -66,7 +64,7 @@ test('metrics at several addresses, and a name that scripts find', async t => {
   }
 });
 
-test('the data of an etcd are not covered by a new cluster', async t => {
+test("kvorum-etcd does not create a cluster over etcd's data", async t => {
   const { path, remove } = await ownDirectory('kvorum-test-');
   t.after(remove);
   await mkdir(join(path, 'default.etcd', 'member', 'snap'), { recursive: true });
@@ -76,7 +74,7 @@ test('the data of an etcd are not covered by a new cluster', async t => {
   assert.match(stderr, /default.etcd belongs to an etcd; to import its data: kvorum snapshot restore .* --members 1/);
 });
 
-test('a link by the name of etcd and a configuration file', async t => {
+test('kvorum-etcd runs through a link named etcd, with a configuration file', async t => {
   const { path, remove } = await ownDirectory('kvorum-test-');
   t.after(remove);
   await symlink(kvorumEtcd.replace('kvorum-etcd.js', 'main.js'), join(path, 'etcd'));

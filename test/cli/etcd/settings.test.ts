@@ -1,17 +1,15 @@
-/**
- * What etcd's flags make of a cluster: one member unless told otherwise, with etcd's defaults.
- */
+/** The cluster options that etcd's flags produce: by default one member, with etcd's defaults. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { argumentsForEtcd } from '../../../src/cli/etcd/command.js';
 import { addVariables, readArguments } from '../../../src/cli/etcd/command-line.js';
-import { initialCluster, settingsOf } from '../../../src/cli/etcd/settings.js';
+import { parseInitialCluster, resolveSettings } from '../../../src/cli/etcd/settings.js';
 
-const settings = (line = '') => settingsOf(readArguments(line.split(' ').filter(word => word !== '')));
+const settings = (line = '') => resolveSettings(readArguments(line.split(' ').filter(word => word !== '')));
 
-test('without flags it is etcd’s one member', () => {
+test("without flags, kvorum-etcd has etcd's default member", () => {
   const { options, warnings } = settings();
-  assert.deepEqual(options.founders, [
+  assert.deepEqual(options.initialMembers, [
     {
       name: 'default',
       peerUrls: ['http://localhost:2380'],
@@ -25,15 +23,15 @@ test('without flags it is etcd’s one member', () => {
   assert.deepEqual(warnings, []);
 });
 
-test('names, addresses and gates are taken over, silent flags are not told', () => {
+test('names, addresses and feature gates become options, and ignored flags cause no warning', () => {
   const { options, warnings } = settings(
     '-name s1 --listen-client-urls HTTP://LocalHost:0,unix:///s --advertise-client-urls http://a:1 ' +
       '--listen-client-http-urls http://127.0.0.1:5 --initial-advertise-peer-urls http://10.0.0.1:2380 ' +
       '--initial-cluster s1=http://10.0.0.1:2380 --initial-cluster-token t --experimental-initial-corrupt-check ' +
       '--unsafe-no-fsync --snapshot-count 0 --log-outputs systemd/journal --max-wals 3 --enable-pprof=false',
   );
-  const [founder] = options.founders ?? [];
-  assert.deepEqual(founder, {
+  const [member] = options.initialMembers ?? [];
+  assert.deepEqual(member, {
     name: 's1',
     peerUrls: ['http://10.0.0.1:2380'],
     listenClientUrls: ['HTTP://LocalHost:0', 'unix:///s', 'http://127.0.0.1:5'],
@@ -48,7 +46,7 @@ test('names, addresses and gates are taken over, silent flags are not told', () 
   assert.deepEqual(warnings, []);
 });
 
-test('what is missing here is named in one warning, what is done otherwise is refused with the way', () => {
+test('flags without effect cause one warning, and unsupported flags are rejected with the alternative', () => {
   const { warnings } = settings('--enable-v2=true --wal-dir w --peer-cert-file p --enable-pprof');
   assert.deepEqual(warnings, ['these flags have no effect: --enable-v2, --wal-dir, --peer-cert-file, --enable-pprof']);
   assert.throws(
@@ -60,15 +58,15 @@ test('what is missing here is named in one warning, what is done otherwise is re
   assert.doesNotThrow(() => settings('--force-new-cluster=false'));
 });
 
-test('kvorum’s own flags tell it otherwise', () => {
+test('kvorum-etcd accepts the flags that only kvorum has', () => {
   const { options } = settings('--members 3 --port 0 --enable-v2');
   assert.equal(options.members, 3);
   assert.deepEqual(options.ports, [0, 0, 0]);
   assert.equal(settings('--ephemeral').options.dataDir, undefined);
-  assert.deepEqual(settings('--port 4000').options.founders?.[0]?.listenClientUrls, ['http://127.0.0.1:4000']);
+  assert.deepEqual(settings('--port 4000').options.initialMembers?.[0]?.listenClientUrls, ['http://127.0.0.1:4000']);
 });
 
-test('variables are flags, unknown ones are named', () => {
+test('addVariables sets flags and returns the unknown variables', () => {
   const values = readArguments(['--name', 'a']);
   const variables = {
     ETCD_DATA_DIR: 'd',
@@ -82,8 +80,8 @@ test('variables are flags, unknown ones are named', () => {
   assert.throws(() => addVariables(values, { ETCD_NAME: 'b' }), /conflicting environment variable "ETCD_NAME"/);
 });
 
-test('an initial cluster is URLs by name', () => {
-  const members = initialCluster('a=http://h:1,b=http://h:2,a=http://h:3');
+test('parseInitialCluster groups peer URLs by member name', () => {
+  const members = parseInitialCluster('a=http://h:1,b=http://h:2,a=http://h:3');
   assert.deepEqual(
     [...members],
     [
@@ -91,10 +89,10 @@ test('an initial cluster is URLs by name', () => {
       ['b', ['http://h:2']],
     ],
   );
-  assert.throws(() => initialCluster('a=http://h:1,b'), /error setting up initial cluster: URL scheme must be/);
+  assert.throws(() => parseInitialCluster('a=http://h:1,b'), /error setting up initial cluster: URL scheme must be/);
 });
 
-test('called as etcd, as kvorum-etcd or with a name it stands in', () => {
+test('argumentsForEtcd detects the program names etcd and kvorum-etcd, and --name', () => {
   for (const program of ['/usr/bin/etcd', 'C:\\bin\\kvorum-etcd.js', 'etcd', '/lib/kvorum-etcd.js', 'ETCD.exe']) {
     assert.deepEqual(argumentsForEtcd(program, ['start']), ['start'], program);
   }

@@ -1,6 +1,6 @@
 /**
- * Several processes that name each other in --initial-cluster, as etcd's own end-to-end tests, jetcd and `pifpaf --cluster`
- * start them: each stands for its member, whatever happens to the others.
+ * Several processes that name each other in --initial-cluster, as etcd's end-to-end tests, jetcd and `pifpaf --cluster`
+ * start them. Each process is a proxy for its member, regardless of what happens to the others.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, rmSync } from 'node:fs';
@@ -16,15 +16,15 @@ import { runVerb } from '../../support/verb.js';
 
 const ready = 'ready to serve client requests';
 
-interface Company {
+interface ProcessGroup {
   readonly directory: string;
   readonly urls: readonly string[];
   start(member: number, ...flags: string[]): Started;
-  /** Resolves when the process that hosts the members has ended. */
+  /** Resolves when the process that hosts the members has exited. */
   hostEnded(): Promise<void>;
 }
 
-async function company(t: TestContext): Promise<Company> {
+async function setUpProcesses(t: TestContext): Promise<ProcessGroup> {
   const { path: directory, remove } = await ownDirectory('kvorum-test-');
   t.after(remove);
   const ports = await freePorts(6);
@@ -36,10 +36,16 @@ async function company(t: TestContext): Promise<Company> {
   };
   const start = (at: number, ...more: string[]) => {
     const flags = [
-      ...[`--name=test-${at}`, `--listen-client-urls=${urls[at]}`, `--advertise-client-urls=${urls[at]}`],
-      ...[`--listen-peer-urls=${peers[at]}`, `--initial-advertise-peer-urls=${peers[at]}`],
-      ...['--initial-cluster-token=new', `--data-dir=${directory}/test-${at}.etcd`, '--snapshot-count=10000'],
-      ...[`--initial-cluster=${peers.map((url, i) => `test-${i}=${url}`).join(',')}`, '--initial-cluster-state=new'],
+      `--name=test-${at}`,
+      `--listen-client-urls=${urls[at]}`,
+      `--advertise-client-urls=${urls[at]}`,
+      `--listen-peer-urls=${peers[at]}`,
+      `--initial-advertise-peer-urls=${peers[at]}`,
+      '--initial-cluster-token=new',
+      `--data-dir=${directory}/test-${at}.etcd`,
+      '--snapshot-count=10000',
+      `--initial-cluster=${peers.map((url, i) => `test-${i}=${url}`).join(',')}`,
+      '--initial-cluster-state=new',
     ];
     return startEtcdCommand(t, [...flags, ...more], directory, { TMPDIR: directory });
   };
@@ -51,8 +57,8 @@ async function read(url: string | undefined, key: string): Promise<string | unde
   return (await client.get(key))?.value;
 }
 
-test('end-to-end tests of etcd: three processes, each ends and comes back by itself', async t => {
-  const { urls, start, hostEnded, directory } = await company(t);
+test("three kvorum-etcd processes form a cluster and restart independently, as in etcd's end-to-end tests", async t => {
+  const { urls, start, hostEnded, directory } = await setUpProcesses(t);
   const metrics = `http://127.0.0.1:${(await freePorts(1))[0]}`;
   const processes = [start(0), start(1, `--listen-metrics-urls=${metrics}`), start(2)];
   await Promise.all(processes.map(each => each.line(ready)));
@@ -83,11 +89,11 @@ test('end-to-end tests of etcd: three processes, each ends and comes back by its
   assert.deepEqual(await Promise.all(processes.map(each => each.end('SIGTERM'))), ['SIGTERM', 'SIGTERM', 'SIGTERM']);
   await hostEnded();
 
-  // Two of three are enough, and what founded the cluster need not be said again.
+  // Two of three are enough, and the bootstrap flags need not be repeated.
   const two = [1, 2].map(at => start(at, '--initial-cluster=', '--initial-cluster-token=', '--name=other'));
   await Promise.all(two.map(each => each.line(ready)));
   assert.equal(await read(urls[2], 'greeting'), 'SIGTERM');
-  // Without its data a member would break what it has promised.
+  // Without its data a member would violate its votes and acknowledgments.
   rmSync(join(directory, 'test-0.etcd'), { recursive: true });
   const lost = start(0);
   assert.match(await lost.line('failed to start etcd'), /the data of member test-0 is gone/);
@@ -95,7 +101,7 @@ test('end-to-end tests of etcd: three processes, each ends and comes back by its
 });
 
 test('a damaged member is replaced, and the last intact member recovers the others', async t => {
-  const { urls, start, hostEnded, directory } = await company(t);
+  const { urls, start, hostEnded, directory } = await setUpProcesses(t);
   const dataDirs = [0, 1, 2].map(at => join(directory, `test-${at}.etcd`)) as [string, string, string];
   const processes = [start(0), start(1), start(2)];
   await Promise.all(processes.map(each => each.line(ready)));
@@ -123,8 +129,8 @@ test('a damaged member is replaced, and the last intact member recovers the othe
   await hostEnded();
 });
 
-test('pifpaf --cluster: the next process is started when the one before says where it listens', async t => {
-  const { urls, start, hostEnded } = await company(t);
+test('kvorum-etcd logs the line on which pifpaf --cluster starts the next process', async t => {
+  const { urls, start, hostEnded } = await setUpProcesses(t);
   const processes: Started[] = [];
   for (const at of [0, 1, 2]) {
     processes.push(start(at));
@@ -134,13 +140,13 @@ test('pifpaf --cluster: the next process is started when the one before says whe
   await using client = connect({ endpoints: [urls[2] as string] });
   await client.put('greeting', 'hello');
   assert.equal(await read(urls[0], 'greeting'), 'hello');
-  // The host ends with the last of them, whatever ends that.
+  // The host process exits with the last proxy, however that one exits.
   await Promise.all(processes.map(each => each.end('SIGKILL')));
   await hostEnded();
 });
 
-test('a taken port is told by the process whose port it is; a lonely member can be stopped', async t => {
-  const { start, hostEnded, urls } = await company(t);
+test('a process reports its own port in use, and a member without a majority can be stopped', async t => {
+  const { start, hostEnded, urls } = await setUpProcesses(t);
   const first = start(0);
   await first.line('listening for peers on');
   const second = start(1, `--listen-client-urls=${urls[0]}`);

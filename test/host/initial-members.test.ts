@@ -1,6 +1,4 @@
-/**
- * Members with a name, peer URLs and several client URLs of their own, as etcd's flags have them.
- */
+/** The option `initialMembers`: members with explicit names, peer URLs and several client URLs. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -21,7 +19,7 @@ const defaultMember: InitialMember = {
   listenClientUrls: ['http://127.0.0.1:0'],
 };
 
-test('a member by name has the id that etcd gives it', async context => {
+test('a named member has the ID that etcd gives it', async context => {
   const cluster = await startTestCluster(context, { initialMembers: [defaultMember] });
   assert.deepEqual(
     cluster.members.map(({ name, id }) => [name, id]),
@@ -31,7 +29,7 @@ test('a member by name has the id that etcd gives it', async context => {
   assert.deepEqual(members[0]?.peerUrls, ['http://localhost:2380']);
 });
 
-test('a member is served at each of its client URLs, and lists them', async context => {
+test('a member serves and lists each of its client URLs', async context => {
   const { path, remove } = await ownDirectory('kvorum-test-');
   context.after(remove);
   const socket = `unix://${join(path, 'etcd.sock')}`;
@@ -52,7 +50,7 @@ test('a member is served at each of its client URLs, and lists them', async cont
   assert.equal((await fetch(`${urls[1]}/health`)).status, 200);
 });
 
-test('a taken further address is told, and the first one is free again', async context => {
+test('a start that fails on an additional address releases the first address', async context => {
   const other = await startTestCluster(context, { members: 1 });
   const [taken] = other.endpoints as [string];
   const free = taken.replace(/\d+$/, port => String(Number(port) - 1));
@@ -61,7 +59,7 @@ test('a taken further address is told, and the first one is free again', async c
   await startTestCluster(context, { initialMembers: [{ ...defaultMember, listenClientUrls: [free] }] });
 });
 
-test('names need not be folders, and data that were not synced outlive the process', async context => {
+test('any string can be a member name, and unsynced data survives a killed member', async context => {
   const { path, remove } = await ownDirectory('kvorum-test-');
   context.after(remove);
   for (const name of ['Node_1', 'lock', '../../up', 'zwölf monkeys <b>', 'x'.repeat(300)]) {
@@ -81,18 +79,21 @@ test('names need not be folders, and data that were not synced outlive the proce
   }
 });
 
-test('what cannot be is refused in one line', async () => {
-  const refused = (initialMembers: InitialMember[], reason: RegExp) =>
+test('initialMembers rejects invalid peer URLs, duplicates and a member without client URLs', async () => {
+  const assertRejected = (initialMembers: InitialMember[], reason: RegExp) =>
     assert.rejects(startCluster({ initialMembers }), reason);
-  await refused(
+  await assertRejected(
     [{ ...defaultMember, peerUrls: ['localhost:2380'] }],
     /invalid peer URLs of member default: localhost:2380/,
   );
-  await refused([defaultMember, { ...defaultMember, name: 'other' }], /must have a unique name and unique peer URLs/);
-  await refused([{ ...defaultMember, listenClientUrls: [] }], /listenClientUrls of member default is empty/);
+  await assertRejected(
+    [defaultMember, { ...defaultMember, name: 'other' }],
+    /must have a unique name and unique peer URLs/,
+  );
+  await assertRejected([{ ...defaultMember, listenClientUrls: [] }], /listenClientUrls of member default is empty/);
 });
 
-test('a founding member may come later than the others', async context => {
+test('a member with autoStart: false stays down until it is started', async context => {
   const initialMembers = ['a', 'b', 'c'].map((name, at) => ({
     name,
     peerUrls: [`http://127.0.0.1:${3000 + at}`],

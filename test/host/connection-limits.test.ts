@@ -1,6 +1,4 @@
-/**
- * The edge's options: what they become, which are refused, and the word about members that are open to others.
- */
+/** Connection limits: their defaults, their validation, and the warning about insecure listeners. */
 import assert from 'node:assert/strict';
 import { networkInterfaces } from 'node:os';
 import { test } from 'node:test';
@@ -14,7 +12,7 @@ import { Attacker } from './abuse/attacker.js';
 
 const { connectionsMax, ...defaults } = connectionLimits({}, 3, 3);
 
-test('defaults are etcd’s', () => {
+test("connection limits default to etcd's values", () => {
   assert.deepEqual(defaults, {
     concurrentStreamsMax: 4_294_967_295,
     pingIntervalMsMin: 5_000,
@@ -24,7 +22,7 @@ test('defaults are etcd’s', () => {
   assert.ok((connectionsMax ?? 0) > 0);
 });
 
-test('flags become limits; 0 is what it is to etcd', () => {
+test('flags set the connection limits, and 0 has the same meaning as in etcd', () => {
   const limitsOf = (...args: string[]) => {
     const { connectionsMax: _, ...limits } = connectionLimits(clusterOptions(readFlags(args, {}), []), 1, 1);
     return limits;
@@ -49,19 +47,19 @@ test('flags become limits; 0 is what it is to etcd', () => {
   );
 });
 
-test('refusals name the option', () => {
-  const refused = (options: Parameters<typeof connectionLimits>[0], message: RegExp) =>
+test('an invalid connection limit is rejected with the name of the option', () => {
+  const assertRejected = (options: Parameters<typeof connectionLimits>[0], message: RegExp) =>
     assert.throws(
       () => resolveOptions(options),
       error => error instanceof StartError && message.test(error.message),
     );
-  refused({ maxConcurrentStreams: -1 }, /maxConcurrentStreams must be an integer from 0 to 4294967295, got -1/);
-  refused({ maxConcurrentStreams: 2 ** 32 }, /maxConcurrentStreams/);
-  refused({ grpcKeepaliveMinTimeMs: -1 }, /grpcKeepaliveMinTimeMs must be at least 0s, got -1ms/);
-  refused({ grpcKeepaliveTimeoutMs: Number.NaN }, /grpcKeepaliveTimeoutMs/);
+  assertRejected({ maxConcurrentStreams: -1 }, /maxConcurrentStreams must be an integer from 0 to 4294967295, got -1/);
+  assertRejected({ maxConcurrentStreams: 2 ** 32 }, /maxConcurrentStreams/);
+  assertRejected({ grpcKeepaliveMinTimeMs: -1 }, /grpcKeepaliveMinTimeMs must be at least 0s, got -1ms/);
+  assertRejected({ grpcKeepaliveTimeoutMs: Number.NaN }, /grpcKeepaliveTimeoutMs/);
 });
 
-test('connections leave files for the stores', () => {
+test('the connection limit reserves file descriptors for the members', () => {
   assert.equal(connectionsPerListener(1_024, 1, 1), 874);
   assert.equal(connectionsPerListener(1_024, 3, 3), 291);
   assert.equal(connectionsPerListener(1_024, 7, 14), 53);
@@ -73,12 +71,12 @@ test('connections leave files for the stores', () => {
   );
 });
 
-test('loopback', () => {
+test('isLoopback recognizes IPv4, IPv6 and IPv4-mapped loopback addresses', () => {
   for (const address of ['127.0.0.1', '127.8.9.10', '::1', '::ffff:127.0.0.1']) assert.ok(isLoopback(address), address);
   for (const address of ['0.0.0.0', '::', '10.0.0.1', '::ffff:10.0.0.1']) assert.ok(!isLoopback(address), address);
 });
 
-test('members that other machines reach are spoken of; the limit of streams is announced', async () => {
+test('a cluster warns about insecure non-loopback listeners and announces the stream limit', async () => {
   const other = Object.values(networkInterfaces())
     .flat()
     .find(one => one !== undefined && one.family === 'IPv4' && !one.internal);
