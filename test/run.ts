@@ -23,7 +23,7 @@ import { packageRoot } from './support/package-root.js';
 const unitFolders = JSON.parse(readFileSync(join(packageRoot, 'test', 'unit-folders.json'), 'utf8')) as string[];
 /** These files start first, so that none of them is left running alone at the end. */
 const longest = [
-  'simulator/random-lives',
+  'simulator/random-runs',
   'host/leases/leases',
   'cli/etcdctl-verbs',
   'console/keys',
@@ -33,7 +33,7 @@ const longest = [
   'cli/terminal',
   'member/random-boots',
   'crash/random-kills',
-  'simulator/long-plants',
+  'simulator/long-mutants',
   'host/cluster/long-one-thread',
   'docs/long-blocks',
   'docs/long-go',

@@ -1,4 +1,4 @@
-/** Asks the members of a simulated cluster, and notes for the judges what clients asked and heard. */
+/** Sends requests to the members of a simulated cluster, and records requests and responses for the checkers. */
 import type { Waiter } from '../../src/host/member/port.js';
 import type { SimulatedCluster } from '../../src/simulator/cluster.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
@@ -8,20 +8,20 @@ import { methods } from '../support/programs.js';
 import { type Call, revisionOf } from './history.js';
 import { Timeline } from './timeline.js';
 
-const methodOf = {
+const KV_METHODS = {
   Range: Method.KvRange,
   Put: Method.KvPut,
   DeleteRange: Method.KvDeleteRange,
   Txn: Method.KvTxn,
 } as const;
 
-export interface Ending {
-  /** The answer, the caller's to keep, and the epoch of the member that sent it. */
-  readonly answered?: (reply: Uint8Array, epoch: number) => void;
-  /** There will be none: whether the call had an effect is unknown. `code`: of the product's errors. */
-  readonly refused?: (code: number) => void;
-  /** Whoever asks gives up then. */
-  readonly withinMs?: number;
+export interface CallOptions {
+  /** Receives a copy of the response and the epoch of the member that sent it. */
+  readonly onResponse?: (reply: Uint8Array, epoch: number) => void;
+  /** Receives kvorum's error code, or 0 after a timeout. The call may still have taken effect. */
+  readonly onError?: (code: number) => void;
+  /** The call is canceled after this time. */
+  readonly timeoutMs?: number;
 }
 
 export class Caller {
@@ -29,11 +29,11 @@ export class Caller {
   readonly timeline: Timeline;
   /** Greatest revision that any client has seen since the last restore. */
   revision = 1n;
-  /** Of the latest deletion that had an effect. */
+  /** Revision of the latest deletion that removed a key. */
   deletion = 1n;
-  /** Greatest revision up to which a compaction was asked for. */
+  /** Greatest revision for which a compaction was requested. */
   compaction = 0n;
-  /** The methods of the calls that have not ended, by their waiters. */
+  /** The method of each pending call, by its waiter. */
   readonly open = new Map<Waiter, Method>();
   readonly #cluster: SimulatedCluster;
   /** The number of acknowledged restores. */
@@ -44,19 +44,19 @@ export class Caller {
     this.timeline = new Timeline(cluster);
   }
 
-  /** A restore to `revision` was acknowledged. */
+  /** Records that a restore to `revision` was acknowledged. */
   restored(revision: bigint): void {
     this.#epoch += 1;
     this.revision = revision;
     if (this.deletion > revision) this.deletion = revision;
   }
 
-  /** `principal`: who asks; undefined: somebody who may do everything. */
-  ask(
+  /** Sends a request. Without a `principal`, the request has all permissions. */
+  send(
     member: SimulatedMember,
     method: Method,
     request: Uint8Array,
-    { answered, refused, withinMs }: Ending = {},
+    { onResponse, onError, timeoutMs }: CallOptions = {},
     principal?: Uint8Array,
   ): void {
     const { trace, time } = this.#cluster;
@@ -66,34 +66,34 @@ export class Caller {
         trace.addBytes(bytes);
         const copy = Buffer.from(bytes);
         const epoch = member.port.restores;
-        // Never from within the drain: what follows may take a member down.
-        time.after(0, () => answered?.(copy, epoch));
+        // Deferred until after the drain, because the callback may stop a member.
+        time.after(0, () => onResponse?.(copy, epoch));
       },
       end: (code: number) => {
         this.open.delete(waiter);
         trace.add(code);
-        time.after(0, () => refused?.(code));
+        time.after(0, () => onError?.(code));
       },
     };
     this.open.set(waiter, method);
     const id = member.port.open(method, request, false, waiter, principal, principal === undefined);
-    if (withinMs === undefined) return;
-    time.after(withinMs, () => {
+    if (timeoutMs === undefined) return;
+    time.after(timeoutMs, () => {
       if (!this.open.delete(waiter)) return;
       member.port.cancel(id);
-      refused?.(0);
+      onError?.(0);
     });
   }
 
-  /** A call of the KV service, for the judges. */
+  /** Sends a KV request and records it in the history. */
   call(
     member: SimulatedMember,
     method: Call['method'],
     fields: Message,
     {
-      answered,
-      refused,
-    }: { answered?: (response: Message, epoch: number) => void; refused?: (code: number) => void } = {},
+      onResponse,
+      onError,
+    }: { onResponse?: (response: Message, epoch: number) => void; onError?: (code: number) => void } = {},
     principal?: Uint8Array,
   ): void {
     const { time } = this.#cluster;
@@ -108,12 +108,12 @@ export class Caller {
     this.calls.push(call);
     const replied = (reply: Uint8Array, epoch: number): void => {
       const response = decodeMessage(names.response, reply);
-      call.answer = { response, returnedMs: time.nowMs, epoch };
+      call.result = { response, returnedMs: time.nowMs, epoch };
       const revision = revisionOf(response);
       if (epoch === this.#epoch && revision > this.revision) this.revision = revision;
       if (method === 'DeleteRange' && response.deleted !== 0n) this.deletion = revision;
-      answered?.(response, epoch);
+      onResponse?.(response, epoch);
     };
-    this.ask(member, methodOf[method], bytes, { answered: replied, ...(refused && { refused }) }, principal);
+    this.send(member, KV_METHODS[method], bytes, { onResponse: replied, ...(onError && { onError }) }, principal);
   }
 }

@@ -1,12 +1,12 @@
-/** The simulated cluster tells a failure of a disk, which a member may have, from a bug. */
+/** The simulated cluster distinguishes a disk failure, which may stop a member, from a bug. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AssertionError } from '../../src/base/assert.js';
 import { SimulatedCluster } from '../../src/simulator/cluster.js';
 
-const bugs = [new AssertionError('I9'), Object.assign(new RangeError('offset'), { code: 'ERR_OUT_OF_RANGE' })];
+const BUGS = [new AssertionError('I9'), Object.assign(new RangeError('offset'), { code: 'ERR_OUT_OF_RANGE' })];
 
-for (const bug of bugs) {
+for (const bug of BUGS) {
   test(`a member that throws ${bug.code} fails the run instead of being restarted`, t => {
     const cluster = new SimulatedCluster({ seed: 1, members: 1 });
     cluster.found();

@@ -1,7 +1,8 @@
 /**
- * A life is over before everything in it has been compiled well, and the next one begins anew with much of it: so all is
- * compiled simply at once, and kept. Each life also leaves megabytes of buffers behind, for which V8 would collect the
- * whole heap several times a second. Import it first.
+ * V8 flags for many short runs. Import this module first.
+ *
+ * A run ends before V8 has optimized its code, so all functions are baseline-compiled at once and their bytecode is
+ * retained. Each run also leaves megabytes of buffers, which would cause several full garbage collections per second.
  */
 import { setFlagsFromString } from 'node:v8';
 

@@ -1,4 +1,4 @@
-/** What every disk promises (member/store/disk.ts): the real one and the simulated one pass the same tests. */
+/** The contract of a disk (member/store/disk.ts). The real and the simulated disk pass the same tests. */
 import assert from 'node:assert/strict';
 import * as path from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
@@ -38,7 +38,7 @@ function contentOf(environment: Pick<Environment, 'scan'>): string[] {
 
 for (const [name, make] of Object.entries(disks)) {
   describe(name, () => {
-    test('files: written in place, renamed, listed, removed', async t => {
+    test('files can be overwritten, renamed, listed and removed', async t => {
       const { disk, directory } = await make(t);
       const { files } = disk;
       const [file, other] = [path.join(directory, 'a'), path.join(directory, 'b')];
@@ -63,7 +63,7 @@ for (const [name, make] of Object.entries(disks)) {
       assert.deepEqual(files.list(directory), ['a']);
     });
 
-    test('an environment: order, ranges, one commit at a time', async t => {
+    test('an environment orders keys, scans ranges and allows one commit at a time', async t => {
       const place = await make(t);
       const environment = open(place);
       environment.commit(100, writer => {
@@ -96,7 +96,7 @@ for (const [name, make] of Object.entries(disks)) {
       assert.deepEqual(contentOf(open(place)), []);
     });
 
-    test('a commit that throws changes nothing and is the last; one that is too large never begins', async t => {
+    test('a commit that throws changes nothing and blocks later ones; an oversized commit never starts', async t => {
       const place = await make(t);
       const environment = open(place);
       environment.commit(10, writer => writer.put(bytes('a'), bytes('1')));
@@ -115,7 +115,7 @@ for (const [name, make] of Object.entries(disks)) {
   });
 }
 
-test('a script of random changes ends alike on both', async t => {
+test('random changes have the same result on the real and the simulated disk', async t => {
   const real = open({ disk: lmdbDiskUnsynced, directory: await temporaryDirectory(t) });
   const simulated = open({ disk: new SimulatedDisk(new Prng(1)), directory: '/data' });
   const prng = new Prng(7);
@@ -152,7 +152,7 @@ test('a script of random changes ends alike on both', async t => {
   await real.close();
 });
 
-test('a power cut keeps what was synced, and of the rest some sectors', () => {
+test('a power cut keeps synced data and only some sectors of unsynced data', () => {
   const fates = new Set<string>();
   for (let seed = 0; seed < 60; seed += 1) {
     const disk = new SimulatedDisk(new Prng(seed));
@@ -171,7 +171,7 @@ test('a power cut keeps what was synced, and of the rest some sectors', () => {
   assert.deepEqual([...fates].sort(), ['ss 1', 'ss 2', 'su 1', 'su 2', 'us 1', 'us 2', 'uu 1', 'uu 2']);
 });
 
-test('what a failed sync left is gone with the power, unless its page was written once more', () => {
+test('a power cut loses the data of a failed sync unless its page was rewritten', () => {
   for (const again of [false, true]) {
     const disk = new SimulatedDisk(new Prng(1));
     const handle = disk.files.open('/d/a', true);

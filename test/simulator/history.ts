@@ -1,4 +1,4 @@
-/** What clients and watchers of a simulated cluster have seen: all that the judges know. */
+/** What the clients and watchers of a simulated cluster observed. This is the input of the checkers. */
 
 import { compareBytes } from '../../src/base/bytes.js';
 import type { ModelChange } from '../support/kv-model.js';
@@ -12,74 +12,74 @@ export interface Call {
   readonly calledMs: number;
   /** The number of restores that had been acknowledged when the call began. */
   readonly epochMin: number;
-  /** Undefined: nobody knows whether it had an effect. */
-  answer?: { readonly response: Message; readonly returnedMs: number; readonly epoch: number };
+  /** Undefined if the outcome is unknown: the call may or may not have taken effect. */
+  result?: { readonly response: Message; readonly returnedMs: number; readonly epoch: number };
 }
 
-/** One message of a watch, and when it came. */
-export interface Heard {
-  /** On the clock of leases. */
+/** A watch response and its time of arrival. */
+export interface WatchMessage {
+  /** Time on the lease clock. */
   readonly atMs: number;
   readonly response: Message;
 }
 
-/** One watcher from its creation to its end; whoever goes on behind it is another one. */
-export interface Watched {
+/** One watcher from creation to cancellation. A watcher that resumes it has a separate record. */
+export interface WatchRecord {
   readonly member: string;
   readonly from: bigint;
   /** Latin1; `end` as in a request. */
   readonly key: string;
   readonly end: string;
   readonly previous: boolean;
-  readonly heard: Heard[];
+  readonly messages: WatchMessage[];
   /** The member's epoch when it created the watcher. A restore cancels all watchers. */
   epoch: number;
 }
 
-export interface Leased {
+export interface LeaseRecord {
   readonly id: bigint;
   readonly key: string;
   readonly ttlMs: number;
-  /** It must not end before, as far as its client knows: the last renewal that was answered. */
+  /** Earliest time at which the lease may expire, based on the last acknowledged renewal. */
   notBeforeMs: number;
   revoked: boolean;
 }
 
-/** Somebody has the lock and knows it. */
-export interface Held {
+/** A period during which a client knows that it holds the lock. */
+export interface LockHold {
   readonly by: string;
   readonly epoch: number;
   readonly fromMs: number;
   untilMs: number;
 }
 
-/** A snapshot that a client has received whole. */
+/** A snapshot that a client has received completely. */
 export interface Snapshot {
   readonly member: string;
   readonly epoch: number;
-  /** The member had answered with this revision before the snapshot was asked for. */
+  /** The member had responded with this revision before the snapshot was requested. */
   readonly revisionMin: bigint;
-  /** No compaction beyond this revision had been asked for. */
+  /** No compaction beyond this revision had been requested. */
   readonly compactedMax: bigint;
   readonly records: readonly ModelChange[];
 }
 
 export interface History {
   readonly calls: readonly Call[];
-  readonly watched: readonly Watched[];
-  readonly leases: readonly Leased[];
-  readonly held: readonly Held[];
+  readonly watched: readonly WatchRecord[];
+  readonly leases: readonly LeaseRecord[];
+  readonly held: readonly LockHold[];
   readonly snapshots: readonly Snapshot[];
 }
 
-/** A promise was broken. */
-export class Broken extends Error {
-  override readonly name = 'Broken';
-  readonly judge: string;
+/** A checker found a violated guarantee. */
+export class Violation extends Error {
+  override readonly name = 'Violation';
+  readonly checker: string;
 
-  constructor(judge: string, text: string) {
-    super(`${judge}: ${text}`);
-    this.judge = judge;
+  constructor(checker: string, text: string) {
+    super(`${checker}: ${text}`);
+    this.checker = checker;
   }
 }
 
@@ -100,16 +100,16 @@ export function isSame(left: unknown, right: unknown): boolean {
   return true;
 }
 
-/** For people: bytes as text, without what is undefined. */
-export function textOf(value: unknown): string {
+/** Formats a value for an error message: bytes as text, undefined fields omitted. */
+export function formatValue(value: unknown): string {
   if (value instanceof Uint8Array) return JSON.stringify(latin(value));
   if (typeof value === 'bigint') return `${value}`;
-  if (Array.isArray(value)) return `[${value.map(textOf).join()}]`;
+  if (Array.isArray(value)) return `[${value.map(formatValue).join()}]`;
   if (typeof value !== 'object' || value === null) return JSON.stringify(value) ?? 'null';
   let text = '';
   for (const name in value) {
     const part = (value as Record<string, unknown>)[name];
-    if (part !== undefined) text += `${text === '' ? '' : ','}"${name}":${textOf(part)}`;
+    if (part !== undefined) text += `${text === '' ? '' : ','}"${name}":${formatValue(part)}`;
   }
   return `{${text}}`;
 }
@@ -118,7 +118,7 @@ export function revisionOf(message: Message): bigint {
   return (message.header as Message).revision as bigint;
 }
 
-/** A KeyValue as the model has it. */
+/** Converts a KeyValue to the model's representation. */
 export function kvOf(kv: Message): NonNullable<ModelChange['kv']> {
   return {
     key: latin(kv.key),

@@ -6,10 +6,10 @@ import type { Prng } from '../../src/base/prng.js';
 import { Method } from '../../src/wire/methods.js';
 import { decode, encode, type Message, type MessageInput } from '../../src/wire/schema.js';
 import { encodeMessage } from '../support/messages.js';
-import { Broken } from './history.js';
-import type { Holders } from './holders.js';
+import type { FaultContext } from './fault-context.js';
+import { Violation } from './history.js';
+import type { LeaseClients } from './lease-clients.js';
 import type { Logins } from './logins.js';
-import type { Trouble } from './trouble.js';
 
 type LabRequest = MessageInput<'kvorumpb.LabRequest'>;
 type LabResponse = Message<'kvorumpb.LabResponse'>;
@@ -31,8 +31,8 @@ const RETRY_MS = 100;
 const JUMPS_MS = [300, 2_500, 6_000, 400_000] as const;
 
 export class Lab {
-  readonly #trouble: Trouble;
-  readonly #holders: Holders;
+  readonly #context: FaultContext;
+  readonly #leaseClients: LeaseClients;
   readonly #logins: Logins;
   readonly #checkpoints: Checkpoint[] = [];
   readonly #queue: Step[] = [];
@@ -40,9 +40,9 @@ export class Lab {
   /** Clients start no calls before this time, so that two checkpoints get the same revision. */
   clientsWaitUntilMs = 0;
 
-  constructor(trouble: Trouble, holders: Holders, logins: Logins) {
-    this.#trouble = trouble;
-    this.#holders = holders;
+  constructor(context: FaultContext, leaseClients: LeaseClients, logins: Logins) {
+    this.#context = context;
+    this.#leaseClients = leaseClients;
     this.#logins = logins;
   }
 
@@ -69,7 +69,7 @@ export class Lab {
     const clientsWait =
       (forMs: number): Step =>
       done => {
-        this.clientsWaitUntilMs = this.#trouble.cluster.time.nowMs + forMs;
+        this.clientsWaitUntilMs = this.#context.cluster.time.nowMs + forMs;
         done();
       };
     const first = prng.nextBelow(3) === 0 ? -1 : -2;
@@ -80,19 +80,19 @@ export class Lab {
 
   /** Advances the clock of leases and tokens in steps, as `cluster.advance()` does. */
   jump(prng: Prng): void {
-    const { cluster } = this.#trouble;
+    const { cluster } = this.#context;
     const durationMs = JUMPS_MS[prng.nextBelow(JUMPS_MS.length)]!;
     this.#enqueue(done => {
       const untilMs = cluster.clockOffset.ms + durationMs;
-      // Stands for the leases of clients with an open keep-alive stream.
-      const held = this.#holders.leases.filter(() => prng.nextBelow(3) === 0).map(({ id }) => id);
+      // Represents the leases of clients with an open keep-alive stream.
+      const held = this.#leaseClients.leases.filter(() => prng.nextBelow(3) === 0).map(({ id }) => id);
       const step = (): void => {
         if (cluster.clockOffset.ms >= untilMs) {
-          this.#trouble.count('clock jumps');
+          this.#context.count('clock jumps');
           done();
           return;
         }
-        const jumped = this.#holders.beginJump();
+        const jumped = this.#leaseClients.beginJump();
         this.#send({ pass: { until_ms: untilMs, held } }, response => {
           jumped(response.held, response.expired);
           cluster.time.after(Number(response.wait_ms), step);
@@ -114,15 +114,16 @@ export class Lab {
       done();
       return;
     }
-    const { caller } = this.#trouble;
+    const { caller } = this.#context;
     const seenRevision = caller.revision;
-    const leaseTimes = this.#holders.beginCheckpoint();
+    const leaseTimes = this.#leaseClients.beginCheckpoint();
     this.#propose({ keep: true }, ({ revision, refusal }) => {
-      if (refusal !== '') throw new Broken('checkpoints', `cannot take a checkpoint: ${refusal}`);
-      if (revision < seenRevision) throw new Broken('checkpoints', `a new checkpoint lacks revision ${seenRevision}`);
+      if (refusal !== '') throw new Violation('checkpoints', `cannot take a checkpoint: ${refusal}`);
+      if (revision < seenRevision)
+        throw new Violation('checkpoints', `a new checkpoint lacks revision ${seenRevision}`);
       const isTwin = this.#checkpoints.some(other => other.state === 'exists' && other.revision === revision);
-      this.#trouble.count('checkpoints taken');
-      if (isTwin) this.#trouble.count('checkpoints at the revision of another');
+      this.#context.count('checkpoints taken');
+      if (isTwin) this.#context.count('checkpoints at the revision of another');
       this.#checkpoints.push({ number: this.#number, revision, leaseTimes: leaseTimes(), state: 'exists' });
       done();
     });
@@ -140,26 +141,26 @@ export class Lab {
         done();
         return;
       }
-      const { timeline } = this.#trouble.caller;
-      const askedMs = timeline.nowMs;
+      const { timeline } = this.#context.caller;
+      const requestedMs = timeline.nowMs;
       timeline.beginRestore(checkpoint.revision);
       this.#propose({ restore: checkpoint.number }, ({ refusal, is_gone: isGone }) => {
         if (checkpoint.state === (isGone ? 'exists' : 'released')) {
-          throw new Broken('checkpoints', `checkpoint ${checkpoint.number} is ${isGone ? 'gone' : 'not released'}`);
+          throw new Violation('checkpoints', `checkpoint ${checkpoint.number} is ${isGone ? 'gone' : 'not released'}`);
         }
         checkpoint.state = isGone ? 'released' : 'exists';
         // A restore is also rejected if a member was removed since.
         timeline.endRestore(refusal === '');
-        if (refusal === '') this.#restored(checkpoint, askedMs);
+        if (refusal === '') this.#restored(checkpoint, requestedMs);
         done();
       });
     };
   }
 
-  #restored({ number, revision, leaseTimes }: Checkpoint, askedMs: number): void {
-    this.#trouble.count('checkpoints restored');
-    this.#trouble.caller.restored(revision);
-    this.#holders.restored(leaseTimes, askedMs);
+  #restored({ number, revision, leaseTimes }: Checkpoint, requestedMs: number): void {
+    this.#context.count('checkpoints restored');
+    this.#context.caller.restored(revision);
+    this.#leaseClients.restored(leaseTimes, requestedMs);
     for (const other of this.#checkpoints) {
       if (other.revision > revision) other.state = 'released';
       else if (other.number > number && other.state === 'exists') other.state = 'unknown';
@@ -176,7 +177,7 @@ export class Lab {
 
   #releaseOne(checkpoint: Checkpoint, done: () => void): void {
     this.#propose({ release: checkpoint.number }, () => {
-      this.#trouble.count('checkpoints released');
+      this.#context.count('checkpoints released');
       checkpoint.state = 'released';
       done();
     });
@@ -184,7 +185,7 @@ export class Lab {
 
   #compact(prng: Prng): Step {
     return done => {
-      const { cluster, caller } = this.#trouble;
+      const { cluster, caller } = this.#context;
       const { leader } = cluster;
       const revision = caller.revision - BigInt(prng.nextBelow(3));
       if (leader === undefined || revision < 1n) {
@@ -193,15 +194,15 @@ export class Lab {
       }
       if (revision > caller.compaction) caller.compaction = revision;
       const request = encodeMessage('CompactionRequest', { revision, physical: prng.nextBelow(2) === 0 });
-      caller.ask(leader, Method.KvCompact, request, { answered: done, refused: done, withinMs: TIMEOUT_MS });
+      caller.send(leader, Method.KvCompact, request, { onResponse: done, onError: done, timeoutMs: TIMEOUT_MS });
     };
   }
 
   /** Writes, and waits either briefly or until the members have committed their state. */
   #write(prng: Prng): Step {
     return done => {
-      const { leader, time } = this.#trouble.cluster;
-      if (leader !== undefined) this.#trouble.write(leader, 1 + prng.nextBelow(6));
+      const { leader, time } = this.#context.cluster;
+      if (leader !== undefined) this.#context.write(leader, 1 + prng.nextBelow(6));
       time.after(prng.nextBelow(2) === 0 ? 10 : 210, done);
     };
   }
@@ -209,7 +210,7 @@ export class Lab {
   /** Kills a member and starts it again, before or after its next commit of the state. */
   #restart(prng: Prng): Step {
     return done => {
-      const { cluster } = this.#trouble;
+      const { cluster } = this.#context;
       cluster.time.after(prng.nextBelow(3) === 0 ? 0 : 210, () => {
         const member = cluster.up[prng.nextBelow(cluster.up.length || 1)];
         if (member !== undefined && !member.isRetired) {
@@ -235,24 +236,24 @@ export class Lab {
   }
 
   /** Sends a request that goes through the log. Its number makes retries idempotent. */
-  #propose(action: LabRequest, answered: (response: LabResponse) => void): void {
+  #propose(action: LabRequest, onResponse: (response: LabResponse) => void): void {
     this.#number += 1;
-    this.#trouble.cluster.tell(`lab request ${this.#number}: ${JSON.stringify(action)}`);
-    this.#send({ session: SESSION, number: this.#number, ...action }, answered);
+    this.#context.cluster.tell(`lab request ${this.#number}: ${JSON.stringify(action)}`);
+    this.#send({ session: SESSION, number: this.#number, ...action }, onResponse);
   }
 
-  #send(request: LabRequest, answered: (response: LabResponse) => void): void {
-    const { cluster, caller } = this.#trouble;
-    const retry = (): void => void cluster.time.after(RETRY_MS, () => this.#send(request, answered));
+  #send(request: LabRequest, onResponse: (response: LabResponse) => void): void {
+    const { cluster, caller } = this.#context;
+    const retry = (): void => void cluster.time.after(RETRY_MS, () => this.#send(request, onResponse));
     const { leader } = cluster;
     if (leader === undefined) {
       retry();
       return;
     }
-    caller.ask(leader, Method.Lab, encode('kvorumpb.LabRequest', request), {
-      answered: reply => answered(decode('kvorumpb.LabResponse', reply)),
-      refused: retry,
-      withinMs: TIMEOUT_MS,
+    caller.send(leader, Method.Lab, encode('kvorumpb.LabRequest', request), {
+      onResponse: reply => onResponse(decode('kvorumpb.LabResponse', reply)),
+      onError: retry,
+      timeoutMs: TIMEOUT_MS,
     });
   }
 }

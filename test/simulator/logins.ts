@@ -1,9 +1,9 @@
 /**
- * A guest who logs in and writes, and an administrator who takes the right to it away and gives it back:
+ * A guest logs in and writes, while an administrator repeatedly revokes and grants its permission:
  *
- *     granted ── revoked ·········· the guest is refused everywhere ·········· granted ── ...
+ *     granted ── revoked ·········· every member denies the guest ·········· granted ── ...
  *
- * Between a question and its answer both is right.
+ * While a change is in flight, both outcomes are valid.
  */
 import type { Prng } from '../../src/base/prng.js';
 import type { SimulatedCluster } from '../../src/simulator/cluster.js';
@@ -13,10 +13,10 @@ import { EtcdErrorCode } from '../../src/wire/errors.js';
 import { Method } from '../../src/wire/methods.js';
 import { encodeMessage, type Message } from '../support/messages.js';
 import type { Caller } from './caller.js';
-import { Broken } from './history.js';
+import { Violation } from './history.js';
 
-const key = Buffer.from('guest');
-const permission = { permType: 2, key };
+const KEY = Buffer.from('guest');
+const PERMISSION = { permType: 2, key: KEY };
 
 export class Logins {
   readonly #cluster: SimulatedCluster;
@@ -24,8 +24,8 @@ export class Logins {
   readonly #prng: Prng;
   #principal: Uint8Array | undefined;
   #logins = 0;
-  /** What holds for sure, and since when; undefined: it is being changed. */
-  #right: { readonly isGranted: boolean; readonly isUnchanged: () => boolean } | undefined;
+  /** The known state of the permission; undefined while a change is in flight. */
+  #permission: { readonly isGranted: boolean; readonly isUnchanged: () => boolean } | undefined;
   #isOver = false;
   /** Whether users and roles are still being created. */
   isSettingUp = false;
@@ -36,7 +36,7 @@ export class Logins {
     this.#prng = prng;
   }
 
-  /** Users, roles, and auth is on. */
+  /** Creates the users and roles, and enables authentication. */
   begin(): void {
     const steps: [Method, string, Message][] = [
       [Method.UserAdd, 'AuthUserAddRequest', { name: 'root', hashedPassword: 'x' }],
@@ -55,7 +55,7 @@ export class Logins {
         this.#change(true);
         this.#write();
       } else {
-        this.#insist(step[0], encodeMessage(step[1], step[2]), next);
+        this.#sendUntilDone(step[0], encodeMessage(step[1], step[2]), next);
       }
     };
     next();
@@ -65,39 +65,39 @@ export class Logins {
     this.#isOver = true;
   }
 
-  /** Again until there is an answer or a refusal, which says that it was done before. */
-  #insist(method: Method, request: Uint8Array, done: () => void): void {
+  /** Retries until the request succeeds, or fails with an error that shows that an earlier attempt did. */
+  #sendUntilDone(method: Method, request: Uint8Array, done: () => void): void {
     const { up, time } = this.#cluster;
     const member = up[this.#prng.nextBelow(Math.max(1, up.length))];
-    const again = (): void => void time.after(200, () => this.#insist(method, request, done));
+    const retry = (): void => void time.after(200, () => this.#sendUntilDone(method, request, done));
     if (member === undefined) {
-      again();
+      retry();
       return;
     }
     const isOutcomeKnown = (code: number): boolean =>
       code === EtcdErrorCode.UserAlreadyExist ||
       code === EtcdErrorCode.RoleAlreadyExist ||
       code === EtcdErrorCode.PermissionNotGranted;
-    const refused = (code: number): void => (isOutcomeKnown(code) ? done() : again());
-    this.#caller.ask(member, method, request, { answered: done, refused });
+    const onError = (code: number): void => (isOutcomeKnown(code) ? done() : retry());
+    this.#caller.send(member, method, request, { onResponse: done, onError });
   }
 
   #change(isGranted: boolean): void {
     if (this.#isOver) return;
     const { time } = this.#cluster;
-    this.#right = undefined;
+    this.#permission = undefined;
     // A restore also changes the permission.
     const isUnchanged = this.#caller.timeline.mark();
     const changed = (): void => {
-      this.#right = { isGranted, isUnchanged };
+      this.#permission = { isGranted, isUnchanged };
       time.after(this.#prng.nextBelow(2_000), () => this.#change(!isGranted));
     };
     if (isGranted) {
-      const request = encodeMessage('AuthRoleGrantPermissionRequest', { name: 'guests', perm: permission });
-      this.#insist(Method.RoleGrantPermission, request, changed);
+      const request = encodeMessage('AuthRoleGrantPermissionRequest', { name: 'guests', perm: PERMISSION });
+      this.#sendUntilDone(Method.RoleGrantPermission, request, changed);
     } else {
-      const request = encodeMessage('AuthRoleRevokePermissionRequest', { role: 'guests', key });
-      this.#insist(Method.RoleRevokePermission, request, changed);
+      const request = encodeMessage('AuthRoleRevokePermissionRequest', { role: 'guests', key: KEY });
+      this.#sendUntilDone(Method.RoleRevokePermission, request, changed);
     }
   }
 
@@ -105,37 +105,41 @@ export class Logins {
     if (this.#isOver) return;
     const { up, time } = this.#cluster;
     const member = up[this.#prng.nextBelow(Math.max(1, up.length))];
-    const again = (): void => void time.after(this.#prng.nextBelow(200), () => this.#write());
+    const retry = (): void => void time.after(this.#prng.nextBelow(200), () => this.#write());
     if (member === undefined) {
-      again();
+      retry();
       return;
     }
     if (this.#principal === undefined) {
-      this.#logIn(again);
+      this.#logIn(retry);
       return;
     }
-    const right = this.#right;
-    /** Nothing was changed between the question and its answer. */
-    const judge = (isRight: boolean): void => {
-      if (right?.isUnchanged() === true && right === this.#right && right.isGranted !== isRight) {
-        const what = isRight ? 'may write without a right' : 'is refused with a right';
-        throw new Broken('logins', `the guest ${what}, at ${member.identity.name}`);
+    const permission = this.#permission;
+    /** Checks the outcome, unless the permission changed while the request was in flight. */
+    const check = (wasAllowed: boolean): void => {
+      if (
+        permission?.isUnchanged() === true &&
+        permission === this.#permission &&
+        permission.isGranted !== wasAllowed
+      ) {
+        const what = wasAllowed ? 'can write without permission' : 'is denied despite its permission';
+        throw new Violation('logins', `the guest ${what}, at ${member.identity.name}`);
       }
     };
-    const answered = (): void => {
-      judge(true);
-      again();
+    const onResponse = (): void => {
+      check(true);
+      retry();
     };
-    const refused = (code: number): void => {
-      if (code === EtcdErrorCode.PermissionDenied) judge(false);
+    const onError = (code: number): void => {
+      if (code === EtcdErrorCode.PermissionDenied) check(false);
       if (code === EtcdErrorCode.InvalidAuthToken) this.#principal = undefined;
-      again();
+      retry();
     };
-    const request = { key, value: Buffer.from(`${time.nowMs}`) };
-    this.#caller.call(member, 'Put', request, { answered, refused }, this.#principal);
+    const request = { key: KEY, value: Buffer.from(`${time.nowMs}`) };
+    this.#caller.call(member, 'Put', request, { onResponse, onError }, this.#principal);
   }
 
-  /** What the host does when a password was right. */
+  /** Logs in as the host does after it has verified a password. */
   #logIn(done: () => void): void {
     const { up } = this.#cluster;
     const member = up[this.#prng.nextBelow(up.length)]!;
@@ -143,12 +147,12 @@ export class Logins {
       const { revision } = decodePasswordInfo(reply);
       this.#logins += 1;
       const login = encodeAuthenticate(revision, 'guest', `${this.#logins}`.padStart(16, 'x'));
-      const answered = (authenticated: Uint8Array): void => {
+      const onResponse = (authenticated: Uint8Array): void => {
         this.#principal = encodeTokenPrincipal(decodeAuthenticated(authenticated).response.token);
         done();
       };
-      this.#caller.ask(member, Method.Authenticate, login, { answered, refused: done });
+      this.#caller.send(member, Method.Authenticate, login, { onResponse, onError: done });
     };
-    this.#caller.ask(member, Method.AuthPassword, Buffer.from('guest'), { answered: compared, refused: done });
+    this.#caller.send(member, Method.AuthPassword, Buffer.from('guest'), { onResponse: compared, onError: done });
   }
 }

@@ -1,22 +1,22 @@
 /**
- * `npm run simulate`: lives of clusters by seed.
+ * `npm run simulate`: deterministic simulation runs of a cluster.
  *
- *   --seed N --count N   which of them
- *   --calls N            how long each is
- *   --trace              tells what happens
- *   --shrink             finds the shortest life that fails alike
- *   --plan JSON          one life, as --shrink has found it
- *   --plant NAME         with a known mistake, until somebody finds it; all: with each
- *   --figures            how fast it is, which faults it reaches, and that a seed is one life
+ *   --seed N --count N   first seed and number of runs
+ *   --calls N            client calls per run
+ *   --trace              prints every event
+ *   --shrink             finds the smallest plan that fails in the same way
+ *   --plan JSON          runs one plan, as printed by --shrink
+ *   --mutant NAME        injects a bug and runs until a checker finds it; `all` tries every mutant (alias: --plant)
+ *   --stats              measures speed and fault coverage, and checks determinism (alias: --figures)
  *
- * A failure prints the line that runs it again.
+ * A failure prints the command that reproduces it.
  */
 import './compile-early.js';
 import { spawnSync } from 'node:child_process';
 import { register } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { plants } from './plants.js';
+import { MUTANTS } from './mutants.js';
 
 const { values } = parseArgs({
   options: {
@@ -24,50 +24,57 @@ const { values } = parseArgs({
     count: { type: 'string', default: '1' },
     calls: { type: 'string' },
     plan: { type: 'string' },
+    mutant: { type: 'string' },
     plant: { type: 'string' },
+    stats: { type: 'boolean', default: false },
     figures: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     shrink: { type: 'boolean', default: false },
   },
 });
 
-const first = plants[values.plant ?? '']?.life ?? { seed: 1, calls: 200 };
+const mutantName = values.mutant ?? values.plant;
+const first = MUTANTS[mutantName ?? '']?.reproducer ?? { seed: 1, calls: 200 };
 const seed = Number(values.seed ?? first.seed);
 
-if (values.plant === 'all') {
-  huntAll();
-} else if (values.figures) {
-  const { tellFigures } = await import('./figures.js');
-  process.exitCode = tellFigures(seed, values.count === '1' ? 300 : Number(values.count));
+if (mutantName === 'all') {
+  testAllMutants();
+} else if (values.stats || values.figures) {
+  const { printStats } = await import('./stats.js');
+  process.exitCode = printStats(seed, values.count === '1' ? 300 : Number(values.count));
 } else {
-  if (values.plant !== undefined) {
-    const plant = plants[values.plant];
-    if (plant === undefined) throw new Error(`there is no plant ${values.plant}:\n${Object.keys(plants).join('\n')}`);
-    register('./plant-loader.js', import.meta.url, { data: plant });
+  if (mutantName !== undefined) {
+    const mutant = MUTANTS[mutantName];
+    if (mutant === undefined)
+      throw new Error(`unknown mutant ${mutantName}; the mutants are:\n${Object.keys(MUTANTS).join('\n')}`);
+    register('./mutant-loader.js', import.meta.url, { data: mutant });
   }
   const { run } = await import('./run.js');
   process.exitCode = run({
     ...values,
+    mutant: mutantName,
     seed,
     count: Number(values.count),
     calls: Number(values.calls ?? first.calls),
-    instead: values.plant === undefined ? undefined : plants[values.plant]?.plan,
-    expected: values.plant === undefined ? undefined : plants[values.plant]?.by,
+    overrides: mutantName === undefined ? undefined : MUTANTS[mutantName]?.plan,
+    expected: mutantName === undefined ? undefined : MUTANTS[mutantName]?.by,
   });
 }
 
-/** A process for each: a plant is there from the beginning or not at all. */
-function huntAll(): void {
+/** Tests every mutant in a separate process, because a mutant is applied when the modules are loaded. */
+function testAllMutants(): void {
   const seconds: number[] = [];
-  for (const [name, { by }] of Object.entries(plants)) {
+  for (const [name, { by }] of Object.entries(MUTANTS)) {
     const from = values.seed === undefined ? [] : ['--seed', values.seed];
-    const given = ['--plant', name, ...from, '--count', values.count === '1' ? '1000' : values.count];
-    const { stdout } = spawnSync(process.execPath, [fileURLToPath(import.meta.url), ...given], { encoding: 'utf8' });
-    const [, judge = 'nobody', seed = '-', cpuSeconds = 'Infinity'] =
+    const args = ['--mutant', name, ...from, '--count', values.count === '1' ? '1000' : values.count];
+    const { stdout } = spawnSync(process.execPath, [fileURLToPath(import.meta.url), ...args], { encoding: 'utf8' });
+    const [, checker = 'none', seed = '-', cpuSeconds = 'Infinity'] =
       /found by (.+) with seed (\d+) after ([\d.]+) CPU s/.exec(stdout) ?? [];
-    const isExpected = (by as readonly string[]).includes(judge);
+    const isExpected = (by as readonly string[]).includes(checker);
     seconds.push(Number(cpuSeconds));
-    process.stdout.write(`${isExpected ? 'ok' : '??'}  ${cpuSeconds.padStart(8)} s  seed ${seed}  ${judge}  ${name}\n`);
+    process.stdout.write(
+      `${isExpected ? 'ok' : '??'}  ${cpuSeconds.padStart(8)} s  seed ${seed}  ${checker}  ${name}\n`,
+    );
     if (!isExpected) process.exitCode = 1;
   }
   const median = seconds.sort((a, b) => a - b)[Math.floor(seconds.length / 2)];

@@ -1,14 +1,37 @@
-/** Everything that a seed decides about a run, as data: so that a run can be made shorter and still be the same one. */
+/** Everything that a seed decides about a run, as data, so that a failing run can be shrunk. */
 import { Prng } from '../../src/base/prng.js';
 import type { SimulatedLimits } from '../../src/simulator/cluster.js';
 import type { MemberSettings } from '../../src/transport/control.js';
 
 const COMMON_FAULTS = [
-  ...(['power', 'power in a call', 'kill', 'pause', 'isolated', 'deaf', 'mute', 'halves', 'lossy'] as const),
-  ...(['slow disk', 'failing disk', 'full disk', 'lying disk', 'rot', 'clock', 'blackout', 'storm'] as const),
-  ...(['duel', 'relay', 'fork', 'usurper', 'echoes', 'hand-over'] as const),
-  ...(['defragmentation', 'compaction', 'replacement', 'power in a replacement'] as const),
-];
+  'power',
+  'power in a call',
+  'kill',
+  'pause',
+  'isolated',
+  'inbound cut',
+  'outbound cut',
+  'halves',
+  'lossy',
+  'slow disk',
+  'failing disk',
+  'full disk',
+  'ignored fsync',
+  'bit flip',
+  'clock',
+  'blackout',
+  'storm',
+  'competing candidates',
+  'leader churn',
+  'divergent logs',
+  'stale candidate',
+  'delayed heartbeats',
+  'leader transfer',
+  'defragmentation',
+  'compaction',
+  'replacement',
+  'power in a replacement',
+] as const;
 /** Faults that are drawn in addition to the common ones, so that they do not make those rarer. */
 const LAB_FAULTS = ['checkpoints', 'twin checkpoints', 'clock jump'] as const;
 const DAMAGE_FAULTS = [
@@ -18,14 +41,14 @@ const DAMAGE_FAULTS = [
   'damaged vote',
   'torn blackout',
 ] as const;
-export const faultKinds = [...COMMON_FAULTS, ...LAB_FAULTS, ...DAMAGE_FAULTS];
-export type FaultKind = (typeof faultKinds)[number];
+export const FAULT_KINDS = [...COMMON_FAULTS, ...LAB_FAULTS, ...DAMAGE_FAULTS];
+export type FaultKind = (typeof FAULT_KINDS)[number];
 
 export interface Fault {
   readonly kind: FaultKind;
-  /** It comes when so many calls have ended. */
+  /** The fault begins when this many calls have completed. */
   readonly after: number;
-  /** Its own chance. */
+  /** Seed of the fault's own random choices. */
   readonly seed: number;
 }
 
@@ -35,17 +58,17 @@ export interface Plan {
   readonly calls: number;
   readonly clients: number;
   readonly keys: number;
-  /** How long a client rests between two calls, at most. */
-  readonly restMs: number;
-  /** Whether users and their rights are looked after. */
+  /** Scales the random delay between two calls of a client, which is at most half of this. */
+  readonly thinkTimeMs: number;
+  /** Whether the run enables authentication and checks permissions. */
   readonly logins: boolean;
   readonly faults: readonly Fault[];
   readonly settings: Partial<MemberSettings>;
   readonly limits: SimulatedLimits;
 }
 
-/** A short life: two hundred calls, a handful of faults. */
-export function planOf(seed: number, calls = 200): Plan {
+/** Generates the plan for a seed: by default, 200 calls and a few faults. */
+export function generatePlan(seed: number, calls = 200): Plan {
   const prng = new Prng(seed + 4_000_003);
   const oneOf = <T>(...choices: readonly T[]): T => choices[prng.nextBelow(choices.length)]!;
   const isSmall = prng.nextBelow(4) > 0;
@@ -57,8 +80,13 @@ export function planOf(seed: number, calls = 200): Plan {
     }));
   const faults = draw(2 + prng.nextBelow(Math.ceil(calls / 25)), COMMON_FAULTS);
   const plan: Plan = {
-    ...{ seed, members: oneOf(3, 3, 3, 5), calls, clients: 1 + prng.nextBelow(6), keys: oneOf(1, 4, 10) },
-    ...{ restMs: oneOf(1, 20, 200), logins: prng.nextBelow(5) === 0 },
+    seed,
+    members: oneOf(3, 3, 3, 5),
+    calls,
+    clients: 1 + prng.nextBelow(6),
+    keys: oneOf(1, 4, 10),
+    thinkTimeMs: oneOf(1, 20, 200),
+    logins: prng.nextBelow(5) === 0,
     faults,
     settings: isSmall
       ? {

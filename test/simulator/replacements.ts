@@ -1,39 +1,39 @@
 /**
- * Members that are taken out, and others that come with an empty disk in their place: at will, or because a disk has lost
- * what it had said was safe. Such a member may not come back: it might break promises that it does not remember.
+ * Replaces members by new ones with empty disks, either at random or because a disk lost synced data. A member with
+ * such a disk must not rejoin: it could contradict votes and acknowledgments that it has forgotten.
  */
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import { EtcdErrorCode } from '../../src/wire/errors.js';
 import { Method } from '../../src/wire/methods.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
-import type { Trouble } from './trouble.js';
+import type { FaultContext } from './fault-context.js';
 
-/** A change that was lost on its way is never answered. */
-const withinMs = 3_000;
+/** A configuration change that is lost in transit never gets a response. */
+const TIMEOUT_MS = 3_000;
 
 export class Replacements {
-  readonly #trouble: Trouble;
-  /** Those whose disk broke its word, and all that are being replaced. */
+  readonly #context: FaultContext;
+  /** Members whose disk lost synced data, and members that are being replaced. */
   readonly #leaving = new Set<SimulatedMember>();
   readonly #begun = new Set<SimulatedMember>();
   #joining = 0;
 
-  constructor(trouble: Trouble) {
-    this.#trouble = trouble;
+  constructor(context: FaultContext) {
+    this.#context = context;
   }
 
-  /** Nobody is being replaced or has to be. */
+  /** Whether no replacement is pending or in progress. */
   get areDone(): boolean {
     return this.#joining === 0 && [...this.#leaving].every(({ isRemoved }) => isRemoved);
   }
 
   /** Whether any one member may lose its data: all members are up, and none may lack what it has acknowledged. */
   get mayLoseMember(): boolean {
-    return this.areDone && this.#trouble.cluster.present.every(({ running }) => running?.uncertain === false);
+    return this.areDone && this.#context.cluster.present.every(({ running }) => running?.uncertain === false);
   }
 
-  /** Its disk is not to be trusted any more: it must be replaced, sooner or later. */
-  distrust(member: SimulatedMember): void {
+  /** Marks a member whose disk is unreliable. It must eventually be replaced. */
+  markUnreliable(member: SimulatedMember): void {
     this.#leaving.add(member);
     this.#allowTornWrites(false);
   }
@@ -45,11 +45,11 @@ export class Replacements {
     this.#remove(old);
   }
 
-  /** All that must leave and have not begun to. */
+  /** Starts all pending replacements. */
   finish(): void {
     for (const member of this.#leaving) {
       if (this.#begun.has(member)) continue;
-      this.#trouble.cluster.kill(member);
+      this.#context.cluster.kill(member);
       this.replace(member);
     }
   }
@@ -59,15 +59,15 @@ export class Replacements {
    * voter cannot be started: together, these two faults need an operator.
    */
   #allowTornWrites(isAllowed: boolean): void {
-    for (const { disk } of this.#trouble.cluster.members) disk.mayTear = isAllowed;
+    for (const { disk } of this.#context.cluster.members) disk.mayTear = isAllowed;
   }
 
   #remove(old: SimulatedMember): void {
-    const { cluster, caller } = this.#trouble;
-    const asked = cluster.leader ?? cluster.up[0];
-    const again = (): void => void cluster.time.after(500, () => this.#remove(old));
-    if (asked === undefined) {
-      again();
+    const { cluster, caller } = this.#context;
+    const target = cluster.leader ?? cluster.up[0];
+    const retry = (): void => void cluster.time.after(500, () => this.#remove(old));
+    if (target === undefined) {
+      retry();
       return;
     }
     const removed = (): void => {
@@ -76,23 +76,23 @@ export class Replacements {
       cluster.leave(old);
       this.#add(`m${cluster.members.length + 1}`);
     };
-    const refused = (code: number): void => {
-      cluster.tell(`${old.identity.name} is not removed: ${code}`);
+    const onError = (code: number): void => {
+      cluster.tell(`${old.identity.name} could not be removed: error ${code}`);
       if (code === EtcdErrorCode.MemberNotFound) removed();
-      else again();
+      else retry();
     };
     const request = encodeMessage('MemberRemoveRequest', { ID: old.identity.id });
-    caller.ask(asked, Method.MemberRemove, request, { answered: removed, refused, withinMs });
+    caller.send(target, Method.MemberRemove, request, { onResponse: removed, onError, timeoutMs: TIMEOUT_MS });
   }
 
-  /** An unknown outcome: the list says whether it is there. */
+  /** Adds a member. If the outcome is unknown, the member list shows whether it was added. */
   #add(name: string): void {
-    const { cluster, caller } = this.#trouble;
+    const { cluster, caller } = this.#context;
     const peerUrls = [`http://${name}:2380`];
     const { leader } = cluster;
-    const again = (): void => void cluster.time.after(500, () => this.#add(name));
+    const retry = (): void => void cluster.time.after(500, () => this.#add(name));
     if (leader === undefined) {
-      again();
+      retry();
       return;
     }
     const join = (id: bigint): void => {
@@ -100,22 +100,22 @@ export class Replacements {
       cluster.start(cluster.join({ id, name, peerUrls, clientUrls: [] }));
       this.#allowTornWrites(this.areDone);
     };
-    const answered = (reply: Uint8Array): void =>
+    const onResponse = (reply: Uint8Array): void =>
       join((decodeMessage('MemberAddResponse', reply).member as Message).ID as bigint);
     const listed = (reply: Uint8Array): void => {
       const members = decodeMessage('MemberListResponse', reply).members as Message[];
       const found = members.find(({ peerURLs }) => (peerURLs as string[])[0] === peerUrls[0]);
-      if (found === undefined) again();
+      if (found === undefined) retry();
       else join(found.ID as bigint);
     };
-    const refused = (): void => {
+    const onError = (): void => {
       const list = encodeMessage('MemberListRequest', { linearizable: true });
-      caller.ask(leader, Method.MemberList, list, { answered: listed, refused: again, withinMs });
+      caller.send(leader, Method.MemberList, list, { onResponse: listed, onError: retry, timeoutMs: TIMEOUT_MS });
     };
-    caller.ask(leader, Method.MemberAdd, encodeMessage('MemberAddRequest', { peerURLs: peerUrls }), {
-      answered,
-      refused,
-      withinMs,
+    caller.send(leader, Method.MemberAdd, encodeMessage('MemberAddRequest', { peerURLs: peerUrls }), {
+      onResponse,
+      onError,
+      timeoutMs: TIMEOUT_MS,
     });
   }
 }

@@ -1,35 +1,36 @@
 /**
- * Random calls of the KV service.
+ * Generates random KV requests.
  *
- * The search (judges/search.ts) knows single keys only: whole ranges are deleted, and transactions write, elsewhere.
+ * The linearizability search (checkers/search.ts) only handles single keys, so range deletions and transactions write
+ * to other keys.
  */
 import type { Prng } from '../../src/base/prng.js';
 import type { Message } from '../support/messages.js';
 import { type Call, latin } from './history.js';
 
-/** In the order of etcd's numbers. */
-const targets = ['version', 'create_revision', 'mod_revision', 'value', 'lease'] as const;
-const largeBytes = 3_000;
+/** Comparison targets, in the order of etcd's enum. */
+const TARGETS = ['version', 'create_revision', 'mod_revision', 'value', 'lease'] as const;
+const LARGE_VALUE_BYTES = 3_000;
 
 export class Requests {
   readonly #prng: Prng;
   readonly #keys: number;
-  /** What was last written to a key, as far as anybody knows. */
+  /** The last value that a generated transaction tried to write to each key. */
   readonly #values = new Map<string, string>();
-  #made = 0;
+  #valueCount = 0;
 
   constructor(prng: Prng, keys: number) {
     this.#prng = prng;
     this.#keys = keys;
   }
 
-  /** `revision`: the one of now, about. */
+  /** Returns a random request. `revision` is approximately the current revision. */
   next(revision: bigint): { method: Call['method']; request: Message } {
-    const dice = this.#prng.nextBelow(100);
-    if (dice < 45) return this.put();
-    if (dice < 65) return this.get();
-    if (dice < 70) return { method: 'Range', request: this.#range(revision) };
-    if (dice < 82) return { method: 'DeleteRange', request: { key: this.#key(), prev_kv: true } };
+    const roll = this.#prng.nextBelow(100);
+    if (roll < 45) return this.put();
+    if (roll < 65) return this.get();
+    if (roll < 70) return { method: 'Range', request: this.#range(revision) };
+    if (roll < 82) return { method: 'DeleteRange', request: { key: this.#key(), prev_kv: true } };
     return { method: 'Txn', request: this.#txn(revision) };
   }
 
@@ -41,24 +42,29 @@ export class Requests {
     return { method: 'Range', request: { key: this.#key(), serializable: this.#prng.nextBelow(8) === 0 } };
   }
 
-  /** Every value is written once. */
+  /** Returns a unique value. */
   #value(): Buffer {
-    this.#made += 1;
-    return Buffer.from(`${this.#made}`.padEnd(this.#prng.nextBelow(20) === 0 ? largeBytes : 1, '.'));
+    this.#valueCount += 1;
+    return Buffer.from(`${this.#valueCount}`.padEnd(this.#prng.nextBelow(20) === 0 ? LARGE_VALUE_BYTES : 1, '.'));
   }
 
-  #key(before = ''): Buffer {
-    return Buffer.from(`${before}key-${this.#prng.nextBelow(this.#keys)}`);
+  #key(prefix = ''): Buffer {
+    return Buffer.from(`${prefix}key-${this.#prng.nextBelow(this.#keys)}`);
   }
 
-  /** Many keys, now or at a revision around that of now. */
+  /** Returns a range request for the current or a recent revision. */
   #range(revision: bigint): Message {
     const prng = this.#prng;
     const at = revision - BigInt(prng.nextBelow(12));
     return {
-      ...{ key: Buffer.from('key-'), range_end: Buffer.from('txn-z'), limit: BigInt(prng.nextBelow(4)) },
-      ...{ revision: prng.nextBelow(2) === 0 || at < 1n ? 0n : at, count_only: prng.nextBelow(5) === 0 },
-      ...{ sort_order: prng.nextBelow(3), sort_target: prng.nextBelow(5), keys_only: prng.nextBelow(5) === 0 },
+      key: Buffer.from('key-'),
+      range_end: Buffer.from('txn-z'),
+      limit: BigInt(prng.nextBelow(4)),
+      revision: prng.nextBelow(2) === 0 || at < 1n ? 0n : at,
+      count_only: prng.nextBelow(5) === 0,
+      sort_order: prng.nextBelow(3),
+      sort_target: prng.nextBelow(5),
+      keys_only: prng.nextBelow(5) === 0,
     };
   }
 
@@ -74,16 +80,16 @@ export class Requests {
     return { compare, success, failure: [{ request_range: { key: own } }, { request_delete_range: deletion }] };
   }
 
-  /** With something near the truth, so that each outcome is common. */
+  /** Returns a comparison with a value close to the actual one, so that both outcomes are common. */
   #compare(own: Buffer, revision: bigint): Message {
     const prng = this.#prng;
     const key = prng.nextBelow(3) === 0 ? this.#key() : own;
-    const target = prng.nextBelow(targets.length);
+    const target = prng.nextBelow(TARGETS.length);
     const result = prng.nextBelow(4);
-    const name = targets[target]!;
+    const name = TARGETS[target]!;
     if (name === 'value') {
       const known = this.#values.get(latin(key)) ?? '';
-      const value = prng.nextBelow(2) === 0 ? known : `${prng.nextBelow(this.#made + 9)}`;
+      const value = prng.nextBelow(2) === 0 ? known : `${prng.nextBelow(this.#valueCount + 9)}`;
       return { key, target, result, value: Buffer.from(value, 'latin1') };
     }
     const near = name === 'version' || name === 'lease' ? prng.nextBelow(4) : Number(revision) - prng.nextBelow(20);

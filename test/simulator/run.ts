@@ -1,58 +1,59 @@
-/** Runs the lives that main.ts was asked for. */
-import { type Plan, planOf } from './plan.js';
+/** Executes the runs that the flags of main.ts select. */
+import { generatePlan, type Plan } from './plan.js';
 import { shrink } from './shrink.js';
-import { live, type Tell } from './story.js';
-import { foundBy } from './verdict.js';
+import { identifyChecker } from './verdict.js';
+import { runWorkload, type TraceLog } from './workload.js';
 
-export interface Wanted {
+export interface RunOptions {
   readonly seed: number;
   readonly count: number;
   readonly calls: number;
   readonly plan?: string | undefined;
-  readonly plant?: string | undefined;
-  /** What the plant has instead of what a seed says. */
-  readonly instead?: Partial<Plan> | undefined;
+  readonly mutant?: string | undefined;
+  /** The mutant's overrides of the generated plan. */
+  readonly overrides?: Partial<Plan> | undefined;
   /** With a mutant: the search continues until one of these checkers finds it. */
   readonly expected?: readonly string[] | undefined;
   readonly trace: boolean;
   readonly shrink: boolean;
 }
 
-/** Failures that are told at length. */
-const toldMax = 10;
+/** Number of failures that are printed in full. */
+const MAX_DETAILED_FAILURES = 10;
 
 /** Returns the exit code. */
-export function run(wanted: Wanted): number {
-  const { seed: first, count, calls, plant, plan } = wanted;
-  const tell: Tell | undefined = wanted.trace
-    ? (nowMs, text) => say(`${(nowMs / 1_000).toFixed(4)} ${text}`)
+export function run(options: RunOptions): number {
+  const { seed: first, count, calls, mutant, plan } = options;
+  const tell: TraceLog | undefined = options.trace
+    ? (nowMs, text) => print(`${(nowMs / 1_000).toFixed(4)} ${text}`)
     : undefined;
   const cpu = process.cpuUsage();
   let simulatedMs = 0;
   const failures: string[] = [];
   for (let seed = first; seed < first + count; seed += 1) {
-    const life = plan === undefined ? { ...planOf(seed, calls), ...wanted.instead } : (JSON.parse(plan) as Plan);
+    const runPlan =
+      plan === undefined ? { ...generatePlan(seed, calls), ...options.overrides } : (JSON.parse(plan) as Plan);
     try {
-      const outcome = live(life, tell);
+      const outcome = runWorkload(runPlan, tell);
       simulatedMs += outcome.simulatedMs;
-      if (count === 1) say(JSON.stringify(outcome));
+      if (count === 1) print(JSON.stringify(outcome));
     } catch (error) {
-      const judge = foundBy(error);
-      failures.push(judge);
-      say(failures.length <= toldMax ? textOf(error) : (error as Error).message.slice(0, 200));
-      const further = ` --calls ${calls}${plant === undefined ? '' : ` --plant '${plant}'`}`;
-      say(`npm run simulate -- --seed ${seed}${further}`);
-      if (wanted.shrink) say(`npm run simulate -- --trace --plan '${JSON.stringify(shrink(life))}'`);
-      if (wanted.expected?.includes(judge)) {
-        say(`found by ${judge} with seed ${seed} after ${cpuSeconds(cpu)} CPU s`);
+      const checker = identifyChecker(error);
+      failures.push(checker);
+      print(failures.length <= MAX_DETAILED_FAILURES ? formatError(error) : (error as Error).message.slice(0, 200));
+      const extraFlags = ` --calls ${calls}${mutant === undefined ? '' : ` --mutant '${mutant}'`}`;
+      print(`npm run simulate -- --seed ${seed}${extraFlags}`);
+      if (options.shrink) print(`npm run simulate -- --trace --plan '${JSON.stringify(shrink(runPlan))}'`);
+      if (options.expected?.includes(checker)) {
+        print(`found by ${checker} with seed ${seed} after ${cpuSeconds(cpu)} CPU s`);
         return 0;
       }
     }
   }
-  say(
-    `${count} lives, ${failures.length} failed; ${cpuSeconds(cpu)} CPU s for ${Math.round(simulatedMs / 1_000)} simulated s`,
+  print(
+    `${count} runs, ${failures.length} failed; ${cpuSeconds(cpu)} CPU s for ${Math.round(simulatedMs / 1_000)} simulated s`,
   );
-  return failures.length === 0 && plant === undefined ? 0 : 1;
+  return failures.length === 0 && mutant === undefined ? 0 : 1;
 }
 
 function cpuSeconds(since: NodeJS.CpuUsage): string {
@@ -60,14 +61,14 @@ function cpuSeconds(since: NodeJS.CpuUsage): string {
   return ((user + system) / 1e6).toFixed(1);
 }
 
-/** With its causes, cut where a history would go on for pages. */
-function textOf(error: unknown): string {
+/** Formats an error with its causes. Long messages, which can contain a whole history, are truncated. */
+function formatError(error: unknown): string {
   const { message, stack = '', cause } = error as Error;
-  const places = stack.slice(stack.indexOf('\n    at')).split('\n').slice(0, 6).join('\n');
-  const text = `${message.slice(0, 1_000)}${places}`;
-  return cause === undefined ? text : `${text}\n${textOf(cause)}`;
+  const frames = stack.slice(stack.indexOf('\n    at')).split('\n').slice(0, 6).join('\n');
+  const text = `${message.slice(0, 1_000)}${frames}`;
+  return cause === undefined ? text : `${text}\n${formatError(cause)}`;
 }
 
-function say(text: string): void {
+function print(text: string): void {
   process.stdout.write(`${text}\n`);
 }

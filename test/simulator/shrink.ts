@@ -1,25 +1,25 @@
-/** The shortest life that still breaks in the same way: fewer faults, fewer calls, ordinary settings. */
+/** Shrinks a failing plan: fewer faults, fewer calls and default settings. */
 import type { Plan } from './plan.js';
-import { live } from './story.js';
-import { foundBy } from './verdict.js';
+import { identifyChecker } from './verdict.js';
+import { runWorkload } from './workload.js';
 
-/** `plan` fails. Each step that leaves it failing by the same judge is kept, until none is left. */
-export function shrink(plan: Plan, failureOf = failureOfLife): Plan {
-  const judge = failureOf(plan);
+/** Simplifies the failing `plan` step by step, for as long as the same checker reports the failure. */
+export function shrink(plan: Plan, failureOf = findFailure): Plan {
+  const checker = failureOf(plan);
   let shortest = plan;
-  for (let goesOn = true; goesOn; ) {
-    goesOn = false;
-    for (const shorter of stepsFrom(shortest)) {
-      if (failureOf(shorter) !== judge) continue;
+  for (let hasShrunk = true; hasShrunk; ) {
+    hasShrunk = false;
+    for (const shorter of simplify(shortest)) {
+      if (failureOf(shorter) !== checker) continue;
       shortest = shorter;
-      goesOn = true;
+      hasShrunk = true;
       break;
     }
   }
   return shortest;
 }
 
-function* stepsFrom(plan: Plan): Generator<Plan> {
+function* simplify(plan: Plan): Generator<Plan> {
   for (const calls of [Math.ceil(plan.calls / 2), Math.ceil(plan.calls * 0.8), plan.calls - 1]) {
     const faults = plan.faults.filter(({ after }) => after < calls);
     if (calls > 0 && calls < plan.calls) yield { ...plan, calls, faults };
@@ -38,12 +38,12 @@ function* stepsFrom(plan: Plan): Generator<Plan> {
   if (plan.keys > 1) yield { ...plan, keys: 1 };
 }
 
-/** Who finds something wrong with it; undefined: nobody. */
-function failureOfLife(plan: Plan): string | undefined {
+/** Runs `plan`. Returns the name of the checker that fails, or undefined if the run passes. */
+function findFailure(plan: Plan): string | undefined {
   try {
-    live(plan);
+    runWorkload(plan);
     return undefined;
   } catch (error) {
-    return foundBy(error);
+    return identifyChecker(error);
   }
 }

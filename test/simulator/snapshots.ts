@@ -1,4 +1,4 @@
-/** Clients that take snapshots. They read the member's stream as the task does that makes etcd's file of it. */
+/** Clients that take snapshots. They read the member's stream like the task that writes etcd's snapshot file. */
 import type { Prng } from '../../src/base/prng.js';
 import { visitTuple } from '../../src/member/transfer/content.js';
 import { TupleStream } from '../../src/member/transfer/tuples.js';
@@ -24,14 +24,16 @@ export class Snapshots {
     this.#prng = prng;
   }
 
-  /** Begins with a linearizable read, as `cluster.snapshot()` does: the snapshot must have what that has seen. */
+  /**
+   * Takes a snapshot after a linearizable read, like `cluster.snapshot()`. It must include the revision of that read.
+   */
   take(member: SimulatedMember): void {
     const { incarnation } = member;
-    const answered = (response: Message, epoch: number): void => {
+    const onResponse = (response: Message, epoch: number): void => {
       if (member.incarnation !== incarnation || member.disk.isRotten) return;
       this.#receive(member, revisionOf(response), epoch);
     };
-    this.#caller.call(member, 'Range', { key: Buffer.from('snapshot') }, { answered });
+    this.#caller.call(member, 'Range', { key: Buffer.from('snapshot') }, { onResponse });
   }
 
   #receive({ port, identity }: SimulatedMember, readRevision: bigint, readEpoch: number): void {
@@ -53,17 +55,17 @@ export class Snapshots {
         epoch,
         revisionMin,
         compactedMax,
-        records: recordsOf(messages.slice(1)),
+        records: decodeRecords(messages.slice(1)),
       });
     };
     const stream: number = port.openStream(Method.Snapshot, false, { received, ended }, undefined, true);
-    const givesUp = stream !== -1 && this.#prng.nextBelow(4) === 0;
-    if (givesUp) this.#cluster.time.after(this.#prng.nextFloat(), () => port.cancel(stream));
+    const cancels = stream !== -1 && this.#prng.nextBelow(4) === 0;
+    if (cancels) this.#cluster.time.after(this.#prng.nextFloat(), () => port.cancel(stream));
   }
 }
 
-/** Throws StorageError if the frames are not a whole state. */
-function recordsOf(frames: readonly Uint8Array[]): ModelChange[] {
+/** Decodes the records. Throws StorageError if the frames are not a complete state. */
+function decodeRecords(frames: readonly Uint8Array[]): ModelChange[] {
   const records: ModelChange[] = [];
   const record = (main: number, sub: number, isTombstone: boolean, value: Uint8Array): void => {
     const kv = kvOf(decodeMessage('KeyValue', value));

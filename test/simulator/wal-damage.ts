@@ -6,26 +6,26 @@ import type { Prng } from '../../src/base/prng.js';
 import { readWalFile, WAL_RECORD_HEADER_BYTES } from '../../src/member/log/wal-file.js';
 import { inspectStamp } from '../../src/member/store/stamp.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
-import { duel, shuffled } from './aimed.js';
+import type { FaultContext } from './fault-context.js';
 import type { Replacements } from './replacements.js';
-import type { Trouble } from './trouble.js';
+import { raceCandidates, shuffled } from './targeted-faults.js';
 
 /** Two parts of a record header identify it: the previous record's checksum, and the generation with the sequence. */
 const LINK_END = 12;
 const GENERATION_START = 16;
 
 export class WalDamage {
-  readonly #trouble: Trouble;
+  readonly #context: FaultContext;
   readonly #replacements: Replacements;
 
-  constructor(trouble: Trouble, replacements: Replacements) {
-    this.#trouble = trouble;
+  constructor(context: FaultContext, replacements: Replacements) {
+    this.#context = context;
     this.#replacements = replacements;
   }
 
   /** Damages the last record of any member. */
   anyMember(prng: Prng): void {
-    const member = this.#trouble.some();
+    const member = this.#context.pickMember();
     if (member !== undefined && this.#replacements.mayLoseMember) this.#restartDamaged(member, prng);
   }
 
@@ -34,8 +34,8 @@ export class WalDamage {
    * without the write campaign.
    */
   lastHolder(prng: Prng): void {
-    const trouble = this.#trouble;
-    const { cluster } = trouble;
+    const context = this.#context;
+    const { cluster } = context;
     const { leader, present } = cluster;
     if (leader === undefined || !this.#replacements.mayLoseMember) return;
     const followers = present.filter(member => member !== leader);
@@ -45,9 +45,9 @@ export class WalDamage {
       prng,
     );
     const isStale = (position: number): boolean => stale.some(member => member.position === position);
-    trouble.links(1_000, (from, to) => ({ cut: isStale(from) !== isStale(to) }));
-    trouble.put(leader, () => {
-      if (damaged?.isUp !== true || trouble.isOver || !this.#replacements.mayLoseMember) return;
+    context.links(1_000, (from, to) => ({ cut: isStale(from) !== isStale(to) }));
+    context.put(leader, () => {
+      if (damaged?.isUp !== true || context.isOver || !this.#replacements.mayLoseMember) return;
       for (const member of others) cluster.kill(member);
       this.#restartDamaged(damaged, prng);
       // The member must still know of the loss after another restart.
@@ -58,23 +58,23 @@ export class WalDamage {
       cluster.disturb(() => ({}));
       const candidates = [...stale, damaged];
       for (const delayMs of [100, 300, 500]) {
-        trouble.later(delayMs, () => trouble.stand(candidates[prng.nextBelow(candidates.length)]!));
+        context.later(delayMs, () => context.campaign(candidates[prng.nextBelow(candidates.length)]!));
       }
-      trouble.later(600 + prng.nextBelow(1_500), () => others.forEach(member => void cluster.start(member)));
+      context.later(600 + prng.nextBelow(1_500), () => others.forEach(member => void cluster.start(member)));
     });
   }
 
   /** A member that has missed a term votes for one of two candidates, and its last record is then damaged. */
   vote(prng: Prng): void {
-    const trouble = this.#trouble;
-    const { cluster } = trouble;
+    const context = this.#context;
+    const { cluster } = context;
     const [first, second, voter, fourth] = shuffled(cluster.present, prng);
     if (first === undefined || second === undefined || voter === undefined || fourth !== undefined) return;
     for (const member of cluster.present) cluster.kill(member);
     for (const member of [first, second]) cluster.start(member);
-    trouble.later(100, () => trouble.stand(first));
-    trouble.later(200, () =>
-      duel(trouble, [first, second, voter], () => {
+    context.later(100, () => context.campaign(first));
+    context.later(200, () =>
+      raceCandidates(context, [first, second, voter], () => {
         if (this.#replacements.mayLoseMember) this.#restartDamaged(voter, prng);
       }),
     );
@@ -82,14 +82,14 @@ export class WalDamage {
 
   /** The power of all members fails while they write their next record. */
   tearAll(): void {
-    const { leader, up } = this.#trouble.cluster;
+    const { leader, up } = this.#context.cluster;
     if (leader === undefined) return;
     for (const { disk } of up) disk.tearNextRecord();
-    this.#trouble.write(leader, 1);
+    this.#context.write(leader, 1);
   }
 
   #restartDamaged(member: SimulatedMember, prng: Prng): void {
-    const { cluster } = this.#trouble;
+    const { cluster } = this.#context;
     const { disk } = member;
     cluster.kill(member);
     // Only the damage may keep the member from starting.
@@ -100,8 +100,8 @@ export class WalDamage {
       return;
     }
     // The state had applied the lost entries, so the member refuses to start.
-    this.#trouble.count('starts refused after damage');
-    this.#replacements.distrust(member);
+    this.#context.count('starts refused after damage');
+    this.#replacements.markUnreliable(member);
     member.isRetired = true;
     this.#replacements.replace(member);
   }
@@ -124,8 +124,8 @@ export class WalDamage {
     for (let at = start; at < end; at += 1) {
       disk.flipBits(file, last.position + at, isOneBit ? 1 << prng.nextBelow(8) : 1 + prng.nextBelow(255));
     }
-    this.#trouble.cluster.tell(`bytes ${start} to ${end - 1} of the last record of ${file} are damaged`);
-    this.#trouble.count(isOneBit ? 'last records with a flipped bit' : 'last records with damaged bytes');
+    this.#context.cluster.tell(`bytes ${start} to ${end - 1} of the last record of ${file} are damaged`);
+    this.#context.count(isOneBit ? 'last records with a flipped bit' : 'last records with damaged bytes');
     return true;
   }
 }

@@ -1,11 +1,11 @@
-/** Clients that watch: some of everything from the beginning to the end, others of something for a while. */
+/** Watch clients. Some watch all keys for the whole run; others start later and watch a range. */
 import { EMPTY_BYTES } from '../../src/base/bytes.js';
 import type { Prng } from '../../src/base/prng.js';
 import type { SimulatedCluster } from '../../src/simulator/cluster.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import { Method } from '../../src/wire/methods.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
-import { Broken, type Watched } from './history.js';
+import { Violation, type WatchRecord } from './history.js';
 import { commonRevision, type Timeline } from './timeline.js';
 
 /** The next revision that a series of watchers waits for, and the epoch of that revision. */
@@ -15,13 +15,13 @@ interface Progress {
 }
 
 export class Watchers {
-  readonly watched: Watched[] = [];
+  readonly watched: WatchRecord[] = [];
   readonly #cluster: SimulatedCluster;
   readonly #prng: Prng;
   readonly #timeline: Timeline;
-  /** Of the watchers of all keys, by position. */
+  /** Progress of the watchers of all keys, by member position. */
   readonly #progress = new Map<number, Progress>();
-  /** What ends each stream, unless it is over. */
+  /** Functions that cancel the streams. They have no effect on a closed stream. */
   readonly #cancels = new Set<() => void>();
   #hasLeft = false;
 
@@ -31,12 +31,12 @@ export class Watchers {
     this.#prng = prng;
   }
 
-  /** Whether each of those that watch everything has heard of the revision. */
-  haveHeardOf(revision: bigint): boolean {
+  /** Returns whether every watcher of all keys has received `revision`. */
+  haveReceived(revision: bigint): boolean {
     return [...this.#progress.values()].every(({ next, epoch }) => next > revision && epoch === this.#timeline.epoch);
   }
 
-  /** All watchers hang up, and no more come. */
+  /** Cancels all watchers and prevents new ones. */
   leave(): void {
     this.#hasLeft = true;
     for (const cancel of this.#cancels) cancel();
@@ -53,34 +53,36 @@ export class Watchers {
     this.#watch(member, watched, progress, delayMs => time.after(delayMs, () => this.follow(position)));
   }
 
-  /** Of one key or of a few, from a revision around that of now on, which may not be there yet. */
-  look(member: SimulatedMember, revision: bigint): void {
+  /** Watches a random range from a revision near `revision`, which may be in the future. */
+  watchRandomRange(member: SimulatedMember, revision: bigint): void {
     const prng = this.#prng;
     const from = revision + BigInt(prng.nextBelow(16) - 6);
     const key = `key-${prng.nextBelow(5)}`;
     const watched = {
-      ...{ member: member.identity.name, from: from < 1n ? 1n : from },
-      ...{ key: prng.nextBelow(3) === 0 ? '\0' : key, end: prng.nextBelow(2) === 0 ? '\0' : 'key-5' },
+      member: member.identity.name,
+      from: from < 1n ? 1n : from,
+      key: prng.nextBelow(3) === 0 ? '\0' : key,
+      end: prng.nextBelow(2) === 0 ? '\0' : 'key-5',
       previous: prng.nextBelow(2) === 0,
     };
     this.#watch(member, watched);
   }
 
-  /** Of everything from a revision on. */
-  lookFrom(member: SimulatedMember, from: bigint): void {
+  /** Watches all keys from revision `from`. */
+  watchAllFrom(member: SimulatedMember, from: bigint): void {
     this.#watch(member, { member: member.identity.name, from, key: '\0', end: '\0', previous: false });
   }
 
   #watch(
     member: SimulatedMember,
-    wanted: Omit<Watched, 'heard' | 'epoch'>,
-    progress: Progress = { next: wanted.from, epoch: 0 },
+    options: Omit<WatchRecord, 'messages' | 'epoch'>,
+    progress: Progress = { next: options.from, epoch: 0 },
     ended?: (delayMs: number) => void,
   ): void {
     if (this.#hasLeft) return;
     const { port } = member;
-    const watched: Watched = { ...wanted, heard: [], epoch: 0 };
-    const { from, key, end, previous, heard } = watched;
+    const watched: WatchRecord = { ...options, messages: [], epoch: 0 };
+    const { from, key, end, previous, messages } = watched;
     const cancel = (): void => {
       port.cancel(stream);
       ended?.(1);
@@ -89,8 +91,8 @@ export class Watchers {
       const bytes = Buffer.concat([head ?? EMPTY_BYTES, body]);
       port.credit(stream, bytes.length + 64);
       const response = decodeMessage('WatchResponse', bytes);
-      if (heard.length === 0) watched.epoch = port.restores;
-      heard.push({ atMs: this.#timeline.nowMs, response });
+      if (messages.length === 0) watched.epoch = port.restores;
+      messages.push({ atMs: this.#timeline.nowMs, response });
       const common = commonRevision(this.#timeline.restoredRevisions, progress.epoch, watched.epoch);
       progress.epoch = watched.epoch;
       if (ended !== undefined && common !== undefined && common + 1n < from) {
@@ -103,7 +105,7 @@ export class Watchers {
       if (last !== undefined) progress.next = (last.mod_revision as bigint) + 1n;
       if (response.canceled !== true) return;
       const compacted = response.compact_revision as bigint;
-      if (compacted === 0n) throw new Broken('watches', `cancelled: ${response.cancel_reason}`);
+      if (compacted === 0n) throw new Violation('watches', `canceled: ${response.cancel_reason}`);
       // Only a restore gives a reason.
       if (response.cancel_reason === '') progress.next = compacted;
       cancel();
@@ -114,8 +116,11 @@ export class Watchers {
     this.#cancels.add(() => port.cancel(stream));
     this.watched.push(watched);
     const request = {
-      ...{ key: Buffer.from(key, 'latin1'), range_end: Buffer.from(end, 'latin1'), start_revision: from },
-      ...{ prev_kv: previous, progress_notify: true },
+      key: Buffer.from(key, 'latin1'),
+      range_end: Buffer.from(end, 'latin1'),
+      start_revision: from,
+      prev_kv: previous,
+      progress_notify: true,
     };
     port.send(stream, encodeMessage('WatchRequest', { create_request: request }));
   }

@@ -1,35 +1,38 @@
 /**
- * Known mistakes of this field, to be planted into the product while it is loaded (plant-loader.ts): what a simulation
- * is worth is what it finds. Nothing of them is in the sources, so they cost nothing and cannot be switched on
- * elsewhere.
+ * Mutants: well-known bugs that mutant-loader.ts injects while kvorum is loaded, to measure what the simulator can
+ * find. They are not in the sources, so they cost nothing and cannot be enabled in production.
  *
- * A plant replaces one piece of a compiled file. A test holds that each piece is there exactly once.
+ * A mutant replaces one fragment of a compiled file. A test checks that each fragment occurs exactly once.
  */
 import type { Fault, FaultKind, Plan } from './plan.js';
 
-export interface Plant {
-  /** Below dist/src/member, without its ending. */
+export interface Mutant {
+  /** Path relative to dist/src/member, without the extension. */
   readonly file: string;
   readonly from: string;
   readonly to: string;
-  /** Who is expected to find it. */
-  readonly by: readonly Finder[];
-  /** What such a life has instead of what its seed says: without it nobody would ever meet the mistake. */
+  /** The checkers that are expected to find the mutant. */
+  readonly by: readonly CheckerName[];
+  /** Overrides of the generated plan, for a bug that random plans would not reach. */
   readonly plan?: Partial<Plan>;
-  /** For a mistake that the product once had: a life that shows it. The hunt begins there, for some take thousands. */
-  readonly life?: { readonly seed: number; readonly calls: number };
+  /**
+   * For a bug that kvorum once had: a run that exposes it. The search starts there, as it can take thousands of runs.
+   */
+  readonly reproducer?: { readonly seed: number; readonly calls: number };
 }
 
-/** Judges by name, `law` for an assertion, `disk` for a member that cannot open its data, `TypeError` for a crash. */
-type Finder =
-  | 'law'
+/**
+ * A checker's name, `invariant` for an assertion, `disk` for data that cannot be opened, or `TypeError` for a crash.
+ */
+type CheckerName =
+  | 'invariant'
   | 'disk'
   | 'TypeError'
   | 'progress'
   | 'hashes'
   | 'events'
   | 'watches'
-  | 'answers'
+  | 'responses'
   | 'real time'
   | 'search'
   | 'leases'
@@ -40,94 +43,94 @@ type Finder =
   | 'logs'
   | 'leaks';
 
-const anyRead = ['real time', 'search', 'answers'] as const;
-const anyLoss = ['law', 'disk', 'events', 'answers', 'hashes', 'logs', 'progress', 'checkpoints'] as const;
-const lostWrite = [...anyLoss, ...anyRead];
+const ANY_READ = ['real time', 'search', 'responses'] as const;
+const ANY_LOSS = ['invariant', 'disk', 'events', 'responses', 'hashes', 'logs', 'progress', 'checkpoints'] as const;
+const LOST_WRITE = [...ANY_LOSS, ...ANY_READ];
 
 /**
- * Leaders are cut off while they stand still: when they go on, they have not heard that somebody else leads. These
- * seeds choose the leader, 7.7 s and 4.3 s.
+ * Isolates leaders while they are paused, so that they resume without knowing of their successor. These seeds select
+ * the leader, an isolation of 7.7 s and a pause of 4.3 s.
  */
-const lateLeaders = [30, 70, 110, 150, 180].flatMap((after): Fault[] => [
+const STALE_LEADERS = [30, 70, 110, 150, 180].flatMap((after): Fault[] => [
   { kind: 'isolated', after, seed: 32 },
   { kind: 'pause', after, seed: 67 },
 ]);
 
 /** A plan that repeats one kind of fault, for mutants that only this fault exposes. */
 function repeated(kind: FaultKind): Partial<Plan> {
-  return { members: 3, restMs: 200, faults: [10, 50, 90, 130, 170].map(after => ({ kind, after, seed: after })) };
+  return { members: 3, thinkTimeMs: 200, faults: [10, 50, 90, 130, 170].map(after => ({ kind, after, seed: after })) };
 }
 
-export const plants: Readonly<Record<string, Plant>> = {
+export const MUTANTS: Readonly<Record<string, Mutant>> = {
   'a vote is not written to disk': {
     file: 'server/ready',
     from: 'this.#open.log.append(entries, hardState, mustSync);',
     to: 'this.#open.log.append(entries, hardState, mustSync && entries.length > 0);',
-    by: anyLoss,
-    plan: repeated('duel'),
+    by: ANY_LOSS,
+    plan: repeated('competing candidates'),
   },
   'entries of older terms are committed by counting': {
     file: 'raft/replication',
     from: 'index < core.termStartIndex || ',
     to: '',
-    by: anyLoss,
+    by: ANY_LOSS,
   },
-  'two votes in a term': {
+  'a member votes twice in a term': {
     file: 'raft/election',
     from: 'const mayVote = core.vote === message.from ||',
     to: 'const mayVote = true ||',
-    by: ['law'],
-    plan: repeated('duel'),
+    by: ['invariant'],
+    plan: repeated('competing candidates'),
   },
-  'a vote for a shorter log': {
+  'a vote is granted to a candidate with a shorter log': {
     file: 'raft/election',
     from: 'mayVote && core.log.isUpToDate(message.index, message.logTerm)',
     to: 'mayVote',
-    by: anyLoss,
+    by: ANY_LOSS,
   },
-  'a leader by less than a majority': {
+  'a leader is elected without a majority': {
     file: 'raft/quorum',
     from: 'if (granted >= needed ||',
     to: 'if (granted >= needed - 1 ||',
-    by: ['law', ...anyRead],
+    by: ['invariant', ...ANY_READ],
   },
-  'a commit by one acknowledgement': {
+  'one acknowledgment commits an entry': {
     file: 'raft/quorum',
     from: 'return scratch[majority(count) - 1];',
     to: 'return scratch[0];',
-    by: [...anyLoss, ...anyRead],
+    by: [...ANY_LOSS, ...ANY_READ],
   },
-  'reads without asking the others': {
+  'reads skip the quorum check': {
     file: 'raft/reads',
     from: 'core.reads.add(from, context, core.log.committed);',
     to: 'return respond(core, from, context, core.log.committed);',
-    // Renewals of leases are confirmed as reads are.
-    by: [...anyRead, 'leases'],
+    // Lease renewals are confirmed in the same way as reads.
+    by: [...ANY_READ, 'leases'],
   },
-  'reads before a commit of the own term': {
+  'reads are served before the leader commits in its term': {
     file: 'raft/reads',
     from: 'if (core.log.committed < core.termStartIndex)',
     to: 'if (false)',
-    by: ['law'],
+    by: ['invariant'],
   },
-  'late echoes confirm later reads': {
+  'delayed heartbeat responses confirm later reads': {
     file: 'raft/reads',
     from: 'Math.min(core.tracker.echoedPosition(), core.reads.newestPosition())',
     to: 'core.reads.newestPosition()',
-    by: anyRead,
-    plan: repeated('echoes'),
+    by: ANY_READ,
+    plan: repeated('delayed heartbeats'),
   },
-  'acknowledged before it is written': {
+  'entries are acknowledged before they are persisted': {
     file: 'server/ready',
     from: 'this.#send(ready.sendNow);',
     to: 'this.#send(ready.sendNow); this.#send(ready.sendAfterPersist.splice(0)); peers.flush();',
-    by: anyLoss,
+    by: ANY_LOSS,
   },
-  'a spare follower acknowledges what it has deferred': {
+  'a non-quorum follower acknowledges deferred entries': {
     file: 'batching/deferred-append',
     from: 'this.#log.writeDeferred();',
     to: '',
-    by: anyLoss,
+    by: ANY_LOSS,
     plan: { clients: 6, limits: { burstWrites: 1 } },
   },
   'the state is committed before the deferred entries': {
@@ -137,114 +140,114 @@ export const plants: Readonly<Record<string, Plant>> = {
     by: ['disk'],
     plan: { clients: 6, limits: { burstWrites: 1, deferMs: 300 } },
   },
-  'a follower commits what it has not compared': {
+  'a follower commits entries that it has not matched': {
     file: 'raft/follower',
     from: 'log.commitTo(Math.min(message.commit, matched));',
     to: 'log.commitTo(Math.min(message.commit, log.lastIndex()));',
-    by: anyLoss,
+    by: ANY_LOSS,
   },
-  'a follower acknowledges what it has not compared': {
+  'a follower acknowledges entries that it has not matched': {
     file: 'raft/follower',
     from: 'response.index = matched;',
     to: 'response.index = log.lastIndex();',
-    by: anyLoss,
+    by: ANY_LOSS,
   },
-  'entries of another leader stay': {
+  'conflicting entries are not truncated': {
     file: 'raft/raft-log',
     from: 'if (entry.index > last || this.term(entry.index) !== entry.term)',
     to: 'if (entry.index > last)',
-    by: anyLoss,
+    by: ANY_LOSS,
   },
-  'appended without a look at the entry before': {
+  'appends skip the check of the previous entry': {
     file: 'raft/raft-log',
     from: 'if (!this.matches(prevIndex, prevTerm))',
     to: 'if (prevIndex > this.lastIndex())',
     // Members with different logs give one revision to two writes.
-    by: [...anyLoss, 'real time'],
+    by: [...ANY_LOSS, 'real time'],
   },
   'heartbeats commit more than the follower has': {
     file: 'raft/replication',
     from: 'Math.min(progress.match, core.log.committed);',
     to: 'core.log.committed;',
-    by: ['law'],
+    by: ['invariant'],
   },
   'the log is not synced': {
     file: 'log/wal-file',
     from: 'const writtenMs = performance.now();\n        this.#files.datasync(this.#handle);',
     to: 'const writtenMs = performance.now();',
-    by: anyLoss,
+    by: ANY_LOSS,
   },
-  'checksums of the log are not looked at': {
+  'WAL checksums are not verified': {
     file: 'log/wal-file',
     from: 'if (view.getUint32(at, true) !== crc32c(bytes.subarray(at + 4, end), header.seed))',
     to: 'if (false)',
-    by: [...anyLoss],
+    by: [...ANY_LOSS],
   },
-  'a log file is used again too early': {
+  'a WAL file is reused too early': {
     file: 'log/write-ahead-log',
     from: 'return this.#lastSequences[1 - this.#current] >= this.#flushed;',
     to: 'return false;',
-    by: anyLoss,
+    by: ANY_LOSS,
   },
   'term and vote are not read back': {
     file: 'log/raft-log',
     from: 'this.#hardState = { ...hardState, commit: Math.max(hardState.commit, this.#hardState.commit) };',
     to: 'this.#hardState = { ...this.#hardState, commit: Math.max(hardState.commit, this.#hardState.commit) };',
-    by: anyLoss,
+    by: ANY_LOSS,
   },
   'the log is compacted beyond the state on disk': {
     file: 'server/storage-maintenance',
     from: 'const compactIndex = store.durableAppliedIndex - snapshotCatchUpEntries;',
     to: 'const compactIndex = store.appliedIndex;',
-    by: ['disk', 'law'],
+    by: ['disk', 'invariant'],
   },
   'the applied index is saved before its effects': {
     file: 'store/state-store',
     from: 'encodeApplied({ index: this.#appliedIndex,',
     to: 'encodeApplied({ index: this.#appliedIndex + 1,',
-    by: anyLoss,
+    by: ANY_LOSS,
   },
-  'the applied index is saved behind its effects': {
+  'the applied index is saved after its effects': {
     file: 'store/state-store',
     from: 'encodeApplied({ index: this.#appliedIndex,',
     to: 'encodeApplied({ index: Math.max(0, this.#appliedIndex - 1),',
-    by: anyLoss,
+    by: ANY_LOSS,
   },
   'a defragmentation saves a wrong applied index': {
     file: 'store/defragmenter',
     from: 'encodeApplied({ index, term })',
     to: 'encodeApplied({ index: index + 1, term })',
-    by: anyLoss,
+    by: ANY_LOSS,
   },
   'a received state keeps an older applied index': {
     file: 'transfer/importer',
     from: 'encodeApplied({ index, term })',
     to: 'encodeApplied({ index: index - 1, term })',
-    by: anyLoss,
+    by: ANY_LOSS,
   },
-  'equal means equal or less': {
+  'the comparison EQUAL also accepts less': {
     file: 'mvcc/txn',
     from: 'return order === 0;',
     to: 'return order <= 0;',
-    by: ['answers'],
+    by: ['responses'],
   },
   'puts forget the previous value': {
     file: 'mvcc/txn',
     from: 'prevKv: request.prevKv ? prevKv : undefined',
     to: 'prevKv: undefined',
-    by: ['answers', 'search'],
+    by: ['responses', 'search'],
   },
-  'members where nobody waits delete nothing': {
+  'members without a waiting client skip deletions': {
     file: 'mvcc/txn',
     from: 'const prevKvs = [];',
     to: 'const prevKvs = []; if (!wanted) return { revision: mvcc.readRevision, deleted: 0, prevKvs };',
-    by: [...anyLoss, ...anyRead],
+    by: [...ANY_LOSS, ...ANY_READ],
   },
-  'a lease ends without one of its keys': {
+  'a revoked lease leaves one of its keys': {
     file: 'apply/leases',
     from: 'for (const slot of slots)',
     to: 'for (const slot of slots.slice(1))',
-    by: ['law'],
+    by: ['invariant'],
   },
   'a compaction forgets the deletion at its revision': {
     file: 'mvcc/compaction',
@@ -252,31 +255,31 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: 'const kept = !tombstone;',
     by: ['watches', 'events', 'progress'],
   },
-  'a compaction takes the newest value': {
+  'a compaction removes the newest value': {
     file: 'mvcc/compaction',
     from: 'if (position === -1)',
     to: 'if (position === -1 || main === this.revision)',
-    by: [...anyLoss, ...anyRead, 'watches'],
+    by: [...ANY_LOSS, ...ANY_READ, 'watches'],
   },
   'a watcher that catches up skips a revision': {
     file: 'watch/catch-up',
     from: 'advance(watcher, end);',
     to: 'advance(watcher, end + 1);',
-    by: ['watches', 'law', 'progress', 'events'],
+    by: ['watches', 'invariant', 'progress', 'events'],
   },
-  'a watcher hears an event twice': {
+  'a watcher receives an event twice': {
     file: 'watch/live',
     from: 'if (watcher.next > lastMain)',
     to: 'if (false)',
-    by: ['watches', 'law', 'events'],
+    by: ['watches', 'invariant', 'events'],
   },
-  'watches go back behind a snapshot': {
+  'watches rewind after a snapshot': {
     file: 'watch/watch-hub',
     from: 'Math.max(watcher.next, next)',
     to: '1',
-    by: ['watches', 'events', 'law'],
+    by: ['watches', 'events', 'invariant'],
   },
-  'watches are forgotten behind a snapshot': {
+  'watches are forgotten after a snapshot': {
     file: 'watch/watch-hub',
     from: 'this.#catchUp.restart();\n        this.#listen();',
     to: 'this.#catchUp.restart();',
@@ -288,50 +291,50 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: 'true',
     by: ['watches'],
   },
-  'a lease ends at half its time': {
+  'a lease expires at half its TTL': {
     file: 'lease/lessor',
     from: 'if (this.#primary)\n            this.#extend(lease, this.#nowMs + lease.ttlSeconds * 1_000);',
     to: 'if (this.#primary)\n            this.#extend(lease, this.#nowMs + lease.ttlSeconds * 500);',
     by: ['leases'],
   },
-  'a new leader gives leases no new time': {
+  'a new leader does not extend leases': {
     file: 'lease/lessor',
     from: '(remainingSeconds > 0 ? remainingSeconds : ttlSeconds) * 1_000 + extendMs',
     to: '500',
     by: ['leases'],
   },
-  'renewals are answered and not made': {
+  'renewals are acknowledged but not applied': {
     file: 'lease/lessor',
     from: 'this.#extend(lease, this.#nowMs + lease.ttlSeconds * 1_000);\n        const clearsCheckpoint',
     to: 'const clearsCheckpoint',
     by: ['leases'],
   },
-  'a leader renews without asking whether it leads': {
+  'a leader renews leases without confirming its leadership': {
     file: 'calls/lease',
     from: 'const isRecent = this.#nowMs - reads.leaderConfirmedMs < open.boot.settings.electionTimeoutMs / 2;',
     to: 'const isRecent = true;',
     by: ['leases'],
-    plan: { members: 3, clients: 6, restMs: 3_000, faults: lateLeaders, settings: {}, limits: {} },
+    plan: { members: 3, clients: 6, thinkTimeMs: 3_000, faults: STALE_LEADERS, settings: {}, limits: {} },
   },
-  'a proposal is made twice': {
+  'an entry is proposed twice': {
     file: 'pending/proposals',
     from: "raft.propose(entries) === 'dropped'",
     to: "(raft.propose(entries), raft.propose(entries)) === 'dropped'",
-    by: ['answers', 'law', 'search'],
+    by: ['responses', 'invariant', 'search'],
   },
   'a duplicated message is a second write': {
     file: 'peer-links',
     from: 'if (proposed.has(id))',
     to: 'if (false)',
-    by: ['answers'],
+    by: ['responses'],
     plan: repeated('lossy'),
   },
   'a recovered record is trusted to be on disk': {
     file: 'log/raft-log',
     from: 'wal.rewriteLastRecord(recovered);',
     to: '',
-    by: anyLoss,
-    life: { seed: 10_388, calls: 50 },
+    by: ANY_LOSS,
+    reproducer: { seed: 10_388, calls: 50 },
   },
   'a received state that is not installed stays on disk': {
     file: 'transfer/importer',
@@ -346,45 +349,45 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: '',
     by: ['leaks'],
   },
-  'reads are answered before the member has applied as much': {
+  'reads are served before the read index is applied': {
     file: 'pending/reads',
     from: 'batch.index = index;',
     to: 'batch.index = 0;',
-    by: anyRead,
+    by: ANY_READ,
   },
   'an uncertain vote counts as a normal one': {
     file: 'raft/election',
     from: "message.uncertain ? 'uncertain' : !message.reject",
     to: '!message.reject',
-    by: lostWrite,
+    by: LOST_WRITE,
     plan: repeated('damaged last holder'),
   },
   'an uncertain candidate counts its own vote as a normal one': {
     file: 'raft/election',
     from: "mayHaveLostMoreThan(core, core.log.lastTerm()) ? 'uncertain' : true",
     to: 'true',
-    by: lostWrite,
+    by: LOST_WRITE,
     plan: repeated('damaged last holder'),
   },
   'the uncertain term is not stored': {
     file: 'log/uncertain-term',
     from: 'writeFileDurably(this.#files, this.#path, bytes);',
     to: '',
-    by: lostWrite,
+    by: LOST_WRITE,
     plan: repeated('damaged last holder'),
   },
   'an unreadable last record counts as unwritten': {
     file: 'log/wal-file',
     from: 'if (!isLinked && !isNumbered)',
     to: 'if (true)',
-    by: lostWrite,
+    by: LOST_WRITE,
     plan: repeated('damaged last holder'),
   },
   'an uncertain member stays in its term': {
     file: 'raft/uncertain-log',
     from: 'if (core.term <= term)',
     to: 'if (false)',
-    by: lostWrite,
+    by: LOST_WRITE,
     plan: repeated('damaged last record'),
   },
   'uncertain votes never count': {
@@ -398,27 +401,27 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: 'log/raft-log',
     from: 'if (hardState !== undefined && this.#changesTermOrVote(hardState))',
     to: 'if (false)',
-    by: lostWrite,
+    by: LOST_WRITE,
     plan: repeated('damaged vote'),
   },
-  'a rollback keeps the old index image': {
+  'a rollback keeps the old index snapshot': {
     file: 'store/state-store',
     from: 'if (this.#indexSnapshot !== undefined && this.#indexSnapshot.revision > main)',
     to: 'if (false)',
-    by: [...lostWrite, 'TypeError'],
+    by: [...LOST_WRITE, 'TypeError'],
     plan: { ...repeated('checkpoints'), limits: { indexSnapshotRecordsMin: 1 } },
   },
-  'an index image loses the sign of a lease id': {
+  'an index snapshot loses the sign of a lease id': {
     file: 'mvcc/index-snapshot',
     from: 'BigInt(attached[at + 1]) << 32n',
     to: 'BigInt(attached[at + 1] >>> 0) << 32n',
-    by: anyLoss,
+    by: ANY_LOSS,
   },
   'only the newest checkpoint holds back compaction': {
     file: 'lab/checkpoints',
     from: '...[...this.#checkpoints.values()].map(',
     to: '...[...this.#checkpoints.values()].slice(-1).map(',
-    by: ['law'],
+    by: ['invariant'],
   },
   'a restore keeps a checkpoint of the same revision with a later compaction': {
     file: 'lab/checkpoints',

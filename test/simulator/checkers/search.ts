@@ -1,13 +1,14 @@
 /**
- * Linearizability without revisions: the search of Wing and Gong with Lowe's memory, key by key, as porcupine does it.
+ * Checks linearizability without revisions: the Wing and Gong search with Lowe's memoization, per key, as in Porcupine.
  *
- * It looks for one order of the calls that fits their times and answers. Calls whose outcome nobody knows may stand at any
- * place behind their beginning, or nowhere. Only gets, puts and deletions of single keys that no transaction touches.
+ * It searches for an order of the calls that is consistent with their times and responses. A call with an unknown
+ * outcome may take effect at any time after its start, or never. Only gets, puts and deletions of single keys that no
+ * transaction touches are checked.
  */
 import type { Message } from '../../support/messages.js';
-import { Broken, type Call, type History, latin, textOf } from '../history.js';
+import { type Call, formatValue, type History, latin, Violation } from '../history.js';
 
-/** States looked at for one key before the judge gives up: that is no verdict. */
+/** Number of states per key after which the search gives up without a verdict. */
 const STATES_MAX = 200_000;
 
 interface Step {
@@ -16,41 +17,42 @@ interface Step {
   readonly returnedMs: number;
 }
 
-/** Returns for how many keys no verdict was found. */
-export function judgeBySearch({ calls }: History): number {
+/** Returns the number of keys without a verdict. */
+export function checkBySearch({ calls }: History): number {
   const byKey = new Map<string, Step[]>();
   for (const call of calls) {
     if (call.method === 'Txn' || call.request.serializable === true || isRange(call.request)) continue;
-    if (call.answer === undefined && call.method === 'Range') continue;
+    if (call.result === undefined && call.method === 'Range') continue;
     const key = latin(call.request.key);
     const steps = byKey.get(key) ?? [];
     byKey.set(key, steps);
-    steps.push({ call, calledMs: call.calledMs, returnedMs: call.answer?.returnedMs ?? Number.POSITIVE_INFINITY });
+    steps.push({ call, calledMs: call.calledMs, returnedMs: call.result?.returnedMs ?? Number.POSITIVE_INFINITY });
   }
   let undecided = 0;
   for (const [key, steps] of byKey) {
     const verdict = search(withoutUnseen(steps));
     if (verdict === undefined) undecided += 1;
-    if (verdict === false) throw new Broken('search', `no order explains the answers for ${key}: ${textOf(steps)}`);
+    if (verdict === false)
+      throw new Violation('search', `no order explains the responses for ${key}: ${formatValue(steps)}`);
   }
   return undecided;
 }
 
 /**
- * Leaves out unanswered puts of values that no answer shows. They explain nothing, and each of them would double the
- * number of orders to try.
+ * Omits puts with an unknown outcome whose value appears in no response. They explain nothing, and each would double
+ * the number of orders to try.
  */
 function withoutUnseen(steps: readonly Step[]): Step[] {
   const seen = new Set(steps.map(({ call }) => valueFoundBy(call)));
   return steps.filter(
-    ({ call: { answer, method, request } }) =>
-      answer !== undefined || method !== 'Put' || seen.has(latin(request.value)),
+    ({ call: { result, method, request } }) =>
+      result !== undefined || method !== 'Put' || seen.has(latin(request.value)),
   );
 }
 
-/** The value that the key had according to the call's answer; undefined if the answer shows none. */
-function valueFoundBy({ answer }: Call): string | undefined {
-  const { kvs, prev_kvs = kvs, prev_kv } = answer?.response ?? {};
+/** Returns the key's value according to the call's response, or undefined if the response has none. */
+function valueFoundBy({ result }: Call): string | undefined {
+  const { kvs, prev_kvs = kvs, prev_kv } = result?.response ?? {};
   const kv = (prev_kv ?? (prev_kvs as Message[] | undefined)?.[0]) as Message | undefined;
   return kv === undefined ? undefined : latin(kv.value);
 }
@@ -59,11 +61,11 @@ function isRange({ range_end }: Message): boolean {
   return range_end !== undefined && (range_end as Uint8Array).length > 0;
 }
 
-/** Undefined: given up. */
+/** Returns whether the steps are linearizable, or undefined if the search gave up. */
 function search(steps: readonly Step[]): boolean | undefined {
   const sorted = [...steps].sort((a, b) => a.calledMs - b.calledMs);
   const seen = new Set<string>();
-  /** All before `first` are done, and those behind it whose bit is set. */
+  /** The steps before `first` are linearized, and so are the later ones whose bit is set in `done`. */
   const stack: { readonly first: number; readonly done: bigint; readonly value: string | undefined }[] = [];
   stack.push({ first: 0, done: 0n, value: undefined });
   while (stack.length > 0) {
@@ -72,7 +74,7 @@ function search(steps: readonly Step[]): boolean | undefined {
     if (seen.has(name)) continue;
     seen.add(name);
     if (seen.size > STATES_MAX) return undefined;
-    // Whoever comes next began before anybody who is not done has returned.
+    // The next step must have started before any remaining step returned.
     const candidates: number[] = [];
     let endMs = Number.POSITIVE_INFINITY;
     for (let at = first; at < sorted.length && sorted[at]!.calledMs <= endMs; at += 1) {
@@ -81,7 +83,7 @@ function search(steps: readonly Step[]): boolean | undefined {
       endMs = Math.min(endMs, sorted[at]!.returnedMs);
     }
     if (endMs === Number.POSITIVE_INFINITY) return true;
-    // What has no answer is tried last.
+    // Calls without a response are tried last.
     for (const at of candidates.sort((a, b) => sorted[b]!.returnedMs - sorted[a]!.returnedMs)) {
       const { call, calledMs } = sorted[at]!;
       const next = calledMs > endMs ? undefined : apply(call, value);
@@ -94,10 +96,10 @@ function search(steps: readonly Step[]): boolean | undefined {
   return false;
 }
 
-/** The key's value behind the call; undefined: it cannot have been made here. */
+/** Returns the key's value after the call, or undefined if the call cannot be linearized here. */
 function apply(call: Call, value: string | undefined): { value: string | undefined } | undefined {
-  const { method, request, answer } = call;
-  const showsValue = answer !== undefined && (method === 'Range' || request.prev_kv === true);
+  const { method, request, result } = call;
+  const showsValue = result !== undefined && (method === 'Range' || request.prev_kv === true);
   if (showsValue && valueFoundBy(call) !== value) return undefined;
   if (method === 'Range') return { value };
   return { value: method === 'Put' ? latin(request.value) : undefined };

@@ -1,29 +1,29 @@
-/** What clients cannot see: the logs of the members, and what members still hold when their clients have left. */
+/** Checks state that clients cannot see: the members' logs, and resources that remain after all clients have left. */
 import type { SimulatedMember } from '../../../src/simulator/member.js';
 import type { LogEntry } from '../../../src/transport/control.js';
 import { Scalar } from '../../../src/transport/metric-cells.js';
-import { Broken, isSame, textOf } from '../history.js';
+import { formatValue, isSame, Violation } from '../history.js';
 
 /** Gauges that are 0 in a member without clients. */
-const gauges = ['proposalsPending', 'dbOpenReads', 'watchStreams', 'watchers', 'hostBacklogBytes'] as const;
+const GAUGES = ['proposalsPending', 'dbOpenReads', 'watchStreams', 'watchers', 'hostBacklogBytes'] as const;
 
 /** I5: members that have a committed entry at an index have the same one. */
-export function judgeLogs(members: readonly SimulatedMember[]): void {
+export function checkLogs(members: readonly SimulatedMember[]): void {
   const known = new Map<number, LogEntry>();
   for (const { running, metrics, identity } of members) {
     for (const entry of running?.entries(1, metrics.get(Scalar.proposalsCommitted) + 1) ?? []) {
       const other = known.get(entry.index) ?? entry;
       known.set(entry.index, other);
       if (!isSame(entry, other))
-        throw new Broken('logs', `${identity.name} has ${textOf(entry)}, not ${textOf(other)}`);
+        throw new Violation('logs', `${identity.name} has ${formatValue(entry)}, not ${formatValue(other)}`);
     }
   }
 }
 
 /** Names something that a member holds although no client needs it; undefined if there is nothing. */
-export function leakOf(members: readonly SimulatedMember[]): string | undefined {
+export function findLeak(members: readonly SimulatedMember[]): string | undefined {
   for (const { metrics, identity, disk, directory } of members) {
-    const gauge = gauges.find(name => metrics.get(Scalar[name]) !== 0);
+    const gauge = GAUGES.find(name => metrics.get(Scalar[name]) !== 0);
     if (gauge !== undefined) return `${identity.name} has ${metrics.get(Scalar[gauge])} ${gauge}`;
     const states = disk.files.list(directory).filter(name => name.startsWith('state-'));
     if (states.length > 1) return `${identity.name} keeps ${states.join(' and ')}`;

@@ -1,4 +1,4 @@
-/** What all faults are made of: whom they hit, what heals later, and writes that come at the wrong moment. */
+/** The building blocks of faults: target selection, delayed recovery and badly timed requests. */
 import { Prng } from '../../src/base/prng.js';
 import type { SimulatedCluster } from '../../src/simulator/cluster.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
@@ -6,10 +6,10 @@ import type { Faults as LinkFault } from '../../src/transport/faults.js';
 import type { Caller } from './caller.js';
 import type { Requests } from './requests.js';
 
-/** What `--figures` counts besides faults. A fault may have no effect; these events have happened. */
+/** What `--stats` counts besides faults. A fault may have no effect; these events have happened. */
 export const EVENTS = [
-  'index images written',
-  'index images reopened',
+  'index snapshots written',
+  'index snapshots reopened',
   'checkpoints taken',
   'checkpoints at the revision of another',
   'checkpoints restored',
@@ -25,13 +25,13 @@ export const EVENTS = [
 ] as const;
 export type EventName = (typeof EVENTS)[number];
 
-export class Trouble {
+export class FaultContext {
   readonly cluster: SimulatedCluster;
   readonly caller: Caller;
   readonly #requests: Requests;
-  /** The latest fault's. */
+  /** Random source of the latest fault. */
   prng = new Prng(0);
-  /** Nothing happens any more. */
+  /** Whether fault injection has stopped. */
   isOver = false;
   readonly events: Partial<Record<EventName, number>> = {};
 
@@ -45,9 +45,9 @@ export class Trouble {
     this.events[event] = (this.events[event] ?? 0) + times;
   }
 
-  some(): SimulatedMember | undefined {
+  pickMember(): SimulatedMember | undefined {
     const { up, leader } = this.cluster;
-    // Leaders are worth more trouble.
+    // Faults of the leader find more bugs.
     if (leader !== undefined && this.prng.nextBelow(3) === 0) return leader;
     return up[this.prng.nextBelow(Math.max(1, up.length))];
   }
@@ -58,16 +58,16 @@ export class Trouble {
     });
   }
 
-  lose(member: SimulatedMember | undefined, forMs: number): void {
+  cutPowerAndRestart(member: SimulatedMember | undefined, forMs: number): void {
     if (member === undefined) return;
     this.cluster.cutPower(member);
     this.restart(member, forMs);
   }
 
-  restart(member: SimulatedMember, withinMs: number): void {
+  restart(member: SimulatedMember, timeoutMs: number): void {
     const { prng } = this;
-    this.cluster.time.after(prng.nextBelow(withinMs + 1), () => {
-      // Now and then the power goes again while it recovers.
+    this.cluster.time.after(prng.nextBelow(timeoutMs + 1), () => {
+      // Sometimes the power fails again during recovery.
       if (!this.isOver && !member.isUp && prng.nextBelow(4) === 0) member.disk.cutAfter(prng.nextBelow(20));
       this.cluster.start(member);
     });
@@ -82,14 +82,14 @@ export class Trouble {
     this.cluster.disturb((from, to) => ({ cut: from === member.position || to === member.position }));
   }
 
-  /** Puts at a member, all at once: nobody waits for them. */
+  /** Sends `count` concurrent puts to a member without waiting for them. */
   write(member: SimulatedMember, count: number): void {
     for (let left = count; left > 0; left -= 1) this.put(member);
   }
 
-  put(member: SimulatedMember, answered = (): void => {}): void {
+  put(member: SimulatedMember, onResponse = (): void => {}): void {
     const { method, request } = this.#requests.put();
-    this.caller.call(member, method, request, { answered });
+    this.caller.call(member, method, request, { onResponse });
   }
 
   read(member: SimulatedMember): void {
@@ -97,16 +97,16 @@ export class Trouble {
     this.caller.call(member, method, request);
   }
 
-  /** Does it as soon as somebody else than `former` leads, if that happens soon. */
-  whenLedAnew(former: SimulatedMember, action: (leader: SimulatedMember) => void, looks = 60): void {
+  /** Calls `action` when a member other than `previous` leads. Gives up after 3 s. */
+  onNewLeader(previous: SimulatedMember, action: (leader: SimulatedMember) => void, pollsLeft = 60): void {
     this.later(50, () => {
       const { leader } = this.cluster;
-      if (leader !== undefined && leader !== former) action(leader);
-      else if (looks > 0) this.whenLedAnew(former, action, looks - 1);
+      if (leader !== undefined && leader !== previous) action(leader);
+      else if (pollsLeft > 0) this.onNewLeader(previous, action, pollsLeft - 1);
     });
   }
 
-  stand(member: SimulatedMember): void {
+  campaign(member: SimulatedMember): void {
     member.running?.campaign();
     this.cluster.ring(member);
   }

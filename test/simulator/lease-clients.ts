@@ -1,22 +1,22 @@
-/** Clients with leases: keys that live as long as they are renewed, and locks that nobody shares. */
+/** Clients that use leases: keys that exist while their lease is renewed, and a mutually exclusive lock. */
 import type { Prng } from '../../src/base/prng.js';
 import type { SimulatedCluster } from '../../src/simulator/cluster.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import { Method } from '../../src/wire/methods.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
 import type { Caller } from './caller.js';
-import { Broken, type Held, type Leased, latin } from './history.js';
+import { type LeaseRecord, type LockHold, latin, Violation } from './history.js';
 
-/** Whoever has waited so often for a lock gives up. */
-const looksMax = 40;
+/** A client gives up after polling this many times for the lock. */
+const MAX_LOCK_POLLS = 40;
 /** Lease ids are signed 64-bit integers. These ranges set the sign bit of neither, either or both of their halves. */
 const FIRST_LEASE_IDS = [1_000_001n, -2_000_001n, 0x7123_4567_8000_0000n, -0x7123_4567_f000_0000n] as const;
 
-export class Holders {
-  readonly leases: Leased[] = [];
-  readonly held: Held[] = [];
+export class LeaseClients {
+  readonly leases: LeaseRecord[] = [];
+  readonly held: LockHold[] = [];
   /** The leases as they were at the end of each earlier epoch. */
-  readonly earlierLeases: Leased[][] = [];
+  readonly earlierLeases: LeaseRecord[][] = [];
   readonly #cluster: SimulatedCluster;
   readonly #caller: Caller;
   readonly #prng: Prng;
@@ -33,124 +33,132 @@ export class Holders {
     return () => new Map(deadlines.map(([id, notBeforeMs]) => [id, notBeforeMs - this.#caller.timeline.nowMs]));
   }
 
-  /** A restore that was requested at `askedMs` has given the leases the time that they had left at its checkpoint. */
-  restored(timesLeft: ReadonlyMap<bigint, number>, askedMs: number): void {
+  /** Records that a restore, requested at `requestedMs`, reset the leases to their time left at the checkpoint. */
+  restored(timesLeft: ReadonlyMap<bigint, number>, requestedMs: number): void {
     this.earlierLeases.push(this.leases.map(lease => ({ ...lease })));
     // The checkpoint has whole milliseconds.
-    for (const lease of this.leases) lease.notBeforeMs = askedMs + (timesLeft.get(lease.id) ?? 0) - 1;
+    for (const lease of this.leases) lease.notBeforeMs = requestedMs + (timesLeft.get(lease.id) ?? 0) - 1;
   }
 
   /** Call before requesting a clock jump. Call the result with the leases that the jump has renewed and expired. */
   beginJump(): (renewed: readonly bigint[], expired: readonly bigint[]) => void {
     const { time, clockOffset } = this.#cluster;
-    const [askedMs, offsetMs] = [time.nowMs, clockOffset.ms];
+    const [requestedMs, offsetMs] = [time.nowMs, clockOffset.ms];
     const deadlines = this.leases.map(lease => [lease, lease.notBeforeMs] as const);
     return (renewed, expired) => {
       // A lease that may have expired before the jump is not renewed.
       for (const [lease, notBeforeMs] of deadlines) {
         if (!renewed.includes(lease.id) || notBeforeMs <= time.nowMs + offsetMs) continue;
-        lease.notBeforeMs = Math.max(lease.notBeforeMs, askedMs + clockOffset.ms + lease.ttlMs);
+        lease.notBeforeMs = Math.max(lease.notBeforeMs, requestedMs + clockOffset.ms + lease.ttlMs);
       }
       const early = this.leases.find(
         ({ id, revoked, notBeforeMs }) => expired.includes(id) && !revoked && notBeforeMs > this.#caller.timeline.nowMs,
       );
-      if (early !== undefined) throw new Broken('leases', `a clock jump expired ${early.key} early`);
+      if (early !== undefined) throw new Violation('leases', `a clock jump expired ${early.key} early`);
     };
   }
 
-  /** A key that lives as long as its lease, which is renewed a few times or given back. */
+  /** Puts a key with a lease, renews the lease a few times, and then revokes it or lets it expire. */
   lease(member: SimulatedMember, ended: () => void): void {
-    const attach = (lease: Leased): void => {
-      const answered = (): void => {
+    const attach = (lease: LeaseRecord): void => {
+      const onResponse = (): void => {
         ended();
         this.#renew(lease, this.#prng.nextBelow(4));
       };
       const request = { key: Buffer.from(lease.key), value: Buffer.from('leased'), lease: lease.id };
-      this.#caller.call(member, 'Put', request, { answered, refused: ended });
+      this.#caller.call(member, 'Put', request, { onResponse, onError: ended });
     };
     this.#grant(member, 'lease-', attach, ended);
   }
 
-  /** Takes the lock when its turn comes, holds it for a while and gives it back, or is too slow for that. */
+  /** Waits for the lock, holds it for a while and releases it. The lease may expire first. */
   lock(member: SimulatedMember, ended: () => void): void {
-    const enter = (lease: Leased): void => {
+    const enter = (lease: LeaseRecord): void => {
       const key = Buffer.from(lease.key);
       const request = {
         compare: [{ key, target: 1, result: 0, create_revision: 0n }],
         success: [{ request_put: { key, value: Buffer.from('waits'), lease: lease.id } }],
       };
-      this.#caller.call(member, 'Txn', request, { answered: () => this.#await(lease, looksMax), refused: () => {} });
+      this.#caller.call(member, 'Txn', request, {
+        onResponse: () => this.#await(lease, MAX_LOCK_POLLS),
+        onError: () => {},
+      });
       ended();
     };
     this.#grant(member, 'mutex-', enter, ended);
   }
 
-  #grant(member: SimulatedMember, prefix: string, granted: (lease: Leased) => void, ended: () => void) {
+  #grant(member: SimulatedMember, prefix: string, granted: (lease: LeaseRecord) => void, ended: () => void) {
     const { length } = this.leases;
     const id = FIRST_LEASE_IDS[length % FIRST_LEASE_IDS.length]! + BigInt(length);
     const ttlMs = (2 + this.#prng.nextBelow(4)) * 1_000;
-    const lease: Leased = { id, key: `${prefix}${1_000_001 + length}`, ttlMs, notBeforeMs: 0, revoked: false };
+    const lease: LeaseRecord = { id, key: `${prefix}${1_000_001 + length}`, ttlMs, notBeforeMs: 0, revoked: false };
     this.leases.push(lease);
     const request = encodeMessage('LeaseGrantRequest', { TTL: BigInt(ttlMs / 1_000), ID: id });
     const extend = this.#beginRenewal(lease);
-    const answered = (): void => {
+    const onResponse = (): void => {
       extend();
       granted(lease);
     };
-    this.#caller.ask(member, Method.LeaseGrant, request, { answered, refused: ended });
+    this.#caller.send(member, Method.LeaseGrant, request, { onResponse, onError: ended });
   }
 
   /** Call before a grant or renewal, and call the result when it succeeds. A concurrent restore may have undone it. */
-  #beginRenewal(lease: Leased): () => void {
+  #beginRenewal(lease: LeaseRecord): () => void {
     const { timeline } = this.#caller;
-    const [askedMs, isSameEpoch] = [timeline.nowMs, timeline.mark()];
+    const [requestedMs, isSameEpoch] = [timeline.nowMs, timeline.mark()];
     return () => {
-      if (isSameEpoch()) lease.notBeforeMs = Math.max(lease.notBeforeMs, askedMs + lease.ttlMs);
+      if (isSameEpoch()) lease.notBeforeMs = Math.max(lease.notBeforeMs, requestedMs + lease.ttlMs);
     };
   }
 
-  /** The oldest key has the lock. */
-  #await(lease: Leased, looks: number): void {
+  /** Polls until the lease's key is the oldest one, which holds the lock. */
+  #await(lease: LeaseRecord, pollsLeft: number): void {
     const { time } = this.#cluster;
     const { timeline } = this.#caller;
     const isSameEpoch = timeline.mark();
-    const member = this.#some();
-    const again = (): void => {
-      if (looks > 0 && timeline.nowMs < lease.notBeforeMs) time.after(50, () => this.#await(lease, looks - 1));
+    const member = this.#pickMember();
+    const retry = (): void => {
+      if (pollsLeft > 0 && timeline.nowMs < lease.notBeforeMs) time.after(50, () => this.#await(lease, pollsLeft - 1));
     };
     if (member === undefined) {
-      again();
+      retry();
       return;
     }
     const range = { key: Buffer.from('mutex-'), range_end: Buffer.from('mutex.'), limit: 1n };
-    const answered = ({ kvs }: Message): void => {
+    const onResponse = ({ kvs }: Message): void => {
       const [first] = kvs as Message[];
       if (first === undefined || latin(first.key) !== lease.key || !isSameEpoch()) {
-        again();
+        retry();
         return;
       }
-      const held: Held = { by: lease.key, epoch: timeline.epoch, fromMs: timeline.nowMs, untilMs: lease.notBeforeMs };
+      const held: LockHold = {
+        by: lease.key,
+        epoch: timeline.epoch,
+        fromMs: timeline.nowMs,
+        untilMs: lease.notBeforeMs,
+      };
       this.held.push(held);
       time.after(this.#prng.nextBelow(2_000), () => {
         held.untilMs = Math.min(held.untilMs, timeline.nowMs);
         lease.revoked = true;
-        const at = this.#some();
+        const at = this.#pickMember();
         if (at !== undefined) this.#caller.call(at, 'DeleteRange', { key: Buffer.from(lease.key) });
       });
     };
     const request = { ...range, sort_order: 1, sort_target: 2 };
-    this.#caller.call(member, 'Range', request, { answered, refused: again });
+    this.#caller.call(member, 'Range', request, { onResponse, onError: retry });
   }
 
-  #renew(lease: Leased, times: number): void {
+  #renew(lease: LeaseRecord, times: number): void {
     const { time } = this.#cluster;
     time.after(this.#prng.nextBelow(lease.ttlMs), () => {
-      const member = this.#some();
+      const member = this.#pickMember();
       if (member === undefined) return;
       if (times === 0) {
         if (this.#prng.nextBelow(2) === 0) return;
         lease.revoked = true;
-        this.#caller.ask(member, Method.LeaseRevoke, encodeMessage('LeaseRevokeRequest', { ID: lease.id }));
+        this.#caller.send(member, Method.LeaseRevoke, encodeMessage('LeaseRevokeRequest', { ID: lease.id }));
         return;
       }
       const extend = this.#beginRenewal(lease);
@@ -168,7 +176,7 @@ export class Holders {
     });
   }
 
-  #some(): SimulatedMember | undefined {
+  #pickMember(): SimulatedMember | undefined {
     const { up } = this.#cluster;
     return up[this.#prng.nextBelow(Math.max(1, up.length))];
   }

@@ -1,19 +1,19 @@
 /**
- * Every answer against the model that the differential tests use: what it says must follow from the changes up to its
- * revision. And every change must come from somewhere: a call, or the end of a lease.
+ * Checks every response against the model of the differential tests: it must follow from the changes up to its
+ * revision. Every change must be caused by a call, or by the expiry or revocation of a lease.
  */
 import { KvModel, type ModelChange } from '../../support/kv-model.js';
 import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
 import { methods } from '../../support/programs.js';
-import { Broken, type Call, type History, isSame, revisionOf, textOf } from '../history.js';
-import type { Truth } from './events.js';
+import { type Call, formatValue, type History, isSame, revisionOf, Violation } from '../history.js';
+import type { EventLog } from './events.js';
 
-export function judgeAnswers(history: History, truth: Truth): void {
-  const judge = new AnswerJudge(history, truth.changes);
-  judge.run();
+export function checkResponses(history: History, eventLog: EventLog): void {
+  const checker = new ResponseChecker(history, eventLog.changes);
+  checker.run();
 }
 
-class AnswerJudge {
+class ResponseChecker {
   readonly #history: History;
   readonly #model: KvModel;
   readonly #groups = new Map<bigint, ModelChange[]>();
@@ -29,24 +29,27 @@ class AnswerJudge {
   }
 
   run(): void {
-    const answered = this.#history.calls.filter(({ answer }) => answer !== undefined);
+    const completed = this.#history.calls.filter(({ result }) => result !== undefined);
     const writes = new Map<bigint, Call>();
     const reads = new Map<bigint, Call[]>();
-    for (const call of answered) {
-      const { response } = call.answer!;
+    for (const call of completed) {
+      const { response } = call.result!;
       const revision = revisionOf(response);
       if (!wrote(call.method, response)) {
         reads.set(revision, [...(reads.get(revision) ?? []), call]);
       } else if (writes.has(revision)) {
-        throw new Broken('answers', `two writes at revision ${revision}: ${textOf([writes.get(revision), call])}`);
+        throw new Violation(
+          'responses',
+          `two writes at revision ${revision}: ${formatValue([writes.get(revision), call])}`,
+        );
       } else {
         writes.set(revision, call);
       }
     }
-    const unknown = this.#history.calls.filter(({ answer, method }) => answer === undefined && method !== 'Range');
+    const unknown = this.#history.calls.filter(({ result, method }) => result === undefined && method !== 'Range');
     const last = [...this.#groups.keys()].at(-1) ?? 1n;
     for (const [revision, call] of writes) {
-      if (revision > last) throw new Broken('answers', `acknowledged and lost: ${textOf(call)}`);
+      if (revision > last) throw new Violation('responses', `acknowledged and lost: ${formatValue(call)}`);
     }
     for (let revision = 1n; revision <= last; revision += 1n) {
       const group = this.#groups.get(revision) ?? [];
@@ -59,25 +62,31 @@ class AnswerJudge {
     }
   }
 
-  /** The answer and the effect of a call, made behind what the model holds now. */
+  /** Checks the response and the effect of a call against the model's current state. */
   #check(call: Call, effect: readonly ModelChange[]): void {
-    const { answer, changes } = this.#try(call);
-    const given = comparable(call.answer!.response);
-    const expected = 'error' in answer ? answer.error : comparable(throughWire(call.method, answer.response));
+    const { result, changes } = this.#try(call);
+    const given = comparable(call.result!.response);
+    const expected = 'error' in result ? result.error : comparable(throughWire(call.method, result.response));
     if (!isSame(given, expected)) {
-      throw new Broken('answers', `${textOf(call.request)} was answered ${textOf(given)}, not ${textOf(expected)}`);
+      throw new Violation(
+        'responses',
+        `${formatValue(call.request)} returned ${formatValue(given)}, not ${formatValue(expected)}`,
+      );
     }
     if (!isSame(changes, effect)) {
-      throw new Broken('answers', `${textOf(call)} changed ${textOf(effect)}, not ${textOf(changes)}`);
+      throw new Violation(
+        'responses',
+        `${formatValue(call)} changed ${formatValue(effect)}, not ${formatValue(changes)}`,
+      );
     }
   }
 
-  #try({ method, request }: Call): { answer: ReturnType<KvModel['execute']>; changes: ModelChange[] } {
+  #try({ method, request }: Call): { result: ReturnType<KvModel['execute']>; changes: ModelChange[] } {
     const { length } = this.#model.changes;
     const { revision } = this.#model;
-    const answer = this.#model.execute(method, request);
+    const result = this.#model.execute(method, request);
     this.#model.revision = revision;
-    return { answer, changes: this.#model.changes.splice(length) };
+    return { result, changes: this.#model.changes.splice(length) };
   }
 
   #explain(group: readonly ModelChange[], unknown: Call[]): void {
@@ -90,8 +99,8 @@ class AnswerJudge {
     const lease = state.get(group[0]!.key)?.lease ?? 0n;
     const attached = [...state.values()].filter(kv => kv.lease === lease).map(({ key }) => key);
     const isEnd = lease !== 0n && group.every(({ kv }) => kv === undefined);
-    if (isEnd && textOf(attached) === textOf(group.map(({ key }) => key))) return;
-    throw new Broken('answers', `nobody asked for ${textOf(group)}`);
+    if (isEnd && formatValue(attached) === formatValue(group.map(({ key }) => key))) return;
+    throw new Violation('responses', `no request explains ${formatValue(group)}`);
   }
 }
 
@@ -113,7 +122,7 @@ function throughWire(method: Call['method'], response: Message): Message {
   return decodeMessage(name, encodeMessage(name, response));
 }
 
-/** With nothing of the header but the revision. */
+/** Reduces the header of a response to its revision. */
 function comparable(response: Message): Message {
   return { ...response, header: revisionOf(response) };
 }

@@ -1,0 +1,69 @@
+/** Seeded runs of a whole cluster violate no guarantee and are deterministic. */
+import './compile-early.js';
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { seeds } from '../support/seeds.js';
+import { MUTANTS } from './mutants.js';
+import { generatePlan, type Plan } from './plan.js';
+import { runWorkload } from './workload.js';
+
+// long-mutants.test.ts checks that these runs still expose their mutants.
+for (const [bug, { reproducer }] of Object.entries(MUTANTS)) {
+  if (reproducer === undefined) continue;
+  test(`seed ${reproducer.seed} passes without the bug: ${bug}`, () => {
+    runWorkload(generatePlan(reproducer.seed, reproducer.calls));
+  });
+}
+
+test('a leader whose last WAL record has a flipped bit loses no acknowledged write', () => {
+  const { faults, events } = runWorkload(generatePlan(49_530, 50));
+  assert.ok(
+    faults['bit flip'] !== undefined && events['starts with an uncertain log']! > 0,
+    'the seed still has its scenario',
+  );
+});
+
+test('short simulation runs with random faults pass all checkers', () => {
+  const calls = 50;
+  for (const seed of seeds(170, 1_700)) {
+    try {
+      runWorkload(generatePlan(seed, calls));
+    } catch (error) {
+      throw new Error(`npm run simulate -- --seed ${seed} --calls ${calls}`, { cause: error });
+    }
+  }
+});
+
+test('a simulation run does not depend on the runs before it', () => {
+  const plans = Array.from({ length: 6 }, (_, at) => ({
+    ...generatePlan(50 + at, 50),
+    limits: { ringBytes: 1 << 10 },
+  }));
+  const hashOf = (plan: Plan): string => runWorkload(plan).hash;
+  assert.deepEqual(plans.map(hashOf), plans.toReversed().map(hashOf).reverse());
+});
+
+test('a simulation run does not depend on the real clock or random source', () => {
+  const real = { now: performance.now, hrtime: process.hrtime.bigint, random: Math.random, date: Date.now };
+  const first = runWorkload(generatePlan(5));
+  let realCalls = 0;
+  const counted =
+    <T>(value: T) =>
+    () => {
+      realCalls += 1;
+      return value;
+    };
+  performance.now = counted(0);
+  process.hrtime.bigint = counted(0n);
+  Math.random = counted(0);
+  Date.now = counted(0);
+  try {
+    assert.deepEqual(runWorkload(generatePlan(5)), first);
+  } finally {
+    Object.assign(performance, { now: real.now });
+    process.hrtime.bigint = real.hrtime;
+    Math.random = real.random;
+    Date.now = real.date;
+  }
+  assert.equal(realCalls, 0, 'the real clock and random source were not used');
+});
