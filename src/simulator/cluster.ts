@@ -1,12 +1,11 @@
 /**
- * A whole cluster in this thread: real members, their real rings and the host's real ports, on simulated disks, by
- * seed.
+ * A deterministic cluster in one thread: real members, rings and host ports, on simulated disks.
  *
- *     earliest of: a member's turn (bell rung, tick or deadline due, and not busy) | the host's drain | a timer
- *     a turn takes virtual time: some of its own, and some for every call of its disk
+ * Each step runs the earliest event: a member's turn (its doorbell was rung or a deadline is due, and it is not busy),
+ * the host's drain of the rings, or a timer. A turn takes virtual time: a base cost, plus a cost for each disk call.
  *
- * Chance has a stream of its own for each purpose, all from one seed: a change of one does not move the others. Faults
- * are timers of their own, never part of a turn or a drain.
+ * Each purpose has a separate random stream derived from the seed, so a change to one does not shift the others. Faults
+ * are separate timers, never part of a turn or a drain.
  */
 import { Prng } from '../base/prng.js';
 import { createLink, KvorumError, MEMBER_DEFAULTS } from '../internal.js';
@@ -32,7 +31,7 @@ import { SimulatedMember } from './member.js';
 import { VirtualTime } from './time.js';
 import { Trace } from './trace.js';
 
-/** What makes rare paths common when it is small. */
+/** Limits whose small values make rare code paths common. */
 export interface SimulatedLimits extends MemberLimits {
   /** The capacity of every ring; default 64 KiB. */
   readonly ringBytes?: number;
@@ -44,11 +43,11 @@ export interface ClusterOptions {
   readonly members?: number;
   readonly settings?: Partial<MemberSettings>;
   readonly limits?: SimulatedLimits;
-  /** Told what happens, for people. */
-  readonly tell?: ((nowMs: number, text: string) => void) | undefined;
+  /** Receives a human-readable line for each event. */
+  readonly log?: ((nowMs: number, text: string) => void) | undefined;
 }
 
-/** A member broke a law, or could not go on with what it found on its disk. */
+/** A member violated an invariant, or could not continue with the contents of its disk. */
 class MemberFailure extends KvorumError {
   override readonly name = 'MemberFailure';
 
@@ -73,10 +72,10 @@ export class SimulatedCluster {
   readonly #durations: Prng;
   #hostBusyMs = 0;
   turns = 0;
-  /** A member's process has ended by itself: of a power cut in a disk call, or of an error of its disk. */
-  onEnd: (member: SimulatedMember, why: Error) => void = () => {};
-  /** The host has heard something from members. */
-  onHeard: () => void = () => {};
+  /** Called when a member has crashed, because of a power cut during a disk call or a disk error. */
+  onEnd: (member: SimulatedMember, cause: Error) => void = () => {};
+  /** Called after the host has drained the members' rings. */
+  onDrained: () => void = () => {};
 
   constructor(options: ClusterOptions) {
     const { seed, settings } = options;
@@ -87,11 +86,11 @@ export class SimulatedCluster {
     this.time = new VirtualTime(seed + 2_000_003);
     for (let at = 0; at < (options.members ?? 3); at += 1) {
       const name = `m${at + 1}`;
-      this.#enter({ id: BigInt(0x1001 + at), name, peerUrls: [`http://${name}:2380`], clientUrls: [] }, false);
+      this.#createMember({ id: BigInt(0x1001 + at), name, peerUrls: [`http://${name}:2380`], clientUrls: [] }, false);
     }
   }
 
-  /** Those that belong to the cluster, up or down. */
+  /** The members that have not been removed, whether running or not. */
   get present(): SimulatedMember[] {
     return this.members.filter(({ isRemoved }) => !isRemoved);
   }
@@ -100,7 +99,7 @@ export class SimulatedCluster {
     return this.members.filter(({ isUp }) => isUp);
   }
 
-  /** The leader of the latest term that is up. */
+  /** The running leader with the highest term. */
   get leader(): SimulatedMember | undefined {
     const leaders = this.up.filter(({ cells }) => cells.get(Cell.role) === Role.leader);
     return leaders.sort((a, b) => b.cells.get(Cell.term) - a.cells.get(Cell.term))[0];
@@ -121,40 +120,51 @@ export class SimulatedCluster {
     return hasQuorum && isFollowed ? leader : undefined;
   }
 
-  tell(text: string): void {
-    this.#options.tell?.(this.time.nowMs, text);
+  log(text: string): void {
+    this.#options.log?.(this.time.nowMs, text);
   }
 
-  /** Starts all members for the first time and has one stand for election. */
-  found(): void {
+  /** Starts all members for the first time and makes one of them campaign. */
+  bootstrap(): void {
     for (const member of this.members) this.start(member);
     const first = this.members[this.#seeds.nextBelow(this.members.length)]!;
-    // Not before its first turn: one that has changes of the configuration to apply does not stand.
+    // Waits for its first turn, because a member with unapplied configuration changes does not campaign.
     this.time.after(60, () => {
       first.running?.campaign();
       this.ring(first);
     });
   }
 
-  /** Opens a member on what its disk holds. False: it ended at once. */
+  /** Starts a member from the contents of its disk. Returns whether it is running. */
   start(member: SimulatedMember): boolean {
     if (member.isUp || member.isRemoved || member.isRetired) return member.isUp;
-    this.tell(`${member.identity.name} starts`);
+    this.log(`${member.identity.name} starts`);
     const { nowMs } = this.time;
     member.incarnation += 1;
     member.metrics = new MetricCells();
     member.isReady = false;
     const [fromHost, toHost] = [this.#createLink(), this.#createLink()];
-    const founders = this.members.filter(({ joins }) => !joins).map(({ identity }) => identity);
+    const initialMembers = this.members.filter(({ joins }) => !joins).map(({ identity }) => identity);
     const boot: MemberBoot = {
-      ...{ position: member.position, clusterId: 0xc1n, identity: member.identity, directory: member.directory },
-      ...{ founding: member.joins ? [] : founders, mayFound: !member.wasFounded, settings: this.settings, session: 1n },
+      position: member.position,
+      clusterId: 0xc1n,
+      identity: member.identity,
+      directory: member.directory,
+      founding: member.joins ? [] : initialMembers,
+      mayFound: !member.wasBootstrapped,
+      settings: this.settings,
+      session: 1n,
       incarnation: member.incarnation,
       clockOffset: this.clockOffset.buffer,
       startTimeMs: this.time.clock.wallMs(),
       seed: this.#seeds.nextUint32(),
-      ...{ doorbell: member.bell, hostDoorbell: this.#hostBell, cells: member.cells.buffer },
-      ...{ metrics: member.metrics.buffer, diskFaults: new DiskFaultCells().buffer, fromHost, toHost },
+      doorbell: member.bell,
+      hostDoorbell: this.#hostBell,
+      cells: member.cells.buffer,
+      metrics: member.metrics.buffer,
+      diskFaults: new DiskFaultCells().buffer,
+      fromHost,
+      toHost,
       peers: this.present.filter(other => other !== member).map(other => this.#connection(member, other)),
     };
     member.port.attach(fromHost, toHost, member.incarnation, new Doorbell(member.bell), member.metrics);
@@ -164,63 +174,63 @@ export class SimulatedCluster {
     member.wakeMs = nowMs;
     try {
       member.running = new Member(boot, member.disk, this.#options.limits);
-      member.wasFounded = true;
+      member.wasBootstrapped = true;
       if (member.running.uncertain) member.uncertainStarts += 1;
       return true;
     } catch (error) {
-      this.#ended(member, error as Error);
+      this.#handleCrash(member, error as Error);
       return false;
     }
   }
 
-  /** Its machine loses power between two turns. */
+  /** Cuts the power of a member's machine between two turns. */
   cutPower(member: SimulatedMember): void {
     if (!member.isUp) return;
-    this.tell(`the power of ${member.identity.name} goes`);
+    this.log(`${member.identity.name} loses power`);
     this.#takeDown(member, 'power');
   }
 
-  /** Its process is killed: what it wrote stays, synced or not. */
+  /** Kills a member's process. All its writes survive, whether synced or not. */
   kill(member: SimulatedMember): void {
     if (!member.isUp) return;
-    this.tell(`${member.identity.name} is killed`);
+    this.log(`${member.identity.name} is killed`);
     this.#takeDown(member, 'process');
   }
 
-  /** It stands still, and does not know it afterwards. */
+  /** Pauses a member for `forMs`. The member is not notified. */
   pause(member: SimulatedMember, forMs: number): void {
-    this.tell(`${member.identity.name} stands still for ${forMs} ms`);
+    this.log(`${member.identity.name} is paused for ${forMs} ms`);
     member.busyMs = Math.max(member.busyMs, this.time.nowMs + forMs);
     member.pausedUntilMs = member.busyMs;
   }
 
-  /** It goes on where it stood. */
+  /** Resumes a paused member. */
   resume(member: SimulatedMember): void {
     member.busyMs = this.time.nowMs;
     member.pausedUntilMs = 0;
   }
 
-  /** Wakes it: it was told something between two turns. */
+  /** Rings the doorbell of a member whose state was changed between two turns. */
   ring(member: SimulatedMember): void {
     member.bellCell[0] = RUNG;
   }
 
-  /** A member that the cluster has taken up: its rings are made, it is started by start(). */
+  /** Creates the rings of a member that was added to the cluster. `start()` starts it. */
   join(identity: MemberIdentity): SimulatedMember {
-    const member = this.#enter(identity, true);
+    const member = this.#createMember(identity, true);
     for (const other of this.up) other.running?.connect(this.#connection(other, member));
     return member;
   }
 
-  /** The cluster has taken it out. */
+  /** Stops and disconnects a member that was removed from the cluster. */
   leave(member: SimulatedMember): void {
     member.isRemoved = true;
     if (member.isUp) this.#takeDown(member, 'process');
     for (const other of this.up) other.running?.disconnect(member.position);
   }
 
-  /** Sets the faults of every link for which `faultsOf` gives some; the others are healed. */
-  disturb(faultsOf: (from: number, to: number) => Partial<Faults>): void {
+  /** Replaces the faults of every link with the result of `faultsOf`. An empty object heals the link. */
+  setLinkFaults(faultsOf: (from: number, to: number) => Partial<Faults>): void {
     for (const [name, link] of this.#links) {
       const [from, to] = name.split('>').map(Number) as [number, number];
       new LinkFaultCells(link).set(faultsOf(from, to));
@@ -235,13 +245,13 @@ export class SimulatedCluster {
     }
   }
 
-  /** Runs until `done` says so; false when `untilMs` has come before. */
+  /** Runs until `done` returns true. Returns false if `untilMs` is reached first. */
   run(untilMs: number, done: () => boolean): boolean {
     while (!done()) if (!this.#step(untilMs)) return false;
     return true;
   }
 
-  #enter(identity: MemberIdentity, joins: boolean): SimulatedMember {
+  #createMember(identity: MemberIdentity, joins: boolean): SimulatedMember {
     const position = this.members.length;
     const member: SimulatedMember = new SimulatedMember(
       position,
@@ -254,7 +264,7 @@ export class SimulatedCluster {
         },
         log: payload => {
           this.trace.add(payload.length);
-          if (this.#options.tell !== undefined) this.tell(`${identity.name}: ${Buffer.from(payload).toString()}`);
+          if (this.#options.log !== undefined) this.log(`${identity.name}: ${Buffer.from(payload).toString()}`);
         },
         members: () => {},
         serving: () => {},
@@ -288,22 +298,22 @@ export class SimulatedCluster {
     const { time } = this;
     let next: SimulatedMember | undefined;
     let atMs = untilMs;
-    let what: 'end' | 'turn' | 'host' | 'timer' = 'end';
+    let kind: 'end' | 'turn' | 'host' | 'timer' = 'end';
     for (const member of this.members) {
       if (!member.isUp) continue;
       const wakeMs = member.bellCell[0] === RUNG ? time.nowMs : member.wakeMs;
       const turnMs = Math.max(wakeMs, member.busyMs, time.nowMs);
-      if (turnMs < atMs) [atMs, next, what] = [turnMs, member, 'turn'];
+      if (turnMs < atMs) [atMs, next, kind] = [turnMs, member, 'turn'];
     }
     const hostMs = this.#hostCell[0] === RUNG ? Math.max(time.nowMs, this.#hostBusyMs) : Number.POSITIVE_INFINITY;
-    if (hostMs < atMs) [atMs, what] = [hostMs, 'host'];
+    if (hostMs < atMs) [atMs, kind] = [hostMs, 'host'];
     const { dueMs } = time;
-    if (dueMs <= atMs) [atMs, what] = [dueMs, 'timer'];
+    if (dueMs <= atMs) [atMs, kind] = [dueMs, 'timer'];
     time.nowMs = Math.max(time.nowMs, atMs);
-    if (what === 'turn') this.#turn(next!);
-    else if (what === 'host') this.#drainHost();
-    else if (what === 'timer') time.next();
-    return what !== 'end';
+    if (kind === 'turn') this.#turn(next!);
+    else if (kind === 'host') this.#drainHost();
+    else if (kind === 'timer') time.next();
+    return kind !== 'end';
   }
 
   #turn(member: SimulatedMember): void {
@@ -313,17 +323,17 @@ export class SimulatedCluster {
     const isTick = nowMs - member.tickedMs >= heartbeatIntervalMs;
     if (isTick) member.tickedMs = nowMs;
     const callsBefore = member.disk.calls;
-    let restMs: number;
+    let sleepMs: number;
     try {
-      restMs = member.running!.turn(nowMs, isTick);
+      sleepMs = member.running!.turn(nowMs, isTick);
     } catch (error) {
-      this.#ended(member, error as Error);
+      this.#handleCrash(member, error as Error);
       return;
     }
     const calls = member.disk.calls - callsBefore;
     const diskMs = calls * this.#durations.nextFloat() * member.diskCallMs;
     member.busyMs = Math.max(member.busyMs, nowMs + 0.01 + this.#durations.nextFloat() / 10 + diskMs);
-    member.wakeMs = restMs > 0 ? Math.min(nowMs + restMs, member.tickedMs + heartbeatIntervalMs) : member.busyMs;
+    member.wakeMs = sleepMs > 0 ? Math.min(nowMs + sleepMs, member.tickedMs + heartbeatIntervalMs) : member.busyMs;
     this.turns += 1;
     this.trace.add(member.position);
     this.trace.add(Math.floor(nowMs * 1_000));
@@ -338,18 +348,18 @@ export class SimulatedCluster {
       while (port.drain());
       port.flush();
     }
-    this.onHeard();
+    this.onDrained();
   }
 
-  /** Only a disk may end a member: everything else is a defect. */
-  #ended(member: SimulatedMember, error: Error): void {
-    const cause = rootOf(error);
+  /** Handles an error thrown by a member. Only a disk fault may stop a member; any other error is a bug. */
+  #handleCrash(member: SimulatedMember, error: Error): void {
+    const cause = findRootCause(error);
     const isCut = cause instanceof PowerCut;
-    this.tell(`${member.identity.name} ends: ${error.message}`);
+    this.log(`${member.identity.name} crashes: ${error.message}`);
     // Not `code`: failed assertions and Node's own TypeErrors have one, too.
-    const isOfDisk = 'syscall' in cause || isOutOfSpace(error);
-    const isRefusal = member.disk.isRotten && error instanceof StorageError;
-    if (!isCut && !isOfDisk && !isRefusal) {
+    const isDiskError = 'syscall' in cause || isOutOfSpace(error);
+    const isDetectedCorruption = member.disk.isCorrupted && error instanceof StorageError;
+    if (!isCut && !isDiskError && !isDetectedCorruption) {
       throw new MemberFailure(`${member.identity.name}: ${error.message}`, { cause: error });
     }
     member.running?.flushAfterFailure();
@@ -357,9 +367,9 @@ export class SimulatedCluster {
     this.onEnd(member, error);
   }
 
-  #takeDown(member: SimulatedMember, what: 'power' | 'process'): void {
+  #takeDown(member: SimulatedMember, kind: 'power' | 'process'): void {
     member.running = undefined;
-    if (what === 'power') member.disk.cutPower();
+    if (kind === 'power') member.disk.cutPower();
     else member.disk.abandon();
     member.port.detach();
     this.time.after(1, () => {
@@ -368,6 +378,6 @@ export class SimulatedCluster {
   }
 }
 
-function rootOf(error: unknown): Error {
-  return error instanceof Error && error.cause !== undefined ? rootOf(error.cause) : (error as Error);
+function findRootCause(error: unknown): Error {
+  return error instanceof Error && error.cause !== undefined ? findRootCause(error.cause) : (error as Error);
 }

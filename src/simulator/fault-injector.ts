@@ -45,7 +45,7 @@ export class FaultInjector {
     const subject = member === cluster.leader ? `${name} (the leader)` : name;
     const heal = (): void => {
       log.record('the network healed');
-      cluster.disturb(() => ({}));
+      cluster.setLinkFaults(() => ({}));
     };
     switch (this.#prng.nextBelow(4)) {
       case 0:
@@ -61,12 +61,12 @@ export class FaultInjector {
         return () => log.record(`${name} resumed`);
       case 2:
         log.record(`${subject} was partitioned from the others`);
-        cluster.tell(`${name} is cut off`);
-        cluster.disturb((from, to) => ({ cut: from === member.position || to === member.position }));
+        cluster.log(`${name} is partitioned from the others`);
+        cluster.setLinkFaults((from, to) => ({ cut: from === member.position || to === member.position }));
         return heal;
       default:
         log.record('all links became lossy');
-        cluster.disturb(() => LOSSY);
+        cluster.setLinkFaults(() => LOSSY);
         return heal;
     }
   }

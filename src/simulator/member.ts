@@ -1,4 +1,4 @@
-/** A member as the simulator keeps it: its disk and its place stay, the member on them comes and goes. */
+/** The simulator's state of one member. Its disk and position outlive restarts of the member itself. */
 import { Prng } from '../base/prng.js';
 import { type Clock, MemberPort, type PortEvents } from '../internal.js';
 import type { Member } from '../member/server/member.js';
@@ -17,28 +17,28 @@ export class SimulatedMember {
   readonly port: MemberPort;
   readonly cells = new StatusCells();
   metrics = new MetricCells();
-  /** Undefined: it is down. */
+  /** The running member, or undefined while it is down. */
   running: Member | undefined;
-  /** It has a leader and has told the cluster of itself. */
+  /** Whether the member has a leader and has published its attributes. */
   isReady = false;
-  /** Whether it has ever been opened whole: an empty disk is a lost one from then on. */
-  wasFounded = false;
-  /** It was taken out of the cluster, and never starts again. */
+  /** Whether the member has ever started successfully. From then on, an empty disk means data loss. */
+  wasBootstrapped = false;
+  /** Whether the member was removed from the cluster. It never starts again. */
   isRemoved = false;
-  /** Its disk has lost what was safe: when it goes down, it stays down. */
+  /** Whether its disk lost synced data. Once such a member is down, it stays down. */
   isRetired = false;
-  /** One that was added to a running cluster starts with nothing. */
+  /** Whether the member was added to a running cluster, and therefore starts without data. */
   readonly joins: boolean;
   incarnation = 0;
   /** How often it started with a log that may lack acknowledged entries. */
   uncertainStarts = 0;
   tickedMs = 0;
   wakeMs = 0;
-  /** Until then it works, or stands still. */
+  /** The time until which the member is busy or paused. */
   busyMs = 0;
   /** The end of the latest pause. */
   pausedUntilMs = 0;
-  /** What a call of its disk takes, at most. */
+  /** Maximum duration of one disk call. */
   diskCallMs = 1;
 
   constructor(

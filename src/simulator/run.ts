@@ -39,9 +39,9 @@ export class Run implements RunContext {
 
   constructor(settings: Settings) {
     const { seed, members, trace } = settings;
-    const tell = trace && ((nowMs: number, text: string) => this.#trace(`${formatSeconds(nowMs)} ${text}`));
+    const log = trace && ((nowMs: number, text: string) => this.#trace(`${formatSeconds(nowMs)} ${text}`));
     this.#settings = settings;
-    this.#cluster = new SimulatedCluster({ seed, members, tell });
+    this.#cluster = new SimulatedCluster({ seed, members, log });
     this.time = this.#cluster.time;
     this.entropy = new Prng(seed + 8_000_003);
     this.#faultLog = new FaultLog(this.time);
@@ -74,7 +74,7 @@ export class Run implements RunContext {
   #start(scenario: Scenario): void {
     const cluster = this.#cluster;
     const { seed, faults } = this.#settings;
-    cluster.found();
+    cluster.bootstrap();
     if (!cluster.run(this.time.nowMs + READY_MS_MAX, () => cluster.members.every(({ isReady }) => isReady))) {
       throw new KvorumError('KVORUM_SIMULATION_FAILED', 'the simulated cluster did not start; report this as a bug');
     }
@@ -93,7 +93,7 @@ export class Run implements RunContext {
     const { time } = this;
     const endMs = time.nowMs + SCENARIO_MS_MAX;
     let mustYield = false;
-    time.onAction = this.#cluster.onHeard = () => {
+    time.onAction = this.#cluster.onDrained = () => {
       mustYield = true;
     };
     for (let instantRounds = 0; ; ) {

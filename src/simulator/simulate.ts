@@ -9,7 +9,8 @@ import type { World } from './world.js';
 let isRunning = false;
 
 /**
- * Runs `scenario` against a simulated cluster, once for each seed. Inside the scenario, timers, clocks and random values
+ * Runs `scenario` against a simulated cluster, once for each seed. Inside the scenario, timers, clocks and
+ * random values
  * follow the simulation, and real I/O is an error. Other code in the thread is not affected.
  *
  * @param options - The first seed, the number of runs and the shape of the cluster.

@@ -12,7 +12,7 @@ export const EPOCH_MS = 1_700_000_000_000;
 interface Scheduled {
   readonly atMs: number;
   readonly action: () => void;
-  cancelled: boolean;
+  canceled: boolean;
 }
 
 export class VirtualTime {
@@ -47,7 +47,7 @@ export class VirtualTime {
 
   /** Runs `action` after `delayMs`. Returns a function that cancels it. */
   after(delayMs: number, action: () => void): () => void {
-    const scheduled: Scheduled = { atMs: this.nowMs + Math.max(0, delayMs), action, cancelled: false };
+    const scheduled: Scheduled = { atMs: this.nowMs + Math.max(0, delayMs), action, canceled: false };
     let [low, high] = [0, this.#queue.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
@@ -56,13 +56,13 @@ export class VirtualTime {
     }
     this.#queue.splice(low, 0, scheduled);
     return () => {
-      scheduled.cancelled = true;
+      scheduled.canceled = true;
     };
   }
 
   /** When the next action is due; Infinity if there is none. */
   get dueMs(): number {
-    while (this.#queue.at(-1)?.cancelled === true) this.#queue.pop();
+    while (this.#queue.at(-1)?.canceled === true) this.#queue.pop();
     return this.#queue.at(-1)?.atMs ?? Number.POSITIVE_INFINITY;
   }
 

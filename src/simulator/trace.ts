@@ -1,4 +1,4 @@
-/** The hash of everything that happened in a run: equal seeds have equal ones. Two halves of 32 bits. */
+/** A 64-bit hash, in two halves, of all events of a run. Equal seeds produce equal hashes. */
 export class Trace {
   #left = 0x811c9dc5;
   #right = 0x9e3779b9;

@@ -19,9 +19,9 @@ const LEADER_TIMEOUT_MS = 10_000;
 
 /** A member of a simulated cluster. */
 export interface WorldMember {
-  /** `m1`, `m2` and so on. */
+  /** The member's name: `m1`, `m2` and so on. */
   readonly name: string;
-  /** False between `kill` or `cutPower` and `start`. */
+  /** Whether the member is running. False between `kill` or `cutPower` and `start`. */
   readonly running: boolean;
   /** Stops the member at once, as `kill -9` does. It stays down until `start`. */
   kill(): void;
@@ -31,7 +31,7 @@ export interface WorldMember {
   start(): void;
   /** Freezes the member until `resume`, as `SIGSTOP` does. */
   pause(): void;
-  /** Ends a pause. */
+  /** Resumes a paused member. */
   resume(): void;
 }
 
@@ -45,7 +45,7 @@ export interface WorldLeaderOptions {
    * @default 10000
    */
   readonly timeoutMs?: number | undefined;
-  /** Ends the wait, which then rejects with the signal's reason. */
+  /** Aborts the wait, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -64,23 +64,31 @@ export class WorldCluster {
   }
 
   /**
-   * Returns the member called `name`.
+   * Looks up a member.
    *
-   * @throws `KVORUM_UNKNOWN_MEMBER` if there is none.
+   * @param name - The member's name, such as `m1`, or the member itself.
+   * @returns The member.
+   * @throws `KVORUM_UNKNOWN_MEMBER` if the cluster has no such member.
    */
   member(name: WorldMember | string): WorldMember {
     return this.members[this.resolve(name).position]!;
   }
 
-  /** Returns the running member that leads the latest term, or undefined if there is none. */
+  /**
+   * Looks up the current leader without waiting. A partitioned leader counts until it steps down or is superseded.
+   *
+   * @returns The running leader with the highest term, or undefined if there is none.
+   */
   leader(): WorldMember | undefined {
     const { leader } = this.#cluster;
     return leader === undefined ? undefined : this.members[leader.position];
   }
 
   /**
-   * Waits until a leader has a quorum and the members that it reaches follow it. Returns the leader.
+   * Waits until a leader has a quorum and the members that it reaches follow it.
    *
+   * @param options - A member to exclude, the timeout and an abort signal.
+   * @returns The leader.
    * @throws `KVORUM_NO_LEADER` when `options.timeoutMs` elapses.
    * @example
    * const previous = await world.cluster.waitForLeader();
@@ -119,7 +127,11 @@ export class WorldCluster {
   /**
    * Cuts the links between the groups. Members that are not listed form one more group. Replaces all link faults.
    *
+   * @param groups - Arrays of members or member names.
    * @throws `KVORUM_INVALID_ARGUMENT` if a group is not an array, or a member is in two groups.
+   * @throws `KVORUM_UNKNOWN_MEMBER` if a member does not belong to this cluster.
+   * @example
+   * world.cluster.partition(['m1'], ['m2', 'm3']);
    */
   partition(...groups: readonly (readonly (WorldMember | string)[])[]): void {
     const resolved = groups.map(group => {
@@ -134,7 +146,7 @@ export class WorldCluster {
     this.#log.record(`the network was partitioned: ${names.join(' ')}`);
     const groupOf = this.#cluster.members.map(member => resolved.findIndex(group => group.includes(member)));
     this.#cluster.endDelaysAbove(0);
-    this.#cluster.disturb((from, to) => ({ cut: groupOf[from] !== groupOf[to] }));
+    this.#cluster.setLinkFaults((from, to) => ({ cut: groupOf[from] !== groupOf[to] }));
   }
 
   /**
@@ -164,7 +176,7 @@ export class WorldCluster {
     );
     this.#log.record(`link faults were set: ${JSON.stringify(faults)}`);
     this.#cluster.endDelaysAbove(resolved.delayMsMax);
-    this.#cluster.disturb(() => resolved);
+    this.#cluster.setLinkFaults(() => resolved);
   }
 
   /** Ends the partition and all link faults. Messages that are being delayed are delivered at once. */
@@ -173,7 +185,7 @@ export class WorldCluster {
     checkNoArgument('heal()', unexpected, 'it heals all links');
     this.#log.record('the network healed');
     this.#cluster.endDelaysAbove(0);
-    this.#cluster.disturb(() => ({}));
+    this.#cluster.setLinkFaults(() => ({}));
   }
 
   /**

@@ -16,19 +16,32 @@ export interface WorldClientOptions {
 
 /** The simulated cluster, clock and random source of one run. */
 export interface World {
-  /** The members, and the means to inject faults. */
+  /** The members, and the methods for fault injection. */
   readonly cluster: WorldCluster;
   /** The simulated time in milliseconds, as `performance.now()` returns it. */
   readonly nowMs: number;
   /**
    * Creates a client with all permissions. Unless it is pinned to a member, each call goes to the current leader.
    *
+   * @param options - The member to pin the client to.
+   * @returns A client that works until the run ends.
    * @throws `KVORUM_UNKNOWN_MEMBER` if `options.member` is not a member of this cluster.
+   * @example
+   * const client = world.client({ member: 'm2' });
    */
   client(options?: WorldClientOptions): EtcdClient;
-  /** Resolves after `ms` simulated milliseconds. */
+  /**
+   * Waits in simulated time.
+   *
+   * @param ms - The duration in simulated milliseconds.
+   * @throws `KVORUM_INVALID_ARGUMENT` if `ms` is not a number.
+   */
   sleep(ms: number): Promise<void>;
-  /** Returns a number in [0, 1) that depends on the seed. */
+  /**
+   * Generates a seeded random number.
+   *
+   * @returns A number in [0, 1) that depends only on the seed and on the number of earlier calls.
+   */
   random(): number;
 }
 

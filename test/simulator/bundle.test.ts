@@ -1,4 +1,7 @@
-/** The published simulator shares one copy of the library with `kvorum`, and leaves nothing that keeps a process alive. */
+/**
+ * The published simulator shares one copy of the library with `kvorum`, and leaves nothing that keeps a process
+ * alive.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { test } from 'node:test';

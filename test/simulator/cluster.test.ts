@@ -9,7 +9,7 @@ const BUGS = [new AssertionError('I9'), Object.assign(new RangeError('offset'), 
 for (const bug of BUGS) {
   test(`a member that throws ${bug.code} fails the run instead of being restarted`, t => {
     const cluster = new SimulatedCluster({ seed: 1, members: 1 });
-    cluster.found();
+    cluster.bootstrap();
     t.mock.method(cluster.members[0]!.running!, 'turn', () => {
       throw bug;
     });

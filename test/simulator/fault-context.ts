@@ -74,12 +74,12 @@ export class FaultContext {
   }
 
   links(forMs: number, faultsOf: (from: number, to: number) => Partial<LinkFault>): void {
-    this.cluster.disturb(faultsOf);
-    this.later(forMs, () => this.cluster.disturb(() => ({})));
+    this.cluster.setLinkFaults(faultsOf);
+    this.later(forMs, () => this.cluster.setLinkFaults(() => ({})));
   }
 
   isolate(member: SimulatedMember): void {
-    this.cluster.disturb((from, to) => ({ cut: from === member.position || to === member.position }));
+    this.cluster.setLinkFaults((from, to) => ({ cut: from === member.position || to === member.position }));
   }
 
   /** Sends `count` concurrent puts to a member without waiting for them. */

@@ -60,7 +60,7 @@ export class Faults {
     const context = this.#context;
     if (context.isOver || this.#isCheckingProgress) return;
     context.prng = new Prng(seed);
-    this.#cluster.tell(`fault: ${kind}`);
+    this.#cluster.log(`fault: ${kind}`);
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
     this.#kinds[kind](context.prng);
   }
@@ -69,7 +69,7 @@ export class Faults {
   heal(): void {
     this.#context.isOver = true;
     this.#cluster.time.wallErrorMs = 0;
-    this.#cluster.disturb(() => ({}));
+    this.#cluster.setLinkFaults(() => ({}));
     for (const member of this.#cluster.present) this.#healMember(member);
     this.#replacements.finish();
   }
@@ -120,7 +120,7 @@ export class Faults {
       const member = this.#pickForDataLoss();
       if (member === undefined) return;
       member.isRetired = true;
-      member.disk.lies = true;
+      member.disk.ignoresSyncs = true;
       this.#context.later(prng.nextBelow(3_000), () => {
         this.#cluster.cutPower(member);
         this.#replacements.replace(member);
@@ -128,13 +128,13 @@ export class Faults {
     },
     'bit flip': () =>
       this.#corrupt(member => {
-        this.#cluster.tell(`a bit is flipped in ${member.disk.rot()}`);
+        this.#cluster.log(`a bit is flipped in ${member.disk.flipRandomBit()}`);
         this.#restartCorrupted(member);
       }),
     'damaged page': prng =>
       this.#corrupt(member => {
         const [damage, event] = PAGE_DAMAGES[prng.nextBelow(PAGE_DAMAGES.length)]!;
-        this.#cluster.tell(`${damage} in ${member.disk.damagePage(damage)}`);
+        this.#cluster.log(`${damage} in ${member.disk.damagePage(damage)}`);
         this.#context.count(event);
         // A running member meets an unreadable page at a read.
         if (damage !== 'unreadable page' || prng.nextBelow(3) === 0) this.#restartCorrupted(member);
@@ -209,7 +209,10 @@ export class Faults {
     this.#context.links(prng.nextBelow(8_000), (from, to) => ({ cut: isCut(from, to, one) }));
   }
 
-  /** Damages the disk of a member. It may run for a while, must reject all damage that it meets, and is then replaced. */
+  /**
+   * Damages the disk of a member. It may run for a while, must reject all damage that it meets, and is then
+   * replaced.
+   */
   #corrupt(damage: (member: SimulatedMember) => void): void {
     const member = this.#pickForDataLoss();
     if (member === undefined) return;
@@ -235,7 +238,8 @@ export class Faults {
   }
 
   /**
-   * Heals and isolates a majority, which must then accept a write. Members with an uncertain log do not count toward that
+   * Heals and isolates a majority, which must then accept a write. Members with an uncertain log do not count
+   * toward that
    * majority, so the group may grow until it has all members.
    */
   #checkMajorityProgress(prng: Prng): void {
@@ -255,8 +259,8 @@ export class Faults {
         left.push(member);
         this.#healMember(member);
       }
-      cluster.tell(`${left.map(({ identity }) => identity.name)} are healed and isolated from the rest`);
-      cluster.disturb((from, to) => ({ cut: isLeft(from) !== isLeft(to) }));
+      cluster.log(`${left.map(({ identity }) => identity.name)} are healed and isolated from the rest`);
+      cluster.setLinkFaults((from, to) => ({ cut: isLeft(from) !== isLeft(to) }));
     };
     const untilMs = time.nowMs + PROGRESS_TIMEOUT_MS;
     const write = (): void => {
@@ -266,7 +270,7 @@ export class Faults {
       if (left.length === 0 || left.some(({ running }) => running?.uncertain)) growGroup();
       const onResponse = (): void => {
         this.#isCheckingProgress = false;
-        cluster.disturb(() => ({}));
+        cluster.setLinkFaults(() => ({}));
       };
       const retry = (): void => void time.after(100, write);
       const request = { key: Buffer.from('alone'), value: Buffer.from(`${time.nowMs}`) };

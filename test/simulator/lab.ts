@@ -238,7 +238,7 @@ export class Lab {
   /** Sends a request that goes through the log. Its number makes retries idempotent. */
   #propose(action: LabRequest, onResponse: (response: LabResponse) => void): void {
     this.#number += 1;
-    this.#context.cluster.tell(`lab request ${this.#number}: ${JSON.stringify(action)}`);
+    this.#context.cluster.log(`lab request ${this.#number}: ${JSON.stringify(action)}`);
     this.#send({ session: SESSION, number: this.#number, ...action }, onResponse);
   }
 

@@ -27,7 +27,10 @@ export class LeaseClients {
     this.#prng = prng;
   }
 
-  /** Call before requesting a checkpoint. The result, called with the response, returns each lease's minimum time left. */
+  /**
+   * Call before requesting a checkpoint. The result, called with the response, returns each lease's minimum time
+   * left.
+   */
   beginCheckpoint(): () => Map<bigint, number> {
     const deadlines = this.leases.map(({ id, notBeforeMs }) => [id, notBeforeMs] as const);
     return () => new Map(deadlines.map(([id, notBeforeMs]) => [id, notBeforeMs - this.#caller.timeline.nowMs]));

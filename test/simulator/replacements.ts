@@ -77,7 +77,7 @@ export class Replacements {
       this.#add(`m${cluster.members.length + 1}`);
     };
     const onError = (code: number): void => {
-      cluster.tell(`${old.identity.name} could not be removed: error ${code}`);
+      cluster.log(`${old.identity.name} could not be removed: error ${code}`);
       if (code === EtcdErrorCode.MemberNotFound) removed();
       else retry();
     };

@@ -24,7 +24,7 @@ const MAX_DETAILED_FAILURES = 10;
 /** Returns the exit code. */
 export function run(options: RunOptions): number {
   const { seed: first, count, calls, mutant, plan } = options;
-  const tell: TraceLog | undefined = options.trace
+  const log: TraceLog | undefined = options.trace
     ? (nowMs, text) => print(`${(nowMs / 1_000).toFixed(4)} ${text}`)
     : undefined;
   const cpu = process.cpuUsage();
@@ -34,7 +34,7 @@ export function run(options: RunOptions): number {
     const runPlan =
       plan === undefined ? { ...generatePlan(seed, calls), ...options.overrides } : (JSON.parse(plan) as Plan);
     try {
-      const outcome = runWorkload(runPlan, tell);
+      const outcome = runWorkload(runPlan, log);
       simulatedMs += outcome.simulatedMs;
       if (count === 1) print(JSON.stringify(outcome));
     } catch (error) {

@@ -30,7 +30,7 @@ export class Snapshots {
   take(member: SimulatedMember): void {
     const { incarnation } = member;
     const onResponse = (response: Message, epoch: number): void => {
-      if (member.incarnation !== incarnation || member.disk.isRotten) return;
+      if (member.incarnation !== incarnation || member.disk.isCorrupted) return;
       this.#receive(member, revisionOf(response), epoch);
     };
     this.#caller.call(member, 'Range', { key: Buffer.from('snapshot') }, { onResponse });

@@ -48,7 +48,7 @@ function measureIdle(seed: number): number {
   const cluster = new SimulatedCluster({ seed });
   const { time } = cluster;
   return withVirtualGlobals(time, () => {
-    cluster.found();
+    cluster.bootstrap();
     cluster.run(time.nowMs + 30_000, () => cluster.members.every(({ isReady }) => isReady));
     return IDLE_MS / measureCpuMs(() => void cluster.run(time.nowMs + IDLE_MS, () => false));
   });

@@ -26,7 +26,7 @@ export function raceCandidates(
   const slowMs = 70 + prng.nextBelow(50);
   let hasVoted = false;
   const applyFaults = (): void =>
-    cluster.disturb((from, to) => {
+    cluster.setLinkFaults((from, to) => {
       if (from === second.position && to === voter.position) return { delayMsMin: slowMs, delayMsMax: slowMs };
       return { cut: from + to === first.position + second.position || (hasVoted && from === first.position) };
     });
@@ -51,7 +51,7 @@ export function raceCandidates(
     for (const member of [first, second]) context.campaign(member);
     poll();
   });
-  context.later(600, () => cluster.disturb(() => ({})));
+  context.later(600, () => cluster.setLinkFaults(() => ({})));
 }
 
 /** Figure 8 of the Raft paper: leaders crash with unreplicated entries, restart and are elected again. */
@@ -61,9 +61,9 @@ export function churnLeaders(context: FaultContext, rounds = 12): void {
   if (leader !== undefined && up.length > present.length / 2) {
     // Its next entries reach no follower.
     const isMuted = prng.nextBelow(2) === 0;
-    if (isMuted) context.cluster.disturb(from => ({ cut: from === leader.position }));
+    if (isMuted) context.cluster.setLinkFaults(from => ({ cut: from === leader.position }));
     context.later(prng.nextBelow(isMuted ? 200 : 20), () => {
-      context.cluster.disturb(() => ({}));
+      context.cluster.setLinkFaults(() => ({}));
       context.cluster.kill(leader);
     });
   }
@@ -90,11 +90,11 @@ export function divergeLogs(context: FaultContext): void {
   context.onNewLeader(leader, next => {
     context.write(next, prng.nextBelow(12));
     context.later(prng.nextBelow(100), () => {
-      cluster.disturb(() => ({}));
+      cluster.setLinkFaults(() => ({}));
       if (prng.nextBelow(2) === 0) context.cutPowerAndRestart(next, 100);
     });
   });
-  context.later(6_000, () => cluster.disturb(() => ({})));
+  context.later(6_000, () => cluster.setLinkFaults(() => ({})));
 }
 
 /** A member that lacks the latest writes campaigns repeatedly as soon as the leader is down. */
@@ -110,7 +110,7 @@ export function campaignStaleMember(context: FaultContext): void {
   context.write(leader, 1 + prng.nextBelow(8));
   context.later(20 + prng.nextBelow(200), () => {
     context.cutPowerAndRestart(leader, 6_000);
-    cluster.disturb(() => ({}));
+    cluster.setLinkFaults(() => ({}));
     for (let delayMs = 0; delayMs < 2_500; delayMs += 50) context.later(delayMs, () => context.campaign(stale));
   });
 }
@@ -124,16 +124,16 @@ export function delayHeartbeats(context: FaultContext): void {
   const linkDelayMs = 4_000;
   const isDelayed = (from: number, to: number): boolean => from === delayed.position && to === leader.position;
   const delay = { delayMsMin: linkDelayMs, delayMsMax: linkDelayMs };
-  cluster.disturb((from, to) => (isDelayed(from, to) ? delay : {}));
+  cluster.setLinkFaults((from, to) => (isDelayed(from, to) ? delay : {}));
   for (let delayMs = 0; delayMs < 2 * linkDelayMs; delayMs += 40) context.later(delayMs, () => context.read(leader));
   context.later(linkDelayMs, () => {
-    cluster.disturb((from, to) => {
+    cluster.setLinkFaults((from, to) => {
       if (isDelayed(from, to)) return delay;
       return { cut: from === leader.position || to === leader.position };
     });
     context.onNewLeader(leader, next => context.write(next, 3));
   });
-  context.later(2 * linkDelayMs, () => cluster.disturb(() => ({})));
+  context.later(2 * linkDelayMs, () => cluster.setLinkFaults(() => ({})));
 }
 
 export function shuffled<T>(items: readonly T[], prng: Prng): T[] {

@@ -29,7 +29,7 @@ class Fixture {
     this.cluster = cluster;
     this.#caller = new Caller(cluster);
     for (const member of cluster.members) member.diskCallMs = 0.1;
-    cluster.found();
+    cluster.bootstrap();
     this.until(() => cluster.members.every(({ isReady }) => isReady));
     this.puts(500);
     const followers = cluster.members.filter(member => member !== cluster.leader);

@@ -55,7 +55,7 @@ export class WalDamage {
         cluster.cutPower(damaged);
         cluster.start(damaged);
       }
-      cluster.disturb(() => ({}));
+      cluster.setLinkFaults(() => ({}));
       const candidates = [...stale, damaged];
       for (const delayMs of [100, 300, 500]) {
         context.later(delayMs, () => context.campaign(candidates[prng.nextBelow(candidates.length)]!));
@@ -94,9 +94,9 @@ export class WalDamage {
     cluster.kill(member);
     // Only the damage may keep the member from starting.
     disk.heal();
-    disk.isRotten = this.#damageLastRecord(member, prng);
+    disk.isCorrupted = this.#damageLastRecord(member, prng);
     if (cluster.start(member)) {
-      disk.isRotten = false;
+      disk.isCorrupted = false;
       return;
     }
     // The state had applied the lost entries, so the member refuses to start.
@@ -124,7 +124,7 @@ export class WalDamage {
     for (let at = start; at < end; at += 1) {
       disk.flipBits(file, last.position + at, isOneBit ? 1 << prng.nextBelow(8) : 1 + prng.nextBelow(255));
     }
-    this.#context.cluster.tell(`bytes ${start} to ${end - 1} of the last record of ${file} are damaged`);
+    this.#context.cluster.log(`bytes ${start} to ${end - 1} of the last record of ${file} are damaged`);
     this.#context.count(isOneBit ? 'last records with a flipped bit' : 'last records with damaged bytes');
     return true;
   }

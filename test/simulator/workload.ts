@@ -44,8 +44,8 @@ const MAX_TURNS = 200_000;
 export type TraceLog = (nowMs: number, text: string) => void;
 
 /** Runs and checks `plan`. Throws Violation, MemberFailure or any unexpected error. */
-export function runWorkload(plan: Plan, tell?: TraceLog): Outcome {
-  const cluster = new SimulatedCluster({ ...plan, tell });
+export function runWorkload(plan: Plan, log?: TraceLog): Outcome {
+  const cluster = new SimulatedCluster({ ...plan, log });
   return withVirtualGlobals(cluster.time, () => new Workload(plan, cluster).run());
 }
 
@@ -84,7 +84,7 @@ class Workload {
   run(): Outcome {
     const cluster = this.#cluster;
     const { calls, clients, logins } = this.#plan;
-    cluster.found();
+    cluster.bootstrap();
     this.#until(30_000, 'the cluster is not ready', () => cluster.members.every(({ isReady }) => isReady));
     for (const { position } of cluster.members) this.#watchers.follow(position);
     if (logins) this.#logins.begin();
@@ -93,7 +93,7 @@ class Workload {
       const before = this.#ended;
       this.#until(60_000, 'no call has completed', () => this.#ended > before);
     }
-    cluster.tell('all faults are healed');
+    cluster.log('all faults are healed');
     this.#logins.end();
     this.#faults.heal();
     this.#until(120_000, 'checkpoint operations or clock jumps do not end', () => this.#lab.isIdle);
@@ -106,8 +106,8 @@ class Workload {
     this.#leave();
     for (const { disk, uncertainStarts } of cluster.members) {
       this.#context.count('starts with an uncertain log', uncertainStarts);
-      this.#context.count('index snapshots written', disk.indexImages.written);
-      this.#context.count('index snapshots reopened', disk.indexImages.read);
+      this.#context.count('index snapshots written', disk.indexSnapshots.written);
+      this.#context.count('index snapshots reopened', disk.indexSnapshots.read);
     }
     const completed = this.#caller.calls.filter(({ result }) => result !== undefined).length;
     return {

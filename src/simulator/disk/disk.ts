@@ -1,12 +1,12 @@
 /**
- * A disk in memory that knows what is synced: files, their names, and environments as trees (tree.ts).
+ * An in-memory disk that tracks what is synced: file contents, file names, and environments as trees (tree.ts).
  *
  *     write ──> visible ──datasync──> survives a power cut (file.ts)
- *     create, rename, remove ──> visible ──sync of the directory──> survives; else the first of them do, in their order
- *     commit of an environment ──> visible and synced at once, or not at all
+ *     create, rename, remove ──> visible ──directory sync──> survives; otherwise only a prefix of the changes does
+ *     commit of an environment ──> visible and synced atomically
  *
- * It breaks on demand, in any call: the power goes before it, behind it or in the middle of a write; it fails; syncs
- * lie; the room is used up; a bit that was written changes; a page of an environment is damaged (page-damage.ts).
+ * Faults can be injected in any call: a power cut before, during or after a write, an I/O error, ignored syncs, a full
+ * disk, a flipped bit, or a damaged page of an environment (page-damage.ts).
  */
 import * as path from 'node:path';
 import { concatBytes } from '../../base/bytes.js';
@@ -21,22 +21,22 @@ import { SimulatedFile } from './file.js';
 import { damagePage, type PageDamage, validate } from './page-damage.js';
 import { type TreeRoot, TreeWriter, treeScan } from './tree.js';
 
-/** The power went while this call was made: nobody may catch it to go on. */
+/** The power failed during this call. The member must not catch this error and continue. */
 export class PowerCut extends Error {
   override readonly name = 'PowerCut';
 }
 
-/** What commits and log files leave to each other. */
+/** Free space that commits and log files leave for each other. */
 const MARGIN_BYTES = 64 << 10;
-/** What clients leave to them; each of their bytes is written several times. */
+/** Free space that client writes leave for commits and log files. Each client byte is written several times. */
 const RESERVE_BYTES = 256 << 10;
-const WRITES_OF_A_BYTE = 16;
-/** The name of a complete index image ends with its checksum (member/store/index-snapshot-file.ts). */
-const INDEX_IMAGE = /index-([0-9a-f]{8})$/;
+const WRITE_AMPLIFICATION = 16;
+/** The name of a complete index snapshot ends with its checksum (member/store/index-snapshot-file.ts). */
+const INDEX_SNAPSHOT = /index-([0-9a-f]{8})$/;
 
 type Content = SimulatedFile | SimulatedTree;
 
-/** One change of names. */
+/** One change of directory entries. */
 interface NameChange {
   readonly directory: string;
   readonly remove: string | undefined;
@@ -51,20 +51,20 @@ export class SimulatedDisk implements Disk {
   #changes: NameChange[] = [];
   readonly #handles = new Map<number, { readonly name: string; readonly file: SimulatedFile }>();
   #nextHandle = 1;
-  /** Calls that change something, since the disk was new. */
+  /** Total number of calls that modified the disk. */
   calls = 0;
-  /** Number of index images that were completed, and that were read back exactly as they were written. */
-  readonly indexImages = { written: 0, read: 0 };
-  /** The call in which the power goes, and the one that fails. */
+  /** Number of index snapshots that were completed, and that were read back exactly as they were written. */
+  readonly indexSnapshots = { written: 0, read: 0 };
+  /** The numbers of the call in which the power fails and of the call that fails with EIO. */
   #cutAtCall = Number.POSITIVE_INFINITY;
   #failAtCall = Number.POSITIVE_INFINITY;
   #tearsNextRecord = false;
   /** If false, a power cut keeps all of a file's unsynced writes or none. */
   mayTear = true;
-  /** Syncs say that they are done and do nothing. */
-  lies = false;
-  /** Something changed by itself. */
-  isRotten = false;
+  /** If true, syncs report success without persisting anything. */
+  ignoresSyncs = false;
+  /** Whether corruption was injected. */
+  isCorrupted = false;
   capacityBytes = Number.POSITIVE_INFINITY;
 
   constructor(prng: Prng) {
@@ -92,8 +92,8 @@ export class SimulatedDisk implements Disk {
         file.sync();
         throw new PowerCut('in the middle of a WAL record');
       }
-      // An image is written in hundreds of pieces and never synced. Only the first takes time and can fail.
-      const isCut = (name !== 'index-new' || position === 0) && this.#counts();
+      // An index snapshot is written in hundreds of chunks and never synced. Only the first takes time and can fail.
+      const isCut = (name !== 'index-new' || position === 0) && this.#countCall();
       const longer = position + length - file.length;
       if (longer > 0 && longer > this.#freeBytes()) {
         throw systemError('ENOSPC', 'no space left on device, write');
@@ -119,7 +119,7 @@ export class SimulatedDisk implements Disk {
         if (!(error instanceof PowerCut)) file.failSync();
         throw error;
       }
-      if (!this.lies) file.sync();
+      if (!this.ignoresSyncs) file.sync();
     },
     close: handle => {
       this.#handles.delete(handle);
@@ -128,15 +128,15 @@ export class SimulatedDisk implements Disk {
       const found = this.#names.get(file);
       if (!(found instanceof SimulatedFile)) return undefined;
       const bytes = found.read();
-      const [, checksum] = INDEX_IMAGE.exec(file) ?? [];
-      if (checksum !== undefined && Number.parseInt(checksum, 16) === crc32c(bytes)) this.indexImages.read += 1;
+      const [, checksum] = INDEX_SNAPSHOT.exec(file) ?? [];
+      if (checksum !== undefined && Number.parseInt(checksum, 16) === crc32c(bytes)) this.indexSnapshots.read += 1;
       return bytes;
     },
     rename: (from, to) => {
       this.#call();
       const content = this.#names.get(from);
       if (content !== undefined) {
-        if (INDEX_IMAGE.test(to)) this.indexImages.written += 1;
+        if (INDEX_SNAPSHOT.test(to)) this.indexSnapshots.written += 1;
         this.#change({ directory: path.dirname(to), remove: from, set: [to, content] });
         return;
       }
@@ -148,8 +148,8 @@ export class SimulatedDisk implements Disk {
     },
     syncDirectory: directory => {
       this.#call();
-      if (this.lies) return;
-      // A journal is written in order: what came before the last change in this directory comes along.
+      if (this.ignoresSyncs) return;
+      // The journal is ordered, so all changes before this directory's last one are persisted too.
       const last = this.#changes.findLastIndex(change => change.directory === directory);
       for (const change of this.#changes.splice(0, last + 1)) apply(this.#durableNames, change);
     },
@@ -179,7 +179,7 @@ export class SimulatedDisk implements Disk {
       tree = new SimulatedTree();
       this.#change({ directory, remove: undefined, set: [name, tree] });
     }
-    if (this.isRotten) validate(tree, name);
+    if (this.isCorrupted) validate(tree, name);
     return new SimulatedEnvironment(this, tree, options);
   }
 
@@ -192,21 +192,21 @@ export class SimulatedDisk implements Disk {
     return this.#freeBytes() >= bytes + RESERVE_BYTES;
   }
 
-  /** What clients may add until the disk is looked at again. */
+  /** Returns how many bytes clients may write before the free space is checked again. */
   admissibleBytes(): number {
-    return (this.#freeBytes() - RESERVE_BYTES) / WRITES_OF_A_BYTE;
+    return (this.#freeBytes() - RESERVE_BYTES) / WRITE_AMPLIFICATION;
   }
 
-  /** A commit is about to be on disk: it is when this returns. For environments. */
+  /** Persists a commit of an environment. */
   commit(tree: SimulatedTree, root: TreeRoot): void {
-    const isCut = this.#counts();
+    const isCut = this.#countCall();
     if (isCut && this.#prng.nextBelow(2) === 0) throw new PowerCut('before a commit');
     tree.previousRoot = tree.root;
     tree.root = root;
-    if (isCut) throw new PowerCut('behind a commit');
+    if (isCut) throw new PowerCut('after a commit');
   }
 
-  /** The power goes in the call behind so many more. */
+  /** Lets `calls` more calls succeed and cuts the power during the next one. */
   cutAfter(calls: number): void {
     this.#cutAtCall = this.calls + calls + 1;
   }
@@ -216,31 +216,31 @@ export class SimulatedDisk implements Disk {
     this.#tearsNextRecord = true;
   }
 
-  /** The call behind so many more fails, once: the system says EIO. */
+  /** Lets `calls` more calls succeed and fails the next one with EIO. */
   failAfter(calls: number): void {
     this.#failAtCall = this.calls + calls + 1;
   }
 
-  /** So many bytes more, and it is full. */
+  /** Limits the free space to `bytes`. */
   fill(bytes: number): void {
     this.capacityBytes = this.#usedBytes() + bytes;
   }
 
-  /** Neither the power nor a call fails any more. */
+  /** Cancels scheduled power cuts and failures, ignored syncs and the space limit. */
   heal(): void {
     this.#cutAtCall = Number.POSITIVE_INFINITY;
     this.#failAtCall = Number.POSITIVE_INFINITY;
     this.#tearsNextRecord = false;
-    this.lies = false;
+    this.ignoresSyncs = false;
     this.capacityBytes = Number.POSITIVE_INFINITY;
   }
 
-  /** The process is gone, the machine is not: everything written is there. */
+  /** Simulates a process crash: closes all files and keeps all writes. */
   abandon(): void {
     this.#handles.clear();
   }
 
-  /** The power goes, and comes again: whoever had files open must not use them any more. */
+  /** Simulates a power cut and a reboot. Open file handles become invalid. */
   cutPower(): void {
     this.#cutAtCall = Number.POSITIVE_INFINITY;
     this.#tearsNextRecord = false;
@@ -254,9 +254,7 @@ export class SimulatedDisk implements Disk {
     this.#handles.clear();
   }
 
-  /**
-   * A second disk on which everything that is visible now is synced. Environments share their trees; files are copied.
-   */
+  /** Returns a copy in which all visible data is synced. Environments share their trees; files are copied. */
   fork(): SimulatedDisk {
     const fork = new SimulatedDisk(this.#prng);
     for (const [name, content] of this.#names) {
@@ -267,24 +265,24 @@ export class SimulatedDisk implements Disk {
     return fork;
   }
 
-  /** All data are gone: a new disk. */
+  /** Erases all data. */
   wipe(): void {
     this.#names.clear();
     this.#durableNames.clear();
     this.#changes = [];
     this.#handles.clear();
-    this.isRotten = false;
+    this.isCorrupted = false;
   }
 
-  /** Changes a bit somewhere in what is written; returns where. */
-  rot(): string {
-    this.isRotten = true;
+  /** Flips a random bit of the stored data. Returns a description of its location. */
+  flipRandomBit(): string {
+    this.isCorrupted = true;
     const name = [...this.#names.keys()][this.#prng.nextBelow(this.#names.size)]!;
     const content = this.#names.get(name)!;
     const mask = 1 << this.#prng.nextBelow(8);
     if (content instanceof SimulatedFile) {
       const position = this.#prng.nextBelow(Math.max(1, Math.min(content.length, 64 << 10)));
-      content.rot(position, mask);
+      content.flipBits(position, mask);
       return `${name}, byte ${position}`;
     }
     let [left, at] = [this.#prng.nextBelow(Math.max(1, content.root.entries)), 0];
@@ -292,10 +290,10 @@ export class SimulatedDisk implements Disk {
       left -= 1;
       if (left >= 0 || value.length === 0) return true;
       at = this.#prng.nextBelow(value.length);
-      const rotten = value.slice();
-      rotten[at]! ^= mask;
+      const corrupted = value.slice();
+      corrupted[at]! ^= mask;
       const writer = new TreeWriter(content.root);
-      writer.put(key, rotten);
+      writer.put(key, corrupted);
       content.root = writer.finish();
       return false;
     });
@@ -306,12 +304,12 @@ export class SimulatedDisk implements Disk {
   flipBits(name: string, position: number, mask: number): void {
     const file = this.#names.get(name);
     if (!(file instanceof SimulatedFile)) throw systemError('ENOENT', `no such file, open '${name}'`);
-    file.rot(position, mask);
+    file.flipBits(position, mask);
   }
 
   /** Damages a page of one of the environments, and returns the name of its file. */
   damagePage(damage: PageDamage): string {
-    this.isRotten = true;
+    this.isCorrupted = true;
     const trees = [...this.#names].filter(
       (entry): entry is [string, SimulatedTree] => entry[1] instanceof SimulatedTree,
     );
@@ -346,11 +344,11 @@ export class SimulatedDisk implements Disk {
   }
 
   #call(): void {
-    if (this.#counts()) throw new PowerCut('in a call');
+    if (this.#countCall()) throw new PowerCut('in a call');
   }
 
-  /** True when the power goes in this call. Throws when it fails. */
-  #counts(): boolean {
+  /** Counts a call. Returns true if the power fails during it, and throws if it fails with EIO. */
+  #countCall(): boolean {
     this.calls += 1;
     if (this.calls === this.#failAtCall) throw systemError('EIO', 'i/o error');
     return this.calls >= this.#cutAtCall;

@@ -1,7 +1,7 @@
 /**
- * An environment on a disk in memory: the contract of LMDB's (member/store/disk.ts), commit by commit.
+ * An in-memory environment with the same contract as LMDB's (member/store/disk.ts).
  *
- * A commit is on disk whole or not at all. LMDB's own pages, locks and maps stay the business of tests on real files.
+ * Commits are atomic. LMDB's pages, locks and memory maps are covered by tests on real files.
  */
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
@@ -16,16 +16,16 @@ const FILLED_BYTES = PAGE_BYTES * 0.9;
 const ENTRY_OVERHEAD_BYTES = 16;
 const META_PAGES = 2;
 const SLAB_BYTES = 64 << 10;
-/** V8 keeps small arrays in its own heap, which is cheap; longer ones cost an allocation outside of it. */
+/** V8 allocates small arrays cheaply on its heap; longer ones need an off-heap allocation. */
 const OWN_BYTES_MAX = 64;
 
-/** What is on disk of an environment. */
+/** The persisted state of an environment. */
 export class SimulatedTree implements DamageableTree {
   root: TreeRoot = EMPTY_ROOT;
   /** The commit before the last one. */
   previousRoot: TreeRoot = EMPTY_ROOT;
   unreadable: DamageableTree['unreadable'];
-  /** The greatest size it ever had. */
+  /** The largest size that the environment has ever had. */
   pages = 0;
 }
 
@@ -105,7 +105,7 @@ export class SimulatedEnvironment implements Environment {
       changes({
         put: (key, value) => tree.put(key.slice(), keep(value)),
         append: (key, value) => {
-          assert(tree.isBehindAll(key), 'appended key is not greater than every key present');
+          assert(tree.isAfterAll(key), 'appended key is not greater than every key present');
           tree.put(key.slice(), keep(value));
         },
         remove: key => tree.remove(key),
@@ -131,12 +131,12 @@ export class SimulatedEnvironment implements Environment {
     if (shortage !== undefined) throw new StorageError(StorageErrorKind.NoSpace, shortage);
   }
 
-  /** Nobody else writes before the commit. */
+  /** No other writer runs before the commit. */
   reserve(bytesEstimate: number, removals: number): void {
     this.requireSpace(bytesEstimate, removals);
   }
 
-  /** Costs nothing: the tree of now is never changed. */
+  /** Needs no copy, because the current tree is immutable. */
   holdView(): View {
     this.#check();
     const root = this.#root;

@@ -1,16 +1,16 @@
 /**
- * A file in memory that knows which of its writes are synced.
+ * An in-memory file that tracks which of its writes are synced.
  *
  *     write ──> visible ──sync──> survives a power cut
- *                          └─fails─> visible, and gone with the power unless its page is written once more
+ *                          └─fails─> visible, but lost in a power cut unless its page is rewritten
  *
- * A power cut takes back every write that was not synced and lets chance put some of its sectors in place again.
+ * A power cut undoes all unsynced writes and then reapplies a random subset of their sectors.
  */
 import type { Prng } from '../../base/prng.js';
 
 const SECTOR_BYTES = 512;
 const PAGE_BYTES = 4096;
-/** Longer writes are lost as a whole: they are zeros that make a file longer. */
+/** Longer writes are lost entirely in a power cut. They are zeros that extend a file. */
 const KEPT_BYTES_MAX = 32 << 10;
 const NOTHING = new Uint8Array(0);
 const ZEROS = new Uint8Array(1 << 20);
@@ -18,7 +18,7 @@ const ZEROS = new Uint8Array(1 << 20);
 interface Unsynced {
   readonly position: number;
   readonly length: number;
-  /** Undefined: too long to be kept. */
+  /** Undefined if the write is too long to retain. */
   readonly bytes: Uint8Array | undefined;
   readonly before: Uint8Array;
   readonly lengthBefore: number;
@@ -28,7 +28,7 @@ export class SimulatedFile {
   #bytes = NOTHING;
   #length = 0;
   #unsynced: Unsynced[] = [];
-  /** Pages whose sync has failed, as they are on disk: the system takes them for written. */
+  /** The on-disk content of pages whose sync failed. The kernel considers these pages clean. */
   readonly #dropped = new Map<number, Uint8Array>();
 
   get length(): number {
@@ -46,7 +46,7 @@ export class SimulatedFile {
     this.#place(source.subarray(0, length), position);
   }
 
-  /** Until the next sync, a power cut brings the end back. */
+  /** Until the next sync, a power cut undoes the truncation. */
   truncate(length: number): void {
     const [before, lengthBefore] = [this.#bytes.slice(length, this.#length), this.#length];
     this.#unsynced.push({ position: length, length: lengthBefore - length, bytes: undefined, before, lengthBefore });
@@ -70,14 +70,14 @@ export class SimulatedFile {
     this.#unsynced = [];
   }
 
-  /** The whole content, the caller's to keep. */
+  /** Returns a copy of the content. */
   read(): Uint8Array {
     const whole = new Uint8Array(this.#length);
     whole.set(this.#bytes.subarray(0, this.#length));
     return whole;
   }
 
-  /** A file with the same content, all of it synced. */
+  /** Returns a fully synced file with the same content. */
   copy(): SimulatedFile {
     const copy = new SimulatedFile();
     copy.#bytes = this.#bytes.slice();
@@ -85,20 +85,21 @@ export class SimulatedFile {
     return copy;
   }
 
-  /** Changes bits that are on disk, without a word. */
-  rot(position: number, mask: number): void {
+  /** Silently flips bits on disk. */
+  flipBits(position: number, mask: number): void {
     if (position < this.#bytes.length) this.#bytes[position]! ^= mask;
   }
 
-  /** Takes back the unsynced writes, and puts some of their sectors in place again; without `mayTear`, all or none. */
+  /** Undoes the unsynced writes and reapplies some of their sectors; without `mayTear`, all or none. */
   cutPower(prng: Prng, mayTear: boolean): void {
     this.#takeBack();
-    const fate = prng.nextBelow(mayTear ? 4 : 2); // All is lost, all came through, or each sector for itself.
-    for (const { position, bytes } of fate === 0 ? [] : this.#unsynced) {
+    // All sectors are lost, all survive, or each is decided separately.
+    const outcome = prng.nextBelow(mayTear ? 4 : 2);
+    for (const { position, bytes } of outcome === 0 ? [] : this.#unsynced) {
       if (bytes === undefined) continue;
       for (let from = 0; from < bytes.length; ) {
         const to = Math.min(bytes.length, from + SECTOR_BYTES - ((position + from) % SECTOR_BYTES));
-        if (fate === 1 || prng.nextBelow(2) === 0) this.#place(bytes.subarray(from, to), position + from);
+        if (outcome === 1 || prng.nextBelow(2) === 0) this.#place(bytes.subarray(from, to), position + from);
         from = to;
       }
     }
@@ -131,13 +132,13 @@ export class SimulatedFile {
     return whole;
   }
 
-  /** Beyond what has memory there are zeros anyway. */
+  /** Bytes beyond the allocated memory are implicitly zero. */
   #overwrite(page: number, bytes: Uint8Array): void {
     const room = this.#bytes.subarray(page * PAGE_BYTES, (page + 1) * PAGE_BYTES);
     room.set(bytes.subarray(0, room.length));
   }
 
-  /** Zeros behind everything that was ever written take no memory: write-ahead files are made of them. */
+  /** Trailing zeros take no memory. Preallocated WAL files consist mostly of them. */
   #place(source: Uint8Array, position: number): void {
     const end = position + source.length;
     if (end > this.#bytes.length && !(position >= this.#bytes.length && isZero(source))) {

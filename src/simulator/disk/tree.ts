@@ -1,11 +1,11 @@
 /**
- * A sorted map that is never changed in place once it was published: a B+tree whose nodes belong to one commit.
+ * A copy-on-write B+tree. Each node belongs to one commit and is immutable once that commit is published.
  *
  *     commit 7:   root7 ──> [ a ][ b ][ c ]
- *     commit 8:   root8 ──> [ a ][ b'][ c ]        only the path to what changed is new; root7 still sees everything
+ *     commit 8:   root8 ──> [ a ][ b'][ c ]        only the path to the change is copied; root7 is unaffected
  *
- * A view, a checkpoint, a fork and a power cut are all the same thing: somebody keeps, or goes back to, an older root.
- * Nodes made by the commit under way (`owner`) are changed in place, so a commit of a thousand puts copies a path once.
+ * Views, checkpoints, forks and power cuts all retain, or return to, an older root. Nodes created by the commit in
+ * progress (`owner`) are modified in place, so a commit of a thousand puts copies each path once.
  */
 import { compareBytes } from '../../base/bytes.js';
 
@@ -14,7 +14,7 @@ const SLOTS = 32;
 
 export interface TreeNode {
   readonly owner: number;
-  /** Of a branch: the least key below each child (the first one is never looked at). */
+  /** In a branch, the smallest key below each child. The first one is never read. */
   keys: Uint8Array[];
   /** Undefined in branches. */
   values: Uint8Array[] | undefined;
@@ -24,7 +24,7 @@ export interface TreeNode {
 export interface TreeRoot {
   readonly node: TreeNode;
   readonly entries: number;
-  /** Of keys and values. */
+  /** Total size of the keys and values. */
   readonly bytes: number;
 }
 
@@ -61,7 +61,7 @@ export function treeGet({ node: root }: TreeRoot, key: Uint8Array): Uint8Array |
   return at >= 0 && compareBytes(node.keys[at]!, key) === 0 ? node.values![at] : undefined;
 }
 
-/** Entries with start <= key < end, until the visitor says false. */
+/** Visits the entries with start <= key < end, until the visitor returns false. */
 export function treeScan(
   { node }: TreeRoot,
   start: Uint8Array,
@@ -114,7 +114,7 @@ function lastBelow(node: TreeNode, end: Uint8Array): Uint8Array | undefined {
   return undefined;
 }
 
-/** One commit in the making. */
+/** Builds the tree of one commit. */
 export class TreeWriter {
   readonly #owner: number;
   #node: TreeNode;
@@ -135,7 +135,7 @@ export class TreeWriter {
     return { node: this.#node, entries: this.#entries, bytes: this.#bytes };
   }
 
-  /** Key and value are kept. */
+  /** Stores an entry. Retains `key` and `value` without copying them. */
   put(key: Uint8Array, value: Uint8Array): void {
     const left = this.#put(this.#node, key, value);
     const right = this.#split;
@@ -152,7 +152,7 @@ export class TreeWriter {
   }
 
   /** Whether `key` is greater than every key present. */
-  isBehindAll(key: Uint8Array): boolean {
+  isAfterAll(key: Uint8Array): boolean {
     let node = this.#node;
     while (node.children !== undefined) node = node.children[node.children.length - 1]!;
     return node.keys.length === 0 || compareBytes(node.keys[node.keys.length - 1]!, key) < 0;
@@ -209,7 +209,7 @@ export class TreeWriter {
     return node;
   }
 
-  /** Leaves a full node behind where keys ascend, two half full ones otherwise. */
+  /** Splits a node: into a full and a new node when keys ascend, otherwise into two halves. */
   #cut(node: TreeNode, atEnd: boolean): void {
     const from = atEnd ? SLOTS : SLOTS >>> 1;
     this.#split = {
@@ -242,7 +242,7 @@ export class TreeWriter {
     return node;
   }
 
-  /** Puts the child at `at` and the one behind it together, when there is one and both fit. */
+  /** Merges the child at `at` with the next one, if there is one and both fit in a node. */
   #merge({ keys, children }: TreeNode, at: number): void {
     const [left, right] = [children![at], children![at + 1]];
     if (left === undefined || right === undefined || left.keys.length + right.keys.length > SLOTS) return;

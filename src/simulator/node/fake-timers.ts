@@ -1,7 +1,8 @@
 /**
  * Makes a scenario bypass fake timers that were installed before the simulation.
  *
- * A fake creates no Timeout that timers.ts could take over, so its callbacks would never run. The scenario's calls go to
+ * A fake creates no Timeout that timers.ts could take over, so its callbacks would never run. The scenario's
+ * calls go to
  * Node's functions instead. All other code keeps the fakes.
  */
 import timers from 'node:timers';
@@ -76,12 +77,16 @@ export function bypassFakeTimers(patches: Patches): void {
   bypass(scheduler, 'wait', wait as AnyFunction);
   bypass(scheduler, 'yield', nextImmediate);
   const soon = (callback: unknown, ...args: unknown[]): void => defer(() => (callback as AnyFunction)(...args));
-  // Even if it is not faked: before Node.js 24, the error of a microtask has lost its async context when it is reported.
+  // Even if it is not faked: before Node.js 24, the error of a microtask has lost its async context when it is
+  // reported.
   patches.redirect(globalThis, 'queueMicrotask', ({ args }) => soon(args[0]));
   bypass(process, 'nextTick', soon);
 }
 
-/** Recognizes the functions of @sinonjs/fake-timers (also in jest and vitest), of node:test and of jest's legacy mode. */
+/**
+ * Recognizes the functions of @sinonjs/fake-timers (also in jest and vitest), of node:test and of jest's legacy
+ * mode.
+ */
 function isFaked(target: object, key: string): boolean {
   const value: unknown = Reflect.get(target, key);
   return typeof value === 'function' && (value.name !== key || 'clock' in value);

@@ -51,7 +51,10 @@ export async function withSimulatedNode<Result>(work: () => Promise<Result>): Pr
   }
 }
 
-/** Makes an uncaught error of a scenario fail its run. A listener could not hide it from the test runner's listeners. */
+/**
+ * Makes an uncaught error of a scenario fail its run. A listener could not hide it from the test runner's
+ * listeners.
+ */
 function catchUncaughtErrors(patches: Patches): void {
   patches.redirect(realProcess, 'emit', ({ run, args, original }) => {
     const [event, error] = args;

@@ -1,5 +1,6 @@
 /**
- * Fails a run whose scenario starts real I/O. Virtual time does not wait for it, so the result would depend on the machine.
+ * Fails a run whose scenario starts real I/O. Virtual time does not wait for it, so the result would depend on
+ * the machine.
  *
  * Most I/O creates an async resource (resources.ts). This file covers the rest: operations on a handle that is already
  * open. It also exempts the output of a scenario, for which a test runner may use pipes, ports and timers.

@@ -50,7 +50,8 @@ export class ScenarioResources {
   }
 
   /**
-   * Cancels the pending timers. With `mayResume`, real I/O is in flight and will resume the scenario. The timers that it
+   * Cancels the pending timers. With `mayResume`, real I/O is in flight and will resume the scenario. The
+   * timers that it
    * sets from then on do not keep the process alive.
    */
   close(mayResume: boolean): void {
