@@ -1,10 +1,10 @@
-# kvorum as etcd: docker build -f image/Dockerfile -t kvorum .
+# An image with kvorum as a drop-in replacement for etcd: docker build -f image/Dockerfile -t kvorum .
 ARG BASE=node:22-slim
 
 FROM ${BASE} AS build
 WORKDIR /opt/kvorum
 COPY . .
-# This builds it, too; only what the package lists stays.
+# npm ci also runs the build. Files that the package does not ship are removed.
 RUN npm ci --no-audit --no-fund && npm prune --omit=dev --ignore-scripts \
   && rm -rf src test bench scripts workers docs image dist/types
 

@@ -2,7 +2,7 @@
 services:
   etcd:
     build: { context: .., dockerfile: image/Dockerfile }
-    # The name that clients are told.
+    # The host name that is advertised to clients.
     hostname: etcd
     ports: ["127.0.0.1:2379:2379"]
     volumes: [etcd:/data]

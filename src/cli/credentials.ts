@@ -1,13 +1,14 @@
 /**
- * `--user NAME[:PASSWORD]` and `--password`, as etcdctl reads them: from the command line, from ETCDCTL_USER and
- * ETCDCTL_PASSWORD, or by asking: at a terminal, where what is typed is not shown, or else the first line of the input.
+ * Reads `--user NAME[:PASSWORD]` and `--password` as etcdctl does: from the command line, from ETCDCTL_USER and
+ * ETCDCTL_PASSWORD, or from a prompt. The prompt does not echo on a terminal; otherwise it reads the first line of
+ * stdin.
  */
 import { invalidOption, type StartError } from '../host/start-error.js';
 import type { FlagTable } from './help.js';
 
 export const credentialFlags = {
-  user: { type: 'string', placeholder: 'NAME[:PASSWORD]', help: 'whom to log in as; a missing password is asked for' },
-  password: { type: 'string', placeholder: 'PASSWORD', help: 'the password, then all of --user is the name' },
+  user: { type: 'string', placeholder: 'NAME[:PASSWORD]', help: 'user name; prompts for a missing password' },
+  password: { type: 'string', placeholder: 'PASSWORD', help: 'password; --user is then only the name' },
 } as const satisfies FlagTable;
 
 export interface Credentials {
@@ -18,53 +19,56 @@ export interface Credentials {
 /** Ctrl-C, Ctrl-D, Ctrl-U and backspace, as a terminal sends them. */
 const Key = { interrupt: '\u0003', end: '\u0004', clear: '\u0015', erase: '\u007f' } as const;
 
-/** Where a password is asked for; undefined: nowhere. */
-export type Ask = ((question: string) => Promise<string>) | undefined;
+/** Prompts for a password. Undefined if prompting is not possible. */
+export type Prompt = ((question: string) => Promise<string>) | undefined;
 
-/** Whom to log in as; undefined: nobody. Rejects with StartError when the password is missing and cannot be asked for. */
+/**
+ * Returns the credentials, or undefined if no user is given. Rejects with StartError if the password is missing and
+ * there is no prompt.
+ */
 export async function readCredentials(
   given: { readonly user?: string | undefined; readonly password?: string | undefined },
   environment: NodeJS.ProcessEnv,
-  ask: Ask,
+  prompt: Prompt,
 ): Promise<Credentials | undefined> {
   const user = given.user ?? environment.ETCDCTL_USER ?? '';
   const password = given.password ?? environment.ETCDCTL_PASSWORD;
   if (user === '') {
-    if (given.password !== undefined) throw invalidOption('--password needs a --user');
+    if (given.password !== undefined) throw invalidOption('--password requires --user');
     return undefined;
   }
-  // With a password of its own the whole text is the name.
+  // With a separate password, a colon is part of the user name.
   if (password !== undefined && password !== '') return { username: user, password };
   const colon = user.indexOf(':');
   if (colon !== -1) return { username: user.slice(0, colon), password: user.slice(colon + 1) };
-  if (ask === undefined)
-    throw invalidOption(`no password for ${user}: add --password, or write --user ${user}:PASSWORD`);
-  return { username: user, password: await ask('Password: ') };
+  if (prompt === undefined)
+    throw invalidOption(`no password for ${user}: add --password, or use --user ${user}:PASSWORD`);
+  return { username: user, password: await prompt('Password: ') };
 }
 
-/** Asks whoever sits at the terminal, if this is one; otherwise takes the first line of what comes. */
-export function askAtTerminal(): Ask {
-  return process.stdin.isTTY ? askHidden : firstLine;
+/** Returns a hidden prompt if stdin is a terminal; otherwise a function that reads the first line of stdin. */
+export function createPrompt(): Prompt {
+  return process.stdin.isTTY ? promptHidden : readFirstLine;
 }
 
-/** Rejects with StartError when the input ends before it says anything. */
-async function firstLine(): Promise<string> {
+/** Reads the first line of stdin. Rejects with StartError if it is empty. */
+async function readFirstLine(): Promise<string> {
   let input = '';
   process.stdin.setEncoding('utf8');
-  for await (const piece of process.stdin) {
-    input += piece;
+  for await (const chunk of process.stdin) {
+    input += chunk;
     if (input.includes('\n')) break;
   }
   const [line = ''] = input.split(/\r?\n/);
-  if (line === '') throw notGiven();
+  if (line === '') throw missingPasswordError();
   return line;
 }
 
 /**
- * Asks on standard error and reads one line without showing it; rejects with StartError for Ctrl-D. Ctrl-C ends the
- * process as it would have without the question, the terminal as it was.
+ * Prompts on stderr and reads one line without echo. Ctrl-D rejects with StartError. Ctrl-C restores the terminal and
+ * raises SIGINT.
  */
-function askHidden(question: string): Promise<string> {
+function promptHidden(question: string): Promise<string> {
   const { stdin, stderr } = process;
   stderr.write(question);
   stdin.setRawMode(true);
@@ -82,7 +86,7 @@ function askHidden(question: string): Promise<string> {
       for (const character of text) {
         if (character === '\r' || character === '\n') return finish(() => resolve(typed));
         if (character === Key.interrupt) return finish(() => process.kill(process.pid, 'SIGINT'));
-        if (character === Key.end) return finish(() => reject(notGiven()));
+        if (character === Key.end) return finish(() => reject(missingPasswordError()));
         if (character === Key.clear) typed = '';
         else if (character === Key.erase || character === '\b') typed = [...typed].slice(0, -1).join('');
         else typed += character;
@@ -93,6 +97,6 @@ function askHidden(question: string): Promise<string> {
   });
 }
 
-function notGiven(): StartError {
+function missingPasswordError(): StartError {
   return invalidOption('no password was given');
 }

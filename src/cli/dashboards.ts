@@ -1,13 +1,14 @@
 /**
- * `kvorum dashboards --out DIR`: everything to watch a cluster with Prometheus and Grafana, for the ports it runs on.
+ * `kvorum dashboards --out DIR`: writes the Prometheus and Grafana configuration for a running cluster.
  *
  *     package's dashboards/  ──copy──>  DIR/compose.yml, DIR/prometheus/…, DIR/grafana/…
  *     members' client URLs   ──write──> DIR/prometheus/targets.json, the only file that names a port
  *
- * The targets are the members of the cluster that answers at --endpoints; where nobody listens, --endpoints as they
- * stand. A cluster that is slow is waited for: some of its members are no cluster.
- * Only unchanged files of an earlier run are replaced. Prometheus watches targets.json: run the command again after a
- * member was added, and its series appear.
+ * The targets are the members of the cluster at --endpoints, or the endpoints themselves if no server listens there.
+ * The command waits for a slow cluster, because a partial member list would give incomplete targets.
+ *
+ * Only unchanged files of an earlier run are replaced. Prometheus watches targets.json, so running the command again
+ * after adding a member is enough for its series to appear.
  */
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -18,10 +19,10 @@ import { invalidOption, StartError } from '../host/start-error.js';
 import { defaultEndpoints, type Printer, readArgs } from './arguments.js';
 import { dashboardFiles } from './dashboard-files.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';
-import { accessFlags, connectTo, endpointsFlag, type Server, serverOf } from './server.js';
+import { accessFlags, connectTo, endpointsFlag, readServer, type Server } from './server.js';
 
 const flags = {
-  out: { type: 'string', placeholder: 'DIR', help: 'where the files are written' },
+  out: { type: 'string', placeholder: 'DIR', help: 'output directory' },
   overwrite: { type: 'boolean', help: 'also replace edited files and those of other programs' },
   ...endpointsFlag,
   ...helpFlags,
@@ -29,34 +30,35 @@ const flags = {
 
 const help = {
   usage: ['dashboards --out DIR [flags]'],
-  about: 'Files for Prometheus and Grafana that watch the cluster at --endpoints.',
+  about: 'Writes Prometheus and Grafana files that monitor the cluster at --endpoints.',
   examples: [
     'kvorum dashboards --out monitoring',
     'kvorum dashboards --out monitoring --endpoints 127.0.0.1:2379',
     'docker compose -f monitoring/compose.yml up',
   ],
   groups: { Flags: flags },
-  rest: { 'TLS and users': accessFlags },
+  rest: { 'TLS and authentication': accessFlags },
 };
 
-/** How long a port may refuse before it counts as nobody's. */
+/** How long to try to connect before concluding that no server listens at an endpoint. */
 const connectTimeoutMs = 2_000;
-/** How long a cluster may take to say who all its members are. */
-const answerTimeoutMs = 30_000;
-const askEveryMs = 200;
+/** How long to wait for the complete member list. */
+const MEMBER_LIST_TIMEOUT_MS = 30_000;
+const POLL_INTERVAL_MS = 200;
 
-/** Runs the verb; the exit code. Rejects with StartError for a wrong command line or a directory it cannot write. */
+/** Runs the command and returns its exit code. Rejects with StartError for invalid arguments or a failed write. */
 export async function dashboardsCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, positionals } = readArgs(args, { ...flags, ...accessFlags });
-  const asked = askedHelp(values, help);
-  if (asked !== undefined) {
-    print.out(asked);
+  const helpText = askedHelp(values, help);
+  if (helpText !== undefined) {
+    print.out(helpText);
     return 0;
   }
-  if (values.out === undefined) throw invalidOption('dashboards needs a directory: kvorum dashboards --out DIR');
-  if (positionals.length > 0) throw invalidOption(`dashboards takes nothing but flags, not ${positionals[0]}`);
-  const server = await serverOf(values, process.env, defaultEndpoints);
-  const targets = await targetsAt(server, print);
+  if (values.out === undefined)
+    throw invalidOption('dashboards requires an output directory: kvorum dashboards --out DIR');
+  if (positionals.length > 0) throw invalidOption(`dashboards takes only flags, got ${positionals[0]}`);
+  const server = await readServer(values, process.env, defaultEndpoints);
+  const targets = await discoverTargets(server, print);
   try {
     makeDirectories(values.out);
     await writeOutputFiles(values.out, dashboardFiles(values.out, targets), {
@@ -74,60 +76,65 @@ export async function dashboardsCommand(args: readonly string[], print: Printer)
   return 0;
 }
 
-/** `host:port` of the members of the cluster at the endpoints; these themselves when nobody listens there. */
-async function targetsAt(server: Server, print: Printer): Promise<string[]> {
-  const own = server.endpoints.map(hostOf);
-  const asked = server.endpoints.map(endpoint => membersAt({ ...server, endpoints: [endpoint], connectTimeoutMs }));
-  const answers = await Promise.allSettled(asked);
-  const members = answers.find(answer => answer.status === 'fulfilled' && answer.value !== undefined);
-  if (members?.status === 'fulfilled' && members.value !== undefined) return hostsOf(members.value, print);
-  const failed = answers.find(answer => answer.status === 'rejected');
+/** Returns `host:port` of each member, or of the endpoints themselves if no server listens at any of them. */
+async function discoverTargets(server: Server, print: Printer): Promise<string[]> {
+  const own = server.endpoints.map(toTarget);
+  const requests = server.endpoints.map(endpoint =>
+    listMembers({ ...server, endpoints: [endpoint], connectTimeoutMs }),
+  );
+  const results = await Promise.allSettled(requests);
+  const members = results.find(result => result.status === 'fulfilled' && result.value !== undefined);
+  if (members?.status === 'fulfilled' && members.value !== undefined) return toTargets(members.value, print);
+  const failed = results.find(result => result.status === 'rejected');
   if (failed !== undefined) {
     throw new StartError(
       'KVORUM_COMMAND_FAILED',
-      `no cluster says who its members are (${(failed.reason as Error).message}); try again later`,
+      `cannot list the members (${(failed.reason as Error).message}); try again later`,
     );
   }
-  print.error(`no cluster says who its members are (nobody listens there); taking ${own.join(', ')}\n`);
+  print.error(`cannot list the members (no server is listening); using ${own.join(', ')}\n`);
   return own;
 }
 
-/** The members, once all of them have said where they listen; undefined: nobody listens there. Rejects with EtcdError. */
-async function membersAt(server: Server): Promise<Member[] | undefined> {
+/**
+ * Returns the members once all have published their client URLs, or undefined if no server listens. Rejects with
+ * EtcdError.
+ */
+async function listMembers(server: Server): Promise<Member[] | undefined> {
   const client = connectTo(server);
-  const untilMs = performance.now() + answerTimeoutMs;
-  const isLate = (): boolean => performance.now() >= untilMs;
+  const untilMs = performance.now() + MEMBER_LIST_TIMEOUT_MS;
+  const isTimedOut = (): boolean => performance.now() >= untilMs;
   try {
     for (;;) {
       try {
-        // Any member can tell, with or without a leader.
-        const members = await client.memberList({ serializable: true, timeoutMs: answerTimeoutMs });
-        if (isLate() || members.every(({ clientUrls }) => clientUrls.length > 0)) return members;
+        // A serializable request works without a leader.
+        const members = await client.memberList({ serializable: true, timeoutMs: MEMBER_LIST_TIMEOUT_MS });
+        if (isTimedOut() || members.every(({ clientUrls }) => clientUrls.length > 0)) return members;
       } catch (error) {
         if (!(error instanceof EtcdError)) throw new StartError('KVORUM_COMMAND_FAILED', (error as Error).message);
         if (/ECONNREFUSED|ENOTFOUND|EAI_AGAIN/.test(error.message)) return undefined;
-        if (isLate() || error.code !== GrpcCode.Unavailable) throw error;
+        if (isTimedOut() || error.code !== GrpcCode.Unavailable) throw error;
       }
-      await delay(askEveryMs);
+      await delay(POLL_INTERVAL_MS);
     }
   } finally {
     client.close();
   }
 }
 
-function hostsOf(members: readonly Member[], print: Printer): string[] {
-  const silent = members.filter(({ clientUrls }) => clientUrls.length === 0);
-  if (silent.length > 0) {
-    const ids = silent.map(({ id }) => id.toString(16)).join(', ');
-    print.error(`not started yet, and left out: ${ids}; run this again when they are\n`);
+function toTargets(members: readonly Member[], print: Printer): string[] {
+  const unstarted = members.filter(({ clientUrls }) => clientUrls.length === 0);
+  if (unstarted.length > 0) {
+    const ids = unstarted.map(({ id }) => id.toString(16)).join(', ');
+    print.error(`skipping unstarted members: ${ids}; run this command again when they have started\n`);
   }
-  return members.flatMap(({ clientUrls }) => clientUrls.slice(0, 1).map(hostOf));
+  return members.flatMap(({ clientUrls }) => clientUrls.slice(0, 1).map(toTarget));
 }
 
-/** An endpoint as Prometheus names a target: `http://127.0.0.1:2379` and `127.0.0.1:2379` are the same. Throws StartError. */
-function hostOf(endpoint: string): string {
+/** Converts an endpoint, with or without a scheme, to a Prometheus target. Throws StartError if it is invalid. */
+function toTarget(endpoint: string): string {
   const host = endpoint.replace(/^https?:\/\//, '').replace(/\/$/, '');
-  if (!/^[^/\s]+:\d+$/.test(host)) throw invalidOption(`${endpoint} is not HOST:PORT`);
+  if (!/^[^/\s]+:\d+$/.test(host)) throw invalidOption(`invalid endpoint ${endpoint}: expected HOST:PORT`);
   return host;
 }
 

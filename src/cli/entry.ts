@@ -1,15 +1,15 @@
 #!/usr/bin/env node
-/** Stands in the place of the command, and runs the bundled file beside it. A server's first thread starts before that. */
+/** Entry shim of the command: starts a server's first worker thread early, then loads the bundle next to this file. */
 import { prestartWorker } from '../host/member/worker.js';
 import { loadBundle } from '../loader/code-cache.js';
 
 if (seemsToRunMembers(process.argv.slice(2))) prestartWorker();
 loadBundle(__filename, module, require)();
 
-/** A guess, because the flags are not read yet. A wrong one costs an idle thread, or starts the first one later. */
+/** Guesses before the flags are parsed. A wrong guess only costs an idle thread or a later start of the first one. */
 function seemsToRunMembers(args: readonly string[]): boolean {
-  const [verb = 'start'] = args;
+  const [subcommand = 'start'] = args;
   // The members of an --initial-cluster may run in another process.
   if (args.some(argument => /^--?(h|help|help-all|version|initial-cluster)(=|$)/.test(argument))) return false;
-  return verb === 'start' || verb === 'exec' || verb.startsWith('-');
+  return subcommand === 'start' || subcommand === 'exec' || subcommand.startsWith('-');
 }

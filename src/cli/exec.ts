@@ -1,11 +1,11 @@
 /**
- * `kvorum exec [flags] -- COMMAND …`: a cluster for as long as one command runs, whatever language that is written in.
+ * `kvorum exec [flags] -- COMMAND …`: runs a cluster for the lifetime of one command.
  *
  *     kvorum exec -- go test ./...
  *
- * The command finds the cluster in ETCDCTL_ENDPOINTS and KVORUM_ENDPOINTS. It gets the signals that this process gets,
- * and this process ends with its exit code. A guard, a shell that reads from a pipe, outlives a `kill -9` of this
- * process: it then ends the command and removes the temporary data.
+ * The command finds the cluster in ETCDCTL_ENDPOINTS and KVORUM_ENDPOINTS. This process forwards signals to it and
+ * exits with its exit code. A guard shell that reads from a pipe survives a `kill -9` of this process; it then
+ * terminates the command and removes the temporary data.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -21,21 +21,21 @@ import { withServer } from './from.js';
 import { askedHelp, type FlagTable, type HelpText } from './help.js';
 import { startFlags } from './start-help.js';
 
-const explained = {
-  tls: { type: 'boolean', help: 'make certificates, as --auto-tls does' },
-  members: { type: 'string', placeholder: 'N', help: 'members of the cluster (default 3)' },
-  'data-dir': { type: 'string', placeholder: 'DIR', help: 'keep the data (default: they are temporary)' },
+const execFlags = {
+  tls: { type: 'boolean', help: 'generate certificates, like --auto-tls' },
+  members: { type: 'string', placeholder: 'N', help: 'number of members (default 3)' },
+  'data-dir': { type: 'string', placeholder: 'DIR', help: 'data directory (default: a temporary one)' },
   port: { type: 'string', placeholder: 'N', help: 'port of the first member (default: free ports for all)' },
-  lab: { type: 'boolean', help: 'let COMMAND break and mend the cluster: KVORUM_LAB says where' },
-  'log-level': { type: 'string', placeholder: 'LEVEL', help: 'how much is logged (default warn)' },
-  help: { type: 'boolean', short: 'h', help: 'this text' },
-  'help-all': { type: 'boolean', help: 'every flag; exec takes those of start, too' },
+  lab: { type: 'boolean', help: 'serve the fault injection API at the URL in KVORUM_LAB' },
+  'log-level': { type: 'string', placeholder: 'LEVEL', help: 'log level (default warn)' },
+  help: { type: 'boolean', short: 'h', help: 'show this help' },
+  'help-all': { type: 'boolean', help: 'show all flags, including those of start' },
 } as const satisfies FlagTable;
 
 const help: HelpText = {
   usage: ['exec [flags] -- COMMAND [ARGUMENT…]'],
   about:
-    'Runs COMMAND beside a cluster of its own and ends with its exit code. COMMAND finds the cluster in ' +
+    'Starts a cluster, runs COMMAND, and exits with its exit code. COMMAND finds the cluster in ' +
     'ETCDCTL_ENDPOINTS and KVORUM_ENDPOINTS, and with --tls its certificates in ETCDCTL_CACERT, ETCDCTL_CERT and ' +
     'ETCDCTL_KEY.',
   examples: [
@@ -43,21 +43,21 @@ const help: HelpText = {
     "kvorum exec --members 1 -- sh -c 'etcdctl put greeting hello'",
     'kvorum exec --tls -- npm test',
   ],
-  groups: { Flags: explained },
-  rest: startFlags(explained),
+  groups: { Flags: execFlags },
+  rest: startFlags(execFlags),
 };
 
-const signals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
+const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
 
-/** How shells say that a command does not exist, or cannot be run. */
-const notFoundCode = 127;
-const notRunnableCode = 126;
+/** The exit codes of a shell for a command that does not exist, and for one that cannot be executed. */
+const EXIT_NOT_FOUND = 127;
+const EXIT_NOT_EXECUTABLE = 126;
 
 /**
- * Reads `target PROCESS`. When its input ends without `done`, this process was killed: it ends the target, and removes the
- * temporary directories, whose paths begin with its argument.
+ * Script of the guard. It reads `target PROCESS` from stdin. If stdin closes without `done`, this process was killed:
+ * the script terminates the target and removes the temporary directories, whose path prefix is its argument.
  */
-const guardScript = `
+const GUARD_SCRIPT = `
 trap '' INT TERM HUP QUIT
 while read -r word value; do
   case $word in target) target=$value ;; done) exit ;; esac
@@ -69,7 +69,7 @@ if [ "$target" ]; then
 fi
 rm -rf -- "\${1:?}"*`;
 
-/** Runs the verb; the exit code. Rejects with StartError for a wrong command line or a cluster that cannot start. */
+/** Runs the command and returns its exit code. Rejects with StartError for invalid arguments or a failed start. */
 export async function execCommand(args: readonly string[], print: Printer): Promise<number> {
   const separator = args.indexOf('--');
   const flags = separator === -1 ? args : args.slice(0, separator);
@@ -78,12 +78,12 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
     flags.map(flag => (flag === '--tls' ? '--auto-tls' : flag === '-h' ? '--help' : flag)),
     process.env,
   );
-  const asked = askedHelp({ help: booleanOf(values, 'help'), 'help-all': booleanOf(values, 'help-all') }, help);
-  if (asked !== undefined) {
-    print.out(asked);
+  const helpText = askedHelp({ help: booleanOf(values, 'help'), 'help-all': booleanOf(values, 'help-all') }, help);
+  if (helpText !== undefined) {
+    print.out(helpText);
     return 0;
   }
-  if (command === undefined) throw invalidOption('no command to run; write it behind --: kvorum exec -- COMMAND');
+  if (command === undefined) throw invalidOption('no command to run; add it after --: kvorum exec -- COMMAND');
   if (!values.has('data-dir')) values.set('ephemeral', 'true');
   if (!values.has('log-level')) values.set('log-level', 'warn');
   const guard = startGuard();
@@ -97,17 +97,17 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
   }
 }
 
-/** The shell that ends what a killed process leaves behind; undefined where there is no such shell. */
+/** Starts the shell that cleans up if this process is killed. Returns undefined on Windows. */
 function startGuard(): ChildProcess | undefined {
   if (process.platform === 'win32') return undefined;
-  const args = ['-c', guardScript, 'guard', temporaryPathPrefix()];
+  const args = ['-c', GUARD_SCRIPT, 'guard', temporaryPathPrefix()];
   const guard = spawn('/bin/sh', args, { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
   for (const part of [guard, guard.stdin]) part.on('error', () => undefined);
   guard.unref();
   return guard;
 }
 
-/** This process's environment with the cluster in it, and without what speaks of another one. */
+/** Returns this process's environment with the cluster's variables set and those of any other cluster removed. */
 function environmentFor(cluster: Cluster, lab: LabServer | undefined): NodeJS.ProcessEnv {
   const endpoints = cluster.endpoints.join(',');
   const { ca, cert, key } = cluster.tls?.files ?? {};
@@ -125,7 +125,7 @@ function environmentFor(cluster: Cluster, lab: LabServer | undefined): NodeJS.Pr
   };
 }
 
-/** Runs the command to its end; its exit code, or 128 and the signal that ended it, as shells have it. */
+/** Runs the command and returns its exit code, or 128 plus the signal number, as shells do. */
 async function run(
   command: string,
   args: readonly string[],
@@ -133,7 +133,7 @@ async function run(
   guard: ChildProcess | undefined,
   print: Printer,
 ): Promise<number> {
-  // On a terminal the command must stay in this process's group to read from it; the terminal signals both.
+  // On a terminal, the command must stay in this process group to read input. The terminal signals both processes.
   const onTerminal = process.stdin.isTTY === true;
   const ownGroup = !onTerminal && process.platform !== 'win32';
   const child = spawn(command, args, { stdio: 'inherit', env, detached: ownGroup });
@@ -143,19 +143,19 @@ async function run(
     try {
       process.kill(ownGroup ? -child.pid : child.pid, signal);
     } catch {
-      // It ended meanwhile.
+      // The command has already exited.
     }
   };
-  for (const signal of signals) process.on(signal, forward);
+  for (const signal of FORWARDED_SIGNALS) process.on(signal, forward);
   try {
     await once(child, 'spawn');
     const [code, signal] = (await once(child, 'exit')) as [number | null, NodeJS.Signals | null];
     return code ?? 128 + constants.signals[signal as NodeJS.Signals];
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    print.error(`kvorum: cannot run ${command}: ${code === 'ENOENT' ? 'there is no such command' : message}\n`);
-    return code === 'ENOENT' ? notFoundCode : notRunnableCode;
+    print.error(`kvorum: cannot run ${command}: ${code === 'ENOENT' ? 'command not found' : message}\n`);
+    return code === 'ENOENT' ? EXIT_NOT_FOUND : EXIT_NOT_EXECUTABLE;
   } finally {
-    for (const signal of signals) process.off(signal, forward);
+    for (const signal of FORWARDED_SIGNALS) process.off(signal, forward);
   }
 }

@@ -1,12 +1,12 @@
 /**
- * `--from URL`: the server that a new cluster begins from. Its credentials are those of every verb: ETCDCTL_USER,
- * ETCDCTL_CACERT and so on.
+ * `--from URL`: the server whose data seeds a new cluster. Its credentials come from the same variables as for the
+ * other commands: ETCDCTL_USER, ETCDCTL_CACERT and so on.
  */
 import type { ClusterOptions } from '../host/config/options.js';
 
-/** The options with all that a client of that server needs. Rejects with StartError. */
+/** Replaces a URL in `options.from` with complete connection options. Rejects with StartError. */
 export async function withServer(options: ClusterOptions): Promise<ClusterOptions> {
   if (typeof options.from !== 'string') return options;
-  const { serverOf } = await import('./server.js');
-  return { ...options, from: await serverOf({ endpoints: options.from }, process.env, '') };
+  const { readServer } = await import('./server.js');
+  return { ...options, from: await readServer({ endpoints: options.from }, process.env, '') };
 }

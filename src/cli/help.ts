@@ -1,5 +1,5 @@
 /**
- * Help texts, 80 columns wide: usage, what it does, examples, then flags in groups.
+ * Formats help texts for 80 columns: usage, description, examples, then groups of flags.
  *
  *     usage: kvorum put KEY [VALUE] [flags]
  *
@@ -8,61 +8,61 @@
  *     Flags:
  *       --lease ID          attach the key to a lease
  *
- * The flags are the very table that the verb reads, so none is forgotten.
+ * The help is generated from the table that the command parses, so it cannot miss a flag.
  */
 
-/** A flag as `parseArgs` takes it, and what its help says. */
+/** The `parseArgs` definition of a flag, with its help text. */
 export interface Flag {
   readonly type: 'string' | 'boolean';
   readonly short?: string;
   /** The flag may be repeated. */
   readonly multiple?: boolean;
   readonly default?: string | boolean;
-  /** What stands behind it: `FILE`. */
+  /** The name of the value in the help, such as `FILE`. */
   readonly placeholder?: string;
-  /** Undefined: it is taken from scripts that have it, and changes nothing. */
+  /** The description. A flag without one is hidden: it is accepted for compatibility and ignored. */
   readonly help?: string;
 }
 
 export type FlagTable = Readonly<Record<string, Flag>>;
 
 export interface HelpText {
-  /** Behind `kvorum`, a line each. */
+  /** The usage lines, without the leading `kvorum`. */
   readonly usage: readonly string[];
   readonly about: string;
-  /** Whole commands. */
+  /** Complete command lines. */
   readonly examples: readonly string[];
   readonly groups: Readonly<Record<string, FlagTable>>;
   /** Shown by --help-all only. */
   readonly rest?: Readonly<Record<string, FlagTable>>;
 }
 
-/** A flag, a command or an example, and what it is. */
+/** A flag, command or example, and its description. */
 export type Row = readonly [left: string, right: string];
 
-const columns = 80;
-const indent = 2;
-/** Where the right column begins, at most: what is longer stands on a line of its own. */
-const rightColumnMax = 30;
+const COLUMNS = 80;
+const INDENT = 2;
+/** Maximum offset of the right column. A longer left cell gets a separate line. */
+const MAX_RIGHT_COLUMN = 30;
 
-/** For every verb. */
+/** The help flags that every command accepts. */
 export const helpFlags = {
-  help: { type: 'boolean', short: 'h', help: 'this text' },
-  'help-all': { type: 'boolean', help: 'every flag' },
+  help: { type: 'boolean', short: 'h', help: 'show this help' },
+  'help-all': { type: 'boolean', help: 'show all flags' },
 } as const satisfies FlagTable;
 
-/** What is to be printed for --help or --help-all; undefined: neither was asked for. */
+/** Returns the text for --help or --help-all, or undefined if neither flag is set. */
 export function askedHelp(values: { help?: unknown; 'help-all'?: unknown }, text: HelpText): string | undefined {
-  if (values['help-all'] === true) return helpOf({ ...text, groups: { ...text.groups, ...text.rest } });
-  return values.help === true ? helpOf(text) : undefined;
+  if (values['help-all'] === true) return formatHelp({ ...text, groups: { ...text.groups, ...text.rest } });
+  return values.help === true ? formatHelp(text) : undefined;
 }
 
-function helpOf({ usage, about, examples, groups }: HelpText): string {
-  const flags = Object.entries(groups).map(([title, table]): readonly [string, Row[]] => [title, rowsOf(table)]);
+function formatHelp({ usage, about, examples, groups }: HelpText): string {
+  const flags = Object.entries(groups).map(([title, table]): readonly [string, Row[]] => [title, toRows(table)]);
   return [
     ...usage.map((line, at) => `${at === 0 ? 'usage:' : '      '} kvorum ${line}`),
     '',
-    ...wrapped(about, columns),
+    ...wrapped(about, COLUMNS),
     '',
     ...examples.map(example => `  ${example}`),
     ...sections(flags),
@@ -70,28 +70,28 @@ function helpOf({ usage, about, examples, groups }: HelpText): string {
   ].join('\n');
 }
 
-/** Titles with their rows below them, all in the same two columns. */
+/** Formats titled groups of rows, aligned in the same two columns. */
 export function sections(groups: readonly (readonly [title: string, rows: readonly Row[]])[]): string[] {
-  const lengths = groups.flatMap(([, rows]) => rows.map(([left]) => left.length + 2 * indent));
-  const at = Math.max(...lengths.filter(length => length <= rightColumnMax));
-  return groups.flatMap(([title, rows]) => ['', `${title}:`, ...rows.flatMap(row => linesOf(row, at))]);
+  const lengths = groups.flatMap(([, rows]) => rows.map(([left]) => left.length + 2 * INDENT));
+  const at = Math.max(...lengths.filter(length => length <= MAX_RIGHT_COLUMN));
+  return groups.flatMap(([title, rows]) => ['', `${title}:`, ...rows.flatMap(row => formatRow(row, at))]);
 }
 
-function linesOf([left, right]: Row, at: number): string[] {
-  const start = `${' '.repeat(indent)}${left}`;
-  const lines = wrapped(right, columns - at).map(line => `${' '.repeat(at)}${line}`);
-  if (start.length > at - indent) return [start, ...lines];
+function formatRow([left, right]: Row, at: number): string[] {
+  const start = `${' '.repeat(INDENT)}${left}`;
+  const lines = wrapped(right, COLUMNS - at).map(line => `${' '.repeat(at)}${line}`);
+  if (start.length > at - INDENT) return [start, ...lines];
   return [`${start.padEnd(at)}${lines[0]?.trimStart() ?? ''}`.trimEnd(), ...lines.slice(1)];
 }
 
-function rowsOf(table: FlagTable): Row[] {
+function toRows(table: FlagTable): Row[] {
   return Object.entries(table).flatMap(([name, { short, placeholder = '', help }]) => {
     const left = `${short === undefined ? '' : `-${short}, `}--${name} ${placeholder}`.trimEnd();
     return help === undefined ? [] : [[left, help] as const];
   });
 }
 
-/** Lines of so many columns at most, broken between words. */
+/** Wraps `text` between words into lines of at most `width` columns. */
 export function wrapped(text: string, width: number): string[] {
   const lines: string[] = [];
   let line = '';

@@ -1,3 +1,3 @@
 #!/usr/bin/env node
-/** The command `kvorum-etcd`: the `kvorum` command, which looks at the name that it was called by. */
+/** The `kvorum-etcd` command. main.ts selects the etcd mode from the program name. */
 import './main.js';

@@ -2,10 +2,10 @@
 /**
  * The `kvorum` command: `kvorum [start] [flags]`, `kvorum exec [flags] -- COMMAND`,
  * `kvorum member add|remove|replace|…`, `kvorum snapshot save|status|check|restore FILE`,
- * `kvorum lab VERB`, `kvorum bench OPERATION`, `kvorum dashboards --out DIR`, `kvorum move-out`, and etcdctl's verbs for
- * keys: get, put, del, txn, watch, lease, lock.
+ * `kvorum lab ACTION`, `kvorum bench OPERATION`, `kvorum dashboards --out DIR`, `kvorum migrate`, and etcdctl's
+ * key-value commands: get, put, del, txn, watch, lease, lock.
  *
- * A start-up problem is one line on stderr that names the fix, and exit code 1.
+ * A startup error prints one line with its remedy to stderr and exits with code 1.
  */
 import { didYouMean } from '../base/nearest.js';
 import { ETCD_VERSION, KVORUM_VERSION } from '../base/version.js';
@@ -19,23 +19,26 @@ import { booleanOf, clusterOptions, readFlags } from './flags.js';
 
 type Command = (args: readonly string[], print: Printer) => Promise<number>;
 
-/** The verbs beside start, loaded when asked for: a start does without them. */
-const commands: Readonly<Record<string, () => Promise<Command>>> = {
+/** The commands other than `start`. They are loaded on demand to keep startup fast. */
+const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   exec: async () => (await import('./exec.js')).execCommand,
   member: async () => (await import('./member.js')).memberCommand,
   snapshot: async () => (await import('./snapshot.js')).snapshotCommand,
   lab: async () => (await import('./lab.js')).labCommand,
-  'move-out': async () => (await import('./move-out/command.js')).moveOutCommand,
+  migrate: async () => (await import('./migrate/command.js')).migrateCommand,
   dashboards: async () => (await import('./dashboards.js')).dashboardsCommand,
   bench: async () => (await import('./bench/bench.js')).benchCommand,
-  get: async () => (await import('./control/verbs.js')).controlCommand('get'),
-  put: async () => (await import('./control/verbs.js')).controlCommand('put'),
-  del: async () => (await import('./control/verbs.js')).controlCommand('del'),
-  txn: async () => (await import('./control/verbs.js')).controlCommand('txn'),
-  watch: async () => (await import('./control/verbs.js')).controlCommand('watch'),
-  lease: async () => (await import('./control/verbs.js')).controlCommand('lease'),
-  lock: async () => (await import('./control/verbs.js')).controlCommand('lock'),
+  get: async () => (await import('./control/subcommands.js')).controlCommand('get'),
+  put: async () => (await import('./control/subcommands.js')).controlCommand('put'),
+  del: async () => (await import('./control/subcommands.js')).controlCommand('del'),
+  txn: async () => (await import('./control/subcommands.js')).controlCommand('txn'),
+  watch: async () => (await import('./control/subcommands.js')).controlCommand('watch'),
+  lease: async () => (await import('./control/subcommands.js')).controlCommand('lease'),
+  lock: async () => (await import('./control/subcommands.js')).controlCommand('lock'),
 };
+
+/** Deprecated command names, which still work but are not listed, and their replacements. */
+const DEPRECATED_NAMES: ReadonlyMap<string, string> = new Map([['move-out', 'migrate']]);
 
 async function main(args: string[]): Promise<void> {
   speakOfFlags();
@@ -44,20 +47,21 @@ async function main(args: string[]): Promise<void> {
   if (snapshotAt > 0 && args[0]?.startsWith('-')) return await main(['snapshot', ...args.toSpliced(snapshotAt, 1)]);
   const forEtcd = argumentsForEtcd(process.argv[1] ?? '', args);
   if (forEtcd !== undefined) return await etcdCommand(forEtcd);
-  const verb = args[0] !== undefined && !args[0].startsWith('-') ? args[0] : 'start';
-  const rest = verb === args[0] ? args.slice(1) : args;
+  const subcommand = args[0] !== undefined && !args[0].startsWith('-') ? args[0] : 'start';
+  const rest = subcommand === args[0] ? args.slice(1) : args;
   // `kvorum help put` is `kvorum put --help`.
-  if (verb === 'help') return await main([...rest.slice(0, 1), '--help']);
-  const command = Object.hasOwn(commands, verb) ? await commands[verb]?.() : undefined;
+  if (subcommand === 'help') return await main([...rest.slice(0, 1), '--help']);
+  const name = DEPRECATED_NAMES.get(subcommand) ?? subcommand;
+  const command = Object.hasOwn(COMMANDS, name) ? await COMMANDS[name]?.() : undefined;
   if (command !== undefined) {
     const printer: Printer = { out: print, outBytes: print, error: text => void process.stderr.write(text) };
     process.exitCode = await command(rest, printer);
     return;
   }
-  if (verb !== 'start') {
-    const verbs = ['start', ...Object.keys(commands)];
-    const hint = didYouMean(verb, verbs) || `; there are ${verbs.join(', ')}, see kvorum --help`;
-    throw invalidOption(`unknown command ${verb}${hint}`);
+  if (subcommand !== 'start') {
+    const names = ['start', ...Object.keys(COMMANDS)];
+    const hint = didYouMean(subcommand, names) || `; expected one of ${names.join(', ')}; see kvorum --help`;
+    throw invalidOption(`unknown command ${subcommand}${hint}`);
   }
   const values = readFlags(
     rest.map(argument => (argument === '-h' ? '--help' : argument)),
@@ -68,7 +72,7 @@ async function main(args: string[]): Promise<void> {
   }
   if (booleanOf(values, 'version')) return print(`kvorum ${KVORUM_VERSION}\netcd API ${ETCD_VERSION}\n`);
   const options = clusterOptions(values, defaultClientPorts);
-  // The members' threads load beside this one; with all of the host loaded first they would begin much later.
+  // Start the member threads before loading the rest of the host, so that both load concurrently.
   const members = Math.min(options.members ?? 1, membersMax);
   const threads = new MemberThreads(options).load(members);
   const { start } = await import('./start.js');

@@ -56,7 +56,7 @@ export async function replaceInDirectory(dataDirs: readonly string[], member: st
     throw new StartError('KVORUM_DATA_DIR_MISMATCH', message);
   }
   const request = new ReplaceRequest(join(resolve(dataDir), memberFolderName(name)));
-  if (isInUse(dataDir) && (await askCluster(dataDir, name, request, print))) return;
+  if (isInUse(dataDir) && (await requestFromCluster(dataDir, name, request, print))) return;
   if (standsFor === undefined) return await rebuildStopped(dataDirs, replace, print);
   // The other members' data are in other processes' directories.
   request.submit();
@@ -71,7 +71,12 @@ export async function recover(dataDirs: readonly string[], kept: readonly string
 }
 
 /** Passes the request to the running cluster and prints the result. Returns false if the cluster stops before that. */
-async function askCluster(dataDir: string, name: string, request: ReplaceRequest, print: Printer): Promise<boolean> {
+async function requestFromCluster(
+  dataDir: string,
+  name: string,
+  request: ReplaceRequest,
+  print: Printer,
+): Promise<boolean> {
   const deadlineMs = performance.now() + ACCEPT_TIMEOUT_MS;
   request.submit();
   try {

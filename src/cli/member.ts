@@ -1,12 +1,12 @@
 /**
- * `kvorum member add|remove|promote|list|replace|recover`: the membership of a running cluster, in one step.
+ * `kvorum member add|remove|promote|list|replace|recover`: lists and changes the members of a cluster.
  *
- *     kvorum member add --learner        a new member: the running kvorum gives it a thread and a free port at once
- *     kvorum member promote ID           a learner that has caught up becomes a voter
- *     kvorum member remove ID            its thread ends and its data is deleted
- *     kvorum member replace NAME         it is rebuilt from the others (member-rebuild.ts, as is `recover`)
+ *     kvorum member add --learner        adds a member, which immediately gets a thread and a free port
+ *     kvorum member promote ID           makes a learner that has caught up a voter
+ *     kvorum member remove ID            stops the member and deletes its data
+ *     kvorum member replace NAME         rebuilds the member from the others (member-rebuild.ts, like `recover`)
  *
- * A thin client of any member's endpoint; ids are hexadecimal, as everywhere. `etcdctl member` does the same.
+ * Like `etcdctl member`, this is a thin client of any member's endpoint. Member IDs are hexadecimal.
  */
 import { existsSync } from 'node:fs';
 import { type EtcdClient, EtcdError, type Member } from '../client/client.js';
@@ -15,13 +15,13 @@ import { invalidOption, StartError } from '../host/start-error.js';
 import { defaultEndpoints, oneOf, type Printer, readArgs, settingIn } from './arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';
 import { recover, replaceAtServer, replaceInDirectory } from './member-rebuild.js';
-import { accessFlags, connectTo, endpointsFlag, serverOf } from './server.js';
+import { accessFlags, connectTo, endpointsFlag, readServer } from './server.js';
 
 const DEFAULT_DATA_DIR = 'kvorum.data';
 
 const flags = {
-  learner: { type: 'boolean', default: false, help: 'add: a member that does not vote until it is promoted' },
-  'peer-urls': { type: 'string', placeholder: 'URL,…', help: 'add: enter its id; nothing listens there' },
+  learner: { type: 'boolean', default: false, help: 'add: add a non-voting member, to be promoted later' },
+  'peer-urls': { type: 'string', placeholder: 'URL,…', help: 'add: peer URLs; only used to derive the ID' },
   'data-dir': {
     type: 'string',
     multiple: true,
@@ -46,45 +46,48 @@ const help = {
     'recover is for a stopped cluster that has lost its quorum: it keeps the named members, by default the intact ones, and rebuilds the rest from them.',
   examples: ['kvorum member list', 'kvorum member remove 9e737febb6b99eee', 'kvorum member replace m2'],
   groups: { Flags: flags },
-  rest: { 'TLS and users': accessFlags },
+  rest: { 'TLS and authentication': accessFlags },
 };
 
-const verbs = ['list', 'add', 'promote', 'remove', 'replace', 'recover'] as const;
+const SUBCOMMANDS = ['list', 'add', 'promote', 'remove', 'replace', 'recover'] as const;
 
-/** How long an added member may take to be there, and how often one looks. */
-const startTimeoutMs = 30_000;
-const lookEveryMs = 100;
+/** How long to wait for an added member to start. */
+const START_TIMEOUT_MS = 30_000;
+const POLL_INTERVAL_MS = 100;
 
-/** Runs a verb; the exit code. Rejects with StartError for a wrong command line and for what the cluster refuses. */
+/** Runs a subcommand and returns its exit code. Rejects with StartError for invalid arguments or a failed request. */
 export async function memberCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, positionals } = readArgs(args, { ...flags, ...accessFlags });
   const [name, ...ids] = positionals;
-  const asked = askedHelp(values, help);
-  if (asked !== undefined) {
-    print.out(asked);
+  const helpText = askedHelp(values, help);
+  if (helpText !== undefined) {
+    print.out(helpText);
     return 0;
   }
-  const verb = oneOf('member', verbs, name);
+  const subcommand = oneOf('member', SUBCOMMANDS, name);
   const argument = { list: undefined, add: undefined, promote: 'ID', remove: 'ID', replace: 'NAME', recover: 'NAME' }[
-    verb
+    subcommand
   ];
-  if (verb !== 'recover' && ids.length !== (argument === undefined ? 0 : 1)) {
+  if (subcommand !== 'recover' && ids.length !== (argument === undefined ? 0 : 1)) {
     throw invalidOption(
-      `member ${verb} takes ${argument ? `one ${argument}; see kvorum member list` : 'nothing but flags'}`,
+      `member ${subcommand} takes ${argument ? `one ${argument}; see kvorum member list` : 'only flags'}`,
     );
   }
-  const dataDirs = dataDirsOf(verb, values['data-dir'], values.endpoints);
+  const dataDirs = resolveDataDirs(subcommand, values['data-dir'], values.endpoints);
   if (dataDirs !== undefined) {
-    await (verb === 'recover' ? recover(dataDirs, ids, print) : replaceInDirectory(dataDirs, ids[0] as string, print));
+    await (subcommand === 'recover'
+      ? recover(dataDirs, ids, print)
+      : replaceInDirectory(dataDirs, ids[0] as string, print));
     return 0;
   }
-  const server = await serverOf(values, process.env, defaultEndpoints);
+  const server = await readServer(values, process.env, defaultEndpoints);
   const client = connectTo(server);
   try {
-    if (verb === 'add') await add(client, values['peer-urls']?.split(','), values.learner, print);
-    else if (verb === 'list') for (const member of await client.memberList()) print.out(`${lineOf(member)}\n`);
-    else if (verb === 'replace') await replaceAtServer(client, server, ids[0] as string, print);
-    else if (verb !== 'recover') await change(client, verb, idOf(ids[0] as string), print);
+    if (subcommand === 'add') await add(client, values['peer-urls']?.split(','), values.learner, print);
+    else if (subcommand === 'list')
+      for (const member of await client.memberList()) print.out(`${formatMember(member)}\n`);
+    else if (subcommand === 'replace') await replaceAtServer(client, server, ids[0] as string, print);
+    else if (subcommand !== 'recover') await change(client, subcommand, parseMemberId(ids[0] as string), print);
     return 0;
   } catch (error) {
     if (error instanceof EtcdError || error instanceof TypeError)
@@ -96,20 +99,20 @@ export async function memberCommand(args: readonly string[], print: Printer): Pr
 }
 
 /** Returns the data directories that the subcommand works on; undefined if it calls a server. Throws StartError. */
-function dataDirsOf(
-  verb: (typeof verbs)[number],
+function resolveDataDirs(
+  subcommand: (typeof SUBCOMMANDS)[number],
   given: readonly string[] | undefined,
   endpoints: string | undefined,
 ): readonly string[] | undefined {
-  if (verb !== 'replace' && verb !== 'recover') {
+  if (subcommand !== 'replace' && subcommand !== 'recover') {
     if (given !== undefined)
-      throw invalidOption(`member ${verb} calls a running cluster; use --endpoints, not --data-dir`);
+      throw invalidOption(`member ${subcommand} calls a running cluster; use --endpoints, not --data-dir`);
     return undefined;
   }
-  if (endpoints !== undefined && (verb === 'recover' || given !== undefined)) {
-    throw invalidOption(`member ${verb} cannot use --endpoints for a data directory; keep only --data-dir`);
+  if (endpoints !== undefined && (subcommand === 'recover' || given !== undefined)) {
+    throw invalidOption(`member ${subcommand} cannot use --endpoints for a data directory; keep only --data-dir`);
   }
-  if (given !== undefined || verb === 'recover') return given ?? [DEFAULT_DATA_DIR];
+  if (given !== undefined || subcommand === 'recover') return given ?? [DEFAULT_DATA_DIR];
   const hasEndpoints = (endpoints ?? settingIn(process.env, 'ETCDCTL_ENDPOINTS')) !== undefined;
   return !hasEndpoints && existsSync(DEFAULT_DATA_DIR) ? [DEFAULT_DATA_DIR] : undefined;
 }
@@ -122,29 +125,29 @@ async function add(
 ): Promise<void> {
   const used = (await client.memberList()).flatMap(member => member.peerUrls);
   const { id } = await client.memberAdd(peerUrls ?? [freePeerUrl(used)], { learner });
-  for (const untilMs = performance.now() + startTimeoutMs; performance.now() < untilMs; ) {
+  for (const untilMs = performance.now() + START_TIMEOUT_MS; performance.now() < untilMs; ) {
     const added = (await client.memberList()).find(member => member.id === id);
-    if (added !== undefined && added.name !== '') return print.out(`added ${lineOf(added)}\n`);
-    await new Promise(resolve => setTimeout(resolve, lookEveryMs));
+    if (added !== undefined && added.name !== '') return print.out(`added ${formatMember(added)}\n`);
+    await new Promise(resolve => setTimeout(resolve, POLL_INTERVAL_MS));
   }
   throw new StartError(
     'KVORUM_MEMBER_NOT_RUNNING',
-    `member ${id.toString(16)} is added, but nobody has started it; is the cluster a kvorum with --start-added-members?`,
+    `member ${id.toString(16)} was added but has not started; run the cluster with --start-added-members`,
   );
 }
 
-async function change(client: EtcdClient, verb: 'remove' | 'promote', id: bigint, print: Printer): Promise<void> {
-  if (verb === 'remove') await client.memberRemove(id);
+async function change(client: EtcdClient, subcommand: 'remove' | 'promote', id: bigint, print: Printer): Promise<void> {
+  if (subcommand === 'remove') await client.memberRemove(id);
   else await client.memberPromote(id);
-  print.out(`${verb}d ${id.toString(16)}\n`);
+  print.out(`${subcommand}d ${id.toString(16)}\n`);
 }
 
-function idOf(text: string): bigint {
-  if (!/^[0-9a-f]{1,16}$/i.test(text)) throw invalidOption(`${text} is not a member id; see kvorum member list`);
+function parseMemberId(text: string): bigint {
+  if (!/^[0-9a-f]{1,16}$/i.test(text)) throw invalidOption(`invalid member ID ${text}; see kvorum member list`);
   return BigInt(`0x${text}`);
 }
 
-function lineOf({ id, name, clientUrls, isLearner }: Member): string {
+function formatMember({ id, name, clientUrls, isLearner }: Member): string {
   const state = name === '' ? 'unstarted' : `${name}  ${clientUrls.join(',')}`;
   return `${id.toString(16)}  ${state}${isLearner ? '  learner' : ''}`;
 }

@@ -1,48 +1,49 @@
 /**
- * Notices that the npm which runs this command is gone.
+ * Detects that the npm process that runs this command has exited.
  *
  *     npm exec ── sh -c kvorum ── this process
  *
- * A signal that is sent to npm (`docker stop`, a process manager, `kill %1`) reaches npm and its shell, and not what runs
- * in that: a server would keep its ports and its data directory for good. SIGTERM ends the shell. After SIGINT some shells
- * wait on, and npm with them, until npm is killed. Who is meant to outlive its shell goes on.
+ * A signal sent to npm (`docker stop`, a process manager, `kill %1`) reaches npm and its shell, but not the shell's
+ * child, so a server would hold its ports and data directory forever. SIGTERM terminates the shell. After SIGINT some
+ * shells keep waiting, and npm with them, until npm is killed. A server that is meant to outlive its shell keeps
+ * running.
  */
 import { readFileSync } from 'node:fs';
 
-const lookEveryMs = 500;
+const POLL_INTERVAL_MS = 500;
 
-/** The command itself, not one whose name has it in it. */
-const command = /(^|[\s'"/&|;(])kvorum(-etcd)?($|[\s'"@&|;)])|cli\/main\.js/;
+/** Matches the kvorum command, but not another command whose name contains "kvorum". */
+const KVORUM_COMMAND = /(^|[\s'"/&|;(])kvorum(-etcd)?($|[\s'"@&|;)])|cli\/main\.js/;
 
-/** Whether npm's script runs kvorum and waits for it. */
+/** Returns true if npm's script runs kvorum in the foreground. */
 export function isAwaitedByNpm({ npm_lifecycle_event: event, npm_lifecycle_script: script = '' }: NodeJS.ProcessEnv) {
-  if (event === undefined || !command.test(script)) return false;
+  if (event === undefined || !KVORUM_COMMAND.test(script)) return false;
   const unquoted = script.replace(/'[^']*'|"(?:[^"\\]|\\.)*"/g, '');
   const isBackground = /(^|[^&>|])&(?![&>])/.test(unquoted);
   return !isBackground && !/\b(nohup|setsid|disown|daemonize)\b/.test(unquoted);
 }
 
-/** Calls `gone` once, when npm or its shell has ended. Returns how to stop looking. */
-export function watchNpm(gone: () => void): () => void {
+/** Calls `onExit` once when npm or its shell has exited. Returns a function that stops the polling. */
+export function watchNpm(onExit: () => void): () => void {
   if (!isAwaitedByNpm(process.env)) return () => {};
   const shell = process.ppid;
   const npm = parentOf(shell);
-  const isNpmBehind = npm !== undefined && isNpm(npm);
-  // Whoever else the script runs may start a server that is to stay.
-  if (npm !== undefined && !isNpmBehind && !isNpm(shell)) return () => {};
+  const isNpmGrandparent = npm !== undefined && isNpm(npm);
+  // Another program in the script may have started this server and intend it to keep running.
+  if (npm !== undefined && !isNpmGrandparent && !isNpm(shell)) return () => {};
   const timer = setInterval(() => {
-    if (process.ppid === shell && (!isNpmBehind || parentOf(shell) === npm)) return;
+    if (process.ppid === shell && (!isNpmGrandparent || parentOf(shell) === npm)) return;
     clearInterval(timer);
-    gone();
-  }, lookEveryMs);
+    onExit();
+  }, POLL_INTERVAL_MS);
   timer.unref();
   return () => clearInterval(timer);
 }
 
-/** Undefined where there is no /proc. */
+/** Returns the parent's process ID, or undefined without /proc. */
 function parentOf(pid: number): number | undefined {
   const status = read(pid, 'stat');
-  // The name before it, in brackets, may hold anything.
+  // The process name, in parentheses, precedes the field and may contain any character.
   return status === undefined ? undefined : Number(status.slice(status.lastIndexOf(')') + 2).split(' ')[1]);
 }
 

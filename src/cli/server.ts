@@ -1,46 +1,46 @@
 /**
- * The server that a verb talks to, as etcdctl reads it: --endpoints, --cacert, --cert, --key, --insecure-skip-tls-verify,
- * --user and --password, or ETCDCTL_ENDPOINTS, ETCDCTL_CACERT and so on.
+ * Reads the connection settings of a command as etcdctl does: from --endpoints, --cacert, --cert, --key,
+ * --insecure-skip-tls-verify, --user and --password, or from ETCDCTL_ENDPOINTS, ETCDCTL_CACERT and so on.
  */
 import type { EtcdClient } from '../client/client.js';
 import { type ConnectOptions, connect } from '../client/connect.js';
 import { invalidOption } from '../host/start-error.js';
 import { settingIn } from './arguments.js';
-import { askAtTerminal, credentialFlags, readCredentials } from './credentials.js';
+import { createPrompt, credentialFlags, readCredentials } from './credentials.js';
 import type { FlagTable } from './help.js';
 import { tlsFlags, tlsOptionsOf } from './tls.js';
 
 export const endpointsFlag = {
-  endpoints: { type: 'string', placeholder: 'HOST:PORT,…', help: 'members to ask; ETCDCTL_ENDPOINTS names them, too' },
+  endpoints: { type: 'string', placeholder: 'HOST:PORT,…', help: 'client endpoints (or set ETCDCTL_ENDPOINTS)' },
 } as const satisfies FlagTable;
 
 export const accessFlags = { ...tlsFlags, ...credentialFlags };
 
 export const serverFlags = { ...endpointsFlag, ...accessFlags };
 
-/** What a client is made with. */
+/** The connection settings of a client. */
 export interface Server extends ConnectOptions {
   readonly endpoints: readonly string[];
 }
 
-type Given = { readonly [Name in keyof typeof serverFlags]?: string | boolean | undefined };
+type FlagValues = { readonly [Name in keyof typeof serverFlags]?: string | boolean | undefined };
 
-/** What a verb's flags and the environment say. Rejects with StartError. */
-export async function serverOf(
-  given: Given,
+/** Reads the connection settings from the flags and the environment. Rejects with StartError. */
+export async function readServer(
+  given: FlagValues,
   environment: NodeJS.ProcessEnv,
-  endpointsDefault: string,
+  defaultEndpoints: string,
 ): Promise<Server> {
   const tls = tlsOptionsOf(given, environment);
-  const credentials = { user: textOf(given.user), password: textOf(given.password) };
+  const credentials = { user: toOptionalString(given.user), password: toOptionalString(given.password) };
   return {
-    endpoints: endpointsOf(textOf(given.endpoints), environment, endpointsDefault),
+    endpoints: parseEndpoints(toOptionalString(given.endpoints), environment, defaultEndpoints),
     ...(tls === undefined ? {} : { tls }),
-    ...(await readCredentials(credentials, environment, askAtTerminal())),
+    ...(await readCredentials(credentials, environment, createPrompt())),
   };
 }
 
-/** A client of it; throws StartError for what is no endpoint. */
+/** Returns a client of `server`. Throws StartError for an invalid endpoint. */
 export function connectTo(server: ConnectOptions): EtcdClient {
   try {
     return connect(server);
@@ -50,17 +50,17 @@ export function connectTo(server: ConnectOptions): EtcdClient {
   }
 }
 
-/** The flag's endpoints, or the variable's; one that is empty says nothing. */
-export function endpointsOf(
+/** Returns the endpoints from the flag, the environment or the default, in that order. An empty variable is unset. */
+export function parseEndpoints(
   given: string | undefined,
   environment: NodeJS.ProcessEnv,
-  endpointsDefault: string,
+  defaultEndpoints: string,
 ): readonly string[] {
-  return (given ?? settingIn(environment, 'ETCDCTL_ENDPOINTS') ?? endpointsDefault)
+  return (given ?? settingIn(environment, 'ETCDCTL_ENDPOINTS') ?? defaultEndpoints)
     .split(',')
     .map(endpoint => endpoint.trim());
 }
 
-function textOf(value: string | boolean | undefined): string | undefined {
+function toOptionalString(value: string | boolean | undefined): string | undefined {
   return value === undefined ? undefined : String(value);
 }

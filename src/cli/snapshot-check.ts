@@ -1,5 +1,5 @@
 /**
- * Whether a snapshot file is whole: every page, every record, the digest.
+ * Verifies a snapshot file: every page, every record and the digest.
  */
 
 import { SnapshotError } from '../snapshot/buckets.js';
@@ -7,7 +7,7 @@ import { checkSnapshot } from '../snapshot/check.js';
 import { SnapshotFile } from '../snapshot/file.js';
 
 export interface CheckedFile {
-  /** One line each; empty when the file is whole. */
+  /** One line per problem; empty if the file is intact. */
   readonly problems: readonly string[];
   readonly pages: number;
   readonly records: number;
@@ -15,7 +15,7 @@ export interface CheckedFile {
   readonly hasDigest: boolean;
 }
 
-/** Throws SnapshotError or BboltError for what is no snapshot at all. */
+/** Verifies the file at `path`. Throws SnapshotError or BboltError if it is not a snapshot. */
 export function checkFile(path: string): CheckedFile {
   const file = SnapshotFile.open(path);
   try {

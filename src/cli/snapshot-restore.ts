@@ -1,9 +1,9 @@
 /**
- * `kvorum snapshot restore FILE --data-dir DIR`: a new cluster that begins with the file's content.
+ * `kvorum snapshot restore FILE --data-dir DIR`: creates the data directory of a new cluster from a snapshot.
  *
- * The flags are etcd's where they mean something here. One directory holds all members, so all are restored at once:
- * `--name` and `--initial-advertise-peer-urls` are only checked against `--initial-cluster`, which names the members and
- * the peer URLs their ids come from.
+ * The flags are etcd's, where they apply. One directory holds all members, so all are restored at once.
+ * `--initial-cluster` gives their names and the peer URLs from which their IDs are derived; `--name` and
+ * `--initial-advertise-peer-urls` are only checked against it.
  */
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -15,27 +15,33 @@ import { oneFile, type Printer, ProgressLine, readArgs } from './arguments.js';
 import { booleanOf } from './flags.js';
 import type { Flag, FlagTable } from './help.js';
 
-const tokenDefault = 'etcd-cluster';
+const DEFAULT_TOKEN = 'etcd-cluster';
 
 export const restoreFlags = {
   'data-dir': {
-    ...{ type: 'string', placeholder: 'DIR', default: 'kvorum.data' },
-    help: 'the new data directory (default kvorum.data)',
+    type: 'string',
+    placeholder: 'DIR',
+    default: 'kvorum.data',
+    help: 'data directory to create (default kvorum.data)',
   },
-  members: { type: 'string', placeholder: 'N', help: 'members of the new cluster (default 3)' },
+  members: { type: 'string', placeholder: 'N', help: 'number of members (default 3)' },
   'initial-cluster-token': {
-    ...{ type: 'string', placeholder: 'TOKEN', default: tokenDefault },
-    help: `enters the ids of cluster and members (default ${tokenDefault})`,
+    type: 'string',
+    placeholder: 'TOKEN',
+    default: DEFAULT_TOKEN,
+    help: `input to the cluster and member IDs (default ${DEFAULT_TOKEN})`,
   },
   'initial-cluster': { type: 'string', placeholder: 'NAME=URL,…', help: 'names and peer URLs of the members' },
-  name: { type: 'string', placeholder: 'NAME', help: 'one of these names' },
-  'initial-advertise-peer-urls': { type: 'string', placeholder: 'URL,…', help: 'its URLs' },
-  'skip-hash-check': { type: 'boolean', default: false, help: "take a file without a digest: etcd's member/snap/db" },
+  name: { type: 'string', placeholder: 'NAME', help: 'name of a member in --initial-cluster' },
+  'initial-advertise-peer-urls': { type: 'string', placeholder: 'URL,…', help: 'peer URLs of that member' },
+  'skip-hash-check': { type: 'boolean', default: false, help: 'accept a file without a digest (member/snap/db)' },
   'bump-revision': {
-    ...{ type: 'string', placeholder: 'N', default: '0' },
-    help: 'revisions go on N later, with --mark-compacted',
+    type: 'string',
+    placeholder: 'N',
+    default: '0',
+    help: 'add N to the revision; requires --mark-compacted',
   },
-  'mark-compacted': { type: 'boolean', default: false, help: 'have watchers see that revisions are missing' },
+  'mark-compacted': { type: 'boolean', default: false, help: 'mark the skipped revisions as compacted' },
 } as const satisfies FlagTable;
 
 /** etcdctl's global flags. Scripts pass them to every subcommand; a restore connects to no server and ignores them. */
@@ -72,14 +78,14 @@ export function restoreArguments(args: readonly string[]): string[] | undefined 
   return first?.value === 'restore' ? args.toSpliced(first.index, 1) : undefined;
 }
 
-/** Runs the verb; the exit code. */
+/** Runs `snapshot restore` and returns its exit code. */
 export async function restoreCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, positionals } = readArgs(withoutBooleanValues(args), {
     ...IGNORED_CONNECTION_FLAGS,
     ...restoreFlags,
   });
   const file = oneFile('restore', positionals);
-  const members = membersOf(values);
+  const members = parseMembers(values);
   const token = values['initial-cluster-token'];
   const dataDir = values['data-dir'];
   const progress = new ProgressLine(print, `restoring ${file}`);
@@ -89,11 +95,11 @@ export async function restoreCommand(args: readonly string[], print: Printer): P
     members,
     token,
     skipHashCheck: values['skip-hash-check'],
-    bumpRevision: bumpOf(values['bump-revision'], values['mark-compacted']),
+    bumpRevision: parseBumpRevision(values['bump-revision'], values['mark-compacted']),
     onProgress: ({ doneBytes, totalBytes }) => progress.tell(doneBytes, totalBytes),
   });
   const start = [`kvorum --data-dir ${shellQuote(dataDir)} --members ${members.length}`];
-  if (token !== tokenDefault) start.push(`--initial-cluster-token ${shellQuote(token)}`);
+  if (token !== DEFAULT_TOKEN) start.push(`--initial-cluster-token ${shellQuote(token)}`);
   const count = `${members.length} member${members.length === 1 ? '' : 's'}`;
   print.out(`restored ${resolve(dataDir)}: ${count}, revision ${revision}, ${records} records\n`);
   print.out(`start it with: ${start.join(' ')}\n`);
@@ -107,19 +113,21 @@ interface MemberFlags {
   readonly 'initial-advertise-peer-urls'?: string | undefined;
 }
 
-/** Throws StartError. */
-function membersOf(flags: MemberFlags): Members {
+/** Returns the members to restore. Throws StartError for invalid or conflicting flags. */
+function parseMembers(flags: MemberFlags): Members {
   const { members: count, name } = flags;
   const map = flags['initial-cluster'];
-  if (count !== undefined && !/^[1-9]\d?$/.test(count)) throw wrongCount(count);
+  if (count !== undefined && !/^[1-9]\d?$/.test(count)) throw memberCountError(count);
   const wanted = count === undefined ? 3 : Number(count);
-  const named = map === undefined ? undefined : clusterOf(map);
+  const named = map === undefined ? undefined : parseInitialCluster(map);
   if (named !== undefined && count !== undefined && named.length !== wanted) {
-    throw invalidOption(`--initial-cluster names ${named.length} members, --members says ${count}; drop one of them`);
+    throw invalidOption(
+      `--initial-cluster names ${named.length} members, but --members is ${count}; remove one of them`,
+    );
   }
   const members =
     named ?? Array.from({ length: wanted }, (_, at) => ({ name: memberName(at), peerUrls: [peerUrl(at)] }));
-  if (members.length > membersMax) throw wrongCount(members.length);
+  if (members.length > membersMax) throw memberCountError(members.length);
   const own = name === undefined ? undefined : members.find(member => member.name === name);
   if (name !== undefined && own === undefined) {
     throw invalidOption(`couldn't find local name "${name}" in the initial cluster configuration`);
@@ -129,20 +137,20 @@ function membersOf(flags: MemberFlags): Members {
   return members;
 }
 
-function wrongCount(count: string | number): StartError {
-  return invalidOption(`--members must be a whole number from 1 to ${membersMax}, not ${count}; use 3`);
+function memberCountError(count: string | number): StartError {
+  return invalidOption(`--members must be an integer from 1 to ${membersMax}, got ${count}; use 3`);
 }
 
-/** `m1=http://host:2380,m2=…`; a name may come several times, with a URL each. Throws StartError. */
-function clusterOf(text: string): Members {
+/** Parses `m1=http://host:2380,m2=…`. A name may be repeated with another URL. Throws StartError. */
+function parseInitialCluster(text: string): Members {
   const urlsByName = new Map<string, string[]>();
   for (const part of text.split(',')) {
     const [, name = '', url = ''] = /^([^=]+)=(.*)$/.exec(part.trim()) ?? [];
     if (!/^[A-Za-z0-9][A-Za-z0-9._-]*$/.test(name) || !/^https?:\/\/[^/\s]+:\d+$/.test(url)) {
-      throw invalidOption(`--initial-cluster: "${part}" is not NAME=URL; write m1=http://127.0.0.1:2380,m2=…`);
+      throw invalidOption(`--initial-cluster: "${part}" is not NAME=URL; use m1=http://127.0.0.1:2380,m2=…`);
     }
     if (['lock', 'cluster.json', 'cluster.json.copy', 'tls'].includes(name)) {
-      throw invalidOption(`--initial-cluster: no member can be ${name}`);
+      throw invalidOption(`--initial-cluster: the name ${name} is reserved`);
     }
     urlsByName.set(name, [...(urlsByName.get(name) ?? []), url]);
   }
@@ -154,7 +162,7 @@ function clusterOf(text: string): Members {
 
 function checkAdvertised(urls: readonly string[], own: Members[number] | Members): void {
   if (!('name' in own)) {
-    throw invalidOption('--initial-advertise-peer-urls are those of one member; say which with --name');
+    throw invalidOption('--initial-advertise-peer-urls requires --name');
   }
   const missing = own.peerUrls.find(url => !urls.includes(url));
   if (missing !== undefined) {
@@ -162,21 +170,21 @@ function checkAdvertised(urls: readonly string[], own: Members[number] | Members
       `--initial-cluster has ${own.name}=${missing} but missing from --initial-advertise-peer-urls=${urls.join(',')}`,
     );
   }
-  const further = urls.find(url => !own.peerUrls.includes(url));
-  if (further !== undefined) {
-    throw invalidOption(`--initial-advertise-peer-urls has ${further} but missing from --initial-cluster`);
+  const extra = urls.find(url => !own.peerUrls.includes(url));
+  if (extra !== undefined) {
+    throw invalidOption(`--initial-advertise-peer-urls has ${extra} but missing from --initial-cluster`);
   }
 }
 
-/** etcd wants both flags or none. Throws StartError. */
-function bumpOf(bump: string, markCompacted: boolean): number {
+/** Parses --bump-revision. As in etcd, it requires --mark-compacted and vice versa. Throws StartError. */
+function parseBumpRevision(bump: string, markCompacted: boolean): number {
   const revisions = /^\d{1,15}$/.test(bump) ? Number(bump) : undefined;
-  if (revisions === undefined) throw invalidOption(`--bump-revision is a whole number, not ${bump}`);
+  if (revisions === undefined) throw invalidOption(`--bump-revision must be a non-negative integer, got ${bump}`);
   if (revisions > 0 && !markCompacted) {
     throw invalidOption(
       '--mark-compacted required if --bump-revision is set: watchers must see that revisions are missing',
     );
   }
-  if (revisions === 0 && markCompacted) throw invalidOption('--mark-compacted needs --bump-revision');
+  if (revisions === 0 && markCompacted) throw invalidOption('--mark-compacted requires --bump-revision');
   return revisions;
 }

@@ -1,5 +1,5 @@
 /**
- * `kvorum snapshot save FILE`: the snapshot of a running server, kvorum or etcd, as a file that is whole or not there.
+ * `kvorum snapshot save FILE`: atomically saves the snapshot of a running kvorum or etcd server.
  */
 import { EtcdError } from '../client/client.js';
 import { type ConnectOptions, connect } from '../client/connect.js';
@@ -8,16 +8,16 @@ import { invalidOption, StartError } from '../host/start-error.js';
 import { SnapshotError } from '../snapshot/buckets.js';
 import { AtomicFile, SnapshotFile } from '../snapshot/file.js';
 import { megabytes, oneFile, type Printer, ProgressLine, readArgs } from './arguments.js';
-import { serverFlags, serverOf } from './server.js';
+import { readServer, serverFlags } from './server.js';
 
-const endpointDefault = '127.0.0.1:2379';
+const DEFAULT_ENDPOINT = '127.0.0.1:2379';
 
-/** Runs the verb; the exit code. */
+/** Runs `snapshot save` and returns its exit code. */
 export async function saveCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, positionals } = readArgs(args, serverFlags);
   const path = oneFile('save', positionals);
-  const server = await serverOf(values, process.env, endpointDefault);
-  // Those of the variable are one cluster's, for every verb: whoever answers first is asked.
+  const server = await readServer(values, process.env, DEFAULT_ENDPOINT);
+  // ETCDCTL_ENDPOINTS is shared by all commands and may list a whole cluster; the first member that responds is used.
   if (values.endpoints !== undefined && server.endpoints.length !== 1) {
     const named = server.endpoints.join(' ');
     throw invalidOption(
@@ -47,16 +47,16 @@ export async function saveSnapshot(
     let position = 0;
     const progress = new ProgressLine(print, `saving ${path}`);
     try {
-      for await (const piece of client.snapshot()) {
-        file.write(piece.bytes, position);
-        position += piece.bytes.length;
-        version = piece.version;
-        progress.tell(position, position + piece.remainingBytes);
+      for await (const chunk of client.snapshot()) {
+        file.write(chunk.bytes, position);
+        position += chunk.bytes.length;
+        version = chunk.version;
+        progress.tell(position, position + chunk.remainingBytes);
       }
     } finally {
       client.close();
     }
-    checkWhole(file.partPath);
+    verifyDownload(file.partPath);
     check?.(file.partPath);
     file.commit();
     return version;
@@ -69,11 +69,12 @@ export async function saveSnapshot(
   }
 }
 
-/** A stream that ended early, or was changed on its way, is no snapshot. */
-function checkWhole(path: string): void {
+/** Throws SnapshotError if the download was truncated or corrupted. */
+function verifyDownload(path: string): void {
   const file = SnapshotFile.open(path);
   try {
-    if (!file.verifyDigest()) throw new SnapshotError(`what the server sent (${megabytes(file.length)}) has no digest`);
+    if (!file.verifyDigest())
+      throw new SnapshotError(`the received snapshot (${megabytes(file.length)}) has no digest`);
   } finally {
     file.close();
   }

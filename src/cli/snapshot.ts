@@ -1,10 +1,10 @@
 /**
- * `kvorum snapshot save|status|check|restore FILE`: snapshot files, of kvorum or of etcd.
+ * `kvorum snapshot save|status|check|restore FILE`: works with snapshot files of kvorum or etcd.
  *
- *   save     a running server's, of kvorum or of etcd (snapshot-save.ts)
- *   restore  a new cluster's data directory (snapshot-restore.ts)
- *   check    every page, every record, the digest; one line for each problem and exit code 1, or one line that all is well
- *   status   hash, revision, keys and size as etcdctl prints them; -w simple, json, fields, table
+ *   save     downloads the snapshot of a running server (snapshot-save.ts)
+ *   restore  creates the data directory of a new cluster (snapshot-restore.ts)
+ *   check    verifies every page, every record and the digest; prints each problem and exits with code 1 if any
+ *   status   prints hash, revision, keys and size as etcdctl does; -w simple, json, fields, table
  */
 import { invalidOption, StartError } from '../host/start-error.js';
 import { BboltError } from '../snapshot/bbolt/format.js';
@@ -20,43 +20,45 @@ import { saveCommand } from './snapshot-save.js';
 
 const flags = {
   'write-out': {
-    ...{ type: 'string', short: 'w', placeholder: 'FORMAT' },
+    type: 'string',
+    short: 'w',
+    placeholder: 'FORMAT',
     help: 'simple (default), json, fields or table',
   },
   ...helpFlags,
 } as const satisfies FlagTable;
 
-const verbs = ['save', 'status', 'check', 'restore'] as const;
+const SUBCOMMANDS = ['save', 'status', 'check', 'restore'] as const;
 
 const help = {
-  usage: verbs.map(verb => `snapshot ${verb} FILE [flags]`),
-  about: "Snapshot files, kvorum's and etcd's alike.",
+  usage: SUBCOMMANDS.map(subcommand => `snapshot ${subcommand} FILE [flags]`),
+  about: 'Saves, inspects, verifies and restores snapshot files of kvorum and etcd.',
   examples: [
     'kvorum snapshot save backup.db --endpoints 127.0.0.1:2379',
     'kvorum snapshot status backup.db -w table',
     'kvorum snapshot restore backup.db --data-dir restored',
   ],
   groups: { 'Flags of save': endpointsFlag, 'Flags of restore': restoreFlags, 'Flags of status': flags },
-  rest: { 'TLS and users, for save': accessFlags },
+  rest: { 'TLS and authentication, for save': accessFlags },
 };
 
-/** Runs a verb; the exit code. Rejects with StartError for a wrong command line and for what cannot be done. */
+/** Runs a subcommand and returns its exit code. Rejects with StartError for invalid arguments or a failed operation. */
 export async function snapshotCommand(args: readonly string[], print: Printer): Promise<number> {
-  const asks = { help: args.includes('--help') || args.includes('-h'), 'help-all': args.includes('--help-all') };
-  const asked = askedHelp(asks, help);
-  if (asked !== undefined) {
-    print.out(asked);
+  const helpValues = { help: args.includes('--help') || args.includes('-h'), 'help-all': args.includes('--help-all') };
+  const helpText = askedHelp(helpValues, help);
+  if (helpText !== undefined) {
+    print.out(helpText);
     return 0;
   }
   if (args[0] === 'save') return await saveCommand(args.slice(1), print);
   const forRestore = restoreArguments(args);
   if (forRestore !== undefined) return await restoreCommand(forRestore, print);
   const { values, positionals } = readArgs(args, flags);
-  const verb = oneOf('snapshot', verbs, positionals[0]);
-  const file = oneFile(verb, positionals.slice(1));
-  const format = formatOf(values['write-out']);
+  const subcommand = oneOf('snapshot', SUBCOMMANDS, positionals[0]);
+  const file = oneFile(subcommand, positionals.slice(1));
+  const format = parseFormat(values['write-out']);
   try {
-    return verb === 'check' ? check(file, print) : status(file, format, print);
+    return subcommand === 'check' ? check(file, print) : status(file, format, print);
   } catch (error) {
     if (error instanceof SnapshotError) throw new StartError('KVORUM_SNAPSHOT_FAILED', error.message);
     if (error instanceof BboltError) throw new StartError('KVORUM_SNAPSHOT_FAILED', `${file}: ${error.message}`);
@@ -64,7 +66,7 @@ export async function snapshotCommand(args: readonly string[], print: Printer): 
   }
 }
 
-function formatOf(wanted = 'simple'): StatusFormat {
+function parseFormat(wanted = 'simple'): StatusFormat {
   const format = STATUS_FORMATS.find(name => name === wanted);
   if (format !== undefined) return format;
   throw invalidOption(`${wanted} is not an output format of snapshot status; use one of ${STATUS_FORMATS.join(', ')}`);

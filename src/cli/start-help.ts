@@ -10,7 +10,7 @@ const COMMANDS: readonly Row[] = [
   ['member', 'list, add, remove, promote, replace and recover members'],
   ['snapshot', 'save, check and restore snapshots of kvorum or etcd'],
   ['lab', 'inject faults into a cluster started with --lab'],
-  ['move-out', 'migrate to a multi-machine etcd cluster'],
+  ['migrate', 'migrate to a multi-machine etcd cluster'],
   ['bench', 'benchmark a cluster, or compare two'],
   ['dashboards', 'write files for Prometheus and Grafana'],
 ];

@@ -1,6 +1,6 @@
 /**
- * `--cacert`, `--cert`, `--key` and `--insecure-skip-tls-verify`, as etcdctl reads them: from the command line or from
- * ETCDCTL_CACERT and so on, not from both at once.
+ * Reads `--cacert`, `--cert`, `--key` and `--insecure-skip-tls-verify` as etcdctl does: from the command line or from
+ * ETCDCTL_CACERT and so on, but not from both.
  */
 import { readFileSync } from 'node:fs';
 import type { TlsOptions } from '../client/connect.js';
@@ -9,24 +9,24 @@ import { settingIn } from './arguments.js';
 import type { FlagTable } from './help.js';
 
 export const tlsFlags = {
-  cacert: { type: 'string', placeholder: 'FILE', help: 'authorities of the servers, PEM' },
-  cert: { type: 'string', placeholder: 'FILE', help: "this client's certificate, PEM" },
-  key: { type: 'string', placeholder: 'FILE', help: 'key of that certificate, PEM' },
-  'insecure-skip-tls-verify': { type: 'boolean', help: 'take any certificate; for tests only' },
+  cacert: { type: 'string', placeholder: 'FILE', help: 'CA certificates that verify the servers, PEM' },
+  cert: { type: 'string', placeholder: 'FILE', help: 'client certificate, PEM' },
+  key: { type: 'string', placeholder: 'FILE', help: 'key of the client certificate, PEM' },
+  'insecure-skip-tls-verify': { type: 'boolean', help: 'skip certificate verification; for tests only' },
 } as const satisfies FlagTable;
 
-type Given = { readonly [Name in keyof typeof tlsFlags]?: string | boolean | undefined };
+type FlagValues = { readonly [Name in keyof typeof tlsFlags]?: string | boolean | undefined };
 
-/** What a verb's flags and the environment say; undefined: nothing. Throws StartError. */
-export function tlsOptionsOf(given: Given, environment: NodeJS.ProcessEnv): TlsOptions | undefined {
+/** Reads the TLS options from the flags and the environment. Returns undefined if none is set. Throws StartError. */
+export function tlsOptionsOf(given: FlagValues, environment: NodeJS.ProcessEnv): TlsOptions | undefined {
   const [ca, cert, key] = (['cacert', 'cert', 'key'] as const).map(name => {
-    const path = settingOf(name, given, environment);
+    const path = readSetting(name, given, environment);
     return path === undefined ? undefined : readPem(name, String(path));
   });
   if ((cert === undefined) !== (key === undefined)) {
-    throw invalidOption(`--cert and --key go together; add --${cert === undefined ? 'cert' : 'key'}`);
+    throw invalidOption(`--cert and --key must be used together; add --${cert === undefined ? 'cert' : 'key'}`);
   }
-  const skips = String(settingOf('insecure-skip-tls-verify', given, environment) ?? false) === 'true';
+  const skips = String(readSetting('insecure-skip-tls-verify', given, environment) ?? false) === 'true';
   if (ca === undefined && cert === undefined && !skips) return undefined;
   return {
     ...(ca === undefined ? {} : { ca }),
@@ -36,11 +36,15 @@ export function tlsOptionsOf(given: Given, environment: NodeJS.ProcessEnv): TlsO
 }
 
 /** Returns the name of etcdctl's environment variable for a TLS flag. */
-export function tlsVariable(name: keyof Given): string {
+export function tlsVariable(name: keyof FlagValues): string {
   return `ETCDCTL_${name.toUpperCase().replaceAll('-', '_')}`;
 }
 
-function settingOf(name: keyof Given, given: Given, environment: NodeJS.ProcessEnv): string | boolean | undefined {
+function readSetting(
+  name: keyof FlagValues,
+  given: FlagValues,
+  environment: NodeJS.ProcessEnv,
+): string | boolean | undefined {
   const variable = tlsVariable(name);
   const value = settingIn(environment, variable);
   if (value === undefined) return given[name];

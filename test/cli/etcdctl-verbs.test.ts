@@ -1,6 +1,6 @@
 /**
- * etcdctl's verbs of the `kvorum` command beside etcdctl itself: the same program on two clusters that are alike to the
- * last id must show the same, byte for byte, and end with the same exit code.
+ * Compares the etcdctl-compatible subcommands with etcdctl. On two clusters with identical IDs, the same commands must
+ * print the same bytes and exit with the same code.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -8,21 +8,21 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { startCluster } from 'kvorum';
-import { quoted, unquoted } from '../../src/cli/control/go-text.js';
-import { comparisonOf, operationOf } from '../../src/cli/control/txn.js';
-import { controlCommand } from '../../src/cli/control/verbs.js';
+import { quote, unquote } from '../../src/cli/control/go-text.js';
+import { controlCommand } from '../../src/cli/control/subcommands.js';
+import { parseComparison, parseOperation } from '../../src/cli/control/txn.js';
 import { startTestCluster } from '../support/cluster.js';
 import { requireEtcd } from '../support/etcd.js';
 import { controlPatience } from '../support/patience.js';
 import { isThorough } from '../support/seeds.js';
 import { runVerb } from '../support/verb.js';
 
-/** The first two have what the others show in other words. */
+/** The output formats. A quick run tests only the first two, which have the same information as the others. */
 const formats = ['simple', 'json', 'fields', 'protobuf', 'table'] as const;
 
 const kvorum = [process.execPath, fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url))];
 
-interface Ended {
+interface ProcessResult {
   readonly code: number | null;
   readonly out: string;
   readonly error: string;
@@ -32,15 +32,15 @@ function start(program: readonly string[], endpoint: string, args: readonly stri
   const [file = '', ...before] = program;
   const env = { ...process.env, ETCDCTL_API: '3', ETCDCTL_ENDPOINTS: endpoint };
   const child = spawn(file, [...before, ...args], { env });
-  // One that fails early does not read its input.
+  // A process that fails early does not read its input.
   child.stdin?.on('error', () => {});
   child.stdin?.end(input);
   return child;
 }
 
-async function ended(child: ChildProcess): Promise<Ended> {
+async function ended(child: ChildProcess): Promise<ProcessResult> {
   const text = { out: '', error: '' };
-  // One character a byte: values may be no text.
+  // latin1 maps each byte to one character, because values may be binary.
   child.stdout?.setEncoding('latin1').on('data', (more: string) => {
     text.out += more;
   });
@@ -51,8 +51,8 @@ async function ended(child: ChildProcess): Promise<Ended> {
   return { code, ...text };
 }
 
-/** The command without a process of its own. */
-async function runHere(endpoint: string, [verb, ...args]: readonly string[]): Promise<Ended> {
+/** Runs a subcommand in this process. */
+async function runInProcess(endpoint: string, [verb, ...args]: readonly string[]): Promise<ProcessResult> {
   const run = controlCommand(verb as Parameters<typeof controlCommand>[0]);
   const { code, bytes, error } = await runVerb(run, `--endpoints=${endpoint}`, ...controlPatience, ...args);
   return { code, out: bytes.toString('latin1'), error };
@@ -60,7 +60,7 @@ async function runHere(endpoint: string, [verb, ...args]: readonly string[]): Pr
 
 const txn = 'ver("t") = "0"\nval("a") = "1"\n\nput t "x \\"y\\""\nget a --prefix\n\nput f failed\ndel t\nget a\n\n';
 
-/** What is run, in this order, in each output format. */
+/** The commands that run, in this order, for each output format. */
 const program: readonly (readonly [args: string, input?: string])[] = [
   ['put a 1'],
   ['put a 2 --prev-kv'],
@@ -100,7 +100,7 @@ const program: readonly (readonly [args: string, input?: string])[] = [
   ['put gone', ''],
 ];
 
-test('the same program shows the same as with etcdctl', async context => {
+test('the subcommands print the same output and exit with the same code as etcdctl', async context => {
   const binaries = await requireEtcd(context, '3.5');
   if (binaries === undefined) return;
   const options = { members: 1, logLevel: 'silent' } as const;
@@ -108,32 +108,32 @@ test('the same program shows the same as with etcdctl', async context => {
   await using second = await startCluster(options);
   const differences: object[] = [];
   for (const format of isThorough ? formats : formats.slice(0, 2)) {
-    // The last two have no form of their own for any verb; a process for each of kvorum's inputs takes long.
-    const isWhole = isThorough ? format === 'protobuf' || format === 'table' : format !== 'simple';
-    for (const [line, input] of program.filter(([, given]) => !isWhole || given === undefined)) {
+    // Commands with input need a slow child process, so only the most informative formats run them.
+    const skipsInput = isThorough ? format === 'protobuf' || format === 'table' : format !== 'simple';
+    for (const [line, input] of program.filter(([, given]) => !skipsInput || given === undefined)) {
       const words = line.split(' ');
       const args = [words[0] as string, ...controlPatience, '-w', format, ...words.slice(1)];
-      const [theirs, ours]: [Ended, Ended] = await Promise.all([
+      const [theirs, ours]: [ProcessResult, ProcessResult] = await Promise.all([
         ended(start([binaries.control], first.endpoints[0] as string, args, input)),
         input === undefined
-          ? runHere(second.endpoints[0] as string, args)
+          ? runInProcess(second.endpoints[0] as string, args)
           : ended(start(kvorum, second.endpoints[0] as string, args, input)),
       ]);
       const isSame = ours.out === theirs.out && ours.code === theirs.code;
-      // Why it failed stands on standard error, in words of its own.
+      // The error text on stderr may differ from etcdctl's.
       if (!isSame || (ours.error === '') !== (ours.code === 0)) differences.push({ line, format, theirs, ours });
     }
   }
   assert.deepEqual(differences, []);
 });
 
-test('leases, watches and locks show what etcdctl shows of them', async context => {
+test('lease, watch and lock print the same output as etcdctl', async context => {
   const binaries = await requireEtcd(context, '3.4');
   if (binaries === undefined) return;
   await using cluster = await startCluster({ members: 1, logLevel: 'silent' });
   const client = cluster.client();
   const [endpoint = ''] = cluster.endpoints;
-  const run = (...args: string[]): Promise<Ended> => runHere(endpoint, args);
+  const run = (...args: string[]): Promise<ProcessResult> => runInProcess(endpoint, args);
 
   const [, id = ''] =
     /^lease ([0-9a-f]{16}) granted with TTL\(500s\)\n$/.exec((await run('lease', 'grant', '500')).out) ?? [];
@@ -141,8 +141,8 @@ test('leases, watches and locks show what etcdctl shows of them', async context 
   for (const format of formats) {
     for (const words of [['timetolive', id, '--keys'], ['list'], ['keep-alive', id, '--once']]) {
       const args = ['lease', ...words, '-w', format];
-      const theirs: Ended = await ended(start([binaries.control], endpoint, args));
-      // What is left is a second less from time to time.
+      const theirs: ProcessResult = await ended(start([binaries.control], endpoint, args));
+      // The remaining TTL may drop by a second between the two commands.
       const steady = (text: string): string => text.replace(/remaining\(\d+s\)|"(ttl|TTL)" ?: ?\d+/, 'LEFT');
       assert.equal(steady((await run(...args)).out), steady(theirs.out), args.join(' '));
     }
@@ -171,7 +171,7 @@ test('leases, watches and locks show what etcdctl shows of them', async context 
   assert.deepEqual([(await end).code, (await client.getAll({ prefix: 'jobs/' })).count], [0, 0]);
 });
 
-/** What a watch has shown when the deletion is in it; ends it. */
+/** Returns the output of a watch once it includes the deletion, and kills the process. */
 async function untilDeleted(child: ChildProcess, format: string): Promise<string> {
   const last = {
     simple: /DELETE\n.*\n.*\n.*\n\n$/,
@@ -189,38 +189,42 @@ async function untilDeleted(child: ChildProcess, format: string): Promise<string
   return text;
 }
 
-test('get --stream shows what get shows, however many messages it takes', async t => {
+test('get --stream prints the same output as get when the result has several chunks', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   const keys = Array.from({ length: 40 }, (_, at) => `k${String(at).padStart(2, '0')}`);
   for (const key of keys) await cluster.client().put(key, 'v');
   const endpoint = cluster.endpoints[0] as string;
   for (const flags of [[], ['-w=json'], ['-w=fields'], ['--limit=25', '-w=json'], ['--rev=9', '--keys-only']]) {
-    const whole = await runHere(endpoint, ['get', '--prefix', 'k', ...flags]);
-    assert.deepEqual(await runHere(endpoint, ['get', '--prefix', 'k', '--stream', ...flags]), whole, flags.join(' '));
+    const whole = await runInProcess(endpoint, ['get', '--prefix', 'k', ...flags]);
+    assert.deepEqual(
+      await runInProcess(endpoint, ['get', '--prefix', 'k', '--stream', ...flags]),
+      whole,
+      flags.join(' '),
+    );
     assert.equal(whole.code, 0);
   }
-  const { code, error } = await runHere(endpoint, ['get', '--prefix', 'k', '--stream', '--order=DESCEND']);
+  const { code, error } = await runInProcess(endpoint, ['get', '--prefix', 'k', '--stream', '--order=DESCEND']);
   assert.notEqual(code, 0);
   assert.match(error, /RangeStream does not support custom sort orders/);
 });
 
-test('watch -i: a watch for every line, as in etcdctl', async context => {
+test('watch -i starts a watch for each input line, like etcdctl', async context => {
   const binaries = await requireEtcd(context, '3.5');
   if (binaries === undefined) return;
   await using cluster = await startCluster({ members: 1, logLevel: 'silent' });
   const [endpoint = ''] = cluster.endpoints;
   await cluster.client().put('a b', '1');
-  const session = async (tool: readonly string[]): Promise<Ended> => {
+  const session = async (tool: readonly string[]): Promise<ProcessResult> => {
     const [file = '', ...before] = tool;
     const env = { ...process.env, ETCDCTL_API: '3', ETCDCTL_ENDPOINTS: endpoint };
     const child = spawn(file, [...before, 'watch', '-i', ...controlPatience], { env });
     const end = ended(child);
-    const shows = async (line: string, answer: string): Promise<void> => {
+    const shows = async (line: string, expected: string): Promise<void> => {
       const shown = new Promise<void>(resolve => {
         let text = '';
         child.stdout.on('data', more => {
           text += String(more);
-          if (text.includes(answer)) resolve();
+          if (text.includes(expected)) resolve();
         });
       });
       child.stdin.write(`${line}\n`);
@@ -238,12 +242,12 @@ test('watch -i: a watch for every line, as in etcdctl', async context => {
   assert.deepEqual([invalid(ours.error), invalid(theirs.error)], [3, 3]);
 });
 
-test('a flag or lease command that does not exist is refused with the nearest one', async () => {
+test('get rejects an unknown flag and suggests the closest one', async () => {
   const { code, error } = await ended(start(kvorum, '127.0.0.1:1', ['get', '--prefx', 'a']));
   assert.deepEqual([code, error], [1, 'Error: unknown flag: --prefx; did you mean --prefix?\n']);
 });
 
-test('Go’s quoted strings, there and back', () => {
+test("quote and unquote round-trip Go's quote strings", () => {
   const cases: readonly (readonly [Uint8Array, string])[] = [
     [Buffer.from('foo "bar" \\ ü\n\t'), '"foo \\"bar\\" \\\\ ü\\n\\t"'],
     [Uint8Array.of(0, 0x7f, 0xff, 0xc3), '"\\x00\\x7f\\xff\\xc3"'],
@@ -251,18 +255,18 @@ test('Go’s quoted strings, there and back', () => {
     [Buffer.alloc(0), '""'],
   ];
   for (const [bytes, text] of cases) {
-    assert.equal(quoted(bytes), text);
-    assert.deepEqual([...unquoted(text)!], [...bytes], text);
+    assert.equal(quote(bytes), text);
+    assert.deepEqual([...unquote(text)!], [...bytes], text);
   }
-  for (const text of ['foo', '"foo', '"a"b"', '"\\q"']) assert.equal(unquoted(text), undefined, text);
+  for (const text of ['foo', '"foo', '"a"b"', '"\\q"']) assert.equal(unquote(text), undefined, text);
 });
 
-test('lines of a transaction', () => {
+test('txn parses comparisons and requests, and rejects malformed lines', () => {
   const text = (value: unknown): string => Buffer.from(value as Uint8Array).toString();
-  const compared = comparisonOf('val("a(\\"b") != "c d"') as { key: Uint8Array; value: Uint8Array; is: string };
+  const compared = parseComparison('val("a(\\"b") != "c d"') as { key: Uint8Array; value: Uint8Array; is: string };
   assert.deepEqual([text(compared.key), compared.is, text(compared.value)], ['a("b', '!=', 'c d']);
-  assert.throws(() => comparisonOf('size("a") = "1"'), /unknown target size/);
-  assert.throws(() => comparisonOf('ver(a) = 1'), /malformed comparison/);
-  assert.deepEqual(operationOf("del --prefix 'a b'"), { delete: { prefix: 'a b' }, previous: false });
-  assert.throws(() => operationOf('post a b'), /invalid txn request/);
+  assert.throws(() => parseComparison('size("a") = "1"'), /unknown target size/);
+  assert.throws(() => parseComparison('ver(a) = 1'), /malformed comparison/);
+  assert.deepEqual(parseOperation("del --prefix 'a b'"), { delete: { prefix: 'a b' }, previous: false });
+  assert.throws(() => parseOperation('post a b'), /invalid txn request/);
 });

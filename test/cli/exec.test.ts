@@ -1,6 +1,6 @@
 /**
- * `kvorum exec` as a user runs it: the command finds the cluster, gets the signals, and gives the exit code; nothing
- * stays behind, whatever is killed.
+ * `kvorum exec` as a child process: the command finds the cluster, receives signals and determines the exit code. No
+ * process or file is left over after a kill.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -15,7 +15,7 @@ import { ownDirectory } from '../support/server-process.js';
 
 const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
 
-interface Ended {
+interface ProcessResult {
   readonly code: number | null;
   readonly out: string;
   readonly error: string;
@@ -24,7 +24,7 @@ interface Ended {
 function start(
   args: readonly string[],
   variables: NodeJS.ProcessEnv = {},
-): { readonly child: ChildProcess; readonly ended: Promise<Ended> } {
+): { readonly child: ChildProcess; readonly ended: Promise<ProcessResult> } {
   const env = { ...process.env, ...variables };
   const child = spawn(process.execPath, [command, 'exec', ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] });
   let [out, error] = ['', ''];
@@ -37,7 +37,7 @@ function start(
   return { child, ended: once(child, 'close').then(([code]) => ({ code, out, error })) };
 }
 
-/** A command that tells where the cluster is, and then waits to be ended. */
+/** A script that prints the endpoints and then waits for SIGTERM. */
 const waiting = `
   process.on('SIGTERM', () => { console.log('ended by a signal'); process.exit(7); });
   console.log(JSON.stringify({ endpoints: process.env.KVORUM_ENDPOINTS }));
@@ -50,21 +50,21 @@ async function firstLine(child: ChildProcess): Promise<{ readonly endpoints: str
   }
 }
 
-test('the command finds the cluster, and its exit code is passed on', async t => {
+test('exec passes the endpoints to the command and exits with its exit code', async t => {
   if (requirePeer(t, 'etcdctl') === undefined) return;
   const script = 'etcdctl put greeting hello && etcdctl get greeting --print-value-only && exit 3';
   const { code, out, error } = await start(['--members', '1', '--', 'sh', '-c', script]).ended;
   assert.deepEqual([code, out, error], [3, 'OK\nhello\n', '']);
 });
 
-test('with --tls the command gets the certificates', async t => {
+test('exec --tls passes the certificates to the command', async t => {
   if (requirePeer(t, 'etcdctl') === undefined) return;
   const { code, out, error } = await start(['--members=1', '--tls', '--', 'etcdctl', 'endpoint', 'health']).ended;
   assert.equal(code, 0, error);
   assert.match(out + error, /https:.*is healthy/);
 });
 
-test('a signal reaches the command, and the cluster ends with it', async () => {
+test('exec forwards a signal to the command and stops the cluster when the command exits', async () => {
   const { child, ended } = start(['--members', '1', '--', process.execPath, '-e', waiting]);
   const { endpoints } = await firstLine(child);
   child.kill('SIGTERM');
@@ -74,22 +74,22 @@ test('a signal reaches the command, and the cluster ends with it', async () => {
   await assert.rejects(fetch(`${endpoints}/health`));
 });
 
-test('after kill -9 the command ends, and its data goes', async () => {
+test('exec terminates the command and removes the data after kill -9', async () => {
   const { path: TMPDIR } = await ownDirectory('kvorum-exec-');
   const { child, ended } = start(['--members', '1', '--', process.execPath, '-e', waiting], { TMPDIR });
   await firstLine(child);
   assert.equal(readdirSync(TMPDIR).length, 1);
   child.kill('SIGKILL');
-  // Its output is closed by the last process that can write to it: the command.
+  // The output closes only when its last writer, the command, has exited.
   assert.match((await ended).out, /ended by a signal/);
   while (readdirSync(TMPDIR).length > 0) await delay(50);
 });
 
 for (const signal of ['SIGKILL', 'SIGINT'] as const) {
-  test(`after ${signal} while the cluster starts, its data goes and no other`, { timeout: 120_000 }, async t => {
+  test(`exec removes only its own data after ${signal} during startup`, { timeout: 120_000 }, async t => {
     const { path: TMPDIR } = await ownDirectory('kvorum exec *\n');
     const { child, ended } = start(['--tls', '--', 'true'], { TMPDIR });
-    // A process of another container may have the same id.
+    // A process in another container may have the same PID.
     const other = `kvorum-${child.pid}-0`;
     const watcher = watch(TMPDIR, (_, name) => name === other || child.kill(signal));
     mkdirSync(join(TMPDIR, other));
@@ -100,15 +100,12 @@ for (const signal of ['SIGKILL', 'SIGINT'] as const) {
   });
 }
 
-test('what cannot be run is said in one line', async () => {
+test('exec reports an unknown or missing command in one line', async () => {
   const missing = await start(['--members', '1', '--', 'no-such-command']).ended;
-  assert.deepEqual(
-    [missing.code, missing.error],
-    [127, 'kvorum: cannot run no-such-command: there is no such command\n'],
-  );
+  assert.deepEqual([missing.code, missing.error], [127, 'kvorum: cannot run no-such-command: command not found\n']);
   const none = await start(['--members', '1']).ended;
   assert.deepEqual(
     [none.code, none.error],
-    [1, 'kvorum: no command to run; write it behind --: kvorum exec -- COMMAND\n'],
+    [1, 'kvorum: no command to run; add it after --: kvorum exec -- COMMAND\n'],
   );
 });

@@ -1,11 +1,14 @@
 /**
- * Help texts as somebody reads them on a terminal of 80 columns, and hints for those who mistype.
+ * The layout of the help texts on an 80-column terminal, and the suggestions for typos.
  */
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import type { Printer } from '../../src/cli/arguments.js';
 import { benchCommand } from '../../src/cli/bench/bench.js';
-import { controlCommand } from '../../src/cli/control/verbs.js';
+import { controlCommand } from '../../src/cli/control/subcommands.js';
 import { dashboardsCommand } from '../../src/cli/dashboards.js';
 import { execCommand } from '../../src/cli/exec.js';
 import { START_FLAGS } from '../../src/cli/flag-table.js';
@@ -19,8 +22,12 @@ type Command = (args: readonly string[], print: Printer) => Promise<number>;
 
 const controls = ['get', 'put', 'del', 'txn', 'watch', 'lease', 'lock'] as const;
 const commands: Readonly<Record<string, Command>> = {
-  ...{ exec: execCommand, member: memberCommand, snapshot: snapshotCommand },
-  ...{ bench: benchCommand, dashboards: dashboardsCommand, lab: labCommand },
+  exec: execCommand,
+  member: memberCommand,
+  snapshot: snapshotCommand,
+  bench: benchCommand,
+  dashboards: dashboardsCommand,
+  lab: labCommand,
   ...Object.fromEntries(controls.map(name => [name, controlCommand(name)])),
 };
 
@@ -48,7 +55,7 @@ test('every help text fits 80 columns, with a usage line and three examples', as
   }
 });
 
-test('--help-all has every flag, --help those that most people need', () => {
+test('--help-all lists every flag, and --help stays under 45 lines', () => {
   const whole = startHelp(true);
   assert.deepEqual(
     START_FLAGS.filter(({ flag }) => !whole.includes(`--${flag}`)),
@@ -57,7 +64,18 @@ test('--help-all has every flag, --help those that most people need', () => {
   assert.ok(startHelp(false).split('\n').length < 45);
 });
 
-test('a mistyped verb or flag is answered with the one that was meant', async () => {
+test('move-out is an alias of migrate, and the help lists only migrate', async () => {
+  const main = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
+  const kvorum = (...args: string[]) => promisify(execFile)(process.execPath, [main, ...args]);
+  for (const name of ['migrate', 'move-out']) {
+    assert.match((await kvorum(name, '--help')).stdout, /^usage: kvorum migrate /, name);
+    await assert.rejects(kvorum(name, '--hosts', 'm1=127.0.0.1'), { code: 1, stderr: /--out DIR/ }, name);
+  }
+  assert.match(startHelp(false), /^ +migrate /m);
+  assert.doesNotMatch(startHelp(true), /move-out/);
+});
+
+test('a mistyped subcommand or flag is rejected with a suggestion', async () => {
   const cases: readonly (readonly [command: string, args: string[], hint: RegExp])[] = [
     ['member', ['lst'], /^unknown command member lst; did you mean list\?$/],
     ['member', ['--endpoint', 'x', 'list'], /^unknown flag --endpoint; did you mean --endpoints\?$/],

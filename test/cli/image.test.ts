@@ -1,5 +1,5 @@
 /**
- * The image's `etcd`: defaults of a container, unless a flag or a variable says otherwise.
+ * The image's `etcd` script applies container defaults unless a flag or variable overrides them.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -10,20 +10,22 @@ import { test } from 'node:test';
 import { packageRoot } from '../support/package-root.js';
 import { environmentWithout, ownDirectory } from '../support/server-process.js';
 
-test('flags and variables count before the defaults of the image', async t => {
+test('flags and variables override the defaults of the image', async t => {
   const { path, remove } = await ownDirectory('kvorum-image-');
   t.after(remove);
   writeFileSync(join(path, 'kvorum-etcd'), '#!/bin/sh\nenv | grep ^ETCD_ | sort\necho "$@"\n', { mode: 0o755 });
-  const told = (variables: NodeJS.ProcessEnv, ...args: string[]): string[] => {
+  const run = (variables: NodeJS.ProcessEnv, ...args: string[]): string[] => {
     const env = { ...environmentWithout('ETCD_'), ...variables, PATH: `${path}:${process.env.PATH}` };
     const output = execFileSync('/bin/sh', [join(packageRoot, 'image', 'etcd'), ...args], { env, encoding: 'utf8' });
     return output.trimEnd().split('\n');
   };
   const advertise = `ETCD_ADVERTISE_CLIENT_URLS=http://${hostname()}:2379`;
   const listen = 'ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379';
-  assert.deepEqual(told({}, '--name', 'a b'), [advertise, 'ETCD_DATA_DIR=/data/etcd', listen, '--name a b']);
-  assert.deepEqual(told({ ETCD_DATA_DIR: '/data/x' }, '-listen-client-urls=http://0.0.0.0:1'), [
-    ...[advertise, 'ETCD_DATA_DIR=/data/x', '-listen-client-urls=http://0.0.0.0:1'],
+  assert.deepEqual(run({}, '--name', 'a b'), [advertise, 'ETCD_DATA_DIR=/data/etcd', listen, '--name a b']);
+  assert.deepEqual(run({ ETCD_DATA_DIR: '/data/x' }, '-listen-client-urls=http://0.0.0.0:1'), [
+    advertise,
+    'ETCD_DATA_DIR=/data/x',
+    '-listen-client-urls=http://0.0.0.0:1',
   ]);
-  assert.deepEqual(told({}, '--config-file', 'etcd.yml'), ['--config-file etcd.yml']);
+  assert.deepEqual(run({}, '--config-file', 'etcd.yml'), ['--config-file etcd.yml']);
 });

@@ -1,5 +1,5 @@
 /**
- * `kvorum bench` as its user runs it: reports, ratios, a picture, refusals.
+ * `kvorum bench`: reports, ratios, charts and invalid arguments.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
@@ -14,12 +14,12 @@ import { promisify } from 'node:util';
 import type { EtcdClient } from 'kvorum';
 import { startCluster } from 'kvorum';
 import { readArgs } from '../../src/cli/arguments.js';
-import { benchOptions, planOf } from '../../src/cli/bench/flags.js';
+import { drawChart } from '../../src/cli/bench/chart.js';
+import { benchOptions, createPlan } from '../../src/cli/bench/flags.js';
 import { LiveView } from '../../src/cli/bench/live.js';
-import { type MatrixReport, matrixPlanOf } from '../../src/cli/bench/matrix.js';
-import { drawPicture } from '../../src/cli/bench/picture.js';
+import { createMatrixPlan, type MatrixReport } from '../../src/cli/bench/matrix.js';
 import type { BenchReport } from '../../src/cli/bench/report.js';
-import { textOf } from '../../src/cli/bench/report.js';
+import { formatReport } from '../../src/cli/bench/report.js';
 import { DirectoryLock } from '../../src/host/data/lock.js';
 import { Histogram } from '../../src/load/histogram.js';
 import { requireEtcd } from '../support/etcd.js';
@@ -29,10 +29,10 @@ const run = promisify(execFile);
 
 function plan(...args: string[]) {
   const { values, positionals } = readArgs(args, benchOptions);
-  return planOf(values, positionals);
+  return createPlan(values, positionals);
 }
 
-test('every operation, against a cluster that runs: what it counts is what the cluster has done', async () => {
+test("bench runs every operation against a running cluster, and its counts match the cluster's state", async () => {
   const cluster = await startCluster({ members: 3 });
   const client = cluster.client();
   const target = cluster.endpoints.join(',');
@@ -61,7 +61,7 @@ test('every operation, against a cluster that runs: what it counts is what the c
     const mixed = await revision();
     await bench('txn-mixed', '--total', '40', '--clients', '1', '--rw-ratio', '3');
     const writes = (await revision()) - mixed;
-    assert.ok(writes >= 9 && writes <= 13, `a quarter of 40 calls writes, not ${writes}`);
+    assert.ok(writes >= 9 && writes <= 13, `expected a quarter of 40 calls to write, got ${writes}`);
 
     for (const consistency of ['l', 's']) {
       const ranges = await bench('range', '--total', '100', '--clients', '10', '--consistency', consistency);
@@ -81,11 +81,11 @@ test('every operation, against a cluster that runs: what it counts is what the c
   }
 });
 
-test('two targets in turn: ratios, JSON and picture', async () => {
+test('bench --vs alternates two targets and writes ratios, JSON and a chart', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
   const cluster = await startCluster({ members: 1 });
   try {
-    const [json, svg] = [join(directory, 'report.json'), join(directory, 'picture.svg')];
+    const [json, svg] = [join(directory, 'report.json'), join(directory, 'chart.svg')];
     const flags = [
       '--vs',
       cluster.endpoints.join(','),
@@ -99,7 +99,7 @@ test('two targets in turn: ratios, JSON and picture', async () => {
       svg,
     ];
     const { stdout } = await run(process.execPath, [command, 'bench', 'put', ...flags]);
-    assert.match(stdout, /with 1 clients the first has \d+\.\d\dx the throughput/);
+    assert.match(stdout, /1 clients: target 1 has \d+\.\d\dx the throughput/);
     const report = JSON.parse(readFileSync(json, 'utf8')) as BenchReport;
     assert.deepEqual(
       report.outcomes.map(({ target, clients }) => [target, clients]),
@@ -113,16 +113,16 @@ test('two targets in turn: ratios, JSON and picture', async () => {
     const [one] = report.ratios;
     const [first, second] = report.outcomes;
     assert.equal(one?.perSecond, (first?.perSecond ?? 0) / (second?.perSecond ?? 1));
-    const picture = readFileSync(svg, 'utf8');
-    assert.match(picture, /^<svg /);
-    assert.equal(picture.match(/<polyline /g)?.length, 6);
+    const chart = readFileSync(svg, 'utf8');
+    assert.match(chart, /^<svg /);
+    assert.equal(chart.match(/<polyline /g)?.length, 6);
   } finally {
     await cluster.close();
     rmSync(directory, { recursive: true, force: true });
   }
 });
 
-test('the matrix: every size beside a real etcd, warm and cold', async context => {
+test('bench matrix compares every value size with a real etcd, warm and cold', async context => {
   const etcd = await requireEtcd(context, '3.4');
   if (etcd === undefined) return;
   const directory = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
@@ -130,7 +130,14 @@ test('the matrix: every size beside a real etcd, warm and cold', async context =
   const json = join(directory, 'matrix.json');
   const times = ['--pairs', '1', '--seconds', '0.1', '--warmup', '0'];
   const { stdout } = await run(process.execPath, [
-    ...[command, 'bench', 'matrix', '--vs', etcd.server, ...times, '--json', json],
+    command,
+    'bench',
+    'matrix',
+    '--vs',
+    etcd.server,
+    ...times,
+    '--json',
+    json,
   ]);
   const { sides, cells, failed } = JSON.parse(readFileSync(json, 'utf8')) as MatrixReport;
   assert.deepEqual([sides, failed], [['kvorum', `etcd ${etcd.version}`], 0]);
@@ -144,25 +151,25 @@ test('the matrix: every size beside a real etcd, warm and cold', async context =
       ...[1, 8].map(clients => ['256 B, new cluster, first 0.1 seconds', clients]),
     ].map(cell => [...cell, 1, sides]),
   );
-  assert.match(stdout, /^\| puts, kvorum : etcd 3\.4\.\d+ +\| 1 under way +\| 8 +\| 100 +\| 1,000 +\|$/m);
+  assert.match(stdout, /^\| puts, kvorum : etcd 3\.4\.\d+ +\| 1 in flight +\| 8 +\| 100 +\| 1,000 +\|$/m);
   assert.equal(stdout.match(/^\| 1 MB +\| \S+ /gm)?.length, 3);
 });
 
-test('a cluster that refuses makes the exit code 1, one that is not there a line', async () => {
+test('bench exits with code 1 if requests fail, and reports an unreachable cluster in one line', async () => {
   const cluster = await startCluster({ members: 1, quotaBackendBytes: 1 });
   try {
     const flags = ['--target', cluster.endpoints.join(','), '--total', '5', '--clients', '1'];
     const failed = run(process.execPath, [command, 'bench', 'put', ...flags]);
     await assert.rejects(failed, (error: Error & { code: number; stdout: string }) => {
       assert.equal(error.code, 1);
-      assert.match(error.stdout, /\d of status 8/);
+      assert.match(error.stdout, /\d with status 8/);
       return true;
     });
   } finally {
     await cluster.close();
   }
   await assert.rejects(run(process.execPath, [command, 'bench', 'put', '--vs', process.execPath]), {
-    stderr: /neither an endpoint, like http:\/\/127\.0\.0\.1:2379, nor an etcd program/,
+    stderr: /neither an endpoint, like http:\/\/127\.0\.0\.1:2379, nor an etcd binary/,
   });
   const gone = run(process.execPath, [command, 'bench', 'put', '--target', cluster.endpoints.join(',')]);
   await assert.rejects(gone, (error: Error & { stderr: string }) => {
@@ -171,22 +178,25 @@ test('a cluster that refuses makes the exit code 1, one that is not there a line
   });
 });
 
-/** Kills a member under a run of 60 seconds, once it `runs`; the command ends with an error, at once. */
-async function endsWithAMember(args: readonly string[], runs: (client: EtcdClient) => Promise<boolean>): Promise<void> {
+/** Kills a member of a 60-second run once `runs` returns true, and asserts that the command fails. */
+async function assertFailsOnMemberKill(
+  args: readonly string[],
+  runs: (client: EtcdClient) => Promise<boolean>,
+): Promise<void> {
   const cluster = await startCluster({ members: 3 });
   try {
     const flags = ['--target', cluster.endpoints.join(','), '--seconds', '60'];
     const ended = run(process.execPath, [command, 'bench', ...args, ...flags]);
-    const refused = assert.rejects(ended, (error: Error & { code: number; stderr: string }) => {
+    const rejected = assert.rejects(ended, (error: Error & { code: number; stderr: string }) => {
       assert.equal(error.code, 1);
       assert.match(error.stderr, /^kvorum: the run failed: /);
       return true;
     });
     const client = cluster.client();
     while (!(await runs(client)));
-    // Not the first: the watched puts go there, and their connection would be the one that breaks.
+    // The first member receives the watched puts. Killing it would break their connection instead of a watch's.
     await cluster.members[1]?.kill();
-    await refused;
+    await rejected;
   } finally {
     await cluster.close();
   }
@@ -194,20 +204,20 @@ async function endsWithAMember(args: readonly string[], runs: (client: EtcdClien
 
 const hasPut = async (client: EtcdClient) => (await client.getAll({ prefix: 'bench/' })).count >= 10;
 
-test('a member that dies ends the run, the other connections too', async () => {
-  await endsWithAMember(['put', '--rate', '100'], hasPut);
+test('bench put fails and closes all connections when a member is killed', async () => {
+  await assertFailsOnMemberKill(['put', '--rate', '100'], hasPut);
 });
 
-test('so it does under watches', async () => {
-  await endsWithAMember(['watch', '--streams', '3', '--watched-key-total', '30'], hasPut);
+test('bench watch fails when a member is killed', async () => {
+  await assertFailsOnMemberKill(['watch', '--streams', '3', '--watched-key-total', '30'], hasPut);
 });
 
-test('so it does under keep-alives', async () => {
+test('bench lease-keepalive fails when a member is killed', async () => {
   const granted = async (client: EtcdClient) => (await client.leases()).length === 30;
-  await endsWithAMember(['lease-keepalive', '--streams', '3', '--leases', '30', '--warmup', '0'], granted);
+  await assertFailsOnMemberKill(['lease-keepalive', '--streams', '3', '--leases', '30', '--warmup', '0'], granted);
 });
 
-test('stopped, it takes its cluster along, and the next start knows what it left', async t => {
+test('bench stops its cluster on SIGTERM and leaves the directory unlocked for the next cleanup', async t => {
   const base = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
   t.after(() => rmSync(base, { recursive: true, force: true }));
   const env = { ...process.env, TMPDIR: base };
@@ -227,26 +237,26 @@ test('stopped, it takes its cluster along, and the next start knows what it left
   lock.abandon();
 });
 
-test('what makes no sense is refused with the way out', () => {
+test('bench rejects invalid arguments and names the remedy', () => {
   assert.throws(() => plan('fly'), /^StartError: unknown command bench fly; there are put, range,/);
-  assert.throws(() => plan('put', 'key'), /^StartError: bench put takes nothing but flags/);
-  assert.throws(() => plan('put', '--clients', '0'), /--clients is a number from 1 on, not 0/);
-  assert.throws(() => plan('put', '--clients', '1.5'), /--clients are whole numbers/);
-  assert.throws(() => plan('put', '--key-size', '8'), /--key-size is a number from 16 on/);
-  assert.throws(() => plan('range', '--consistency', 'x'), /--consistency is l or s/);
+  assert.throws(() => plan('put', 'key'), /^StartError: bench put takes only flags/);
+  assert.throws(() => plan('put', '--clients', '0'), /--clients must be a number of at least 1, got 0/);
+  assert.throws(() => plan('put', '--clients', '1.5'), /--clients must be integers/);
+  assert.throws(() => plan('put', '--key-size', '8'), /--key-size must be a number of at least 16/);
+  assert.throws(() => plan('range', '--consistency', 'x'), /--consistency must be l or s/);
   assert.throws(() => plan('txn-put', '--txn-ops', '3', '--key-space-size', '2'), /--txn-ops/);
-  assert.throws(() => plan('put', '--val-size', '1572864'), /--val-size: requests of up to 1572864 bytes/);
-  assert.throws(() => plan('range', '--cold'), /--cold is for put, txn-put, txn-mixed/);
-  assert.throws(() => plan('put', '--cold', '--target', '127.0.0.1:1'), /--cold is for .* started for the run/);
-  const matrix = (...args: string[]) => matrixPlanOf(readArgs(args, benchOptions).values, ['matrix']);
+  assert.throws(() => plan('put', '--val-size', '1572864'), /--val-size: a request must not exceed 1572864 bytes/);
+  assert.throws(() => plan('range', '--cold'), /--cold requires one of put, txn-put, txn-mixed/);
+  assert.throws(() => plan('put', '--cold', '--target', '127.0.0.1:1'), /--cold requires .* started for the run/);
+  const matrix = (...args: string[]) => createMatrixPlan(readArgs(args, benchOptions).values, ['matrix']);
   assert.throws(() => matrix(), /--vs \/usr\/bin\/etcd/);
-  assert.throws(() => matrix('--vs', '127.0.0.1:2379'), /takes a program, no endpoints/);
+  assert.throws(() => matrix('--vs', '127.0.0.1:2379'), /must be a binary, not endpoints/);
   assert.throws(() => plan('watch', '--watched-key-total', '7'), /--watched-key-total must divide/);
   assert.deepEqual(plan('put', '--svg', 'x').clients, [1, 10, 100, 1000]);
   assert.equal(plan('watch-latency').ratePerSecond, 100);
 });
 
-test('the live line: progress, the rate of now, latencies, errors', t => {
+test('the progress line shows a bar, the current rate, latencies and errors', t => {
   t.mock.timers.enable({ apis: ['setInterval'] });
   let columns = 120;
   const shown: string[] = [];
@@ -267,17 +277,21 @@ test('the live line: progress, the rate of now, latencies, errors', t => {
     shown[1] as string,
     /^put {2}embedded {2}10 clients {2}\[#{10}-{10}\] {2}[\d,]+\/s {2}p50 2\.\d\d ms {2}p99 2\.\d\d ms {2}3 errors$/,
   );
-  // A narrow terminal has less of the bar, then none, then the beginning of the line.
+  // As the terminal narrows, the bar shrinks, then disappears, and then the line is truncated.
   assert.match(shown[2] as string, /^put {2}embedded {2}10 clients {2}0\/s {2}p50 2\.\d\d ms {2}p99 2\.\d/);
   assert.ok((shown[2] as string).length < 60 && (shown[3] as string).length === 29);
   assert.equal(shown.at(-1), '');
 });
 
-test('table and picture of a report, whole', () => {
+test('a report is formatted as a table and as a chart', () => {
   const latencyMs = { mean: 1.5, p50: 1.25, p90: 2, p99: 12.5, p999: 100, max: 250 };
   const outcome = { connections: 1, seconds: 1, requests: 1000, perSecond: 12_345.6, latencyMs, failed: {} };
   const report: BenchReport = {
-    ...{ kvorum: '1.0.0', node: 'v20', cpus: 2, at: '', plan: plan('put', '--clients', '10,100') },
+    kvorum: '1.0.0',
+    node: 'v20',
+    cpus: 2,
+    at: '',
+    plan: plan('put', '--clients', '10,100'),
     targets: [{ name: '<embedded>', endpoints: [] }],
     outcomes: [
       { ...outcome, target: '<embedded>', clients: 10 },
@@ -286,23 +300,23 @@ test('table and picture of a report, whole', () => {
     ratios: [{ clients: 10, perSecond: 2, p99: 0.5 }],
   };
   assert.equal(
-    textOf(report),
+    formatReport(report),
     [
       'put',
-      'clients  target      calls/s     mean      p50      p90      p99   p99.9     max          errors',
-      '     10  <embedded>   12,346  1.50 ms  1.25 ms  2.00 ms  12.5 ms  100 ms  250 ms               0',
-      '    100  <embedded>   50,000  1.50 ms  1.25 ms  2.00 ms  12.5 ms  100 ms  250 ms  2 of status 14',
-      'with 10 clients the first has 2.00x the throughput, 0.50x the p99',
+      'clients  target      calls/s     mean      p50      p90      p99   p99.9     max            errors',
+      '     10  <embedded>   12,346  1.50 ms  1.25 ms  2.00 ms  12.5 ms  100 ms  250 ms                 0',
+      '    100  <embedded>   50,000  1.50 ms  1.25 ms  2.00 ms  12.5 ms  100 ms  250 ms  2 with status 14',
+      '10 clients: target 1 has 2.00x the throughput, 0.50x the p99',
       '',
     ].join('\n'),
   );
-  const picture = drawPicture(report);
-  assert.match(picture, /&lt;embedded&gt;/);
-  // Highest throughput on the 50k line, at the top; ten clients at the left edge, a hundred at the right.
-  assert.match(picture, /points="80\.0,280\.9 410\.0,70\.0"/);
+  const chart = drawChart(report);
+  assert.match(chart, /&lt;embedded&gt;/);
+  // The highest throughput is on the top line (50k). 10 clients are at the left edge, and 100 at the right.
+  assert.match(chart, /points="80\.0,280\.9 410\.0,70\.0"/);
 });
 
-test('a server that allows few calls on a connection gets more connections', async () => {
+test('bench opens more connections if the server limits concurrent streams', async () => {
   for (const { allowed, calls, connections } of [
     { allowed: 10, calls: 25, connections: 3 },
     { allowed: 1_000, calls: 1_500, connections: 2 },

@@ -1,5 +1,5 @@
 /**
- * Servers that npm has started, and signals that only npm is sent.
+ * A server that npm has started stops when a signal is sent only to npm.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -15,7 +15,7 @@ import { packageRoot } from '../support/package-root.js';
 const flags = '--ephemeral --members 1 --listen-client-urls http://127.0.0.1:0 --log-format json';
 
 let base = '';
-/** Of process groups: whatever a failed test has left in them ends. */
+/** The process groups to kill after each test, in case a failed test has left processes in them. */
 let groups: number[] = [];
 beforeEach(() => {
   base = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
@@ -31,7 +31,7 @@ afterEach(() => {
     try {
       process.kill(-group, 'SIGKILL');
     } catch {
-      // Everybody has ended.
+      // All processes of the group have exited.
     }
   }
   groups = [];
@@ -45,7 +45,7 @@ function npm(words: readonly string[], cwd = base): ChildProcess {
   return child;
 }
 
-/** Where the server listens, once it is ready. */
+/** Resolves with the server's endpoint once it is ready. */
 async function ready(child: ChildProcess): Promise<string> {
   let text = '';
   while (!text.includes('ready to serve client requests')) {
@@ -70,22 +70,22 @@ async function serves(endpoint: string): Promise<boolean> {
 for (const [name, words, cwd] of [
   ['npm start', ['start', '--', ...flags.split(' ')], packageRoot],
   ['npx kvorum', ['exec', '--', 'kvorum', ...flags.split(' ')], undefined],
-  ['a script of one’s own', ['run', 'etcd'], undefined],
+  ['a custom script', ['run', 'etcd'], undefined],
 ] as const) {
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
-    test(`${name}: ${signal} to npm ends the server, too`, async () => {
+    test(`${name}: ${signal} to npm also stops the server`, async () => {
       const child = npm(words, cwd);
       const endpoint = await ready(child);
       assert.ok(await serves(endpoint));
       child.kill(signal);
-      // Some shells wait on after SIGINT, and npm for them: whoever wanted npm to end kills it then.
+      // Some shells keep waiting after SIGINT, and npm with them. A user would then kill npm.
       if (signal === 'SIGINT' && name !== 'npm start') child.kill('SIGKILL');
       while (await serves(endpoint)) await delay(50);
     });
   }
 }
 
-test('a signal to all of them ends the server in order', async () => {
+test('SIGTERM to the process group stops the server gracefully', async () => {
   const child = npm(['exec', '--', 'kvorum', ...flags.split(' ')]);
   await ready(child);
   let text = '';
@@ -101,14 +101,14 @@ test('a server that was put into the background outlives its npm', async () => {
   await once(child, 'close');
   const log = (): string => readFileSync(join(base, 'log'), 'utf8');
   while (!log().includes('ready to serve client requests')) await delay(50);
-  // Longer than it takes to notice that a shell is gone.
+  // Wait longer than the server needs to detect that its shell has exited.
   for (let round = 0; round < 6; round += 1) {
     await delay(200);
     assert.ok(await serves(endpointIn(log())));
   }
 });
 
-test('what npm waits for is read from its script', () => {
+test('isAwaitedByNpm is true only for a script that runs kvorum in the foreground', () => {
   const isAwaited = (script: string | undefined, event: string | undefined = 'dev') =>
     isAwaitedByNpm({ npm_lifecycle_event: event, npm_lifecycle_script: script });
   assert.ok(isAwaited("'kvorum'", 'npx'));
@@ -117,7 +117,7 @@ test('what npm waits for is read from its script', () => {
   assert.ok(!isAwaited('kvorum & vite'));
   assert.ok(!isAwaited('nohup kvorum'));
   assert.ok(!isAwaited('setsid kvorum'));
-  assert.ok(!isAwaited('sh services.sh'), 'what it starts may be meant to stay');
+  assert.ok(!isAwaited('sh services.sh'), 'a server started by another script may be meant to keep running');
   assert.ok(!isAwaited('node start-kvorum.js && jest'));
   assert.ok(!isAwaitedByNpm({}));
 });

@@ -1,4 +1,4 @@
-/** `kvorum member` against a running cluster, and what it refuses. */
+/** `kvorum member` against a running cluster, and its errors. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
@@ -20,7 +20,7 @@ test('a learner is added, started, promoted and removed', async () => {
   const [, id = '', name = '', url = ''] = /^added ([0-9a-f]+) {2}(\S+) {2}(http:\S+) {2}learner\n$/.exec(added) ?? [];
   assert.notEqual(id, '', added);
   assert.equal(await run('list', endpoints).then(text => text.includes(`${id}  ${name}  ${url}  learner`)), true);
-  // Until it has caught up the leader refuses.
+  // The leader rejects the promotion until the learner has caught up.
   for (;;) {
     try {
       assert.equal(await run('promote', id, endpoints), `promoted ${id}\n`);
@@ -33,14 +33,14 @@ test('a learner is added, started, promoted and removed', async () => {
   assert.equal((await run('list', endpoints)).split('\n').length, 2);
 });
 
-test('wrong command lines and refusals are one line', async () => {
-  const refused = (words: RegExp, ...args: string[]) =>
-    assert.rejects(run(...args), (error: Error) => error instanceof StartError && words.test(error.message));
-  await refused(/^unknown command member grow; there are list, add/, 'grow');
-  await refused(/^member remove takes one ID/, 'remove');
-  await refused(/xyz is not a member id/, 'remove', 'xyz');
-  await refused(/no connection to 127\.0\.0\.1:1/, 'list', '--endpoints=127.0.0.1:1');
+test('member reports invalid arguments and server errors as StartError', async () => {
+  const assertRejected = (expected: RegExp, ...args: string[]) =>
+    assert.rejects(run(...args), (error: Error) => error instanceof StartError && expected.test(error.message));
+  await assertRejected(/^unknown command member grow; there are list, add/, 'grow');
+  await assertRejected(/^member remove takes one ID/, 'remove');
+  await assertRejected(/invalid member ID xyz/, 'remove', 'xyz');
+  await assertRejected(/no connection to 127\.0\.0\.1:1/, 'list', '--endpoints=127.0.0.1:1');
   await using cluster = await startCluster({ members: 1, logLevel: 'silent' });
   const endpoints = `--endpoints=${new URL(cluster.endpoints[0] as string).host}`;
-  await refused(/^etcdserver: member not found$/, 'remove', 'abc', endpoints);
+  await assertRejected(/^etcdserver: member not found$/, 'remove', 'abc', endpoints);
 });

@@ -20,7 +20,7 @@ import { rootCertificates } from 'node:tls';
 import { startCluster } from 'kvorum';
 import { benchCommand } from '../../src/cli/bench/bench.js';
 import { dashboardsCommand } from '../../src/cli/dashboards.js';
-import { moveOutCommand } from '../../src/cli/move-out/command.js';
+import { migrateCommand } from '../../src/cli/migrate/command.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
 import { ownDirectory } from '../support/server-process.js';
 import { runVerb } from '../support/verb.js';
@@ -144,9 +144,9 @@ test("dashboards writes files that a container's user can read under umask 027",
 for (const [name, write, file, directory] of [
   ['dashboards', dashboards, 'compose.yml', 'prometheus'],
   [
-    'move-out',
+    'migrate',
     (out: string, ...flags: string[]) =>
-      runVerb(moveOutCommand, '--hosts', 'm1=127.0.0.1', '--out', out, '--endpoints', endpoint, ...flags),
+      runVerb(migrateCommand, '--hosts', 'm1=127.0.0.1', '--out', out, '--endpoints', endpoint, ...flags),
     'README.md',
     'm1',
   ],

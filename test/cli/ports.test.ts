@@ -1,5 +1,5 @@
 /**
- * Which ports the command takes: its defaults or the next free ones, those that were asked for or none.
+ * Port selection: default ports fall back to the next free ones, and explicit ports never do.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -11,7 +11,7 @@ import { startCluster } from 'kvorum';
 import { clusterOptions, readFlags } from '../../src/cli/flags.js';
 import { ownDirectory } from '../support/server-process.js';
 
-/** A port that somebody listens on until the test is over. */
+/** Returns a port that is in use until the test ends. */
 async function takenPort(t: TestContext): Promise<number> {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -22,7 +22,7 @@ async function takenPort(t: TestContext): Promise<number> {
 const quiet = ['--ephemeral', '--log-level=error'];
 const portOf = (url: string): number => Number(new URL(url).port);
 
-test('default ports in use give way to the next free ones, which is said in one line', async t => {
+test('default ports that are in use fall back to the next free ones, with one log line', async t => {
   const { path, remove } = await ownDirectory('kvorum-ports-');
   t.after(remove);
   const log = join(path, 'log');
@@ -31,27 +31,27 @@ test('default ports in use give way to the next free ones, which is said in one 
   await using cluster = await startCluster(clusterOptions(values, [taken, other]));
   const ports = cluster.endpoints.map(portOf);
   assert.ok((ports[0] as number) > taken && (ports[1] as number) > other, String(ports));
-  const said = readFileSync(log, 'utf8').match(/"msg":"port[^"]*in use[^"]*"/g);
-  assert.deepEqual(said, [`"msg":"ports ${taken}, ${other} in use; took ${ports.join(', ')}"`]);
-  // Its port stays a member's own, whoever has it when the member comes back.
+  const logged = readFileSync(log, 'utf8').match(/"msg":"port[^"]*in use[^"]*"/g);
+  assert.deepEqual(logged, [`"msg":"ports ${taken}, ${other} in use; took ${ports.join(', ')}"`]);
+  // A member keeps its port: if another process has taken it, the restart fails.
   const [first] = cluster.members;
   await first?.kill();
-  const squatter = createServer().listen(ports[0], '127.0.0.1');
-  await once(squatter, 'listening');
+  const blocker = createServer().listen(ports[0], '127.0.0.1');
+  await once(blocker, 'listening');
   await assert.rejects(first?.start() as Promise<void>, { message: /is in use/ });
-  squatter.close();
+  blocker.close();
 });
 
-test('ports that were asked for are taken or refused', async t => {
+test('the start fails if an explicit port is in use', async t => {
   const taken = await takenPort(t);
   const start = (...args: string[]) => startCluster(clusterOptions(readFlags([...quiet, ...args], {}), []));
-  const refusal = { message: new RegExp(`^127\\.0\\.0\\.1:${taken} is in use; stop what listens there or choose`) };
-  await assert.rejects(start('--members=1', `--port=${taken}`), refusal);
-  await assert.rejects(start(`--listen-client-urls=http://127.0.0.1:${taken}`), refusal);
+  const inUse = { message: new RegExp(`^127\\.0\\.0\\.1:${taken} is in use; stop what listens there or choose`) };
+  await assert.rejects(start('--members=1', `--port=${taken}`), inUse);
+  await assert.rejects(start(`--listen-client-urls=http://127.0.0.1:${taken}`), inUse);
   assert.throws(() => start('--port=0', '--listen-client-urls=http://127.0.0.1:0'), /mutually exclusive/);
 });
 
-test('port 0 stands for all members', async () => {
+test('port 0 applies to all members', async () => {
   const read = (...args: string[]) => clusterOptions(readFlags([...quiet, ...args], {}), [1, 2, 3]);
   assert.deepEqual(read('--port', '0').ports, [0, 0, 0]);
   assert.deepEqual(read('--port', '4000', '--members', '2').ports, [4000, 4001]);
@@ -59,12 +59,12 @@ test('port 0 stands for all members', async () => {
   assert.equal(new Set(cluster.endpoints.map(portOf)).size, 3);
 });
 
-test('a service called etcd beside a container does not name its port', () => {
+test('ETCD_PORT from a container service named etcd is ignored', () => {
   const values = readFlags([], { ETCD_PORT: 'tcp://10.0.0.1:2379' });
   assert.deepEqual(clusterOptions(values, [1, 2, 3]).ports, [1, 2, 3]);
 });
 
-test('a data directory says how many members it has', async t => {
+test('the number of members defaults to that of the data directory', async t => {
   const { path, remove } = await ownDirectory('kvorum-ports-');
   t.after(remove);
   const dataDir = join(path, 'data');

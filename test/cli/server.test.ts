@@ -1,4 +1,4 @@
-/** Which server the verbs talk to: the flag's, the variable's, or the development ports'. */
+/** Endpoint selection of the commands: the flag, the environment variable, or the default ports. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import * as grpc from '@grpc/grpc-js';
 import { startCluster } from 'kvorum';
 import { dashboardsCommand } from '../../src/cli/dashboards.js';
 import { memberCommand } from '../../src/cli/member.js';
-import { endpointsOf } from '../../src/cli/server.js';
+import { parseEndpoints } from '../../src/cli/server.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
 import { StartError } from '../../src/host/start-error.js';
 import { encode, type MessageInput } from '../../src/wire/schema.js';
@@ -17,27 +17,27 @@ import { runVerb } from '../support/verb.js';
 
 /** Sets a variable for one test. */
 function setVariable(context: TestContext, name: string, value: string): void {
-  const former = process.env[name];
+  const previous = process.env[name];
   process.env[name] = value;
   context.after(() => {
-    if (former === undefined) delete process.env[name];
-    else process.env[name] = former;
+    if (previous === undefined) delete process.env[name];
+    else process.env[name] = previous;
   });
 }
 
-test('the flag counts, then the variable, then the default', () => {
-  assert.deepEqual(endpointsOf('a:1,b:2', { ETCDCTL_ENDPOINTS: 'c:3' }, 'd:4'), ['a:1', 'b:2']);
-  assert.deepEqual(endpointsOf(undefined, { ETCDCTL_ENDPOINTS: 'c:3, e:5' }, 'd:4'), ['c:3', 'e:5']);
-  assert.deepEqual(endpointsOf(undefined, { ETCDCTL_ENDPOINTS: '' }, 'd:4'), ['d:4']);
-  assert.deepEqual(endpointsOf(undefined, {}, 'd:4'), ['d:4']);
+test('the endpoints come from the flag, then from the variable, then from the default', () => {
+  assert.deepEqual(parseEndpoints('a:1,b:2', { ETCDCTL_ENDPOINTS: 'c:3' }, 'd:4'), ['a:1', 'b:2']);
+  assert.deepEqual(parseEndpoints(undefined, { ETCDCTL_ENDPOINTS: 'c:3, e:5' }, 'd:4'), ['c:3', 'e:5']);
+  assert.deepEqual(parseEndpoints(undefined, { ETCDCTL_ENDPOINTS: '' }, 'd:4'), ['d:4']);
+  assert.deepEqual(parseEndpoints(undefined, {}, 'd:4'), ['d:4']);
 });
 
-test('ETCDCTL_ENDPOINTS says for every verb which cluster is meant', async context => {
+test('member, snapshot save and dashboards use ETCDCTL_ENDPOINTS', async context => {
   const { path, remove } = await ownDirectory('kvorum-server-');
   context.after(remove);
   await using cluster = await startCluster({ members: 1, token: 'the-one-that-is-meant', logLevel: 'silent' });
   const [url] = cluster.endpoints;
-  // The second has nobody: any verb may be given all of a cluster's endpoints.
+  // The second endpoint is unreachable. Every command must accept the list of all endpoints.
   setVariable(context, 'ETCDCTL_ENDPOINTS', `${url},127.0.0.1:1`);
   const { out } = await runVerb(memberCommand, 'list');
   assert.ok(out.includes(url as string), out);
@@ -46,7 +46,7 @@ test('ETCDCTL_ENDPOINTS says for every verb which cluster is meant', async conte
   assert.deepEqual(targetsIn(path), [new URL(url as string).host]);
 });
 
-test('kvorum dashboards waits for a cluster that is slow to say who its members are', async context => {
+test('dashboards waits for a cluster that is slow to list all its members', async context => {
   const { path, remove } = await ownDirectory('kvorum-server-');
   context.after(remove);
   const member = (id: number, clientURLs: string[]) => ({
@@ -54,25 +54,24 @@ test('kvorum dashboards waits for a cluster that is slow to say who its members 
     name: clientURLs.length > 0 ? `m${id}` : '',
     clientURLs,
   });
-  const answers: MessageInput<'etcdserverpb.MemberListResponse'>['members'][] = [
+  const responses: MessageInput<'etcdserverpb.MemberListResponse'>['members'][] = [
     [member(1, ['http://a:1']), member(2, []), member(3, [])],
     [member(1, ['http://a:1']), member(2, ['http://b:2']), member(3, ['http://c:3'])],
   ];
   const endpoint = await startFakeCluster(context, async () => {
-    // Longer than a cluster in good health takes.
+    // Respond later than the connection timeout.
     await new Promise(resolve => setTimeout(resolve, 2_500));
-    return answers.shift();
+    return responses.shift();
   });
   assert.equal((await runVerb(dashboardsCommand, '--out', path, '--endpoints', endpoint)).code, 0);
   assert.deepEqual(targetsIn(path), ['a:1', 'b:2', 'c:3']);
 });
 
-test('kvorum dashboards writes nothing for a cluster that refuses to say who its members are', async context => {
+test('dashboards writes nothing if the cluster rejects the member list request', async context => {
   const endpoint = await startFakeCluster(context, () => Promise.reject(new Error('not now')));
   await assert.rejects(
     runVerb(dashboardsCommand, '--out', '/nowhere', '--endpoints', endpoint),
-    (error: Error) =>
-      error instanceof StartError && /^no cluster says who its members are \(not now\)/.test(error.message),
+    (error: Error) => error instanceof StartError && /^cannot list the members \(not now\)/.test(error.message),
   );
 });
 
@@ -85,21 +84,26 @@ function targetsIn(directory: string): string[] {
 
 type Members = MessageInput<'etcdserverpb.MemberListResponse'>['members'];
 
-/** A server that knows its members only, or not even them; its endpoint. */
+/** Starts a server that implements only MemberList, and returns its endpoint. */
 async function startFakeCluster(context: TestContext, members: () => Promise<Members>): Promise<string> {
   const server = new grpc.Server();
-  const asItIs = (bytes: Buffer): Buffer => bytes;
-  const form = { requestStream: false, responseStream: false, requestSerialize: asItIs, requestDeserialize: asItIs };
+  const identity = (bytes: Buffer): Buffer => bytes;
+  const form = {
+    requestStream: false,
+    responseStream: false,
+    requestSerialize: identity,
+    requestDeserialize: identity,
+  };
   const method = { path: '/etcdserverpb.Cluster/MemberList', ...form };
-  const answer = (_: unknown, reply: grpc.sendUnaryData<Buffer>): void => {
+  const respond = (_: unknown, reply: grpc.sendUnaryData<Buffer>): void => {
     members().then(
       list => reply(null, Buffer.from(encode('etcdserverpb.MemberListResponse', { members: list ?? [] }))),
       (error: Error) => reply({ code: grpc.status.PERMISSION_DENIED, details: error.message }),
     );
   };
   server.addService(
-    { MemberList: { ...method, responseSerialize: asItIs, responseDeserialize: asItIs } },
-    { MemberList: answer },
+    { MemberList: { ...method, responseSerialize: identity, responseDeserialize: identity } },
+    { MemberList: respond },
   );
   const bind = promisify(server.bindAsync.bind(server));
   const port = await bind('127.0.0.1:0', grpc.ServerCredentials.createInsecure());

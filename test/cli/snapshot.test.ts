@@ -1,5 +1,5 @@
 /**
- * The command line of `kvorum snapshot save` and `restore`: what is refused, and with which words.
+ * The command line of `kvorum snapshot save` and `restore`, and its error messages.
  */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
@@ -15,7 +15,7 @@ const base = mkdtempSync(join(tmpdir(), 'kvorum-cli-'));
 mkdirSync(join(base, 'kept', 'something'), { recursive: true });
 after(() => rmSync(base, { recursive: true, force: true }));
 
-const refusals: [args: string[], words: RegExp][] = [
+const rejections: [args: string[], expected: RegExp][] = [
   [['save'], /snapshot save takes one file/],
   [['save', 'a.db', 'b.db'], /snapshot save takes one file/],
   [['save', 'a.db', '--endpoints', 'h:1,h:2'], /one selected node, not multiple \[h:1 h:2\]/],
@@ -24,17 +24,17 @@ const refusals: [args: string[], words: RegExp][] = [
   [['save', join(base, 'a.db'), '--endpoints', 'no endpoint'], /cannot save .*not an endpoint/],
   [['save', join(base, 'a.db'), '--cacert', join(base, 'none')], /--cacert: cannot read .*none: ENOENT/],
   [['restore'], /snapshot restore takes one file/],
-  [['restore', 'a.db', '--members', '0'], /--members must be a whole number from 1 to 7, not 0/],
-  [['restore', 'a.db', '--members', '8'], /not 8/],
-  [['restore', 'a.db', '--members', 'x'], /not x/],
+  [['restore', 'a.db', '--members', '0'], /--members must be an integer from 1 to 7, got 0/],
+  [['restore', 'a.db', '--members', '8'], /got 8/],
+  [['restore', 'a.db', '--members', 'x'], /got x/],
   [['restore', 'a.db', '--wal-dir', 'w'], /^unknown flag --wal-dir$/],
   [['restore', 'a.db', '--name', 'x'], /couldn't find local name "x" in the initial cluster configuration/],
   [['restore', 'a.db', '--initial-cluster', 'a'], /"a" is not NAME=URL/],
   [['restore', 'a.db', '--initial-cluster', '../a=http://h:1'], /is not NAME=URL/],
-  [['restore', 'a.db', '--initial-cluster', 'lock=http://h:1'], /no member can be lock/],
+  [['restore', 'a.db', '--initial-cluster', 'lock=http://h:1'], /the name lock is reserved/],
   [['restore', 'a.db', '--initial-cluster', 'a=http://h:1,b=http://h:1'], /http:\/\/h:1 twice/],
-  [['restore', 'a.db', '--initial-cluster', 'a=http://h:1', '--members', '3'], /names 1 members, --members says 3/],
-  [['restore', 'a.db', '--initial-advertise-peer-urls', 'http://h:1'], /say which with --name/],
+  [['restore', 'a.db', '--initial-cluster', 'a=http://h:1', '--members', '3'], /names 1 members, but --members is 3/],
+  [['restore', 'a.db', '--initial-advertise-peer-urls', 'http://h:1'], /requires --name/],
   [
     [
       'restore',
@@ -53,18 +53,18 @@ const refusals: [args: string[], words: RegExp][] = [
     /has http:\/\/h:2 but missing from --initial-cluster/,
   ],
   [['restore', 'a.db', '--bump-revision', '5'], /--mark-compacted required/],
-  [['restore', 'a.db', '--bump-revision', '-5'], /ambiguous|whole number/],
-  [['restore', 'a.db', '--mark-compacted'], /--mark-compacted needs --bump-revision/],
+  [['restore', 'a.db', '--bump-revision', '-5'], /ambiguous|integer/],
+  [['restore', 'a.db', '--mark-compacted'], /--mark-compacted requires --bump-revision/],
   [['restore', join(base, 'none.db'), '--data-dir', join(base, 'data')], /none\.db: no such file or directory/],
   [['restore', join(base, 'none.db'), '--data-dir', join(base, 'kept')], /not empty or could not be read/],
   [['export', 'a.db'], /^unknown command snapshot export; there are save, status, check, restore; see/],
 ];
 
-for (const [args, words] of refusals) {
-  test(`refused: snapshot ${args.join(' ').replaceAll(base, 'DIR')}`, async () => {
+for (const [args, expected] of rejections) {
+  test(`snapshot rejects ${args.join(' ').replaceAll(base, 'DIR')}`, async () => {
     await assert.rejects(runVerb(snapshotCommand, ...args), (error: Error) => {
       assert.ok(error instanceof StartError, error.stack);
-      assert.match(error.message, words);
+      assert.match(error.message, expected);
       assert.ok(!error.message.includes('\n'), error.message);
       return true;
     });
@@ -75,14 +75,14 @@ for (const [args, words] of refusals) {
   });
 }
 
-test('save, restore and start: what is printed is what to do next', async () => {
+test('a saved snapshot is restored, and the cluster starts with the printed options', async () => {
   const source = await startCluster({ members: 1, logLevel: 'silent' });
   await source.client().put('k', 'v');
   const file = join(base, 'saved.db');
   const saved = await runVerb(snapshotCommand, 'save', file, '--endpoints', source.endpoints[0] as string);
   await source.close();
-  const words = `Snapshot saved at ${file}\nServer version 3.6.0\n`;
-  assert.deepEqual([saved.code, saved.out, saved.error], [0, words, '']);
+  const expected = `Snapshot saved at ${file}\nServer version 3.6.0\n`;
+  assert.deepEqual([saved.code, saved.out, saved.error], [0, expected, '']);
   const dataDir = join(base, 'restored');
   const flags = ['--data-dir', dataDir, '--initial-cluster', 'a=http://h:1,b=http://h:2,a=http://h:3'];
   const restored = await runVerb(

@@ -1,8 +1,8 @@
 /**
- * The password prompt on a real terminal, and where there is none.
+ * The password prompt, with and without a terminal.
  *
- * A terminal is made by Python's pty module: it waits for the question, looks whether the terminal shows what is typed,
- * types, and looks again when the program has ended.
+ * A Python script creates the terminal with the pty module. It waits for the prompt, records the echo mode, types the
+ * input, and records the mode again after the program has exited.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
@@ -28,7 +28,7 @@ if child == 0:
 seen = b''
 while not seen.endswith(b'Password: '):
     seen += os.read(fd, 1000)
-# Held open, or what the terminal was told goes with the last program on it.
+# Keep the terminal open, or its settings are reset when the program exits.
 keeper = os.open(os.readlink(f'/proc/{child}/fd/0'), os.O_RDWR | os.O_NOCTTY)
 while shows(fd)[0]:
     time.sleep(0.01)
@@ -48,15 +48,15 @@ print(json.dumps({'asked': asked, 'after': shows(fd), 'seen': seen.decode(), 'st
 `;
 
 interface Seen {
-  /** Whether the terminal shows what is typed, and waits for whole lines: at the question and in the end. */
+  /** The terminal's ECHO and ICANON flags at the prompt; `after` has them after the exit. */
   readonly asked: readonly [boolean, boolean];
   readonly after: readonly [boolean, boolean];
   readonly seen: string;
-  /** The exit code; the signal as a negative number. */
+  /** The exit code, or the negated signal number. */
   readonly status: number;
 }
 
-test('a password is asked for, not shown, and the terminal is left as it was', async t => {
+test("the password prompt does not echo and restores the terminal's settings", async t => {
   const python = requirePeer(t, '/usr/bin/python3');
   if (python === undefined) return;
   await using cluster = await startCluster({ members: 1, logLevel: 'silent', bcryptCost: 4 });
@@ -95,7 +95,7 @@ test('a password is asked for, not shown, and the terminal is left as it was', a
     assert.deepEqual(outcome.asked, [false, false], JSON.stringify(typed));
     assert.deepEqual([outcome.status, outcome.after], [status, [true, true]], JSON.stringify(typed));
   }
-  // Without a terminal the first line is the password, as etcdctl takes it.
+  // Without a terminal, the first line of stdin is the password, as in etcdctl.
   const pipe = async (input: string): Promise<[number | null, string]> => {
     const child = spawn(process.execPath, words, { env, stdio: ['pipe', 'ignore', 'pipe'] });
     child.stdin.end(input);

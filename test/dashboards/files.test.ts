@@ -158,7 +158,7 @@ test('kvorum dashboards falls back to the given endpoints and rejects invalid ar
     directory.path,
     '--endpoints=http://127.0.0.1:1,localhost:2/',
   );
-  assert.match(warned, /^no cluster says who its members are \(.*\); taking 127\.0\.0\.1:1, localhost:2\n$/);
+  assert.match(warned, /^cannot list the members \(.*\); using 127\.0\.0\.1:1, localhost:2\n$/);
   assert.match(said, /^written to .* for 127\.0\.0\.1:1, localhost:2\n/);
   assert.deepEqual(targetsIn(directory.path), [
     { targets: ['127.0.0.1:1', 'localhost:2'], labels: { cluster: 'dev' } },
@@ -169,8 +169,8 @@ test('kvorum dashboards falls back to the given endpoints and rejects invalid ar
       (error: Error) => error instanceof StartError && words.test(error.message),
     );
   await refused(/kvorum dashboards --out DIR/);
-  await refused(/takes nothing but flags, not more/, 'more', '--out=x');
-  await refused(/^somewhere is not HOST:PORT$/, '--out=x', '--endpoints=somewhere');
+  await refused(/takes only flags, got more/, 'more', '--out=x');
+  await refused(/^invalid endpoint somewhere: expected HOST:PORT$/, '--out=x', '--endpoints=somewhere');
   await refused(/^cannot write \/proc\/nowhere: .*--out$/, '--out=/proc/nowhere', '--endpoints=127.0.0.1:1');
 });
 

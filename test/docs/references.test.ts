@@ -108,7 +108,7 @@ async function readCliFlags(): Promise<Set<string>> {
     help('member'),
     help('snapshot'),
     help('dashboards'),
-    help('move-out'),
+    help('migrate'),
     help('bench'),
     help('lab'),
     helpOf(bin['kvorum-etcd'], ['--help']),

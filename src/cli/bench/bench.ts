@@ -1,31 +1,31 @@
 /**
- * `kvorum bench OPERATION`: how fast a cluster is, kvorum's own or any other etcd, on this machine.
+ * `kvorum bench OPERATION`: benchmarks a kvorum or etcd cluster from this machine.
  *
- *     targets: embedded (a cluster started for the run) | URLs | an etcd program     --vs: a second one, measured in turn
+ *     targets: embedded (a cluster started for the run) | URLs | an etcd binary     --vs: a second, alternating target
  *     for each number of clients, for each target: measure --live--> terminal
- *     text, ratios --> stdout     --json FILE: everything     --svg FILE: throughput and latency against the clients
+ *     text, ratios --> stdout     --json FILE: all results     --svg FILE: throughput and latency by number of clients
  *
- * All of it goes over the wire, whoever the target is, so that two targets differ in nothing but themselves. The flags
- * have the names that etcd's own benchmark tool gives them, where it has them.
+ * All targets are called over the network, so the comparison is fair. Flags that etcd's benchmark tool also has keep
+ * its names.
  */
 import { StartError } from '../../host/start-error.js';
 import { type Printer, readArgs } from '../arguments.js';
 import { askedHelp } from '../help.js';
-import { type BenchPlan, benchHelp, benchOptions, planOf, type Values } from './flags.js';
+import { drawChart } from './chart.js';
+import { type BenchPlan, benchHelp, benchOptions, createPlan, type Values } from './flags.js';
 import { LiveView } from './live.js';
-import { matrixPlanOf, matrixText, measureMatrix } from './matrix.js';
+import { createMatrixPlan, formatMatrix, measureMatrix } from './matrix.js';
 import { measure, type Outcome } from './measure.js';
 import { checkOutputs, writeOutput } from './output.js';
-import { drawPicture } from './picture.js';
-import { reportOf, textOf } from './report.js';
+import { createReport, formatReport } from './report.js';
 import { type Target, withTargets } from './target.js';
 
-/** Runs the verb; the exit code: 1 when calls failed. Rejects with StartError. */
+/** Runs the command and returns its exit code, which is 1 if any request failed. Rejects with StartError. */
 export async function benchCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, positionals } = readArgs(args, benchOptions);
-  const asked = askedHelp(values, benchHelp);
-  if (asked !== undefined) {
-    print.out(asked);
+  const helpText = askedHelp(values, benchHelp);
+  if (helpText !== undefined) {
+    print.out(helpText);
     return 0;
   }
   try {
@@ -40,7 +40,7 @@ export async function benchCommand(args: readonly string[], print: Printer): Pro
 }
 
 async function run(values: Values, positionals: readonly string[], print: Printer): Promise<number> {
-  const plan = planOf(values, positionals);
+  const plan = createPlan(values, positionals);
   await checkOutputs(plan);
   const names = [plan.target, ...(plan.vs === undefined ? [] : [plan.vs])];
   const outcomes: Outcome[] = [];
@@ -56,28 +56,28 @@ async function run(values: Values, positionals: readonly string[], print: Printe
   const targets = plan.isCold
     ? await measureCold(plan, names, measureWith)
     : await measureAll(plan, names, measureWith);
-  const report = reportOf(plan, targets, outcomes);
-  if (plan.json !== '-') print.out(textOf(report));
+  const report = createReport(plan, targets, outcomes);
+  if (plan.json !== '-') print.out(formatReport(report));
   await writeOutput('json', plan.json, `${JSON.stringify(report, undefined, 2)}\n`, print);
-  await writeOutput('svg', plan.svg, drawPicture(report), print);
+  await writeOutput('svg', plan.svg, drawChart(report), print);
   return outcomes.some(({ failed }) => Object.keys(failed).length > 0) ? 1 : 0;
 }
 
 async function runMatrix(values: Values, positionals: readonly string[], print: Printer): Promise<number> {
-  const plan = matrixPlanOf(values, positionals);
+  const plan = createMatrixPlan(values, positionals);
   await checkOutputs(plan);
   const width = terminalWidth();
   const report = await measureMatrix(plan, line => {
     if (width !== undefined) print.error(`\r\x1b[K${line.slice(0, width - 1)}`);
   });
-  if (plan.json !== '-') print.out(matrixText(report));
+  if (plan.json !== '-') print.out(formatMatrix(report));
   await writeOutput('json', plan.json, `${JSON.stringify(report, undefined, 2)}\n`, print);
   return report.failed === 0 ? 0 : 1;
 }
 
 type MeasureWith = (target: Target, clients: number) => Promise<void>;
 
-/** Targets take turns, so that a machine that becomes slower is as unfair to both. */
+/** Alternates the targets, so that changing machine load affects both equally. */
 function measureAll(plan: BenchPlan, names: readonly string[], measureWith: MeasureWith): Promise<readonly Target[]> {
   return withTargets(names, async targets => {
     for (const clients of plan.clients) for (const target of targets) await measureWith(target, clients);
@@ -85,7 +85,7 @@ function measureAll(plan: BenchPlan, names: readonly string[], measureWith: Meas
   });
 }
 
-/** The same with a new cluster each time. */
+/** Alternates the targets, and starts a new cluster for each measurement. */
 async function measureCold(plan: BenchPlan, names: readonly string[], measureWith: MeasureWith): Promise<Target[]> {
   const last = new Map<string, Target>();
   for (const clients of plan.clients) {

@@ -1,5 +1,5 @@
 /**
- * What a terminal shows while a run goes on: one line, rewritten a few times a second, and no wider than the terminal.
+ * The progress line of a run. It is redrawn several times per second and truncated to the terminal's width.
  *
  *     put  embedded  100 clients  [####----]  38,411/s  p50 2.11 ms  p99 7.80 ms
  */
@@ -8,10 +8,10 @@ import type { Printer } from '../arguments.js';
 import type { BenchPlan } from './flags.js';
 import { count, milliseconds } from './numbers.js';
 
-const drawEveryMs = 200;
-const barCells = { least: 5, most: 20 } as const;
+const DRAW_INTERVAL_MS = 200;
+const BAR_CELLS = { min: 5, max: 20 } as const;
 
-/** Columns of the terminal, as it is now; undefined: there is none. */
+/** Returns the current width of the terminal in columns, or undefined without a terminal. */
 type Width = () => number | undefined;
 
 export class LiveView {
@@ -29,18 +29,18 @@ export class LiveView {
     this.#plan = plan;
   }
 
-  /** A run begins: connections, leases and keys come first. */
+  /** Shows the start of a run, while connections, leases and keys are being set up. */
   begin(target: string, clients: number): void {
     this.#head = `${this.#plan.operation}  ${target}  ${clients} client${clients === 1 ? '' : 's'}`;
     this.#draw(`${this.#head}  warming up`);
   }
 
-  /** Its measured time begins. */
+  /** Starts to show the progress of the measured phase. */
   measuring(progress: LoadProgress): void {
     if (this.#width() === undefined) return;
     this.#lastCount = progress.histogram.count;
     this.#lastMs = performance.now();
-    this.#timer = setInterval(() => this.#show(progress), drawEveryMs);
+    this.#timer = setInterval(() => this.#show(progress), DRAW_INTERVAL_MS);
   }
 
   end(): void {
@@ -57,16 +57,16 @@ export class LiveView {
     const share = Math.min(1, total === undefined ? (nowMs - fromMs) / 1000 / seconds : histogram.count / total);
     const errors = Object.values(failed).reduce((sum, more) => sum + more, 0);
     const latencies = `p50 ${milliseconds(histogram.quantile(0.5))}  p99 ${milliseconds(histogram.quantile(0.99))}`;
-    const figures = `  ${count(rate)}/s  ${latencies}${errors === 0 ? '' : `  ${count(errors)} errors`}`;
-    // The last column stays free: some terminals begin a new line behind it.
-    const room = (this.#width() ?? 0) - this.#head.length - figures.length - '  []'.length - 1;
-    const cells = Math.min(barCells.most, room);
+    const statistics = `  ${count(rate)}/s  ${latencies}${errors === 0 ? '' : `  ${count(errors)} errors`}`;
+    // Leave the last column empty, because some terminals wrap after it.
+    const available = (this.#width() ?? 0) - this.#head.length - statistics.length - '  []'.length - 1;
+    const cells = Math.min(BAR_CELLS.max, available);
     const bar = '#'.repeat(Math.round(share * Math.max(0, cells))).padEnd(cells, '-');
-    this.#draw(`${this.#head}${cells < barCells.least ? '' : `  [${bar}]`}${figures}`);
+    this.#draw(`${this.#head}${cells < BAR_CELLS.min ? '' : `  [${bar}]`}${statistics}`);
   }
 
   #draw(line: string): void {
-    // Back to the first column, and whatever was there before goes.
+    // Return to the first column and erase the line.
     const width = this.#width();
     if (width !== undefined) this.#print.error(`\r\x1b[K${line.slice(0, width - 1)}`);
   }

@@ -1,5 +1,5 @@
 /**
- * One measurement: an operation of the plan, on one target, with so many clients.
+ * Runs one measurement: the plan's operation on one target, with a given number of clients.
  */
 import { grantLeases } from '../../load/grants.js';
 import type { LatencySummary } from '../../load/histogram.js';
@@ -21,23 +21,26 @@ export interface Outcome {
   readonly clients: number;
   readonly connections: number;
   readonly seconds: number;
-  /** Calls; for watches: events. */
+  /** The number of requests, or of events for watches. */
   readonly requests: number;
   readonly perSecond: number;
   readonly latencyMs: LatencySummary;
-  /** Failed calls by gRPC status. */
+  /** The number of failed requests by gRPC status. */
   readonly failed: Readonly<Record<string, number>>;
-  /** Processor time of the cluster's processes for each call; undefined where it was not started for the run. */
+  /** CPU time of the cluster's processes per request. Undefined if the cluster was not started for the run. */
   readonly serverMicros?: number | undefined;
 }
 
 type Watch = (progress: LoadProgress) => void;
 
-const leaseTtlSeconds = 3_600;
-/** Calls under way while the key space is filled. */
-const fillOutstanding = 500;
+const LEASE_TTL_SECONDS = 3_600;
+/** Requests in flight while the key space is filled. */
+const FILL_CONCURRENCY = 500;
 
-/** Rejects when a connection breaks, or an event or a lease is missing. `watch` is called when measuring begins. */
+/**
+ * Runs one measurement, and calls `watch` after the warm-up. Rejects if a connection fails, or an event or lease is
+ * missing.
+ */
 export async function measure(plan: BenchPlan, target: Target, clients: number, watch: Watch): Promise<Outcome> {
   if (plan.operation === 'watch' || plan.operation === 'watch-latency')
     return measureWatch(plan, target, clients, watch);
@@ -58,7 +61,7 @@ export async function measure(plan: BenchPlan, target: Target, clients: number, 
     ...(connections === undefined ? {} : { connections }),
   };
   const nextKey = createKeyGenerator(plan.keys, plan.keySpace);
-  const load = { endpoints: target.endpoints, nextKey, outstanding: clients, ...callsOf(plan), ...calls };
+  const load = { endpoints: target.endpoints, nextKey, outstanding: clients, ...createCalls(plan), ...calls };
   const { clientMicrosPerRequest: _, ...result } = await runUnaryLoad(load);
   const serverMicros = elapsed(serverBefore, cpuMicros(target.pids));
   const perCall = serverMicros === undefined ? undefined : serverMicros / result.requests;
@@ -70,7 +73,7 @@ interface Calls {
   readonly chooseTemplate?: () => number;
 }
 
-function callsOf(plan: BenchPlan): Calls {
+function createCalls(plan: BenchPlan): Calls {
   const { isSerializable, keySpace, txnOps, range, limit, countOnly } = plan;
   if (plan.operation === 'put') return { templates: [requestTemplate('put', plan)] };
   if (plan.operation === 'range') {
@@ -80,11 +83,11 @@ function callsOf(plan: BenchPlan): Calls {
   const puts = txnTemplate('put', txnOps, keySpace, plan);
   if (plan.operation === 'txn-put') return { templates: [puts] };
   const gets = txnTemplate(isSerializable ? 'serializable-get' : 'get', txnOps, keySpace, plan);
-  return { templates: [puts, gets], chooseTemplate: mixed(plan.readsPerWrite) };
+  return { templates: [puts, gets], chooseTemplate: createMixer(plan.readsPerWrite) };
 }
 
-/** 0 for a write, 1 for a read, evenly mixed: a read whenever reads are behind. */
-function mixed(readsPerWrite: number): () => number {
+/** Returns a function that interleaves writes (0) and reads (1) evenly in the given ratio. */
+function createMixer(readsPerWrite: number): () => number {
   let [reads, writes] = [0, 0];
   return () => {
     if (reads < writes * readsPerWrite) {
@@ -96,15 +99,15 @@ function mixed(readsPerWrite: number): () => number {
   };
 }
 
-/** Reads are to find something: every key is put once. */
+/** Puts every key once, so that reads find a value. */
 async function fill(plan: BenchPlan, { endpoints }: Target): Promise<void> {
   const templates = [requestTemplate('put', plan)];
   const nextKey = createKeyGenerator('sequential', plan.keySpace);
-  const outstanding = Math.min(fillOutstanding, plan.keySpace);
+  const outstanding = Math.min(FILL_CONCURRENCY, plan.keySpace);
   await runUnaryLoad({ endpoints, templates, nextKey, outstanding, seconds: 0, warmup: 0, requests: plan.keySpace });
 }
 
-/** With a rate the latency is what counts, without one the events a second: then so many puts are under way. */
+/** Measures watch latency if the plan has a rate; otherwise events per second, with `clients` puts in flight. */
 async function measureWatch(plan: BenchPlan, target: Target, clients: number, watch: Watch): Promise<Outcome> {
   const { streams, watchersPerStream, watchedKeys: keys, ratePerSecond: rate, valueBytes, seconds, warmup } = plan;
   const connections = Math.min(plan.connections ?? target.endpoints.length, streams);
@@ -113,8 +116,14 @@ async function measureWatch(plan: BenchPlan, target: Target, clients: number, wa
   const options = { ...shape, endpoints, outstanding: clients, rate, valueBytes, seconds, warmup, pids: [], watch };
   const result = await runWatchLoad(options);
   return {
-    ...{ target: target.name, clients, connections, seconds: result.seconds, failed: {} },
-    ...{ requests: result.events, perSecond: result.eventsPerSecond, latencyMs: result.sinceSentMs },
+    target: target.name,
+    clients,
+    connections,
+    seconds: result.seconds,
+    failed: {},
+    requests: result.events,
+    perSecond: result.eventsPerSecond,
+    latencyMs: result.sinceSentMs,
   };
 }
 
@@ -123,16 +132,22 @@ async function measureKeepalives(plan: BenchPlan, target: Target, clients: numbe
   const outstanding = Math.min(clients, plan.leases);
   const streams = Math.min(plan.streams, outstanding);
   const connections = Math.min(plan.connections ?? endpoints.length, streams);
-  if (!granted.has(target)) await grantLeases(endpoints, plan.leases, leaseTtlSeconds);
+  if (!granted.has(target)) await grantLeases(endpoints, plan.leases, LEASE_TTL_SECONDS);
   granted.add(target);
   const { leases, seconds, warmup } = plan;
   const options = { endpoints, leases, connections, streams, outstanding, seconds, warmup, pids: [], watch };
   const result = await runKeepalives(options, 0);
   return {
-    ...{ target: target.name, clients, connections, seconds: result.seconds, failed: {} },
-    ...{ requests: result.keepalives, perSecond: result.perSecond, latencyMs: result.latencyMs },
+    target: target.name,
+    clients,
+    connections,
+    seconds: result.seconds,
+    failed: {},
+    requests: result.keepalives,
+    perSecond: result.perSecond,
+    latencyMs: result.latencyMs,
   };
 }
 
-/** Targets whose leases exist. */
+/** The targets whose leases have been granted. */
 const granted = new WeakSet<Target>();

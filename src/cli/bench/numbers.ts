@@ -1,16 +1,16 @@
-/** Numbers as the benchmarks take and print them. */
+/** Number formatting and statistics for the benchmarks. */
 
-/** `38,411`; small ones with a digit behind the point. */
+/** Formats a count like `38,411`, with one decimal below 10. */
 export function count(value: number): string {
   return value.toLocaleString('en-US', { maximumFractionDigits: value < 10 ? 1 : 0 });
 }
 
-/** `2.11 ms`: three digits that count. */
+/** Formats a duration like `2.11 ms`, with about three significant digits. */
 export function milliseconds(value: number): string {
   return `${value >= 100 ? value.toFixed(0) : value >= 10 ? value.toFixed(1) : value.toFixed(2)} ms`;
 }
 
-/** The middle one; of an even number the mean of the two. NaN without values. */
+/** Returns the median, which is the mean of the middle two for an even count, or NaN for no values. */
 export function median(values: readonly number[]): number {
   const sorted = values.toSorted((left, right) => left - right);
   return ((sorted[(values.length - 1) >> 1] ?? Number.NaN) + (sorted[values.length >> 1] ?? Number.NaN)) / 2;

@@ -1,5 +1,6 @@
 /**
- * A server that `kvorum bench` starts: a child process that says in its log when it serves, and that ends with this one.
+ * A server that `kvorum bench` starts: a child process that logs when it is ready, and is killed when this process
+ * exits.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,7 +14,7 @@ process.once('exit', () => {
 
 export interface ServerOptions {
   readonly env: NodeJS.ProcessEnv;
-  /** An open lock file, which the server inherits: what it locks is in use while the server lives. */
+  /** The descriptor of a lock file. The server inherits it, so the directory stays locked while the server runs. */
   readonly lock: number;
   readonly stopSignal: 'SIGTERM' | 'SIGKILL';
 }
@@ -41,8 +42,11 @@ export class Server {
     return this.#child.pid ?? 0;
   }
 
-  /** The first line of its log with this text; rejects with the last line when it ends before. To be called at once. */
-  lineWith(text: RegExp): Promise<string> {
+  /**
+   * Resolves with the first log line that matches `text`. Rejects with the last line if the server exits first. Must be
+   * called right after the constructor.
+   */
+  waitForLine(text: RegExp): Promise<string> {
     const line = new Promise<string>(resolve => {
       createInterface({ input: this.#child.stderr! }).on('line', line => {
         this.#lastLine = line;
@@ -60,7 +64,7 @@ export class Server {
 
 let exits = false;
 
-/** A signal ends this process by `exit`, so that its servers are ended too. */
+/** Handles signals with `process.exit`, so that the exit handler kills the servers. */
 function exitOnSignals(): void {
   if (exits) return;
   exits = true;

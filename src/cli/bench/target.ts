@@ -1,6 +1,7 @@
 /**
- * What is measured: a cluster that runs, or one that is started for the run: kvorum in a process of its own (its threads
- * must not share one with the load), or a real etcd of three processes. Both have durable data in a temporary directory.
+ * The target of a benchmark: a running cluster, or one that is started for the run. That is either kvorum in a separate
+ * process (it must not share one with the load generator) or three etcd processes. Both sync their data to a temporary
+ * directory.
  */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
@@ -16,14 +17,14 @@ import { Server } from './server.js';
 
 export interface Target {
   readonly name: string;
-  /** `host:port`, or with TLS `https://host:port` (whose certificate is not checked: the load is what is measured). */
+  /** `host:port`, or `https://host:port` for TLS. The benchmark does not verify certificates. */
   readonly endpoints: readonly string[];
-  /** The cluster's processes; none when it was not started here. */
+  /** The IDs of the cluster's processes. Empty if the cluster was not started for the run. */
   readonly pids: readonly number[];
   close(): Promise<void>;
 }
 
-/** Has targets, by their names, for as long as they are used: clusters are started for it. Rejects with StartError. */
+/** Opens the named targets, calls `use`, and closes them. Rejects with StartError. */
 export async function withTargets<Result>(
   names: readonly string[],
   use: (targets: readonly Target[]) => Promise<Result>,
@@ -37,14 +38,14 @@ export async function withTargets<Result>(
   }
 }
 
-/** `embedded`, URLs with commas between them, or a program that is an etcd. Rejects with StartError. */
+/** Opens `embedded`, a comma-separated list of URLs, or an etcd binary. Rejects with StartError. */
 async function openTarget(name: string): Promise<Target> {
   if (name === 'embedded') return await startKvorum();
   if (!name.includes(':')) return await startEtcd(name);
   const endpoints = name.split(',').map(url => {
     const address = url.replace(/^http:\/\//, '').replace(/\/$/, '');
     if (!/^(https:\/\/)?[^:/]+:\d+$/.test(address))
-      throw invalidOption(`${url} is not an endpoint; name them like http://127.0.0.1:2379`);
+      throw invalidOption(`invalid endpoint ${url}: expected a URL like http://127.0.0.1:2379`);
     return address;
   });
   return { name, endpoints, pids: [], close: async () => undefined };
@@ -55,19 +56,19 @@ export function isStartedHere(name: string): boolean {
   return name === 'embedded' || !name.includes(':');
 }
 
-const command = bundledPath('src/cli/main.js');
+const MAIN_PATH = bundledPath('src/cli/main.js');
 const members = 3;
-/** Large values for some seconds are more than the two gigabytes that etcd allows by default. */
-const quotaFlags = ['--quota-backend-bytes', String(8 * 2 ** 30)];
+/** A few seconds of large values exceed etcd's default quota of 2 GiB. */
+const QUOTA_FLAGS = ['--quota-backend-bytes', String(8 * 2 ** 30)];
 
 async function startKvorum(): Promise<Target> {
-  return await inDirectory('embedded', async (directory, lock) => {
+  return await startInDirectory('embedded', async (directory, lock) => {
     const urls = Array.from({ length: members }, () => 'http://127.0.0.1:0').join(',');
-    const places = ['--data-dir', join(directory, 'data'), '--listen-client-urls', urls];
+    const locationFlags = ['--data-dir', join(directory, 'data'), '--listen-client-urls', urls];
     const { execArgv, env } = inherited();
-    const flags = [...execArgv, command, 'start', ...places, ...quotaFlags, '--log-format', 'json'];
+    const flags = [...execArgv, MAIN_PATH, 'start', ...locationFlags, ...QUOTA_FLAGS, '--log-format', 'json'];
     const server = new Server(process.execPath, flags, { env, lock, stopSignal: 'SIGTERM' });
-    const ready = server.lineWith(/ready to serve client requests/);
+    const ready = server.waitForLine(/ready to serve client requests/);
     const endpointsOf = (line: string) => (JSON.parse(line) as { members: { endpoint: string }[] }).members;
     const endpoints = ready.then(line => endpointsOf(line).map(({ endpoint }) => endpoint.replace('http://', '')));
     return { servers: [server], endpoints };
@@ -75,8 +76,8 @@ async function startKvorum(): Promise<Target> {
 }
 
 async function startEtcd(program: string): Promise<Target> {
-  const version = await versionOf(program);
-  return await inDirectory(`etcd ${version}`, async (directory, lock) => {
+  const version = await readEtcdVersion(program);
+  return await startInDirectory(`etcd ${version}`, async (directory, lock) => {
     const ports = await freePorts(2 * members);
     const plans = Array.from({ length: members }, (_, at) => ({
       name: `m${at + 1}`,
@@ -88,18 +89,20 @@ async function startEtcd(program: string): Promise<Target> {
     const servers = plans.map(({ name, endpoint, peerUrl }) => {
       const client = ['--listen-client-urls', `http://${endpoint}`, '--advertise-client-urls', `http://${endpoint}`];
       const peer = ['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl];
-      const places = ['--name', name, '--data-dir', join(directory, name), ...client, ...peer];
-      const flags = [...places, '--initial-cluster', cluster, '--logger', 'zap', ...quotaFlags];
-      // Three that stop in good order look for a new leader first, and there is nothing to save.
+      const locationFlags = ['--name', name, '--data-dir', join(directory, name), ...client, ...peer];
+      const flags = [...locationFlags, '--initial-cluster', cluster, '--logger', 'zap', ...QUOTA_FLAGS];
+      // A graceful stop would first transfer leadership, and the data is not needed.
       return new Server(program, flags, { env, lock, stopSignal: 'SIGKILL' });
     });
-    // A member says so once it belongs to a cluster that has a leader.
-    const ready = Promise.all(servers.map(server => server.lineWith(/serving client traffic (in)?securely/)));
+    // A member logs this line once its cluster has a leader.
+    const ready = Promise.all(servers.map(server => server.waitForLine(/serving client traffic (in)?securely/)));
     return { servers, endpoints: ready.then(() => plans.map(({ endpoint }) => endpoint)) };
   });
 }
 
-/** A single client calls the first endpoint: without the way from a follower to the leader clusters can be compared. */
+/**
+ * Moves the leader's endpoint to the front. A single client uses the first one, and forwarding would skew the results.
+ */
 async function leaderFirst(endpoints: readonly string[]): Promise<string[]> {
   const leads = async (endpoint: string): Promise<boolean> => {
     const client = connect({ endpoints: endpoint });
@@ -110,21 +113,21 @@ async function leaderFirst(endpoints: readonly string[]): Promise<string[]> {
   return [...endpoints.slice(Math.max(leader, 0)), ...endpoints.slice(0, Math.max(leader, 0))];
 }
 
-async function versionOf(program: string): Promise<string> {
+async function readEtcdVersion(program: string): Promise<string> {
   const printed = await promisify(execFile)(program, ['--version']).catch(() => ({ stdout: '' }));
   const version = /^etcd Version: (\S+)/.exec(printed.stdout)?.[1];
   if (version !== undefined) return version;
-  throw invalidOption(`${program} is neither an endpoint, like http://127.0.0.1:2379, nor an etcd program`);
+  throw invalidOption(`${program} is neither an endpoint, like http://127.0.0.1:2379, nor an etcd binary`);
 }
 
 interface Started {
   readonly servers: readonly Server[];
-  /** Once all of them serve. */
+  /** Resolves when all servers are ready. */
   readonly endpoints: Promise<readonly string[]>;
 }
 
-/** Starts servers with a temporary directory, which is in use for as long as this process or one of them lives. */
-async function inDirectory(
+/** Starts servers in a temporary directory, which stays locked while this process or any of them is running. */
+async function startInDirectory(
   name: string,
   start: (path: string, lockDescriptor: number) => Promise<Started>,
 ): Promise<Target> {

@@ -1,8 +1,8 @@
 /**
- * What `kvorum get`, `put`, `del`, `txn`, `watch`, `lease` and `lock` share: they are etcdctl's verbs, with its flags,
- * its variables, its output and its exit codes, for those who have no etcdctl.
+ * The shared runner of `kvorum get`, `put`, `del`, `txn`, `watch`, `lease` and `lock`. These subcommands have etcdctl's
+ * flags, environment variables, output and exit codes, for use where etcdctl is not installed.
  *
- *     arguments --flags--> Invocation { client, output, timeouts } --run--> exit code; what fails: `Error: …` on stderr
+ *     arguments --flags--> Invocation { client, output, timeouts } --run--> exit code; on failure `Error: …` on stderr
  */
 import { parseArgs } from 'node:util';
 import { didYouMean } from '../../base/nearest.js';
@@ -11,9 +11,9 @@ import { parseDurationMs } from '../../host/config/duration.js';
 import { StartError } from '../../host/start-error.js';
 import { type Printer, settingIn } from '../arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from '../help.js';
-import { accessFlags, connectTo, endpointsFlag, serverOf } from '../server.js';
+import { accessFlags, connectTo, endpointsFlag, readServer } from '../server.js';
 import { ControlError, ExitCode } from './errors.js';
-import { Output, type OutputFormat, outputFormats } from './output.js';
+import { OUTPUT_FORMATS, Output, type OutputFormat } from './output.js';
 
 export type Values = Readonly<Record<string, string | boolean | undefined>>;
 
@@ -22,30 +22,30 @@ export interface Arguments {
   readonly words: readonly string[];
 }
 
-/** A verb that is being carried out. */
+/** The context of a running subcommand. */
 export interface Invocation extends Arguments {
   readonly client: EtcdClient;
   readonly output: Output;
   readonly print: Printer;
-  /** What stands behind `--`, for verbs that run something; for the others it is words. */
+  /** The arguments after `--`, if the subcommand runs a command. Otherwise they are part of `words`. */
   readonly command: readonly string[];
-  /** For calls that etcdctl gives --command-timeout. */
-  readonly brief: CallOptions;
+  /** Options for the requests to which etcdctl applies --command-timeout. */
+  readonly callOptions: CallOptions;
 }
 
-export interface Verb {
-  /** Behind `kvorum`. */
+export interface Subcommand {
+  /** The usage line, without the leading `kvorum`. */
   readonly usage: string;
   readonly about: string;
   readonly examples: readonly string[];
   readonly flags: FlagTable;
-  /** Whether what stands behind `--` is a command to run. */
+  /** Whether the arguments after `--` are a command to run. */
   readonly runsCommand?: boolean;
-  /** The exit code; default 0. */
+  /** Runs the subcommand and returns its exit code. Undefined means 0. */
   run(invocation: Invocation): Promise<number | undefined>;
 }
 
-const endpointDefault = '127.0.0.1:2379';
+const DEFAULT_ENDPOINT = '127.0.0.1:2379';
 
 const commonFlags = {
   'write-out': {
@@ -58,44 +58,49 @@ const commonFlags = {
   ...helpFlags,
 } as const satisfies FlagTable;
 
-const furtherFlags = {
-  hex: { type: 'boolean', help: 'show bytes as \\x66\\x6f' },
-  'command-timeout': { type: 'string', placeholder: 'TIME', help: 'how long a call may take (default 5s)' },
-  'dial-timeout': { type: 'string', placeholder: 'TIME', help: 'how long a connection may take (default 2s)' },
-  // Taken from scripts that were written for etcdctl; they change nothing here.
+const extraFlags = {
+  hex: { type: 'boolean', help: 'print bytes as \\x66\\x6f' },
+  'command-timeout': { type: 'string', placeholder: 'TIME', help: 'request timeout (default 5s)' },
+  'dial-timeout': { type: 'string', placeholder: 'TIME', help: 'connection timeout (default 2s)' },
+  // Accepted and ignored, for scripts that were written for etcdctl.
   debug: { type: 'boolean' },
   'insecure-transport': { type: 'boolean' },
   'keepalive-time': { type: 'string' },
   'keepalive-timeout': { type: 'string' },
 } as const satisfies FlagTable;
 
-/** Carries a verb out; the exit code. */
-export async function runVerb(verb: Verb, args: readonly string[], print: Printer): Promise<number> {
+/** Runs a subcommand and returns its exit code. */
+export async function runSubcommand(subcommand: Subcommand, args: readonly string[], print: Printer): Promise<number> {
   try {
-    const dashes = verb.runsCommand === true ? args.indexOf('--') : -1;
+    const dashes = subcommand.runsCommand === true ? args.indexOf('--') : -1;
     const own = dashes === -1 ? args : args.slice(0, dashes);
     const command = dashes === -1 ? [] : args.slice(dashes + 1);
-    const { values, words } = readWords(own, { ...verb.flags, ...commonFlags, ...furtherFlags, ...accessFlags });
-    const asked = askedHelp(values, {
-      ...verb,
-      usage: [verb.usage],
-      groups: { Flags: { ...verb.flags, ...commonFlags } },
-      rest: { 'Output and time': furtherFlags, 'TLS and users': accessFlags },
+    const { values, words } = parseArguments(own, {
+      ...subcommand.flags,
+      ...commonFlags,
+      ...extraFlags,
+      ...accessFlags,
     });
-    if (asked !== undefined) {
-      print.out(asked);
+    const helpText = askedHelp(values, {
+      ...subcommand,
+      usage: [subcommand.usage],
+      groups: { Flags: { ...subcommand.flags, ...commonFlags } },
+      rest: { 'Output and timeouts': extraFlags, 'TLS and authentication': accessFlags },
+    });
+    if (helpText !== undefined) {
+      print.out(helpText);
       return 0;
     }
     const output = new Output(print, {
-      format: formatOf(settingOf(values, 'write-out') ?? 'simple'),
-      isHex: settingOf(values, 'hex') === 'true',
+      format: parseFormat(readSetting(values, 'write-out') ?? 'simple'),
+      isHex: readSetting(values, 'hex') === 'true',
       isValueOnly: values['print-value-only'] === true,
     });
-    const server = await serverOf(values, process.env, endpointDefault);
-    const client = connectTo({ ...server, connectTimeoutMs: timeoutOf(values, 'dial-timeout', '2s') });
-    const brief = { timeoutMs: timeoutOf(values, 'command-timeout', '5s') };
+    const server = await readServer(values, process.env, DEFAULT_ENDPOINT);
+    const client = connectTo({ ...server, connectTimeoutMs: parseTimeout(values, 'dial-timeout', '2s') });
+    const callOptions = { timeoutMs: parseTimeout(values, 'command-timeout', '5s') };
     try {
-      return (await verb.run({ values, words, command, client, output, print, brief })) ?? 0;
+      return (await subcommand.run({ values, words, command, client, output, print, callOptions })) ?? 0;
     } finally {
       client.close();
     }
@@ -107,11 +112,11 @@ export async function runVerb(verb: Verb, args: readonly string[], print: Printe
   }
 }
 
-/** Reads flags as Go does: `--rev 5`, `--rev=-5`, `--prefix`, `--prefix=false`. Throws ControlError. */
-export function readWords(args: readonly string[], flags: FlagTable): Arguments {
+/** Parses flags as Go does: `--rev 5`, `--rev=-5`, `--prefix`, `--prefix=false`. Throws ControlError. */
+export function parseArguments(args: readonly string[], flags: FlagTable): Arguments {
   try {
     const { values, positionals } = parseArgs({
-      args: asNodeReads(args, flags),
+      args: normalizeGoFlags(args, flags),
       options: flags,
       allowPositionals: true,
     });
@@ -121,7 +126,7 @@ export function readWords(args: readonly string[], flags: FlagTable): Arguments 
   }
 }
 
-function asNodeReads(args: readonly string[], flags: FlagTable): string[] {
+function normalizeGoFlags(args: readonly string[], flags: FlagTable): string[] {
   const read: string[] = [];
   for (let at = 0; at < args.length; at++) {
     const argument = args[at] as string;
@@ -147,36 +152,37 @@ function asNodeReads(args: readonly string[], flags: FlagTable): string[] {
   return read;
 }
 
-/** A flag that etcdctl also takes from the environment. */
-function settingOf(values: Values, flag: string): string | undefined {
+/** Returns the value of a flag, or of its ETCDCTL_* variable. */
+function readSetting(values: Values, flag: string): string | undefined {
   const value = values[flag] ?? settingIn(process.env, `ETCDCTL_${flag.toUpperCase().replaceAll('-', '_')}`);
   return value === undefined ? undefined : String(value);
 }
 
-function formatOf(text: string): OutputFormat {
-  const format = outputFormats.find(name => name === text);
+function parseFormat(text: string): OutputFormat {
+  const format = OUTPUT_FORMATS.find(name => name === text);
   if (format === undefined) throw new ControlError(ExitCode.BadFeature, 'unsupported output format');
   return format;
 }
 
-function timeoutOf(values: Values, flag: string, byDefault: string): number {
-  const text = settingOf(values, flag) ?? byDefault;
+function parseTimeout(values: Values, flag: string, defaultValue: string): number {
+  const text = readSetting(values, flag) ?? defaultValue;
   const timeoutMs = parseDurationMs(text);
-  if (timeoutMs === undefined) throw new ControlError(ExitCode.Error, `--${flag}: ${text} is not a duration like 5s`);
+  if (timeoutMs === undefined)
+    throw new ControlError(ExitCode.Error, `--${flag}: invalid duration ${text}; use a value like 5s`);
   return timeoutMs;
 }
 
-/** A whole number; throws ControlError. */
-export function numberOf(values: Values, flag: string): number {
+/** Parses an integer flag, which defaults to 0. Throws ControlError. */
+export function parseIntegerFlag(values: Values, flag: string): number {
   const text = values[flag] ?? '0';
   if (!/^-?\d+$/.test(String(text))) {
-    throw new ControlError(ExitCode.Error, `invalid argument "${text}" for "--${flag}" flag: a whole number is wanted`);
+    throw new ControlError(ExitCode.Error, `invalid argument "${text}" for "--${flag}" flag: expected an integer`);
   }
   return Number(text);
 }
 
-/** The id of a lease, in hexadecimal; throws ControlError. */
-export function leaseIdOf(text: string): bigint {
+/** Parses a hexadecimal lease ID. Throws ControlError. */
+export function parseLeaseId(text: string): bigint {
   if (!/^[0-9a-f]{1,16}$/i.test(text)) {
     throw new ControlError(ExitCode.BadArguments, `bad lease ID (${text}), expecting ID in Hex`);
   }

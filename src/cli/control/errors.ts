@@ -1,4 +1,4 @@
-/** How etcdctl's verbs fail. */
+/** The errors and exit codes of the etcdctl-compatible subcommands. */
 
 /** etcdctl's exit codes. */
 export const ExitCode = {
@@ -10,7 +10,7 @@ export const ExitCode = {
   BadArguments: 128,
 };
 
-/** What ends a verb: the line behind `Error: `, and the exit code. */
+/** A failure of a subcommand: the message that follows `Error: `, and the exit code. */
 export class ControlError extends Error {
   override readonly name = 'ControlError';
 

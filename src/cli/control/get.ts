@@ -1,39 +1,44 @@
-/** `kvorum get KEY [RANGE_END]`: a key or a range of keys. */
+/** `kvorum get KEY [RANGE_END]`: reads a key or a range of keys. */
 import type { Operation, Range, RangeOptions } from '../../client/client.js';
 import { encodeRange } from '../../client/kv-requests.js';
 import { readStream } from '../../client/server-stream.js';
 import { Method } from '../../wire/methods.js';
 import { decode, type Message } from '../../wire/schema.js';
-import { type Arguments, type Invocation, numberOf, type Values, type Verb } from './command.js';
+import { type Arguments, type Invocation, parseIntegerFlag, type Subcommand, type Values } from './command.js';
 import { ControlError, ExitCode } from './errors.js';
 
 type RangeResponse = Message<'etcdserverpb.RangeResponse'>;
 
-const orders: Readonly<Record<string, boolean | undefined>> = { '': undefined, ASCEND: false, DESCEND: true };
-const targets: Readonly<Record<string, RangeOptions['sortBy']>> = {
-  ...{ '': undefined, CREATE: 'createRevision', KEY: 'key', MODIFY: 'modRevision', VALUE: 'value', VERSION: 'version' },
+const SORT_ORDERS: Readonly<Record<string, boolean | undefined>> = { '': undefined, ASCEND: false, DESCEND: true };
+const SORT_TARGETS: Readonly<Record<string, RangeOptions['sortBy']>> = {
+  '': undefined,
+  CREATE: 'createRevision',
+  KEY: 'key',
+  MODIFY: 'modRevision',
+  VALUE: 'value',
+  VERSION: 'version',
 };
 
-export const getVerb: Verb = {
+export const getSubcommand: Subcommand = {
   usage: 'get KEY [RANGE_END] [flags]',
   about: 'Reads a key, or the keys from KEY up to RANGE_END.',
   examples: ['kvorum get greeting', 'kvorum get --prefix config/ --keys-only', 'kvorum get greeting --rev 7 -w json'],
   flags: {
-    prefix: { type: 'boolean', help: 'all keys that begin with KEY' },
-    'from-key': { type: 'boolean', help: 'all keys from KEY on' },
-    limit: { type: 'string', placeholder: 'N', help: 'at most so many keys' },
-    rev: { type: 'string', placeholder: 'N', help: 'as they were at a revision' },
-    'keys-only': { type: 'boolean', help: 'without values' },
-    'count-only': { type: 'boolean', help: 'their number only, with -w fields' },
-    'print-value-only': { type: 'boolean', help: 'without keys' },
-    'sort-by': { type: 'string', placeholder: 'WHAT', help: 'CREATE, KEY, MODIFY, VALUE or VERSION' },
+    prefix: { type: 'boolean', help: 'read all keys with the prefix KEY' },
+    'from-key': { type: 'boolean', help: 'read all keys greater than or equal to KEY' },
+    limit: { type: 'string', placeholder: 'N', help: 'maximum number of keys' },
+    rev: { type: 'string', placeholder: 'N', help: 'read at this revision' },
+    'keys-only': { type: 'boolean', help: 'return only the keys' },
+    'count-only': { type: 'boolean', help: 'return only the count; requires -w fields' },
+    'print-value-only': { type: 'boolean', help: 'print only the values' },
+    'sort-by': { type: 'string', placeholder: 'FIELD', help: 'CREATE, KEY, MODIFY, VALUE or VERSION' },
     order: { type: 'string', placeholder: 'ORDER', help: 'ASCEND or DESCEND' },
-    stream: { type: 'boolean', help: 'in parts, however many keys there are' },
+    stream: { type: 'boolean', help: 'stream the result in chunks, for large ranges' },
     consistency: { type: 'string', placeholder: 'l|s', help: 'linearizable (default) or serializable' },
-    'min-create-rev': { type: 'string', placeholder: 'N', help: 'only keys created from a revision on' },
-    'max-create-rev': { type: 'string', placeholder: 'N', help: 'only keys created up to a revision' },
-    'min-mod-rev': { type: 'string', placeholder: 'N', help: 'only keys changed from a revision on' },
-    'max-mod-rev': { type: 'string', placeholder: 'N', help: 'only keys changed up to a revision' },
+    'min-create-rev': { type: 'string', placeholder: 'N', help: 'minimum create revision' },
+    'max-create-rev': { type: 'string', placeholder: 'N', help: 'maximum create revision' },
+    'min-mod-rev': { type: 'string', placeholder: 'N', help: 'minimum mod revision' },
+    'max-mod-rev': { type: 'string', placeholder: 'N', help: 'maximum mod revision' },
   },
   async run(invocation) {
     const { output, values } = invocation;
@@ -51,13 +56,13 @@ export const getVerb: Verb = {
   },
 };
 
-/** The answer as one message; with --stream it comes in several, of which the last has what is not keys. */
-async function read({ client, brief, values }: Invocation, request: Uint8Array): Promise<RangeResponse> {
+/** Returns the response. With --stream, merges the chunks; the last one has the fields other than the keys. */
+async function read({ client, callOptions, values }: Invocation, request: Uint8Array): Promise<RangeResponse> {
   if (values.stream !== true) {
-    return decode('etcdserverpb.RangeResponse', await client.channel.unary(Method.KvRange, request, brief));
+    return decode('etcdserverpb.RangeResponse', await client.channel.unary(Method.KvRange, request, callOptions));
   }
   const parts: RangeResponse[] = [];
-  for await (const message of readStream(client.channel, Method.KvRangeStream, request, brief)) {
+  for await (const message of readStream(client.channel, Method.KvRangeStream, request, callOptions)) {
     const part = decode('etcdserverpb.RangeStreamResponse', message).range_response;
     if (part !== undefined) parts.push(part);
   }
@@ -65,23 +70,24 @@ async function read({ client, brief, values }: Invocation, request: Uint8Array):
   return { ...last, kvs: parts.flatMap(({ kvs }) => kvs) };
 }
 
-/** What the arguments ask for; throws ControlError. */
+/** Converts the arguments to a get operation. Throws ControlError. */
 export function getOperation({ values, words }: Arguments): Extract<Operation, { get: Range }> {
   const consistency = values.consistency ?? 'l';
   if (consistency !== 'l' && consistency !== 's') {
     throw new ControlError(ExitCode.BadFeature, `unknown consistency flag "${consistency}"`);
   }
   if (values['keys-only'] === true && values['count-only'] === true) {
-    throw refusedTogether('--keys-only', '--count-only');
+    throw conflictError('--keys-only', '--count-only');
   }
-  const descending = chosen(orders, values.order, 'order');
-  const sortBy = chosen(targets, values['sort-by'], 'target');
-  const revision = numberOf(values, 'rev');
+  const descending = parseChoice(SORT_ORDERS, values.order, 'order');
+  const sortBy = parseChoice(SORT_TARGETS, values['sort-by'], 'target');
+  const revision = parseIntegerFlag(values, 'rev');
   // etcdctl accepts negative numbers, which the client rejects. No key has revision 1, so that bound excludes all, too.
-  const atLeastZero = (flag: string): number => Math.max(numberOf(values, flag), 0);
-  const upperBound = (flag: string): number => (numberOf(values, flag) < 0 ? 1 : numberOf(values, flag));
+  const atLeastZero = (flag: string): number => Math.max(parseIntegerFlag(values, flag), 0);
+  const upperBound = (flag: string): number =>
+    parseIntegerFlag(values, flag) < 0 ? 1 : parseIntegerFlag(values, flag);
   return {
-    get: rangeOf('get', values, words),
+    get: parseRange('get', values, words),
     serializable: consistency === 's',
     limit: atLeastZero('limit'),
     ...(revision > 0 ? { revision } : {}),
@@ -96,18 +102,18 @@ export function getOperation({ values, words }: Arguments): Extract<Operation, {
   };
 }
 
-/** KEY [RANGE_END], --prefix or --from-key; throws ControlError. */
-export function rangeOf(verb: string, values: Values, words: readonly string[]): Range {
+/** Parses KEY [RANGE_END], --prefix and --from-key. Throws ControlError. */
+export function parseRange(subcommand: string, values: Values, words: readonly string[]): Range {
   const [key, end, ...others] = words;
   if (key === undefined || others.length > 0) {
     throw new ControlError(
       ExitCode.BadArguments,
-      `${verb} command needs one argument as key and an optional argument as range_end`,
+      `${subcommand} command needs one argument as key and an optional argument as range_end`,
     );
   }
   const isPrefix = values.prefix === true;
   const isFrom = values['from-key'] === true;
-  if (isPrefix && isFrom) throw refusedTogether('--prefix', '--from-key');
+  if (isPrefix && isFrom) throw conflictError('--prefix', '--from-key');
   if (end !== undefined && (isPrefix || isFrom)) {
     throw new ControlError(
       ExitCode.BadArguments,
@@ -119,14 +125,18 @@ export function rangeOf(verb: string, values: Values, words: readonly string[]):
   return end === undefined ? key : { from: key, to: end };
 }
 
-function refusedTogether(one: string, other: string): ControlError {
+function conflictError(one: string, other: string): ControlError {
   return new ControlError(
     ExitCode.BadArguments,
     `\`${one}\` and \`${other}\` cannot be set at the same time, choose one`,
   );
 }
 
-function chosen<Choice>(choices: Readonly<Record<string, Choice>>, given: unknown, what: string): Choice | undefined {
+function parseChoice<Choice>(
+  choices: Readonly<Record<string, Choice>>,
+  given: unknown,
+  what: string,
+): Choice | undefined {
   const name = String(given ?? '').toUpperCase();
   if (!Object.hasOwn(choices, name)) throw new ControlError(ExitCode.BadFeature, `bad sort ${what} ${given}`);
   return choices[name];

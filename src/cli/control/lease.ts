@@ -3,12 +3,12 @@ import { GrpcCode } from '../../client/client.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode, type Message } from '../../wire/schema.js';
 import { oneOf } from '../arguments.js';
-import { type Invocation, leaseIdOf, type Verb } from './command.js';
+import { type Invocation, parseLeaseId, type Subcommand } from './command.js';
 import { ControlError, ExitCode } from './errors.js';
 
 type Header = Message<'etcdserverpb.ResponseHeader'>;
 
-const verbs: Readonly<Record<string, (invocation: Invocation, word: string) => Promise<void>>> = {
+const SUBCOMMANDS: Readonly<Record<string, (invocation: Invocation, word: string) => Promise<void>>> = {
   grant,
   revoke,
   timetolive: timeToLive,
@@ -16,17 +16,17 @@ const verbs: Readonly<Record<string, (invocation: Invocation, word: string) => P
   'keep-alive': keepAlive,
 };
 
-export const leaseVerb: Verb = {
+export const leaseSubcommand: Subcommand = {
   usage: 'lease grant TTL | revoke ID | timetolive ID | list | keep-alive ID',
-  about: 'Leases: the keys that are attached to one go when it runs out. TTL is in seconds.',
+  about: 'Manages leases. Keys attached to a lease are deleted when it expires. TTL is in seconds.',
   examples: ['kvorum lease grant 60', 'kvorum lease timetolive 7587862094a3f007 --keys', 'kvorum lease list'],
   flags: {
-    keys: { type: 'boolean', help: 'timetolive: the keys that are attached to it' },
-    once: { type: 'boolean', help: 'keep-alive: renew it once, and end' },
+    keys: { type: 'boolean', help: 'timetolive: list the attached keys' },
+    once: { type: 'boolean', help: 'keep-alive: renew once and exit' },
   },
   async run(invocation) {
     const [name = '', word, ...others] = invocation.words;
-    const run = verbs[oneOf('lease', Object.keys(verbs), name === '' ? undefined : name)];
+    const run = SUBCOMMANDS[oneOf('lease', Object.keys(SUBCOMMANDS), name === '' ? undefined : name)];
     if (others.length > 0 || (word === undefined) !== (name === 'list')) {
       throw new ControlError(
         ExitCode.BadArguments,
@@ -38,36 +38,36 @@ export const leaseVerb: Verb = {
   },
 };
 
-async function grant({ client, output, brief }: Invocation, word: string): Promise<void> {
+async function grant({ client, output, callOptions }: Invocation, word: string): Promise<void> {
   if (!/^-?\d+$/.test(word)) throw new ControlError(ExitCode.BadArguments, `bad TTL (${word})`);
   const request = encode('etcdserverpb.LeaseGrantRequest', { TTL: BigInt(word) });
-  const response = await client.channel.unary(Method.LeaseGrant, request, brief).catch((error: Error) => {
+  const response = await client.channel.unary(Method.LeaseGrant, request, callOptions).catch((error: Error) => {
     throw new ControlError(ExitCode.Error, `failed to grant lease (${error.message})`);
   });
   const { header, ID: id, TTL: ttl } = decode('etcdserverpb.LeaseGrantResponse', response);
   const shown = [...idAndTtl(id, ttl), ...(output.style.format === 'json' ? ([['Error', '']] as const) : [])];
-  output.lease(`lease ${padded(id)} granted with TTL(${ttl}s)`, header, shown);
+  output.lease(`lease ${formatLeaseId(id)} granted with TTL(${ttl}s)`, header, shown);
 }
 
-async function revoke({ client, output, brief }: Invocation, word: string): Promise<void> {
-  const id = leaseIdOf(word);
+async function revoke({ client, output, callOptions }: Invocation, word: string): Promise<void> {
+  const id = parseLeaseId(word);
   const request = encode('etcdserverpb.LeaseRevokeRequest', { ID: id });
-  const response = await client.channel.unary(Method.LeaseRevoke, request, brief).catch((error: Error) => {
+  const response = await client.channel.unary(Method.LeaseRevoke, request, callOptions).catch((error: Error) => {
     throw new ControlError(ExitCode.Error, `failed to revoke lease (${error.message})`);
   });
-  output.done(`lease ${padded(id)} revoked`, decode('etcdserverpb.LeaseRevokeResponse', response).header);
+  output.done(`lease ${formatLeaseId(id)} revoked`, decode('etcdserverpb.LeaseRevokeResponse', response).header);
 }
 
 async function timeToLive({ client, output, values }: Invocation, word: string): Promise<void> {
-  const asksKeys = values.keys === true;
-  const request = encode('etcdserverpb.LeaseTimeToLiveRequest', { ID: leaseIdOf(word), keys: asksKeys });
+  const withKeys = values.keys === true;
+  const request = encode('etcdserverpb.LeaseTimeToLiveRequest', { ID: parseLeaseId(word), keys: withKeys });
   const response = await client.channel.unary(Method.LeaseTimeToLive, request);
   const { header, ID: id, TTL: ttl, grantedTTL, keys } = decode('etcdserverpb.LeaseTimeToLiveResponse', response);
   const names = keys.map(key => Buffer.from(key).toString()).join(' ');
-  const attached = asksKeys ? `, attached keys([${names}])` : '';
+  const attached = withKeys ? `, attached keys([${names}])` : '';
   const isGone = grantedTTL === 0n && ttl === -1n;
   const state = isGone ? 'already expired' : `granted with TTL(${grantedTTL}s), remaining(${ttl}s)${attached}`;
-  const line = `lease ${padded(id)} ${state}`;
+  const line = `lease ${formatLeaseId(id)} ${state}`;
   output.timeToLive(line, header, { id, ttl, grantedTtl: grantedTTL, keys });
 }
 
@@ -81,21 +81,21 @@ async function list({ client, output }: Invocation): Promise<void> {
 }
 
 async function keepAlive({ client, output, values, print }: Invocation, word: string): Promise<void> {
-  const id = leaseIdOf(word);
+  const id = parseLeaseId(word);
   for (;;) {
-    const { header, TTL: ttl } = await renewed(client, id);
+    const { header, TTL: ttl } = await renew(client, id);
     if (ttl <= 0n && values.once === true) {
       throw new ControlError(ExitCode.BadConnection, 'etcdserver: requested lease not found');
     }
-    if (ttl <= 0n) return print.out(`lease ${padded(id)} expired or revoked.\n`);
-    output.lease(`lease ${padded(id)} keepalived with TTL(${ttl})`, header, idAndTtl(id, ttl));
+    if (ttl <= 0n) return print.out(`lease ${formatLeaseId(id)} expired or revoked.\n`);
+    output.lease(`lease ${formatLeaseId(id)} keepalived with TTL(${ttl})`, header, idAndTtl(id, ttl));
     if (values.once === true) return;
     await new Promise(resolve => setTimeout(resolve, (Number(ttl) * 1000) / 3));
   }
 }
 
-/** One renewal, over a stream of its own. */
-function renewed(client: Invocation['client'], id: bigint): Promise<{ header?: Header; TTL: bigint }> {
+/** Renews the lease once, on a new stream. */
+function renew(client: Invocation['client'], id: bigint): Promise<{ header?: Header; TTL: bigint }> {
   return new Promise((resolve, reject) => {
     const stream = client.channel.stream(
       Method.LeaseKeepAlive,
@@ -105,7 +105,9 @@ function renewed(client: Invocation['client'], id: bigint): Promise<{ header?: H
           stream.cancel();
         },
         end: error =>
-          reject(error ?? new ControlError(ExitCode.BadConnection, `the server ended (${GrpcCode.Unavailable})`)),
+          reject(
+            error ?? new ControlError(ExitCode.BadConnection, `the server closed the stream (${GrpcCode.Unavailable})`),
+          ),
       },
       { requireLeader: true },
     );
@@ -120,7 +122,7 @@ function idAndTtl(id: bigint, ttl: bigint): (readonly [string, unknown])[] {
   ];
 }
 
-/** As etcdctl names a lease: 16 hexadecimal digits. */
-function padded(id: bigint): string {
+/** Formats a lease ID as etcdctl does: 16 hexadecimal digits. */
+function formatLeaseId(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16).padStart(16, '0');
 }

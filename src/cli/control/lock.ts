@@ -1,6 +1,6 @@
 /**
- * `kvorum lock NAME [COMMAND ARGS…]`: holds a lock until it is interrupted, or for as long as a command runs, which finds
- * the lock in ETCD_LOCK_KEY and ETCD_LOCK_REV.
+ * `kvorum lock NAME [COMMAND ARGS…]`: holds a lock until interrupted, or while a command runs. The command finds the
+ * lock in ETCD_LOCK_KEY and ETCD_LOCK_REV.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,17 +9,17 @@ import type { Lock } from '../../client/client.js';
 import { encodeRange } from '../../client/kv-requests.js';
 import { Method } from '../../wire/methods.js';
 import { decode } from '../../wire/schema.js';
-import { numberOf, type Verb } from './command.js';
+import { parseIntegerFlag, type Subcommand } from './command.js';
 import { ControlError, ExitCode } from './errors.js';
 
-const ttlDefaultSeconds = 10;
+const DEFAULT_TTL_SECONDS = 10;
 
-export const lockVerb: Verb = {
+export const lockSubcommand: Subcommand = {
   usage: 'lock NAME [flags] [-- COMMAND ARGS…]',
-  about: 'Holds a lock until Ctrl-C, or while COMMAND runs, which finds it in ETCD_LOCK_KEY and ETCD_LOCK_REV.',
+  about: 'Holds a lock until Ctrl-C, or while COMMAND runs. COMMAND gets ETCD_LOCK_KEY and ETCD_LOCK_REV.',
   examples: ['kvorum lock backup', 'kvorum lock backup -- ./backup.sh', 'kvorum lock backup --ttl 60 -- ./backup.sh'],
   runsCommand: true,
-  flags: { ttl: { type: 'string', placeholder: 'SECONDS', help: 'how long it outlives its holder (default 10)' } },
+  flags: { ttl: { type: 'string', placeholder: 'SECONDS', help: "TTL of the lock's lease (default 10)" } },
   async run({ client, output, values, words, command }) {
     const [name, ...others] = words;
     const [program, ...args] = [...others, ...command];
@@ -32,7 +32,7 @@ export const lockVerb: Verb = {
     const interrupted = new AbortController();
     const interrupt = (): void => interrupted.abort(new ControlError(ExitCode.Error, 'context canceled'));
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, interrupt);
-    const ttlSeconds = Math.max(numberOf(values, 'ttl'), 0) || ttlDefaultSeconds;
+    const ttlSeconds = Math.max(parseIntegerFlag(values, 'ttl'), 0) || DEFAULT_TTL_SECONDS;
     const lock = await client.lock(name, { ttlSeconds, signal: interrupted.signal });
     if (program !== undefined) {
       try {
@@ -50,7 +50,7 @@ export const lockVerb: Verb = {
   },
 };
 
-/** The exit code of a command that runs while the lock is held. */
+/** Runs a command with the lock's variables and returns its exit code. */
 async function runWith(lock: Lock, program: string, args: readonly string[]): Promise<number> {
   const env = { ...process.env, ETCD_LOCK_KEY: lock.key, ETCD_LOCK_REV: String(lock.revision) };
   const child = spawn(program, args, { env, stdio: ['ignore', 'inherit', 'inherit'] });

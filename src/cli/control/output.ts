@@ -1,21 +1,22 @@
 /**
- * Answers as etcdctl shows them: `simple` for people and scripts, `fields` a line a value, `json` as Go writes it,
- * `protobuf` the message itself. None of these verbs has a `table`: as in etcdctl, that is said after the call.
+ * Prints responses in etcdctl's formats: `simple`, `fields` (one value per line), `json` (as Go encodes it) and
+ * `protobuf` (the raw message). None of these subcommands supports `table`; as in etcdctl, that error follows the
+ * request.
  */
 import { bytesToHex, utf8Decode } from '../../base/bytes.js';
 import { encode, type Message, type MessageInput, type MessageName } from '../../wire/schema.js';
 import type { Printer } from '../arguments.js';
 import { ControlError, ExitCode } from './errors.js';
-import { jsonText, membersOf, quoted } from './go-text.js';
+import { quote, toGoFields, toGoJson } from './go-text.js';
 
-export const outputFormats = ['simple', 'fields', 'json', 'protobuf', 'table'] as const;
-export type OutputFormat = (typeof outputFormats)[number];
+export const OUTPUT_FORMATS = ['simple', 'fields', 'json', 'protobuf', 'table'] as const;
+export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
 
 export interface OutputStyle {
   readonly format: OutputFormat;
-  /** Bytes as `\x66\x6f`, in `simple`. */
+  /** Whether the `simple` format prints bytes as `\x66\x6f`. */
   readonly isHex: boolean;
-  /** Values without their keys, in `simple`. */
+  /** Whether the `simple` format omits the keys. */
   readonly isValueOnly: boolean;
 }
 
@@ -26,12 +27,12 @@ type Put = Message<'etcdserverpb.PutResponse'>;
 type Delete = Message<'etcdserverpb.DeleteRangeResponse'>;
 
 /** One response of a watch. */
-export interface Watched {
+export interface WatchResponse {
   readonly header: Header;
   readonly events: readonly { readonly isDelete: boolean; readonly kv: KeyValue; readonly previous?: KeyValue }[];
 }
 
-const noHeader: Header = { cluster_id: 0n, member_id: 0n, revision: 0n, raft_term: 0n };
+const EMPTY_HEADER: Header = { cluster_id: 0n, member_id: 0n, revision: 0n, raft_term: 0n };
 
 export class Output {
   readonly style: OutputStyle;
@@ -43,7 +44,7 @@ export class Output {
   }
 
   range(response: Range): void {
-    if (this.#isWhole('etcdserverpb.RangeResponse', response)) return;
+    if (this.#printEncoded('etcdserverpb.RangeResponse', response)) return;
     const isSimple = this.style.format === 'simple';
     if (!isSimple) this.#header(response.header);
     for (const kv of response.kvs) {
@@ -56,39 +57,39 @@ export class Output {
   }
 
   put(response: Put): void {
-    if (this.#isWhole('etcdserverpb.PutResponse', response)) return;
+    if (this.#printEncoded('etcdserverpb.PutResponse', response)) return;
     if (this.style.format === 'simple') this.#line('OK');
     else this.#header(response.header);
     this.#previous(response.prev_kv === undefined ? [] : [response.prev_kv]);
   }
 
   delete(response: Delete): void {
-    if (this.#isWhole('etcdserverpb.DeleteRangeResponse', response)) return;
+    if (this.#printEncoded('etcdserverpb.DeleteRangeResponse', response)) return;
     if (this.style.format === 'fields') this.#header(response.header);
     this.#line(this.style.format === 'simple' ? String(response.deleted) : `"Deleted" : ${response.deleted}`);
     this.#previous(response.prev_kvs);
   }
 
   txn(response: Message<'etcdserverpb.TxnResponse'>): void {
-    if (this.#isWhole('etcdserverpb.TxnResponse', response)) return;
+    if (this.#printEncoded('etcdserverpb.TxnResponse', response)) return;
     const isSimple = this.style.format === 'simple';
     if (!isSimple) this.#header(response.header);
     const outcome = response.succeeded ? 'SUCCESS' : 'FAILURE';
     this.#line(isSimple ? outcome : `"Succeeded" : ${response.succeeded}`);
-    for (const answer of response.responses) {
+    for (const result of response.responses) {
       if (isSimple) this.#line('');
-      if (answer.response_range !== undefined) this.range(answer.response_range);
-      if (answer.response_put !== undefined) this.put(answer.response_put);
-      if (answer.response_delete_range !== undefined) this.delete(answer.response_delete_range);
+      if (result.response_range !== undefined) this.range(result.response_range);
+      if (result.response_put !== undefined) this.put(result.response_put);
+      if (result.response_delete_range !== undefined) this.delete(result.response_delete_range);
     }
   }
 
-  watch({ header, events }: Watched): void {
+  watch({ header, events }: WatchResponse): void {
     if (this.style.format === 'json') {
       const shown = events.map(({ isDelete, kv, previous }) => {
         const members = new Map<string, unknown>(isDelete ? [['type', 1]] : []);
-        members.set('kv', membersOf('mvccpb.KeyValue', kv));
-        if (previous !== undefined) members.set('prev_kv', membersOf('mvccpb.KeyValue', previous));
+        members.set('kv', toGoFields('mvccpb.KeyValue', kv));
+        if (previous !== undefined) members.set('prev_kv', toGoFields('mvccpb.KeyValue', previous));
         return members;
       });
       const rest = [
@@ -98,13 +99,13 @@ export class Output {
         ['Created', false],
       ] as const;
       const response = new Map<string, unknown>([
-        ['Header', membersOf('etcdserverpb.ResponseHeader', header)],
+        ['Header', toGoFields('etcdserverpb.ResponseHeader', header)],
         ...rest,
       ]);
-      return this.#line(jsonText(response));
+      return this.#line(toGoJson(response));
     }
     const messages = events.map(({ isDelete, kv, previous }) => ({ type: isDelete ? 1 : 0, kv, prev_kv: previous }));
-    if (this.#isProtobuf('etcdserverpb.WatchResponse', { header, events: messages })) return;
+    if (this.#printProtobuf('etcdserverpb.WatchResponse', { header, events: messages })) return;
     const isSimple = this.style.format === 'simple';
     if (!isSimple) this.#header(header);
     else if (events.length === 0) this.#line(`progress notify: ${header.revision}`);
@@ -117,15 +118,15 @@ export class Output {
     }
   }
 
-  /** What the lease verbs show: a line, or the header with these values behind it. */
+  /** Prints a lease response: `line` in the `simple` format, otherwise the header followed by `values`. */
   lease(line: string, header: Header | undefined, values: readonly (readonly [string, unknown])[]): void {
     if (this.style.format === 'simple') return this.#line(line);
     if (this.style.format === 'json') {
-      const members = membersOf('etcdserverpb.ResponseHeader', header ?? noHeader);
-      return this.#line(jsonText(new Map([...members, ...values])));
+      const members = toGoFields('etcdserverpb.ResponseHeader', header ?? EMPTY_HEADER);
+      return this.#line(toGoJson(new Map([...members, ...values])));
     }
-    // etcdctl shows no more of these.
-    if (this.#isProtobuf('etcdserverpb.ResponseHeader', header ?? noHeader)) return;
+    // etcdctl's protobuf output has only the header.
+    if (this.#printProtobuf('etcdserverpb.ResponseHeader', header ?? EMPTY_HEADER)) return;
     this.#header(header);
     for (const [name, value] of values) this.#line(`"${name}" : ${value}`);
   }
@@ -149,7 +150,7 @@ export class Output {
       ['TTL', ttl],
       ['GrantedTTL', grantedTtl],
     ]);
-    if (this.style.format === 'fields') for (const key of keys) this.#line(`"Key" : ${quoted(key)}`);
+    if (this.style.format === 'fields') for (const key of keys) this.#line(`"Key" : ${quote(key)}`);
   }
 
   leases(header: Header | undefined, ids: readonly bigint[]): void {
@@ -164,23 +165,23 @@ export class Output {
     );
   }
 
-  /** The answer that says no more than that it is done. */
+  /** Prints a response that has only a header. */
   done(line: string, header: Header | undefined): void {
     if (this.style.format === 'simple') return this.#line(line);
     if (this.style.format === 'fields') return this.#header(header);
-    if (this.#isProtobuf('etcdserverpb.LeaseRevokeResponse', header === undefined ? {} : { header })) return;
-    const members = membersOf('etcdserverpb.ResponseHeader', header ?? noHeader);
-    this.#line(jsonText(new Map([['header', members]])));
+    if (this.#printProtobuf('etcdserverpb.LeaseRevokeResponse', header === undefined ? {} : { header })) return;
+    const members = toGoFields('etcdserverpb.ResponseHeader', header ?? EMPTY_HEADER);
+    this.#line(toGoJson(new Map([['header', members]])));
   }
 
-  /** Shows a message where the format has it as a whole; false: the format has lines of its own for its parts. */
-  #isWhole<Name extends MessageName>(name: Name, message: Message<Name>): boolean {
-    if (this.style.format !== 'json') return this.#isProtobuf(name as MessageName, message);
-    this.#line(jsonText(membersOf(name, message)));
+  /** Prints the message in the `json` or `protobuf` format. Returns false for the formats that print field by field. */
+  #printEncoded<Name extends MessageName>(name: Name, message: Message<Name>): boolean {
+    if (this.style.format !== 'json') return this.#printProtobuf(name as MessageName, message);
+    this.#line(toGoJson(toGoFields(name, message)));
     return true;
   }
 
-  #isProtobuf<Name extends MessageName>(name: Name, message: MessageInput<Name>): boolean {
+  #printProtobuf<Name extends MessageName>(name: Name, message: MessageInput<Name>): boolean {
     const { format } = this.style;
     if (format === 'table') throw new ControlError(ExitCode.BadFeature, 'table not supported as output format');
     if (format === 'protobuf') this.#print.outBytes?.(encode(name, message));
@@ -199,7 +200,7 @@ export class Output {
     this.#bytes(value);
   }
 
-  /** As they are: a value may be no text. */
+  /** Prints bytes unchanged, because a value may not be valid UTF-8. */
   #bytes(bytes: Uint8Array): void {
     if (this.style.isHex) return this.#line(bytesToHex(bytes).replaceAll(/../g, '\\x$&'));
     const text = utf8Decode(bytes);
@@ -208,7 +209,7 @@ export class Output {
     this.#line('');
   }
 
-  #header({ cluster_id, member_id, revision, raft_term }: Header = noHeader): void {
+  #header({ cluster_id, member_id, revision, raft_term }: Header = EMPTY_HEADER): void {
     this.#line(`"ClusterID" : ${cluster_id}`);
     this.#line(`"MemberID" : ${member_id}`);
     this.#line(`"Revision" : ${revision}`);
@@ -216,11 +217,11 @@ export class Output {
   }
 
   #fields(prefix: string, kv: KeyValue): void {
-    this.#line(`"${prefix}Key" : ${quoted(kv.key)}`);
+    this.#line(`"${prefix}Key" : ${quote(kv.key)}`);
     this.#line(`"${prefix}CreateRevision" : ${kv.create_revision}`);
     this.#line(`"${prefix}ModRevision" : ${kv.mod_revision}`);
     this.#line(`"${prefix}Version" : ${kv.version}`);
-    this.#line(`"${prefix}Value" : ${quoted(kv.value)}`);
+    this.#line(`"${prefix}Value" : ${quote(kv.value)}`);
     this.#line(`"${prefix}Lease" : ${kv.lease}`);
   }
 

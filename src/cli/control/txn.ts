@@ -1,6 +1,6 @@
 /**
- * `kvorum txn`: one transaction from the standard input: comparisons, requests when all of them hold, requests when not;
- * an empty line ends each.
+ * `kvorum txn`: reads one transaction from stdin: comparisons, success requests and failure requests. An empty line
+ * ends each section.
  *
  *     mod("key1") > "0"
  *
@@ -14,43 +14,43 @@ import type { Comparison, Operation } from '../../client/client.js';
 import { encodeTxn } from '../../client/transaction.js';
 import { Method } from '../../wire/methods.js';
 import { decode } from '../../wire/schema.js';
-import { leaseIdOf, readWords, type Verb } from './command.js';
-import { deleteOperation, delVerb } from './del.js';
+import { parseArguments, parseLeaseId, type Subcommand } from './command.js';
+import { deleteOperation, delSubcommand } from './del.js';
 import { ControlError, ExitCode } from './errors.js';
-import { getOperation, getVerb } from './get.js';
-import { unquoted, wordsOf } from './go-text.js';
-import { putOperation, putVerb } from './put.js';
+import { getOperation, getSubcommand } from './get.js';
+import { splitWords, unquote } from './go-text.js';
+import { putOperation, putSubcommand } from './put.js';
 
-const signs = ['=', '!=', '<', '>'] as const;
+const OPERATORS = ['=', '!=', '<', '>'] as const;
 
-export const txnVerb: Verb = {
+export const txnSubcommand: Subcommand = {
   usage: 'txn [flags] < FILE',
   about:
-    'One transaction from the standard input: comparisons, what is done if all of them hold, what is done if not; ' +
-    'an empty line ends each.',
+    'Reads a transaction from standard input: comparisons, success requests and failure requests. ' +
+    'An empty line ends each section.',
   examples: [
     'printf \'ver("a") = "0"\\n\\nput a 1\\n\\nget a\\n\\n\' | kvorum txn',
     'kvorum txn -i',
     'kvorum txn -w json < FILE',
   ],
-  flags: { interactive: { type: 'boolean', short: 'i', help: 'say what is to be typed next' } },
+  flags: { interactive: { type: 'boolean', short: 'i', help: 'prompt for each section' } },
   async run({ client, output, print, values, words }) {
     if (words.length > 0) throw new ControlError(ExitCode.BadArguments, 'txn command does not accept argument');
     const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
     const block = async (title: string): Promise<string[]> => {
       if (values.interactive === true) print.out(`${title}:\n`);
-      return await untilEmptyLine(lines);
+      return await readSection(lines);
     };
-    const compare = (await block('compares')).map(comparisonOf);
-    const success = (await block('success requests (get, put, del)')).map(operationOf);
-    const failure = (await block('failure requests (get, put, del)')).map(operationOf);
+    const compare = (await block('compares')).map(parseComparison);
+    const success = (await block('success requests (get, put, del)')).map(parseOperation);
+    const failure = (await block('failure requests (get, put, del)')).map(parseOperation);
     const response = await client.channel.unary(Method.KvTxn, encodeTxn({ compare, success, failure }));
     output.txn(decode('etcdserverpb.TxnResponse', response));
     return 0;
   },
 };
 
-async function untilEmptyLine(lines: AsyncIterator<string>): Promise<string[]> {
+async function readSection(lines: AsyncIterator<string>): Promise<string[]> {
   const block: string[] = [];
   for (;;) {
     const { value, done } = await lines.next();
@@ -61,14 +61,14 @@ async function untilEmptyLine(lines: AsyncIterator<string>): Promise<string[]> {
   }
 }
 
-/** `mod("key1") > "0"`; throws ControlError. */
-export function comparisonOf(line: string): Comparison {
+/** Parses a comparison such as `mod("key1") > "0"`. Throws ControlError. */
+export function parseComparison(line: string): Comparison {
   const quotedText = '("(?:[^"\\\\]|\\\\.)*")';
   const [, target, quotedKey = '', sign, quotedOperand = ''] =
     new RegExp(`^(\\w+)\\(${quotedText}\\)\\s+(\\S+)\\s+${quotedText}$`).exec(line) ?? [];
-  const key = unquoted(quotedKey);
-  const value = unquoted(quotedOperand);
-  const is = signs.find(other => other === sign);
+  const key = unquote(quotedKey);
+  const value = unquote(quotedOperand);
+  const is = OPERATORS.find(other => other === sign);
   if (key === undefined || value === undefined || is === undefined) throw malformed(line);
   const operand = Buffer.from(value).toString();
   const number = (): number => {
@@ -79,7 +79,7 @@ export function comparisonOf(line: string): Comparison {
   if (target === 'c' || target === 'create') return { key, is, createRevision: number() };
   if (target === 'm' || target === 'mod') return { key, is, modRevision: number() };
   if (target === 'val' || target === 'value') return { key, is, value };
-  if (target === 'lease') return { key, is, lease: leaseIdOf(operand) };
+  if (target === 'lease') return { key, is, lease: parseLeaseId(operand) };
   throw malformed(`${line} (unknown target ${target})`);
 }
 
@@ -87,12 +87,12 @@ function malformed(line: string): ControlError {
   return new ControlError(ExitCode.InvalidInput, `malformed comparison: ${line}`);
 }
 
-/** `put key1 "a value"`, with the flags that the verb has by itself; throws ControlError. */
-export function operationOf(line: string): Operation {
-  const [verb, ...args] = wordsOf(line);
+/** Parses a request such as `put key1 "a value"`, with the flags of that subcommand. Throws ControlError. */
+export function parseOperation(line: string): Operation {
+  const [subcommand, ...args] = splitWords(line);
   if (args.length === 0) throw new ControlError(ExitCode.InvalidInput, `invalid txn compare request: ${line}`);
-  if (verb === 'get') return getOperation(readWords(args, getVerb.flags));
-  if (verb === 'put') return putOperation(readWords(args, putVerb.flags));
-  if (verb === 'del') return deleteOperation(readWords(args, delVerb.flags));
+  if (subcommand === 'get') return getOperation(parseArguments(args, getSubcommand.flags));
+  if (subcommand === 'put') return putOperation(parseArguments(args, putSubcommand.flags));
+  if (subcommand === 'del') return deleteOperation(parseArguments(args, delSubcommand.flags));
   throw new ControlError(ExitCode.InvalidInput, `invalid txn request: ${line}`);
 }

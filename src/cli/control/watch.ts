@@ -1,31 +1,31 @@
 /**
- * `kvorum watch KEY [RANGE_END] [-- COMMAND ARGS…]`: shows changes as they come, or runs a command for each, which finds
- * the change in ETCD_WATCH_REVISION, _EVENT_TYPE, _KEY and _VALUE.
+ * `kvorum watch KEY [RANGE_END] [-- COMMAND ARGS…]`: prints events as they arrive, and optionally runs a command for
+ * each. The command finds the event in ETCD_WATCH_REVISION, _EVENT_TYPE, _KEY and _VALUE.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { EtcdError, type KeyValue, type Watch, type WatchEvent } from '../../client/client.js';
 import { settingIn } from '../arguments.js';
-import { type Arguments, type Invocation, numberOf, readWords, type Verb } from './command.js';
+import { type Arguments, type Invocation, parseArguments, parseIntegerFlag, type Subcommand } from './command.js';
 import { ControlError, ExitCode } from './errors.js';
-import { rangeOf } from './get.js';
-import { quoted, wordsOf } from './go-text.js';
+import { parseRange } from './get.js';
+import { quote, splitWords } from './go-text.js';
 
-export const watchVerb: Verb = {
+export const watchSubcommand: Subcommand = {
   usage: 'watch KEY [RANGE_END] [flags] [-- COMMAND ARGS…]',
   about:
-    'Shows changes as they come, or runs COMMAND for each, which finds it in ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY, ' +
+    'Prints events as they arrive. COMMAND runs for each event and gets ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY, ' +
     'ETCD_WATCH_VALUE and ETCD_WATCH_REVISION.',
   examples: ['kvorum watch greeting', 'kvorum watch --prefix config/ --rev 1', 'kvorum watch greeting -- ./reload.sh'],
   runsCommand: true,
   flags: {
-    prefix: { type: 'boolean', help: 'all keys that begin with KEY' },
-    'from-key': { type: 'boolean', help: 'all keys from KEY on' },
-    rev: { type: 'string', placeholder: 'N', help: 'begin with the changes of this revision' },
-    'prev-kv': { type: 'boolean', help: 'show what was there before' },
-    'progress-notify': { type: 'boolean', help: 'hear of the revision when nothing changes' },
-    interactive: { type: 'boolean', short: 'i', help: 'read watches from the standard input, and "progress"' },
+    prefix: { type: 'boolean', help: 'watch all keys with the prefix KEY' },
+    'from-key': { type: 'boolean', help: 'watch all keys greater than or equal to KEY' },
+    rev: { type: 'string', placeholder: 'N', help: 'revision to start at' },
+    'prev-kv': { type: 'boolean', help: 'also print the previous key and value' },
+    'progress-notify': { type: 'boolean', help: 'request periodic progress notifications' },
+    interactive: { type: 'boolean', short: 'i', help: 'read watch and progress commands from stdin' },
   },
   async run(invocation) {
     const { print, values, command } = invocation;
@@ -38,8 +38,8 @@ export const watchVerb: Verb = {
 };
 
 /**
- * `watch -i`: each line `watch KEY [RANGE_END] [flags] [-- COMMAND ARGS…]` begins one more watch, and `progress` has every
- * watch say how far it is. Ends with its input, as an error: etcdctl's.
+ * Runs `watch -i`. Each line `watch KEY [RANGE_END] [flags] [-- COMMAND ARGS…]` starts another watch, and `progress`
+ * requests a progress notification from all of them. As in etcdctl, the end of the input is an error.
  */
 async function watchLines(invocation: Invocation): Promise<never> {
   return await new Promise((_, reject) => {
@@ -52,14 +52,14 @@ async function readLines(invocation: Invocation, fail: (error: Error) => void): 
   const watches: Watch[] = [];
   try {
     for await (const line of createInterface({ input: process.stdin })) {
-      const [verb, ...words] = wordsOf(line);
-      const refuse = (reason: string): void => print.error(`Invalid command ${line} (${reason})\n`);
-      if (verb === 'progress') {
+      const [subcommand, ...words] = splitWords(line);
+      const reportInvalid = (reason: string): void => print.error(`Invalid command ${line} (${reason})\n`);
+      if (subcommand === 'progress') {
         for (const watch of watches) watch.requestProgress();
-      } else if (verb !== 'watch') {
-        refuse('only watch and progress are supported');
-      } else if (words.length === 0 && keysOfEnvironment().length === 0) {
-        refuse('command type or key is not provided');
+      } else if (subcommand !== 'watch') {
+        reportInvalid('only watch and progress are supported');
+      } else if (words.length === 0 && keysFromEnvironment().length === 0) {
+        reportInvalid('command type or key is not provided');
       } else {
         const dashes = words.indexOf('--');
         const own = readLine(dashes === -1 ? words : words.slice(0, dashes));
@@ -70,7 +70,7 @@ async function readLines(invocation: Invocation, fail: (error: Error) => void): 
           show(watch, invocation, command).then((reason = '') => print.error(reason), fail);
         } catch (error) {
           if (!(error instanceof ControlError)) throw error;
-          refuse(error.message);
+          reportInvalid(error.message);
         }
       }
     }
@@ -80,31 +80,31 @@ async function readLines(invocation: Invocation, fail: (error: Error) => void): 
   throw new ControlError(ExitCode.InvalidInput, 'error reading watch request line: EOF');
 }
 
-/** A flag that does not exist ends all watches, as in etcdctl. */
+/** Parses one interactive line. As in etcdctl, an unknown flag ends all watches. */
 function readLine(words: readonly string[]): Arguments {
   try {
-    return readWords(words, watchVerb.flags);
+    return parseArguments(words, watchSubcommand.flags);
   } catch (error) {
     throw new ControlError(ExitCode.BadArguments, (error as Error).message);
   }
 }
 
-function keysOfEnvironment(): string[] {
+function keysFromEnvironment(): string[] {
   const names = ['ETCDCTL_WATCH_KEY', 'ETCDCTL_WATCH_RANGE_END'];
   return names.map(name => settingIn(process.env, name)).filter(word => word !== undefined);
 }
 
-/** Throws ControlError for what is no range. */
+/** Starts a watch. Throws ControlError for an invalid range. */
 function open({ client }: Invocation, { values, words }: Arguments): Watch {
-  const startRevision = numberOf(values, 'rev');
-  return client.watch(rangeOf('watch', values, words.length > 0 ? words : keysOfEnvironment()), {
+  const startRevision = parseIntegerFlag(values, 'rev');
+  return client.watch(parseRange('watch', values, words.length > 0 ? words : keysFromEnvironment()), {
     ...(startRevision > 0 ? { startRevision } : {}),
     previous: values['prev-kv'] === true,
     progressNotify: values['progress-notify'] === true,
   });
 }
 
-/** Shows changes until the server refuses to watch on; resolves with what it said. */
+/** Prints events until the watch ends. Returns the reason if the server canceled it. */
 async function show(watch: Watch, { output }: Invocation, command: readonly string[]): Promise<string | undefined> {
   try {
     for await (const { header, events } of watch.batches()) {
@@ -114,8 +114,8 @@ async function show(watch: Watch, { output }: Invocation, command: readonly stri
         header: { cluster_id: clusterId, member_id: memberId, ...numbers },
         events: events.map(({ type, kv, previous }) => ({
           isDelete: type === 'delete',
-          kv: messageOf(kv),
-          ...(previous === undefined ? {} : { previous: messageOf(previous) }),
+          kv: toMessage(kv),
+          ...(previous === undefined ? {} : { previous: toMessage(previous) }),
         })),
       });
       if (command.length > 0) for (const event of events) await runFor(event, revision, command);
@@ -127,7 +127,7 @@ async function show(watch: Watch, { output }: Invocation, command: readonly stri
   return undefined;
 }
 
-function messageOf(kv: KeyValue) {
+function toMessage(kv: KeyValue) {
   return {
     key: kv.keyBytes,
     value: kv.valueBytes,
@@ -138,14 +138,14 @@ function messageOf(kv: KeyValue) {
   };
 }
 
-/** Waits for the command; rejects with ControlError when it fails. */
+/** Runs the command for one event and waits for it. Rejects with ControlError if it fails. */
 async function runFor({ type, kv }: WatchEvent, revision: number, [program = '', ...args]: readonly string[]) {
   const env = {
     ...process.env,
     ETCD_WATCH_REVISION: String(revision),
     ETCD_WATCH_EVENT_TYPE: `"${type.toUpperCase()}"`,
-    ETCD_WATCH_KEY: quoted(kv.keyBytes),
-    ETCD_WATCH_VALUE: quoted(kv.valueBytes),
+    ETCD_WATCH_KEY: quote(kv.keyBytes),
+    ETCD_WATCH_VALUE: quote(kv.valueBytes),
   };
   const child = spawn(program, args, { env, stdio: ['ignore', 'inherit', 'inherit'] });
   const [code, signal] = (await once(child, 'exit').catch((error: Error) => [error.message])) as [unknown, unknown];

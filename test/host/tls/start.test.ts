@@ -192,7 +192,10 @@ test('generated credentials satisfy clientCertAuth, in the client and the CLI', 
   const file = join(dataDir, '..', 'saved.db');
   assert.equal(await snapshotCommand(['save', file, ...at, ...credentials], print), 0);
   assert.ok(statSync(file).size > 0);
-  await assert.rejects(memberCommand(['list', ...at, '--cert', files.cert], print), /--cert and --key go together/);
+  await assert.rejects(
+    memberCommand(['list', ...at, '--cert', files.cert], print),
+    /--cert and --key must be used together/,
+  );
   await cluster.close();
   await using reopened = await startCluster(options);
   assert.deepEqual(reopened.tls, cluster.tls);

@@ -226,7 +226,7 @@ export class Target {
 
   async #checkBookmark(found: KeyValue, revision: number): Promise<void> {
     const { cluster, pending, checked = found.modRevision } = parseBookmark(found.value);
-    if (cluster === undefined) throw overwriteError(`--to has a key ${BOOKMARK_KEY} that move-out did not write`);
+    if (cluster === undefined) throw overwriteError(`--to has a key ${BOOKMARK_KEY} that migrate did not write`);
     if (cluster !== this.#sourceId) throw overwriteError(`--to is kept up to date from another cluster, ${cluster}`);
     this.#pending = pending;
     await this.#checkKeys(revision, checked, found.modRevision);
@@ -249,7 +249,7 @@ function parseBookmark(text: string): Partial<Bookmark> {
 }
 
 function concurrentMigrationError(): Error {
-  return migrationError('another move-out --live writes to --to; stop one of the two');
+  return migrationError('another migrate --live writes to --to; stop one of the two');
 }
 
 /** Beyond `--max-request-bytes` etcd rejects a request; 512 KiB further, gRPC does. */

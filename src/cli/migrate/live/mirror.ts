@@ -1,5 +1,5 @@
 /**
- * `kvorum move-out --live`: keeps another cluster up to date until its clients have moved.
+ * `kvorum migrate --live`: keeps another cluster up to date until its clients have moved.
  *
  *     claim the target -> copy the differences at revision R -> watch from R + 1 -> stop: catch up -> verify -> release
  *          ^                                                          |
@@ -44,7 +44,7 @@ export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
   const { source, target, log } = options;
   const { clusterId } = await source.status();
   if ((await target.status()).clusterId === clusterId) {
-    throw invalidOption('--to is the cluster that --endpoints names');
+    throw invalidOption('--to and --endpoints are the same cluster');
   }
   const migration = new Migration(options, clusterId);
   try {
@@ -176,7 +176,7 @@ class Migration {
   }
 
   async #apply({ events, header }: WatchBatch): Promise<void> {
-    if (header.clusterId !== this.#sourceId) throw migrationError('another cluster answers at --endpoints');
+    if (header.clusterId !== this.#sourceId) throw migrationError('a different cluster now responds at --endpoints');
     const changes = new Map<string, Change>();
     for (const { type, kv } of events) {
       if (isBookmark(kv.keyBytes)) continue;

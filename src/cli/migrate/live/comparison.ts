@@ -2,6 +2,7 @@
 import type { EtcdClient, KeyValue } from '../../../client/client.js';
 
 /** The key in which a running migration records its state at the target. It is never compared or copied. */
+// The name must not change: a migration that an earlier release has started resumes from this key.
 export const BOOKMARK_KEY = 'kvorum.move-out/bookmark';
 export const ALL_KEYS = { prefix: '' } as const;
 

@@ -6,7 +6,7 @@ import { type tlsFlags, tlsVariable } from '../tls.js';
 import type { Plan } from './plan.js';
 import { formatFlag, quoteWord } from './shell.js';
 
-/** How `move-out` has connected to the source, as words for a shell. */
+/** How `migrate` has connected to the source, as words for a shell. */
 export interface SourceAccess {
   readonly endpoints: readonly string[];
   readonly username: string | undefined;
@@ -48,7 +48,7 @@ export function liveCommand(plan: Plan, source: SourceAccess, revision: number):
   const target: Record<string, string | undefined> = files === undefined ? {} : { ...files, user: source.username };
   return [
     ...source.variables,
-    'kvorum move-out --live',
+    'kvorum migrate --live',
     formatFlag('endpoints', source.endpoints.join(',')),
     formatFlag('to', clientUrls(plan)),
     ...source.flags,

@@ -1,8 +1,8 @@
-/** The mirror of `move-out --live`: the final comparison, stale lease lists, and the check of the target's origin. */
+/** The mirror of `migrate --live`: the final comparison, stale lease lists, and the check of the target's origin. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { listLeases } from '../../../src/cli/move-out/live/lease-list.js';
-import { MirroredLeases } from '../../../src/cli/move-out/live/leases.js';
+import { listLeases } from '../../../src/cli/migrate/live/lease-list.js';
+import { MirroredLeases } from '../../../src/cli/migrate/live/leases.js';
 import { type EtcdClient, EtcdError, GrpcCode } from '../../../src/client/client.js';
 import { Method } from '../../../src/wire/methods.js';
 import { decode, encode } from '../../../src/wire/schema.js';

@@ -1,4 +1,4 @@
-/** The errors that stop `move-out --live`. */
+/** The errors that stop `migrate --live`. */
 import { StartError } from '../../../host/start-error.js';
 
 /** Returns the error for a migration that cannot continue. */
@@ -8,10 +8,10 @@ export function migrationError(message: string): StartError {
 
 /** Returns the error for a target whose data may only be replaced with `--overwrite`. */
 export function overwriteError(problem: string): StartError {
-  return migrationError(`${problem}; --overwrite makes it the same as the source nevertheless`);
+  return migrationError(`${problem}; use --overwrite to replace its data with the source's`);
 }
 
 /** Returns the error for a target that clients already write to. */
 export function foreignWriteError(): StartError {
-  return overwriteError('somebody else writes to --to: clients have moved, and nothing of theirs is undone');
+  return overwriteError('another client has written to --to; stopping so that its writes are not undone');
 }

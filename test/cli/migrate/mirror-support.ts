@@ -1,9 +1,9 @@
-/** Runs the mirror of `move-out --live` in the test's process. */
+/** Runs the mirror of `migrate --live` in the test's process. */
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import type { TestContext } from 'node:test';
 import type { ClusterOptions } from 'kvorum';
-import { type MirrorOptions, mirror } from '../../../src/cli/move-out/live/mirror.js';
+import { type MirrorOptions, mirror } from '../../../src/cli/migrate/live/mirror.js';
 import { type Channel, EtcdClient } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
 import type { Method } from '../../../src/wire/methods.js';

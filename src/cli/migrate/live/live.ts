@@ -1,4 +1,4 @@
-/** `kvorum move-out --live --to URL,…`: runs the mirror until a signal requests the end. */
+/** `kvorum migrate --live --to URL,…`: runs the mirror until a signal stops it. */
 import { EtcdError } from '../../../client/client.js';
 import type { Printer } from '../../arguments.js';
 import { connectTo, type Server } from '../../server.js';
@@ -32,9 +32,9 @@ export async function keepUpToDate(
           'copied; if clients still write there, stop them and run this command again with --overwrite',
       );
     }
-    print.out(`${to.endpoints.join(',')} has everything up to revision ${revision}; let the clients begin there\n`);
+    print.out(`${to.endpoints.join(',')} has all data up to revision ${revision}; start the clients there\n`);
   } catch (error) {
-    throw error instanceof EtcdError ? migrationError(`move-out --live: ${error.message}`) : error;
+    throw error instanceof EtcdError ? migrationError(`migrate --live: ${error.message}`) : error;
   } finally {
     for (const signal of SIGNALS) process.off(signal, onSignal);
     source.close();

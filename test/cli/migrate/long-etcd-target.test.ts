@@ -1,4 +1,4 @@
-/** `move-out` with a real etcd as the target: its request limits, a lagging source member, and the README's commands. */
+/** `migrate` with a real etcd as the target: its request limits, a lagging source member, and the README's commands. */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,8 +8,8 @@ import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { type ClusterMember, connect, startCluster } from 'kvorum';
-import { moveOutCommand } from '../../../src/cli/move-out/command.js';
-import { listLeases } from '../../../src/cli/move-out/live/lease-list.js';
+import { migrateCommand } from '../../../src/cli/migrate/command.js';
+import { listLeases } from '../../../src/cli/migrate/live/lease-list.js';
 import { certificates } from '../../support/certificates.js';
 import { type EtcdVersion, freePorts, requireEtcd, startEtcd } from '../../support/etcd.js';
 import { packageRoot } from '../../support/package-root.js';
@@ -89,7 +89,7 @@ test('listLeases has a new lease although the first endpoint is a partitioned me
 test("the README's --live command runs unchanged with TLS and users, after the source has compacted", async t => {
   const binaries = await requireEtcd(t, '3.4');
   if (binaries === undefined) return;
-  const { path, remove } = await ownDirectory('kvorum-move-out-');
+  const { path, remove } = await ownDirectory('kvorum-migrate-');
   t.after(remove);
   const { ca, of } = await certificates();
   const { certFile, keyFile } = of.successor;
@@ -110,11 +110,29 @@ test("the README's --live command runs unchanged with TLS and users, after the s
   const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
   const out = join(path, 'out');
   await runVerb(
-    moveOutCommand,
-    ...['--endpoints', cluster.endpoints.join(), '--cacert', sourceCa, '--user', 'root:top-secret'],
-    ...['--hosts', 'm1=127.0.0.1', '--out', out, '--data-dir', join(path, 'data')],
-    ...['--client-port', String(clientPort), '--peer-port', String(peerPort)],
-    ...['--cert-file', certFile, '--key-file', keyFile, '--trusted-ca-file', ca.certFile],
+    migrateCommand,
+    '--endpoints',
+    cluster.endpoints.join(),
+    '--cacert',
+    sourceCa,
+    '--user',
+    'root:top-secret',
+    '--hosts',
+    'm1=127.0.0.1',
+    '--out',
+    out,
+    '--data-dir',
+    join(path, 'data'),
+    '--client-port',
+    String(clientPort),
+    '--peer-port',
+    String(peerPort),
+    '--cert-file',
+    certFile,
+    '--key-file',
+    keyFile,
+    '--trusted-ca-file',
+    ca.certFile,
   );
   const readme = readFileSync(join(out, 'README.md'), 'utf8');
   assert.ok(!readme.includes('top-secret'));
@@ -133,7 +151,7 @@ test("the README's --live command runs unchanged with TLS and users, after the s
 
   const status = /^ *(ETCDCTL_API=3 etcdctl .*)$/m.exec(readme)?.[1] as string;
   await run('sh', ['-c', status], { env: { ...env, ETCDCTL_PASSWORD: 'top-secret' } });
-  const live = spawn('sh', ['-c', `exec ${/^ *(kvorum move-out --live .*)$/m.exec(readme)?.[1]}`], { env });
+  const live = spawn('sh', ['-c', `exec ${/^ *(kvorum migrate --live .*)$/m.exec(readme)?.[1]}`], { env });
   t.after(() => live.kill('SIGKILL'));
   live.stdin.end('top-secret\n');
   const lines: string[] = [];

@@ -1,6 +1,6 @@
 /**
- * `kvorum move-out --live`: nothing acknowledged is missing at the switch, nothing deleted is there, whatever breaks in
- * between; and what belongs to others is left alone.
+ * `kvorum migrate --live`: despite faults, the target has every acknowledged write and no deleted key at the cutover,
+ * and other clients' data is left alone.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -18,7 +18,7 @@ import { environmentWithout } from '../../support/server-process.js';
 const command = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
 const everything = { prefix: '' } as const;
 
-test('writers go on while the mirror is killed and the target is away; then the switch', async t => {
+test('migrate --live loses no concurrent write when it is killed and when the target restarts', async t => {
   if ((await requireEtcd(t, '3.4')) === undefined) return;
   const cluster = await startTestCluster(t);
   const source = cluster.client();
@@ -33,19 +33,19 @@ test('writers go on while the mirror is killed and the target is away; then the 
 
   const writers = new Writers(source);
   let mirror = await Mirror.start(t, cluster.endpoints, etcd.endpoints);
-  await mirror.says(/^up to date|behind/);
-  await writers.wrote(200);
+  await mirror.logs(/^up to date|behind/);
+  await writers.waitForWrites(200);
   await mirror.kill();
-  await writers.wrote(200);
+  await writers.waitForWrites(200);
   await source.delete({ prefix: 'range/' });
   mirror = await Mirror.start(t, cluster.endpoints, etcd.endpoints);
-  await mirror.says(/^up to date|behind/);
+  await mirror.logs(/^up to date|behind/);
   await etcd.kill(0);
-  await writers.wrote(200);
-  await mirror.says(/^waiting: /);
+  await writers.waitForWrites(200);
+  await mirror.logs(/^waiting: /);
   await source.leaseRevoke(ended);
   await etcd.restart(0);
-  await writers.wrote(200);
+  await writers.waitForWrites(200);
   await writers.end();
   assert.equal(await mirror.end(), 0, mirror.lines.join('\n'));
 
@@ -56,7 +56,7 @@ test('writers go on while the mirror is killed and the target is away; then the 
   assert.equal((await target.leaseTimeToLive(kept))?.grantedTtlSeconds, 60);
 });
 
-test('over TLS on both sides, while both histories are compacted', async t => {
+test('migrate --live works with TLS on both sides while both histories are compacted', async t => {
   const { ca, of } = await certificates();
   const tls = { certFile: of.server.certFile, keyFile: of.server.keyFile };
   const [old, next] = await Promise.all([
@@ -66,27 +66,27 @@ test('over TLS on both sides, while both histories are compacted', async t => {
   t.after(() => Promise.all([old.close(), next.close()]));
   const [source, target] = [old.client(), next.client()];
   const writers = new Writers(source);
-  await writers.wrote(100);
+  await writers.waitForWrites(100);
   const { certFile, keyFile } = of.client;
   const flags = ['--cacert', ca.certFile, '--to-cacert', ca.certFile, '--to-cert', certFile, '--to-key', keyFile];
   const mirror = await Mirror.start(t, old.endpoints, next.endpoints, flags);
-  await mirror.says(/^up to date|behind/);
+  await mirror.logs(/^up to date|behind/);
   for (let round = 0; round < 5; round += 1) {
-    await writers.wrote(200);
+    await writers.waitForWrites(200);
     for (const client of [source, target]) await client.compact((await client.getAll('a')).revision);
   }
-  // What was written while nobody looked is gone from the history when the mirror goes on.
+  // The writes during the pause are compacted before the mirror resumes.
   mirror.pause();
-  await writers.wrote(500);
+  await writers.waitForWrites(500);
   await source.compact((await source.getAll('a')).revision);
   mirror.resume();
-  await writers.wrote(200);
+  await writers.waitForWrites(200);
   await writers.end();
   assert.equal(await mirror.end(), 0, mirror.lines.join('\n'));
   assert.deepEqual(await contentOf(target), await contentOf(source));
 });
 
-test('what others have written is left alone, unless it is to be written over', async t => {
+test("migrate --live leaves other clients' data at the target alone, unless --overwrite is given", async t => {
   const [old, next] = await Promise.all([
     startCluster({ members: 1, logLevel: 'silent' }),
     startCluster({ members: 1, logLevel: 'silent', token: 'next' }),
@@ -96,33 +96,33 @@ test('what others have written is left alone, unless it is to be written over', 
   await next.client().put('b', 'its own');
   const start = (...flags: string[]) => Mirror.start(t, old.endpoints, next.endpoints, flags);
 
-  const refused = await start();
-  await refused.says(/--to has data that do not come from this cluster; --overwrite/);
-  assert.equal(await refused.exit, 1);
+  const rejected = await start();
+  await rejected.logs(/--to has data that does not come from this cluster; use --overwrite/);
+  assert.equal(await rejected.exit, 1);
   assert.equal((await next.client().get('b'))?.value, 'its own');
 
   const taken = await start('--overwrite');
-  await taken.says(/^up to date/);
+  await taken.logs(/^up to date/);
   assert.deepEqual([(await next.client().get('a'))?.value, await next.client().get('b')], ['old', undefined]);
-  // A client that has moved already.
+  // Simulate a client that has already moved.
   await next.client().put('a', 'new');
   await old.client().put('a', 'late');
-  await taken.says(/somebody else writes to --to/);
+  await taken.logs(/another client has written to --to/);
   assert.equal(await taken.exit, 1);
   const again = await start();
-  await again.says(/somebody else writes to --to/);
+  await again.logs(/another client has written to --to/);
   assert.equal((await next.client().get('a'))?.value, 'new');
 
   const itself = await Mirror.start(t, old.endpoints, old.endpoints);
-  await itself.says(/--to is the cluster that --endpoints names/);
+  await itself.logs(/--to and --endpoints are the same cluster/);
 });
 
-/** Three that put and delete, each its own keys, and transactions of two keys. */
+/** Three concurrent writers that run puts, deletes and two-key transactions on separate prefixes. */
 class Writers {
   readonly #client: EtcdClient;
   readonly #done: Promise<unknown>;
   #count = 0;
-  #isOver = false;
+  #isStopped = false;
   #waiting: { count: number; resolve: () => void }[] = [];
 
   constructor(client: EtcdClient) {
@@ -130,18 +130,18 @@ class Writers {
     this.#done = Promise.all(['a', 'b', 'range'].map(name => this.#write(name)));
   }
 
-  /** Resolves when so many writes more were acknowledged. */
-  wrote(count: number): Promise<void> {
+  /** Resolves when `count` more writes have been acknowledged. */
+  waitForWrites(count: number): Promise<void> {
     return new Promise(resolve => this.#waiting.push({ count: this.#count + count, resolve }));
   }
 
   async end(): Promise<void> {
-    this.#isOver = true;
+    this.#isStopped = true;
     await this.#done;
   }
 
   async #write(name: string): Promise<void> {
-    for (let at = 0; !this.#isOver; at++) {
+    for (let at = 0; !this.#isStopped; at++) {
       const key = `${name}/${at % 97}`;
       if (at % 5 === 4) await this.#client.delete(key);
       else if (at % 5 === 3) {
@@ -155,12 +155,12 @@ class Writers {
   }
 }
 
-/** The command in a process of its own. */
+/** Runs `migrate --live` in a child process. */
 class Mirror {
   readonly lines: string[] = [];
   readonly exit: Promise<number | null>;
   readonly #process: ChildProcess;
-  #heard = 0;
+  #nextLine = 0;
   #wake: () => void = () => {};
 
   private constructor(child: ChildProcess) {
@@ -181,22 +181,22 @@ class Mirror {
     to: readonly string[],
     flags: readonly string[] = [],
   ): Promise<Mirror> {
-    const args = [command, 'move-out', '--live', '--endpoints', from.join(','), '--to', to.join(','), ...flags];
+    const args = [command, 'migrate', '--live', '--endpoints', from.join(','), '--to', to.join(','), ...flags];
     const env = environmentWithout('ETCDCTL_');
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'], env });
     t.after(() => child.kill('SIGKILL'));
     return new Mirror(child);
   }
 
-  /** Resolves at the next line of that kind. */
-  async says(words: RegExp): Promise<void> {
+  /** Resolves at the next log line that matches. */
+  async logs(pattern: RegExp): Promise<void> {
     for (;;) {
-      const at = this.lines.findIndex((line, index) => index >= this.#heard && words.test(line));
+      const at = this.lines.findIndex((line, index) => index >= this.#nextLine && pattern.test(line));
       if (at !== -1) {
-        this.#heard = at + 1;
+        this.#nextLine = at + 1;
         return;
       }
-      assert.equal(this.#process.exitCode, null, `ended without ${words}:\n${this.lines.join('\n')}`);
+      assert.equal(this.#process.exitCode, null, `ended without ${pattern}:\n${this.lines.join('\n')}`);
       await new Promise<void>(resolve => {
         this.#wake = resolve;
       });
@@ -216,14 +216,14 @@ class Mirror {
     await this.exit;
   }
 
-  /** Ctrl-C; its exit code. */
+  /** Sends SIGINT and returns the exit code. */
   async end(): Promise<number | null> {
     this.#process.kill('SIGINT');
     return await this.exit;
   }
 }
 
-/** Keys, values and leases. */
+/** Returns all keys with their values and leases. */
 async function contentOf(client: EtcdClient): Promise<[string, string, bigint][]> {
   const { kvs } = await client.getAll(everything);
   return kvs.map(({ key, value, lease }) => [key, value, lease]);

@@ -1,5 +1,5 @@
 /**
- * `kvorum --from URL` and `startCluster({ from })`: a new cluster begins with what a running etcd has.
+ * `kvorum --from URL` and `startCluster({ from })`: a new cluster is seeded with the data of a running etcd.
  */
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
@@ -13,7 +13,7 @@ import { ownDirectory, startServer } from '../../support/server-process.js';
 
 const command = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
 
-test('a cluster begins from a running etcd, and goes on by itself', async t => {
+test('--from seeds a cluster from a running etcd, and a restart no longer needs that etcd', async t => {
   if ((await requireEtcd(t, '3.4')) === undefined) return;
   const { path, remove } = await ownDirectory('kvorum-from-');
   t.after(remove);
@@ -36,7 +36,7 @@ test('a cluster begins from a running etcd, and goes on by itself', async t => {
     startServer('kvorum', process.execPath, [command, ...flags], isReady, variables);
   await assert.rejects(start({}), /kvorum: cannot start from .*: auth: user name is empty/);
   const left = readdirSync(path).filter(name => name.startsWith('data'));
-  assert.deepEqual(left, [], 'nothing is left of what failed');
+  assert.deepEqual(left, [], 'a failed start leaves no files');
 
   const { server, ready } = await start({ ETCDCTL_USER: 'root:secret' });
   const credentials = { username: 'root', password: 'secret' };
@@ -54,18 +54,18 @@ test('a cluster begins from a running etcd, and goes on by itself', async t => {
   assert.equal((await again.client().get('k'))?.value, 'its own');
 });
 
-test('refused: a server that nobody is, no endpoint, a file besides', async t => {
+test('from rejects an unreachable server, an invalid endpoint, and a combination with fromSnapshot', async t => {
   const { path, remove } = await ownDirectory('kvorum-from-');
   t.after(remove);
   const dataDir = join(path, 'data');
-  for (const [options, words] of [
+  for (const [options, pattern] of [
     [{ from: 'http://127.0.0.1:1' }, /^cannot start from http:\/\/127\.0\.0\.1:1: no connection/],
     [{ from: 'no endpoint' }, /^cannot start from no endpoint: .*not an endpoint/],
     [{ from: '127.0.0.1:1', fromSnapshot: 'a.db' }, /drop one of fromSnapshot and from$/],
   ] as const) {
     await assert.rejects(startCluster({ dataDir, ...options, logLevel: 'silent' }), (error: StartError) => {
       assert.equal(error.name, 'StartError', error.stack);
-      assert.match(error.message, words);
+      assert.match(error.message, pattern);
       return true;
     });
     assert.deepEqual(readdirSync(path), []);

@@ -1,5 +1,5 @@
 /**
- * `kvorum move-out --out`: its files start real etcds that have everything; and what is refused.
+ * `kvorum migrate --out`: the generated files start real etcd members with all data, and invalid flags are rejected.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -10,10 +10,10 @@ import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { connect, type EtcdClient, startCluster } from 'kvorum';
 import { parse } from 'yaml';
-import { moveOutCommand } from '../../../src/cli/move-out/command.js';
-import { liveCommand, sourceAccess } from '../../../src/cli/move-out/commands.js';
-import { planOf } from '../../../src/cli/move-out/plan.js';
-import { quoteWord } from '../../../src/cli/move-out/shell.js';
+import { migrateCommand } from '../../../src/cli/migrate/command.js';
+import { liveCommand, sourceAccess } from '../../../src/cli/migrate/commands.js';
+import { createPlan } from '../../../src/cli/migrate/plan.js';
+import { quoteWord } from '../../../src/cli/migrate/shell.js';
 import { StartError } from '../../../src/host/start-error.js';
 import { startTestCluster } from '../../support/cluster.js';
 import { type EtcdBinaries, freePorts, requireEtcd } from '../../support/etcd.js';
@@ -24,10 +24,10 @@ import { runVerb } from '../../support/verb.js';
 const run = promisify(execFile);
 const user = ['--user', 'root:secret'];
 
-test('three real etcds start from the files, with every key, revision, lease and user', async t => {
+test('migrate generates files that start three etcd members with every key, revision, lease and user', async t => {
   const binaries = await requireEtcd(t, '3.4');
   if (binaries === undefined) return;
-  const { path, remove } = await ownDirectory('kvorum-move-out-');
+  const { path, remove } = await ownDirectory('kvorum-migrate-');
   t.after(remove);
   const source = await startTestCluster(t, { members: 1, bcryptCost: 4 });
   const [endpoint] = source.endpoints as [string];
@@ -35,25 +35,36 @@ test('three real etcds start from the files, with every key, revision, lease and
 
   const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
   const out = join(path, 'production');
-  const { code, out: told } = await runVerb(
-    moveOutCommand,
-    ...['--hosts', 'm1=127.0.0.1,m2=127.0.0.2,m3=127.0.0.3', '--out', out, '--endpoints', endpoint, ...user],
-    ...['--data-dir', join(path, 'data'), '--client-port', String(clientPort), '--peer-port', String(peerPort)],
+  const { code, out: printed } = await runVerb(
+    migrateCommand,
+    '--hosts',
+    'm1=127.0.0.1,m2=127.0.0.2,m3=127.0.0.3',
+    '--out',
+    out,
+    '--endpoints',
+    endpoint,
+    ...user,
+    '--data-dir',
+    join(path, 'data'),
+    '--client-port',
+    String(clientPort),
+    '--peer-port',
+    String(peerPort),
   );
   assert.equal(code, 0);
-  assert.match(told, /revision \d+, for m1, m2, m3\n.*README\.md\n$/);
+  assert.match(printed, /revision \d+, for m1, m2, m3\n.*README\.md\n$/);
 
   for (const name of ['m1', 'm2', 'm3']) {
     await run('sh', [join(out, name, 'restore.sh')], { env: environmentWithout('ETCDCTL_') });
-    await assert.rejects(run('sh', [join(out, name, 'restore.sh')]), /is there already; nothing was done/);
+    await assert.rejects(run('sh', [join(out, name, 'restore.sh')]), /already exists; nothing was changed/);
   }
   const commands = [unitCommand(join(out, 'm1')), unitCommand(join(out, 'm2')), podCommand(join(out, 'm3'))];
-  await Promise.all(commands.map(command => startEtcdBy(t, command)));
+  await Promise.all(commands.map(command => startEtcdWith(t, command)));
 
   const wanted = await hashOf(binaries, endpoint);
   for (const host of ['127.0.0.1', '127.0.0.2', '127.0.0.3']) {
     const member = `http://${host}:${clientPort}`;
-    assert.equal(await hashOf(binaries, member), wanted, 'HashKV is of every key at every revision');
+    assert.equal(await hashOf(binaries, member), wanted, 'HashKV covers every key at every revision');
     const client = connect({ endpoints: member, username: 'root', password: 'secret' });
     t.after(() => client.close());
     assert.equal((await client.memberList()).length, 3);
@@ -67,37 +78,56 @@ test('three real etcds start from the files, with every key, revision, lease and
   }
 });
 
-test('with certificates everything is https, and the pods see their folders', async t => {
-  const { path, remove } = await ownDirectory('kvorum-move-out-');
+test('migrate with certificates generates https URLs and mounts the certificate directories in the pods', async t => {
+  const { path, remove } = await ownDirectory('kvorum-migrate-');
   t.after(remove);
   const source = await startTestCluster(t, { members: 1 });
   const out = join(path, 'production');
   const args = [
-    ...[
-      '--hosts',
-      'a=etcd-1.example,b=[fd00::2],c=10.0.0.3',
-      '--out',
-      out,
-      '--endpoints',
-      source.endpoints[0] as string,
-    ],
-    ...['--cert-file', '/etc/etcd/server.crt', '--key-file', '/etc/etcd/server.key'],
-    ...['--trusted-ca-file', '/etc/etcd/ca.crt', '--client-cert-auth', '--initial-cluster-token', 'mine'],
-    ...['--peer-cert-file', '/etc/peer/peer.crt', '--peer-key-file', '/etc/peer/peer.key'],
+    '--hosts',
+    'a=etcd-1.example,b=[fd00::2],c=10.0.0.3',
+    '--out',
+    out,
+    '--endpoints',
+    source.endpoints[0] as string,
+    '--cert-file',
+    '/etc/etcd/server.crt',
+    '--key-file',
+    '/etc/etcd/server.key',
+    '--trusted-ca-file',
+    '/etc/etcd/ca.crt',
+    '--client-cert-auth',
+    '--initial-cluster-token',
+    'mine',
+    '--peer-cert-file',
+    '/etc/peer/peer.crt',
+    '--peer-key-file',
+    '/etc/peer/peer.key',
   ];
-  await runVerb(moveOutCommand, ...args);
+  await runVerb(migrateCommand, ...args);
   const members = 'a=https://etcd-1.example:2380,b=https://[fd00::2]:2380,c=https://10.0.0.3:2380';
   const flags = [
-    ...['--name=a', '--data-dir=/var/lib/etcd/a', '--listen-client-urls=https://0.0.0.0:2379'],
-    ...['--advertise-client-urls=https://etcd-1.example:2379', '--listen-peer-urls=https://0.0.0.0:2380'],
-    ...['--initial-advertise-peer-urls=https://etcd-1.example:2380', `--initial-cluster=${members}`],
-    ...['--initial-cluster-token=mine', '--initial-cluster-state=existing'],
-    ...['--cert-file=/etc/etcd/server.crt', '--key-file=/etc/etcd/server.key', '--trusted-ca-file=/etc/etcd/ca.crt'],
-    ...['--client-cert-auth', '--peer-cert-file=/etc/peer/peer.crt', '--peer-key-file=/etc/peer/peer.key'],
+    '--name=a',
+    '--data-dir=/var/lib/etcd/a',
+    '--listen-client-urls=https://0.0.0.0:2379',
+    '--advertise-client-urls=https://etcd-1.example:2379',
+    '--listen-peer-urls=https://0.0.0.0:2380',
+    '--initial-advertise-peer-urls=https://etcd-1.example:2380',
+    `--initial-cluster=${members}`,
+    '--initial-cluster-token=mine',
+    '--initial-cluster-state=existing',
+    '--cert-file=/etc/etcd/server.crt',
+    '--key-file=/etc/etcd/server.key',
+    '--trusted-ca-file=/etc/etcd/ca.crt',
+    '--client-cert-auth',
+    '--peer-cert-file=/etc/peer/peer.crt',
+    '--peer-key-file=/etc/peer/peer.key',
   ];
   assert.deepEqual(unitCommand(join(out, 'a')).split(/ +/), ['etcd', ...flags]);
   assert.deepEqual(podCommand(join(out, 'a')).split(' '), [
-    ...['etcd', ...flags, '--listen-metrics-urls=http://127.0.0.1:2381'],
+    'etcd',
+    ...flags,
+    '--listen-metrics-urls=http://127.0.0.1:2381',
   ]);
   assert.match(unitCommand(join(out, 'b')), /--listen-client-urls=https:\/\/\[fd00::2\]:2379 /);
   const pod = readFileSync(join(out, 'a', 'etcd.yaml'), 'utf8');
@@ -105,21 +135,21 @@ test('with certificates everything is https, and the pods see their folders', as
   assert.match(readFileSync(join(out, 'a', 'restore.sh'), 'utf8'), /--initial-cluster-token=mine/);
 
   writeFileSync(join(out, 'README.md'), 'notes of mine');
-  await assert.rejects(runVerb(moveOutCommand, ...args), /is not empty; choose another --out, or .* with --overwrite/);
+  await assert.rejects(runVerb(migrateCommand, ...args), /is not empty; choose another --out, or .* with --overwrite/);
   assert.equal(readFileSync(join(out, 'README.md'), 'utf8'), 'notes of mine');
-  await runVerb(moveOutCommand, ...args, '--overwrite');
+  await runVerb(migrateCommand, ...args, '--overwrite');
   assert.match(readFileSync(join(out, 'README.md'), 'utf8'), /--cacert=\/etc\/etcd\/ca\.crt/);
 });
 
 test("the generated files leave kubeadm's etcd alone, and work under umask 027", async t => {
-  const { path, remove } = await ownDirectory('kvorum-move-out-');
+  const { path, remove } = await ownDirectory('kvorum-migrate-');
   t.after(remove);
   await using source = await startCluster({ members: 1, logLevel: 'silent' });
   const [out, dataDir] = [join(path, 'out'), join(path, 'lib', 'etcd')];
   const umask = process.umask(0o027);
   t.after(() => process.umask(umask));
   const flags = ['--hosts', 'm1=127.0.0.1', '--out', out, '--data-dir', dataDir];
-  await runVerb(moveOutCommand, ...flags, '--endpoints', source.endpoints.join());
+  await runVerb(migrateCommand, ...flags, '--endpoints', source.endpoints.join());
   const modeOf = (...parts: string[]) => statSync(join(...parts)).mode & 0o777;
   const modes = ['m1', 'm1/restore.sh', 'm1/etcd.service', 'm1/etcd.yaml', 'snapshot.db'].map(name =>
     modeOf(out, name),
@@ -149,21 +179,21 @@ test("the generated files leave kubeadm's etcd alone, and work under umask 027",
 
 test('the --live command repeats TLS settings from the environment as variables, with absolute paths', () => {
   const settings = { hosts: 'm1=[::1]', token: 't', dataDir: '/d', clientPort: 1, peerPort: 2 };
-  const plan = planOf({ ...settings, clientTls: undefined, peerTls: undefined });
+  const plan = createPlan({ ...settings, clientTls: undefined, peerTls: undefined });
   const server = { endpoints: ['https://a:1'], username: '-ann', password: 'secret' };
   const source = sourceAccess(server, { cert: 'c.pem', key: '/k k' }, { ETCDCTL_CACERT: '/ca.pem' });
   assert.equal(
     liveCommand(plan, source, 7),
-    "ETCDCTL_CACERT=/ca.pem kvorum move-out --live --endpoints https://a:1 --to 'http://[::1]:1' " +
+    "ETCDCTL_CACERT=/ca.pem kvorum migrate --live --endpoints https://a:1 --to 'http://[::1]:1' " +
       `--cert ${quoteWord(resolve('c.pem'))} --key '/k k' --user=-ann --snapshot-revision 7`,
   );
 });
 
 const to = ['--out', join(tmpdir(), 'kvorum-never-written')];
-const refusals: [args: string[], words: RegExp][] = [
-  [['--out', 'x'], /needs the new hosts: --hosts m1=/],
-  [['--hosts', 'm1=10.0.0.1'], /needs a directory for its files: --out DIR/],
-  [['--hosts', '10.0.0.1,10.0.0.2', ...to], /"10\.0\.0\.1" is not NAME=ADDRESS; write m1=/],
+const rejections: [args: string[], pattern: RegExp][] = [
+  [['--out', 'x'], /requires the new hosts: --hosts m1=/],
+  [['--hosts', 'm1=10.0.0.1'], /requires an output directory: --out DIR/],
+  [['--hosts', '10.0.0.1,10.0.0.2', ...to], /"10\.0\.0\.1" is not NAME=ADDRESS; use m1=/],
   [['--hosts', 'm1=10.0.0.1:2379', ...to], /is not NAME=ADDRESS/],
   [['--hosts', 'm1=$(id)', ...to], /is not NAME=ADDRESS/],
   [['--hosts', '../m1=10.0.0.1', ...to], /is not NAME=ADDRESS/],
@@ -171,28 +201,28 @@ const refusals: [args: string[], words: RegExp][] = [
   [['--hosts', 'a=10.0.0.1,b=10.0.0.1', ...to], /--hosts has 10\.0\.0\.1 twice/],
   [['--hosts', 'a=10.0.0.1,A=10.0.0.2', ...to], /--hosts has a twice/],
   [['--hosts', 'README.md=h', ...to], /README\.md is a generated file/],
-  [['--hosts', 'a=h', '--snapshot-revision', '5', ...to], /--snapshot-revision goes with --live/],
+  [['--hosts', 'a=h', '--snapshot-revision', '5', ...to], /--snapshot-revision requires --live/],
   [['--live', '--to', '127.0.0.1:1', '--snapshot-revision', 'x'], /--snapshot-revision must be an integer/],
-  [['--hosts', 'a=h', '--cert-file', '/a', ...to], /--cert-file and --key-file go together/],
-  [['--hosts', 'a=h', '--cert-file', 'a.crt', '--key-file', '/k', ...to], /--cert-file is a path on the hosts/],
-  [['--hosts', 'a=h', '--data-dir', '/a b', ...to], /--data-dir is a path on the hosts/],
-  [['--hosts', 'a=h', '--client-port', '0', ...to], /--client-port is a port from 1 to 65534, not 0/],
+  [['--hosts', 'a=h', '--cert-file', '/a', ...to], /--cert-file and --key-file are both required/],
+  [['--hosts', 'a=h', '--cert-file', 'a.crt', '--key-file', '/k', ...to], /--cert-file must be an absolute path/],
+  [['--hosts', 'a=h', '--data-dir', '/a b', ...to], /--data-dir must be an absolute path/],
+  [['--hosts', 'a=h', '--client-port', '0', ...to], /--client-port must be a port from 1 to 65534, got 0/],
   [['--hosts', 'a=h', '--client-port', '2380', ...to], /--client-port and --peer-port must differ/],
-  [['--hosts', 'a=h', '--initial-cluster-token', 'a b', ...to], /--initial-cluster-token is letters/],
+  [['--hosts', 'a=h', '--initial-cluster-token', 'a b', ...to], /--initial-cluster-token must consist of letters/],
 ];
 
-for (const [args, words] of refusals) {
-  test(`refused: move-out ${args.join(' ')}`, async () => {
-    await assert.rejects(runVerb(moveOutCommand, ...args), (error: Error) => {
+for (const [args, pattern] of rejections) {
+  test(`migrate rejects ${args.join(' ')}`, async () => {
+    await assert.rejects(runVerb(migrateCommand, ...args), (error: Error) => {
       assert.ok(error instanceof StartError, error.stack);
-      assert.match(error.message, words);
+      assert.match(error.message, pattern);
       return true;
     });
     assert.ok(!existsSync(to[1] as string));
   });
 }
 
-/** History, leases and users; the ids of the leases. */
+/** Creates history, leases and users. Returns the lease IDs. */
 async function fill(client: EtcdClient): Promise<bigint[]> {
   for (let at = 0; at < 50; at++) await client.put(`a/${at}`, `value ${at}`);
   await client.put('a/7', 'again');
@@ -212,13 +242,13 @@ async function fill(client: EtcdClient): Promise<bigint[]> {
   return [id, unused].sort();
 }
 
-/** What systemd starts. */
+/** Returns the command line of the systemd unit. */
 function unitCommand(folder: string): string {
   const unit = readFileSync(join(folder, 'etcd.service'), 'utf8').replaceAll('\\\n', '');
   return /^ExecStart=(.*)$/m.exec(unit)?.[1] as string;
 }
 
-/** What the kubelet starts. */
+/** Returns the command line of the static pod. */
 function podCommand(folder: string): string {
   const { spec } = parse(readFileSync(join(folder, 'etcd.yaml'), 'utf8')) as {
     spec: { containers: { command: string[] }[] };
@@ -226,7 +256,7 @@ function podCommand(folder: string): string {
   return spec.containers[0]?.command.join(' ') as string;
 }
 
-async function startEtcdBy(t: TestContext, command: string): Promise<void> {
+async function startEtcdWith(t: TestContext, command: string): Promise<void> {
   const isReady = (line: string) => /serving client traffic (in)?securely/.test(line) || undefined;
   const { server } = await startServer('etcd', 'sh', ['-c', `exec ${command} --logger=zap`], isReady);
   t.after(() => server.end());

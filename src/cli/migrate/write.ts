@@ -1,5 +1,5 @@
 /**
- * The folder of `kvorum move-out`: the snapshot first, checked, then the files that need it.
+ * Writes the output directory of `kvorum migrate`: first the verified snapshot, then the files that depend on it.
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,10 +11,10 @@ import type { Server } from '../server.js';
 import { checkFile } from '../snapshot-check.js';
 import { saveSnapshot } from '../snapshot-save.js';
 import type { SourceAccess } from './commands.js';
-import { filesOf, snapshotName } from './files.js';
+import { generateFiles, SNAPSHOT_NAME } from './files.js';
 import type { Plan } from './plan.js';
 
-export interface Folder {
+export interface OutputDirectory {
   readonly folder: string;
   readonly plan: Plan;
   /** The running cluster. */
@@ -24,23 +24,24 @@ export interface Folder {
   readonly mayOverwrite: boolean;
 }
 
-const REMEDY = 'choose another --out, or write over it with --overwrite';
+const REMEDY = 'choose another --out, or replace the files with --overwrite';
 
 /** Resolves with the snapshot's revision. Rejects with StartError. */
-export async function writeFolder(
-  { folder, plan, server, source, image, mayOverwrite }: Folder,
+export async function writeDirectory(
+  { folder, plan, server, source, image, mayOverwrite }: OutputDirectory,
   print: Printer,
 ): Promise<number> {
   if (!mayOverwrite) checkEmpty(folder);
   // Each run has a new snapshot and token, so the output of an earlier one is not replaced without --overwrite.
   const isOwn = (): boolean => false;
-  const filesAt = (revision: number) => filesOf(plan, { source, revision, image }).map(file => ({ ...file, isOwn }));
+  const filesAt = (revision: number) =>
+    generateFiles(plan, { source, revision, image }).map(file => ({ ...file, isOwn }));
   const options = { remedy: mayOverwrite ? 'move it away, or choose another --out' : REMEDY, overwrite: mayOverwrite };
-  await checkOutputFiles(folder, [{ name: snapshotName, isOwn }, ...filesAt(0)], options);
+  await checkOutputFiles(folder, [{ name: SNAPSHOT_NAME, isOwn }, ...filesAt(0)], options);
   try {
     makeDirectories(folder);
     let revision = 0;
-    await saveSnapshot(join(folder, snapshotName), server, print, path => {
+    await saveSnapshot(join(folder, SNAPSHOT_NAME), server, print, path => {
       revision = checkSnapshot(path);
     });
     await writeOutputFiles(folder, filesAt(revision), options);
@@ -60,7 +61,7 @@ function checkSnapshot(path: string): number {
   if (problems.length === 0) return revision;
   throw new StartError(
     'KVORUM_SNAPSHOT_FAILED',
-    `what the server sent is damaged: ${problems[0]}; try another member with --endpoints`,
+    `the server sent a corrupted snapshot: ${problems[0]}; try another member with --endpoints`,
   );
 }
 
@@ -70,7 +71,7 @@ function checkEmpty(folder: string): void {
   try {
     names = readdirSync(folder);
   } catch {
-    // A file, or nobody may look.
+    // The path is a file or is unreadable, which counts as not empty.
   }
   if (names.length > 0) throw new StartError('KVORUM_FILE_EXISTS', `${folder} is not empty; ${REMEDY}`);
 }

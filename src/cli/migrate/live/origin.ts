@@ -17,7 +17,7 @@ export interface Origin {
   readonly snapshotRevision: number | undefined;
 }
 
-const FOREIGN_DATA = '--to has data that do not come from this cluster';
+const FOREIGN_DATA = '--to has data that does not come from this cluster';
 
 /** Rejects with StartError unless `target`, whose highest mod revision is `newest`, comes from the source. */
 export async function checkOrigin({ source, snapshotRevision }: Origin, target: View, newest: number): Promise<void> {

@@ -1,18 +1,18 @@
 /**
- * The cluster that etcd is to be on machines of its own: names, URLs, token and files that belong together.
+ * The plan of the new etcd cluster: member names, URLs, token and certificate paths.
  *
- * Every text in it goes into a shell script, a systemd unit and YAML as it stands: what would have to be quoted there is
- * refused here.
+ * All values are inserted unquoted into a shell script, a systemd unit and YAML, so values that would need quoting are
+ * rejected here.
  */
 import { invalidOption } from '../../host/start-error.js';
 
 export interface PlannedMember {
   readonly name: string;
-  /** As an URL has it: an IPv6 address in brackets. */
+  /** The host as written in a URL: an IPv6 address is in brackets. */
   readonly host: string;
   readonly clientUrl: string;
   readonly peerUrl: string;
-  /** Where it listens: a host's name is no address that can be bound. */
+  /** The URL to bind. etcd cannot bind a host name, so a name is replaced by 0.0.0.0. */
   readonly listenClientUrl: string;
   readonly listenPeerUrl: string;
   readonly dataDir: string;
@@ -23,7 +23,7 @@ export interface CertificateFiles {
   readonly cert: string;
   readonly key: string;
   readonly ca?: string | undefined;
-  /** Only who shows a certificate of that authority may speak. */
+  /** Whether every client must present a certificate signed by `ca`. */
   readonly clientAuth: boolean;
 }
 
@@ -33,7 +33,7 @@ export interface Plan {
   readonly initialCluster: string;
   readonly token: string;
   readonly metricsPort: number;
-  /** Undefined: clients, or peers, speak without TLS. */
+  /** The certificates for clients. Undefined means no TLS, as for `peerTls`. */
   readonly clientTls: CertificateFiles | undefined;
   readonly peerTls: CertificateFiles | undefined;
 }
@@ -50,21 +50,25 @@ export interface PlanSettings {
   readonly peerTls: CertificateFiles | undefined;
 }
 
-/** Throws StartError. */
-export function planOf(settings: PlanSettings): Plan {
+/** Builds the plan. Throws StartError for invalid settings. */
+export function createPlan(settings: PlanSettings): Plan {
   const { token, dataDir, clientPort, peerPort, clientTls, peerTls } = settings;
   if (!/^[\w.-]+$/.test(token)) {
-    throw invalidOption(`--initial-cluster-token is letters, digits, dots and dashes, not "${token}"`);
+    throw invalidOption(`--initial-cluster-token must consist of letters, digits, dots and dashes, got "${token}"`);
   }
   checkPath('data-dir', dataDir);
   if (clientPort === peerPort) throw invalidOption('--client-port and --peer-port must differ');
-  const members = hostsOf(settings.hosts).map(({ name, host }) => {
-    const urlOf = (tls: unknown, port: number, at = host): string => `${tls ? 'https' : 'http'}://${at}:${port}`;
+  const members = parseHosts(settings.hosts).map(({ name, host }) => {
+    const formatUrl = (tls: unknown, port: number, at = host): string => `${tls ? 'https' : 'http'}://${at}:${port}`;
     const address = isAddress(host) ? host : '0.0.0.0';
     return {
-      ...{ name, host, dataDir: `${dataDir.replace(/\/+$/, '')}/${name}` },
-      ...{ clientUrl: urlOf(clientTls, clientPort), listenClientUrl: urlOf(clientTls, clientPort, address) },
-      ...{ peerUrl: urlOf(peerTls, peerPort), listenPeerUrl: urlOf(peerTls, peerPort, address) },
+      name,
+      host,
+      dataDir: `${dataDir.replace(/\/+$/, '')}/${name}`,
+      clientUrl: formatUrl(clientTls, clientPort),
+      listenClientUrl: formatUrl(clientTls, clientPort, address),
+      peerUrl: formatUrl(peerTls, peerPort),
+      listenPeerUrl: formatUrl(peerTls, peerPort, address),
     };
   });
   const initialCluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
@@ -72,7 +76,7 @@ export function planOf(settings: PlanSettings): Plan {
   return { members, initialCluster, token, metricsPort, clientTls, peerTls };
 }
 
-/** The flags that `etcd` is started with, whatever starts it. */
+/** Returns the `etcd` flags of a member, for both the systemd unit and the static pod. */
 export function etcdFlags(plan: Plan, member: PlannedMember): string[] {
   const { clientTls, peerTls } = plan;
   return [
@@ -84,7 +88,7 @@ export function etcdFlags(plan: Plan, member: PlannedMember): string[] {
     `--initial-advertise-peer-urls=${member.peerUrl}`,
     `--initial-cluster=${plan.initialCluster}`,
     `--initial-cluster-token=${plan.token}`,
-    // Without its restored data a member must not found an empty cluster.
+    // A member that lacks its restored data must not bootstrap an empty cluster.
     '--initial-cluster-state=existing',
     ...tlsFlags('', 'client-cert-auth', clientTls),
     ...tlsFlags('peer-', 'peer-client-cert-auth', peerTls),
@@ -101,25 +105,25 @@ function tlsFlags(prefix: string, clientAuthFlag: string, tls: CertificateFiles 
   ];
 }
 
-/** Throws StartError for a path that is not absolute, or would have to be quoted somewhere. */
+/** Throws StartError if `path` is relative or would need quoting. */
 export function checkPath(flag: string, path: string): void {
   if (/^\/[\w./+@-]*$/.test(path)) return;
-  throw invalidOption(`--${flag} is a path on the hosts, from / on and without blanks or signs, not "${path}"`);
+  throw invalidOption(`--${flag} must be an absolute path without spaces or special characters, got "${path}"`);
 }
 
-/** Throws StartError. */
-function hostsOf(text: string): { name: string; host: string }[] {
+/** Parses `--hosts`. Throws StartError for an invalid, duplicate or reserved entry. */
+function parseHosts(text: string): { name: string; host: string }[] {
   const hosts = text.split(',').map(part => {
     const [, name, host] =
       /^([A-Za-z0-9][\w.-]*)=(\[[\da-fA-F:]+\]|[A-Za-z0-9][A-Za-z0-9.-]*)$/.exec(part.trim()) ?? [];
     if (name !== undefined && host !== undefined) return { name, host };
-    throw invalidOption(`--hosts: "${part}" is not NAME=ADDRESS; write m1=10.0.0.1,m2=10.0.0.2,m3=10.0.0.3`);
+    throw invalidOption(`--hosts: "${part}" is not NAME=ADDRESS; use m1=10.0.0.1,m2=10.0.0.2,m3=10.0.0.3`);
   });
   for (const part of ['name', 'host'] as const) {
     // Host names ignore case, and so do the file systems of macOS and Windows.
     const all = hosts.map(each => each[part].toLowerCase());
     const twice = all.find((each, at) => all.indexOf(each) !== at);
-    if (twice !== undefined) throw invalidOption(`--hosts has ${twice} twice; each member has a host of its own`);
+    if (twice !== undefined) throw invalidOption(`--hosts has ${twice} twice; names and hosts must be unique`);
   }
   const reserved = hosts.find(({ name }) => /^(readme\.md|snapshot\.db)$/i.test(name));
   if (reserved !== undefined) throw invalidOption(`--hosts: ${reserved.name} is a generated file; choose another name`);

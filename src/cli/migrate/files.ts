@@ -1,10 +1,10 @@
 /**
- * The files that start etcd on the planned hosts, as texts by their path below the folder.
+ * Generates the files that start etcd on the planned hosts.
  *
  *     README.md        the steps, in order
- *     m1/restore.sh    makes the data directory from snapshot.db
- *     m1/etcd.service  starts etcd by systemd; or
- *     m1/etcd.yaml     by a kubelet, as a static pod
+ *     m1/restore.sh    creates the data directory from snapshot.db
+ *     m1/etcd.service  starts etcd with systemd
+ *     m1/etcd.yaml     starts etcd as a static pod, instead of systemd
  */
 import { dirname } from 'node:path/posix';
 import { stringify } from 'yaml';
@@ -13,9 +13,9 @@ import { clientUrls, liveCommand, type SourceAccess, statusCommand } from './com
 import { type CertificateFiles, etcdFlags, type Plan, type PlannedMember } from './plan.js';
 import { quoteWord } from './shell.js';
 
-export const snapshotName = 'snapshot.db';
+export const SNAPSHOT_NAME = 'snapshot.db';
 
-/** The source of the snapshot, and the settings that the plan does not have. */
+/** The source of the snapshot, and the settings that are not part of the plan. */
 export interface Origin {
   readonly source: SourceAccess;
   readonly revision: number;
@@ -28,36 +28,36 @@ export type PlannedFile = Omit<OutputFile, 'isOwn'>;
 /** The name of the installed unit, manifest and pod. `etcd` belongs to kubeadm, or to the distribution's package. */
 const INSTALLED_NAME = 'etcd-migrated';
 
-export function filesOf(plan: Plan, origin: Origin): PlannedFile[] {
-  const ofMembers = plan.members.flatMap(member => [
+export function generateFiles(plan: Plan, origin: Origin): PlannedFile[] {
+  const memberFiles = plan.members.flatMap(member => [
     { name: `${member.name}/restore.sh`, text: restoreScript(plan, member), mode: 0o755 },
     { name: `${member.name}/etcd.service`, text: serviceUnit(plan, member), mode: 0o644 },
     { name: `${member.name}/etcd.yaml`, text: staticPod(plan, member, origin.image), mode: 0o644 },
   ]);
-  return [{ name: 'README.md', text: readme(plan, origin), mode: 0o644 }, ...ofMembers];
+  return [{ name: 'README.md', text: readme(plan, origin), mode: 0o644 }, ...memberFiles];
 }
 
 function restoreScript(plan: Plan, { name, host, peerUrl, dataDir }: PlannedMember): string {
   return `#!/bin/sh
-# Makes the data directory of ${name} (${host}) from ${snapshotName}. Once, on that host, before etcd starts there.
+# Creates the data directory of ${name} (${host}) from ${SNAPSHOT_NAME}. Run it once on that host, before etcd starts.
 set -eu
 here=$(dirname -- "$0")
-snapshot=$here/${snapshotName}
-[ -e "$snapshot" ] || snapshot=$here/../${snapshotName}
+snapshot=$here/${SNAPSHOT_NAME}
+[ -e "$snapshot" ] || snapshot=$here/../${SNAPSHOT_NAME}
 
 if [ -e ${dataDir} ]; then
-  echo "${dataDir} is there already; nothing was done" >&2
+  echo "${dataDir} already exists; nothing was changed" >&2
   exit 1
 fi
 if [ -d ${dirname(dataDir)}/member/wal ]; then
   echo "${dirname(dataDir)} is the data directory of another etcd, such as kubeadm's, and may be deleted with it;" \\
-    "move it away if that etcd is retired, or run kvorum move-out with another --data-dir" >&2
+    "move it away if that etcd is retired, or run kvorum migrate with another --data-dir" >&2
   exit 1
 fi
 # The user etcd must be able to enter the parent directories, whatever the umask is.
 (umask 022 && mkdir -p ${dirname(dataDir)})
 
-# Since etcd 3.6 etcdutl alone restores; etcd 3.4 has only etcdctl.
+# Since etcd 3.6 only etcdutl can restore; etcd 3.4 has only etcdctl.
 if command -v etcdutl >/dev/null; then tool=etcdutl; else tool=etcdctl; fi
 ETCDCTL_API=3 "$tool" snapshot restore "$snapshot" \\
   --name=${name} \\
@@ -96,14 +96,16 @@ WantedBy=multi-user.target
 
 function staticPod(plan: Plan, member: PlannedMember, image: string): string {
   const { metricsPort } = plan;
-  const certificates = new Set([plan.clientTls, plan.peerTls].flatMap(foldersOf));
+  const certificates = new Set([plan.clientTls, plan.peerTls].flatMap(certificateDirectories));
   const folders = [
     { name: 'data', path: member.dataDir, isReadOnly: false },
     ...[...certificates].map((path, at) => ({ name: `certificates-${at + 1}`, path, isReadOnly: true })),
   ];
   const probe = (failureThreshold: number): object => ({
     httpGet: { host: '127.0.0.1', port: metricsPort, path: '/health?exclude=NOSPACE&serializable=true' },
-    ...{ periodSeconds: 10, timeoutSeconds: 15, failureThreshold },
+    periodSeconds: 10,
+    timeoutSeconds: 15,
+    failureThreshold,
   });
   const manifest = stringify(
     {
@@ -122,7 +124,8 @@ function staticPod(plan: Plan, member: PlannedMember, image: string): string {
             startupProbe: probe(24),
             livenessProbe: probe(8),
             volumeMounts: folders.map(({ name, path, isReadOnly }) => ({
-              ...{ name, mountPath: path },
+              name,
+              mountPath: path,
               ...(isReadOnly ? { readOnly: true } : {}),
             })),
           },
@@ -135,7 +138,7 @@ function staticPod(plan: Plan, member: PlannedMember, image: string): string {
   return `# Install this file as ${INSTALLED_NAME}.yaml: kubeadm has its own etcd.yaml.\n${manifest}`;
 }
 
-function foldersOf(tls: CertificateFiles | undefined): string[] {
+function certificateDirectories(tls: CertificateFiles | undefined): string[] {
   return [tls?.cert, tls?.key, tls?.ca].filter(path => path !== undefined).map(path => dirname(path));
 }
 
@@ -143,49 +146,49 @@ function readme(plan: Plan, { source, revision }: Origin): string {
   const { members } = plan;
   const copies = members.map(({ name, host }) => {
     const [home, folder] = [quoteWord(`root@${host}:`), quoteWord(`root@${host}:${name}/`)];
-    return `scp -r ${name} ${home} && scp ${snapshotName} ${folder}`;
+    return `scp -r ${name} ${home} && scp ${SNAPSHOT_NAME} ${folder}`;
   });
-  return `# To etcd on ${members.map(({ name }) => name).join(', ')}
+  return `# Migration to etcd on ${members.map(({ name }) => name).join(', ')}
 
-\`${snapshotName}\` has the cluster at ${source.endpoints.join(', ')} as of revision ${revision}: keys with their
+\`${SNAPSHOT_NAME}\` contains the cluster at ${source.endpoints.join(', ')} as of revision ${revision}: keys with their
 history, leases, users and roles.
 
-1. Install etcd on every host, 3.4 or later, and for systemd its user: \`useradd --system etcd\`. Stop and disable an
+1. Install etcd 3.4 or later on every host. For systemd, create its user: \`useradd --system etcd\`. Stop and disable an
    unused etcd that a package has started there. Next to an etcd that is in use, such as kubeadm's, generate these files
    with another \`--data-dir\`, \`--client-port\` and \`--peer-port\`.${certificateStep(plan)}
-2. Copy each host its folder and the snapshot:
+2. Copy each host's directory and the snapshot to that host:
 
    \`\`\`sh
    ${copies.join('\n   ')}
    \`\`\`
 
-3. On every host, in that folder, make the data directory:
+3. On every host, create the data directory. Run this in the copied directory:
 
    \`\`\`sh
    sh restore.sh
    \`\`\`
 
-4. On every host start etcd, by systemd:
+4. Start etcd on every host, either with systemd:
 
    \`\`\`sh
    cp -i etcd.service /etc/systemd/system/${INSTALLED_NAME}.service
    systemctl daemon-reload && systemctl enable --now ${INSTALLED_NAME}
    \`\`\`
 
-   or by a kubelet:
+   or as a static pod:
 
    \`\`\`sh
    cp -i etcd.yaml /etc/kubernetes/manifests/${INSTALLED_NAME}.yaml
    \`\`\`
 
-   A member serves as soon as a majority runs.
-5. Look whether all are there:
+   The members serve requests as soon as a majority is running.
+5. Check that all members are up:
 
    \`\`\`sh
    ${statusCommand(plan, source)}
    \`\`\`
 
-6. What was written after revision ${revision} is not there yet. Bring it over until the clients have moved:
+6. The snapshot lacks the writes after revision ${revision}. Copy them until the clients have moved:
 
    \`\`\`sh
    ${liveCommand(plan, source, revision)}
@@ -194,18 +197,18 @@ ${accessNotes(plan, source)}
    Stop the clients and press Ctrl-C. The command copies the rest and compares both clusters. When it has exited with
    code 0, start the clients with the endpoints \`${clientUrls(plan)}\`.
 
-A snapshot has no settings: quota, compaction, request limits and the kind of tokens are flags, in \`etcd.service\` and
-\`etcd.yaml\`.
+A snapshot contains no configuration. Set the quota, compaction, request limits and auth token type as flags in
+\`etcd.service\` or \`etcd.yaml\`.
 `;
 }
 
 function accessNotes({ clientTls }: Plan, { username }: SourceAccess): string {
   const notes: string[] = [];
-  if (username !== undefined) notes.push('The command asks for the password, or reads it from `ETCDCTL_PASSWORD`.');
+  if (username !== undefined) notes.push('The command prompts for the password, or reads it from `ETCDCTL_PASSWORD`.');
   if (clientTls?.ca !== undefined) {
-    notes.push('The `--to-*` files have their paths on the hosts. On another machine, use a client certificate there.');
+    notes.push('The `--to-*` paths refer to the new hosts. On another machine, use a local client certificate.');
   } else if (clientTls !== undefined) {
-    notes.push('If another CA has signed the new certificates, add `--to-cacert FILE`, and `--to-user` with users.');
+    notes.push('If another CA signed the new certificates, add `--to-cacert FILE`, and `--to-user` if auth is on.');
   }
   return notes.map(note => `\n   ${note}\n`).join('');
 }
@@ -214,5 +217,5 @@ function certificateStep({ clientTls, peerTls }: Plan): string {
   const files = [clientTls, peerTls].flatMap(tls => [tls?.cert, tls?.key, tls?.ca]).filter(path => path !== undefined);
   if (files.length === 0) return '';
   const named = [...new Set(files)].map(path => `\`${path}\``).join(', ');
-  return `\n   Put the certificates there, readable for that user: ${named}.`;
+  return `\n   Install the certificates, readable by the user etcd: ${named}.`;
 }

@@ -1,0 +1,24 @@
+/** The etcdctl-compatible subcommands by name. */
+import type { Printer } from '../arguments.js';
+import { runSubcommand, type Subcommand } from './command.js';
+import { delSubcommand } from './del.js';
+import { getSubcommand } from './get.js';
+import { leaseSubcommand } from './lease.js';
+import { lockSubcommand } from './lock.js';
+import { putSubcommand } from './put.js';
+import { txnSubcommand } from './txn.js';
+import { watchSubcommand } from './watch.js';
+
+const SUBCOMMANDS = {
+  get: getSubcommand,
+  put: putSubcommand,
+  del: delSubcommand,
+  txn: txnSubcommand,
+  watch: watchSubcommand,
+  lease: leaseSubcommand,
+  lock: lockSubcommand,
+} as const satisfies Readonly<Record<string, Subcommand>>;
+
+export function controlCommand(name: keyof typeof SUBCOMMANDS) {
+  return (args: readonly string[], print: Printer): Promise<number> => runSubcommand(SUBCOMMANDS[name], args, print);
+}

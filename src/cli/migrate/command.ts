@@ -1,0 +1,190 @@
+/**
+ * `kvorum migrate`: moves a running kvorum or etcd cluster to etcd on separate hosts.
+ *
+ *     kvorum migrate --hosts m1=10.0.0.1,… --out DIR    writes a snapshot, and the files that start etcd from it
+ *     kvorum migrate --live --to URL,…                  copies later writes until the clients have moved
+ */
+import { randomBytes } from 'node:crypto';
+import { ETCD_VERSION } from '../../base/version.js';
+import { invalidOption } from '../../host/start-error.js';
+import { defaultEndpoints, type Printer, readArgs } from '../arguments.js';
+import { evenSizeWarning } from '../flags.js';
+import { askedHelp, type FlagTable, helpFlags } from '../help.js';
+import { accessFlags, endpointsFlag, parseEndpoints, readServer, type Server } from '../server.js';
+import { sourceAccess } from './commands.js';
+import { type CertificateFiles, checkPath, createPlan } from './plan.js';
+import { writeDirectory } from './write.js';
+
+const fileFlags = {
+  hosts: { type: 'string', placeholder: 'NAME=ADDRESS,…', help: 'names and addresses of the new members' },
+  out: { type: 'string', placeholder: 'DIR', help: 'output directory' },
+  overwrite: { type: 'boolean', help: 'replace existing files, or data at --to' },
+} as const satisfies FlagTable;
+
+const liveFlags = {
+  live: { type: 'boolean', help: 'copy writes to a running etcd until Ctrl-C' },
+  to: { type: 'string', placeholder: 'URL,…', help: 'client URLs of that etcd' },
+  'snapshot-revision': { type: 'string', placeholder: 'N', help: 'revision of the snapshot it was restored from' },
+} as const satisfies FlagTable;
+
+/** Access flags for the target. If none is given, the source's settings apply. */
+const targetAccess = ['cacert', 'cert', 'key', 'user', 'password'] as const;
+const targetFlags = {
+  'to-cacert': { type: 'string', placeholder: 'FILE', help: 'CA certificates of the target, PEM' },
+  'to-cert': { type: 'string', placeholder: 'FILE', help: 'client certificate for the target, PEM' },
+  'to-key': { type: 'string', placeholder: 'FILE', help: 'key of the client certificate, PEM' },
+  'to-user': { type: 'string', placeholder: 'NAME[:PASSWORD]', help: 'user at the target' },
+  'to-password': { type: 'string', placeholder: 'PASSWORD', help: 'password of that user' },
+} as const satisfies FlagTable;
+
+const etcdSettings = {
+  'data-dir': { type: 'string', placeholder: 'DIR', help: 'parent of the data directories (default /var/lib/etcd)' },
+  'initial-cluster-token': { type: 'string', placeholder: 'TOKEN', help: 'token of the new cluster (default: random)' },
+  'client-port': { type: 'string', placeholder: 'N', help: 'client port (default 2379)' },
+  'peer-port': { type: 'string', placeholder: 'N', help: 'peer port (default 2380)' },
+  image: { type: 'string', placeholder: 'IMAGE', help: `image of the static pods (default: etcd ${ETCD_VERSION})` },
+} as const satisfies FlagTable;
+
+const certificateFlags = {
+  'cert-file': { type: 'string', placeholder: 'FILE', help: 'server certificate; enables https for clients' },
+  'key-file': { type: 'string', placeholder: 'FILE', help: 'key of the server certificate, PEM' },
+  'trusted-ca-file': { type: 'string', placeholder: 'FILE', help: 'CA that verifies client certificates' },
+  'client-cert-auth': { type: 'boolean', help: 'require a certificate from every client' },
+  'peer-cert-file': { type: 'string', placeholder: 'FILE', help: 'peer certificate; enables https for peers' },
+  'peer-key-file': { type: 'string', placeholder: 'FILE', help: 'key of the peer certificate, PEM' },
+  'peer-trusted-ca-file': { type: 'string', placeholder: 'FILE', help: 'CA that verifies peer certificates' },
+  'peer-client-cert-auth': { type: 'boolean', help: 'require a certificate from every peer' },
+} as const satisfies FlagTable;
+
+const flags = {
+  ...fileFlags,
+  ...liveFlags,
+  ...endpointsFlag,
+  ...etcdSettings,
+  ...certificateFlags,
+  ...accessFlags,
+  ...targetFlags,
+  ...helpFlags,
+};
+
+const help = {
+  usage: ['migrate --hosts NAME=ADDRESS,… --out DIR [flags]', 'migrate --live --to URL,… [flags]'],
+  about: 'Migrates a cluster to etcd on separate hosts.',
+  examples: [
+    'kvorum migrate --hosts m1=10.0.0.1,m2=10.0.0.2,m3=10.0.0.3 --out production',
+    'kvorum migrate --live --to http://10.0.0.1:2379,http://10.0.0.2:2379',
+  ],
+  groups: {
+    Flags: { ...fileFlags, ...liveFlags, ...endpointsFlag, ...helpFlags },
+    'New etcd cluster': etcdSettings,
+    'Certificates (paths on the new hosts)': certificateFlags,
+  },
+  rest: {
+    'TLS and authentication for the source': accessFlags,
+    'TLS and authentication for --to, if different': targetFlags,
+  },
+};
+
+type Values = ReturnType<typeof readArgs<typeof flags>>['values'];
+
+/** Runs the command and returns its exit code. Rejects with StartError for invalid arguments or a failed migration. */
+export async function migrateCommand(args: readonly string[], print: Printer): Promise<number> {
+  const { values, positionals } = readArgs(args, flags);
+  const helpText = askedHelp(values, help);
+  if (helpText !== undefined) {
+    print.out(helpText);
+    return 0;
+  }
+  if (positionals.length > 0) throw invalidOption(`migrate takes only flags, got ${positionals[0]}`);
+  if (values.live === true || values.to !== undefined) return await runLive(values, print);
+  if (values['snapshot-revision'] !== undefined) throw invalidOption('--snapshot-revision requires --live');
+  const { hosts, out } = values;
+  if (hosts === undefined) throw invalidOption('migrate requires the new hosts: --hosts m1=10.0.0.1,m2=10.0.0.2,…');
+  if (out === undefined) throw invalidOption('migrate requires an output directory: --out DIR');
+  const plan = createPlan({
+    hosts,
+    token: values['initial-cluster-token'] ?? `moved-${randomBytes(4).toString('hex')}`,
+    dataDir: values['data-dir'] ?? '/var/lib/etcd',
+    clientPort: parsePort('client-port', values['client-port'] ?? '2379'),
+    peerPort: parsePort('peer-port', values['peer-port'] ?? '2380'),
+    clientTls: parseCertificateFlags(values, ''),
+    peerTls: parseCertificateFlags(values, 'peer-'),
+  });
+  const warning = evenSizeWarning(plan.members.length);
+  if (warning !== undefined) print.error(`warning: ${warning}\n`);
+  const server = await readServer(values, process.env, defaultEndpoints);
+  const source = sourceAccess(server, values, process.env);
+  const image = parseImage(values.image);
+  const revision = await writeDirectory(
+    { folder: out, plan, server, source, image, mayOverwrite: values.overwrite === true },
+    print,
+  );
+  print.out(`written to ${out}: revision ${revision}, for ${plan.members.map(({ name }) => name).join(', ')}\n`);
+  print.out(`what to do next: ${out}/README.md\n`);
+  return 0;
+}
+
+async function runLive(values: Values, print: Printer): Promise<number> {
+  if (values.live !== true) throw invalidOption('--to requires --live: kvorum migrate --live --to URL,…');
+  if (values.to === undefined) throw invalidOption('--live requires the client URLs of the new etcd: --to URL,…');
+  if (values.out !== undefined || values.hosts !== undefined) {
+    throw invalidOption('--live cannot be combined with --hosts or --out; generate the files first, then run --live');
+  }
+  const snapshotRevision = parseRevision(values['snapshot-revision']);
+  const from = await readServer(values, process.env, defaultEndpoints);
+  const to = await targetServer(values.to, values, from);
+  const { keepUpToDate } = await import('./live/live.js');
+  await keepUpToDate(from, to, { mayOverwrite: values.overwrite === true, snapshotRevision }, print);
+  return 0;
+}
+
+async function targetServer(endpoints: string, values: Values, from: Server): Promise<Server> {
+  const given = targetAccess.flatMap(name => {
+    const value = values[`to-${name}`];
+    return value === undefined ? [] : [[name, value] as const];
+  });
+  if (given.length === 0) return { ...from, endpoints: parseEndpoints(endpoints, {}, '') };
+  // The snapshot has copied the users, so the password is asked for only once.
+  const isSameLogin =
+    values['to-user'] === values.user && values.user === from.username && values.password === undefined;
+  const password = isSameLogin ? from.password : undefined;
+  return await readServer({ endpoints, password, ...Object.fromEntries(given) }, {}, '');
+}
+
+function parseRevision(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  if (/^\d{1,15}$/.test(text)) return Number(text);
+  throw invalidOption(`--snapshot-revision must be an integer, got ${text}; kvorum snapshot status prints it`);
+}
+
+function parsePort(flag: string, text: string): number {
+  const port = /^\d{1,5}$/.test(text) ? Number(text) : 0;
+  // The health check uses the next port, so 65535 is not available.
+  if (port >= 1 && port < 65_535) return port;
+  throw invalidOption(`--${flag} must be a port from 1 to 65534, got ${text}`);
+}
+
+function parseImage(image = `gcr.io/etcd-development/etcd:v${ETCD_VERSION}`): string {
+  if (/^[\w./:@-]+$/.test(image)) return image;
+  throw invalidOption(`--image: invalid image name "${image}"`);
+}
+
+/** Returns the certificate paths, or undefined without TLS. Throws StartError if the flags are incomplete. */
+function parseCertificateFlags(values: Values, prefix: '' | 'peer-'): CertificateFiles | undefined {
+  const [cert, key, ca] = [
+    values[`${prefix}cert-file`],
+    values[`${prefix}key-file`],
+    values[`${prefix}trusted-ca-file`],
+  ];
+  const authFlag = prefix === '' ? 'client-cert-auth' : 'peer-client-cert-auth';
+  const clientAuth = values[authFlag] === true;
+  for (const [name, path] of Object.entries({ 'cert-file': cert, 'key-file': key, 'trusted-ca-file': ca })) {
+    if (path !== undefined) checkPath(`${prefix}${name}`, path);
+  }
+  if (cert === undefined && key === undefined && ca === undefined && !clientAuth) return undefined;
+  if (cert === undefined || key === undefined) {
+    throw invalidOption(`--${prefix}cert-file and --${prefix}key-file are both required for TLS`);
+  }
+  if (clientAuth && ca === undefined) throw invalidOption(`--${authFlag} requires --${prefix}trusted-ca-file`);
+  return { cert, key, ca, clientAuth };
+}
