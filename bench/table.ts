@@ -83,8 +83,8 @@ function table<M>(
   }
 
   function ratio(side: Family, name: string): string {
-    const beside = measured(reference, name);
-    const ratios = measured(side, name).flatMap((one, i) => (beside[i] && ratioOf(one, beside[i])) ?? []);
+    const baseline = measured(reference, name);
+    const ratios = measured(side, name).flatMap((one, i) => (baseline[i] && ratioOf(one, baseline[i])) ?? []);
     if (ratios.length === 0) return '';
     return `${median(ratios).toFixed(2)} (${Math.min(...ratios).toFixed(2)}–${Math.max(...ratios).toFixed(2)})`;
   }

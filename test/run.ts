@@ -22,7 +22,7 @@ import { packageRoot } from './support/package-root.js';
 /** Folders whose tests need no cluster, no external program and no waiting. */
 const unitFolders = JSON.parse(readFileSync(join(packageRoot, 'test', 'unit-folders.json'), 'utf8')) as string[];
 /** These files start first, so that none of them is left running alone at the end. */
-const longest = [
+const LONGEST = [
   'simulator/random-runs',
   'host/leases/leases',
   'cli/etcdctl-verbs',
@@ -64,7 +64,7 @@ function isUnitTest(path: string): boolean {
 function startOrderOf(path: string): number {
   // Results are reported in this order, so start with quick files for early output.
   if (!path.includes('/')) return 0;
-  if (longest.some(name => path === `${name}.test.ts`)) return 1;
+  if (LONGEST.some(name => path === `${name}.test.ts`)) return 1;
   return isUnitTest(path) ? 3 : 2;
 }
 

@@ -22,7 +22,7 @@ export interface Span {
   readonly marks: readonly Mark[];
 }
 
-const palette = [
+const PALETTE = [
   '#3274d9',
   '#e0752d',
   '#37872d',
@@ -82,7 +82,7 @@ function series(panel: Panel, lines: readonly NamedLine[], span: Span, width: nu
   }
   parts.push(marksOf(span, x, MARGIN.top, bottom));
   for (const [at, { points, floor }] of drawn.entries()) {
-    const color = palette[at % palette.length] as string;
+    const color = PALETTE[at % PALETTE.length] as string;
     if (floor !== undefined) parts.push(area(points, floor, x, y, color));
     for (const path of paths(points, x, y)) {
       parts.push(`<path d="${path}" fill="none" stroke="${color}" stroke-width="1.5"/>`);
@@ -221,7 +221,7 @@ function legendOf(
     const nameMax = Math.floor((columnWidth - 175) / 6.2);
     const short = name.length > nameMax ? `${name.slice(0, nameMax - 1)}…` : name;
     parts.push(
-      `<rect x="${left}" y="${base - 6}" width="12" height="3" fill="${palette[at % palette.length]}"/>`,
+      `<rect x="${left}" y="${base - 6}" width="12" height="3" fill="${PALETTE[at % PALETTE.length]}"/>`,
       text(left + 18, base, short, INK.text, 11),
       text(right - 78, base, format(mean, unit), INK.text, 11, 'end'),
       text(right, base, format(Math.max(...values), unit), INK.text, 11, 'end'),

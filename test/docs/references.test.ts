@@ -36,7 +36,7 @@ test('every path and npm script in the documentation exists', () => {
 });
 
 /** Flags of third-party programs that the pages mention. */
-const thirdPartyFlags = new Set([
+const THIRD_PARTY_FLAGS = new Set([
   // vitest
   'pool',
   'no-isolate',
@@ -77,7 +77,7 @@ test('every flag in the documentation exists, and every flag is documented', asy
   const named = new Set(
     [...everything.matchAll(/(?<![\w-])--([a-z][a-z0-9.-]*[a-z0-9])/g)].map(([, name]) => name as string),
   );
-  const known = (name: string): boolean => flags.has(name) || thirdPartyFlags.has(name) || programFlags.has(name);
+  const known = (name: string): boolean => flags.has(name) || THIRD_PARTY_FLAGS.has(name) || programFlags.has(name);
   assert.deepEqual(
     [...named].filter(name => !known(name)),
     [],
@@ -117,7 +117,7 @@ async function readCliFlags(): Promise<Set<string>> {
 }
 
 /** Public interfaces whose members must all be documented. */
-const optionTypes = [
+const OPTION_TYPES = [
   'ClusterOptions',
   'ConnectionLimitOptions',
   'ClusterTlsOptions',
@@ -146,7 +146,7 @@ test('every option is documented', () => {
     .map(name => readFileSync(join(packageRoot, 'src', name), 'utf8'))
     .join('\n');
   const named = new Set([...everything.matchAll(/`[^`\n]+`/g)].flatMap(([code]) => code.match(/\w+/g) ?? []));
-  for (const type of optionTypes) {
+  for (const type of OPTION_TYPES) {
     const body = new RegExp(`^export interface ${type}\\b[^{]*\\{\\n(.*?)^\\}`, 'ms').exec(sources)?.[1];
     assert.ok(body !== undefined, `no interface ${type}`);
     const members = [...body.matchAll(/^ {2}(?:readonly )?(\w+)\??[:(]/gm)].map(([, name]) => name as string);

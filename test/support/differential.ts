@@ -65,7 +65,7 @@ export interface RunResult {
 }
 
 const SHRINK_TRIALS_MAX = 150;
-const allLeases = [...programLeases, ...furtherLeases];
+const ALL_LEASES = [...programLeases, ...furtherLeases];
 
 /** Returns a side that calls a real cluster, with one client per endpoint. */
 export function sideOf(name: string, family: Family, clients: readonly GrpcClient[]): Side {
@@ -180,7 +180,7 @@ function isComposite(value: Value): boolean {
 function frameIn(options: ProgramOptions): Operation[] {
   const everything = Buffer.from([0]);
   return [
-    ...(options.leases ? allLeases.map(id => operation('LeaseRevoke', { ID: id })) : []),
+    ...(options.leases ? ALL_LEASES.map(id => operation('LeaseRevoke', { ID: id })) : []),
     operation('DeleteRange', { key: everything, range_end: everything }),
   ];
 }

@@ -132,7 +132,7 @@ export class ControlledCluster {
     if (typeof value === 'object' && value !== null) {
       return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, this.#jsonValue(item, key)]));
     }
-    if (volatileJson.has(name) || (name === 'version' && typeof value === 'string')) return kindOf(name);
+    if (VOLATILE_JSON.has(name) || (name === 'version' && typeof value === 'string')) return kindOf(name);
     return typeof value === 'string' ? this.#label(value) : value;
   }
 
@@ -151,7 +151,7 @@ interface StatusJson {
   readonly leader: string;
 }
 
-const volatileJson = new Set([
+const VOLATILE_JSON = new Set([
   'raft_term',
   'raftTerm',
   'raftIndex',
@@ -162,9 +162,9 @@ const volatileJson = new Set([
 ]);
 const VOLATILE_FIELDS = /^("(?:RaftTerm|RaftIndex|RaftAppliedIndex|DBSize|DBSizeInUse|Took)") : .*$/;
 const VERSION_FIELD = /^"Version" : "?\d+\.\d+\.\d+"?$/;
-const volatileHeads = new Set(['VERSION', 'DB SIZE', 'RAFT TERM', 'RAFT INDEX', 'RAFT APPLIED INDEX', 'TOOK']);
+const VOLATILE_HEADS = new Set(['VERSION', 'DB SIZE', 'RAFT TERM', 'RAFT INDEX', 'RAFT APPLIED INDEX', 'TOOK']);
 /** Positions of version, size, term and indexes in `endpoint status`. */
-const volatileColumns = new Set([2, 3, 6, 7, 8]);
+const VOLATILE_COLUMNS = new Set([2, 3, 6, 7, 8]);
 
 function runControl(control: string, endpoints: string, flags: readonly string[]): Promise<ControlOutput> {
   return new ControlSession(control, endpoints, flags, null).ended();
@@ -216,7 +216,7 @@ function withoutVolatileField(line: string): string {
 function withoutVolatileColumns(line: string): string {
   const cells = line.split(', ');
   return cells
-    .map((cell, column) => (cells.length > 5 && volatileColumns.has(column) ? '<volatile>' : cell))
+    .map((cell, column) => (cells.length > 5 && VOLATILE_COLUMNS.has(column) ? '<volatile>' : cell))
     .join(', ');
 }
 
@@ -240,7 +240,7 @@ function tableCells(output: string): unknown {
     );
   const [heads = [], ...cells] = rows;
   const objects = cells.map(row =>
-    Object.fromEntries(heads.map((head, i) => [head, volatileHeads.has(head) ? kindOf(head) : row[i]])),
+    Object.fromEntries(heads.map((head, i) => [head, VOLATILE_HEADS.has(head) ? kindOf(head) : row[i]])),
   );
   return { heads, rows: sortByText(objects) };
 }
