@@ -85,7 +85,7 @@ for (const [name, make] of Object.entries(disks)) {
       const keys: (string | undefined)[] = [];
       environment.scanKeys(bytes('a'), bytes('e'), 1, key => keys.push(textOf(key)));
       assert.deepEqual(keys, ['a']);
-      assert.deepEqual(contentOf(view), ['a=1a', 'c=1c', 'd=1d', 'e=1e'], 'a view stays');
+      assert.deepEqual(contentOf(view), ['a=1a', 'c=1c', 'd=1d', 'e=1e'], 'a view does not see later commits');
       assert.equal(environment.heldViews, 1);
       view.done();
       await environment.close();

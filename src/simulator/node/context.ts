@@ -1,5 +1,5 @@
 /**
- * Tells the code of a scenario from other code in the same thread, such as the test runner or a real cluster.
+ * Distinguishes a scenario's code from other code in the same thread, such as the test runner or a real cluster.
  *
  * A scenario and everything that it starts run in one async context. Only that context gets virtual time.
  */

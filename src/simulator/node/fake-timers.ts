@@ -2,8 +2,7 @@
  * Makes a scenario bypass fake timers that were installed before the simulation.
  *
  * A fake creates no Timeout that timers.ts could take over, so its callbacks would never run. The scenario's
- * calls go to
- * Node's functions instead. All other code keeps the fakes.
+ * calls go to Node's functions instead. All other code keeps the fakes.
  */
 import timers from 'node:timers';
 import timersPromises from 'node:timers/promises';

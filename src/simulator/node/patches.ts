@@ -34,8 +34,7 @@ export class Patches {
 
   /**
    * Sends a scenario's calls of the method `key` to `redirect`. Other callers get the original. A reference
-   * that outlives
-   * `restore` stays valid: it follows later runs, too.
+   * that outlives `restore` stays valid: it follows later runs, too.
    */
   redirect(target: object, key: string, redirect: Redirect, traps: ProxyHandler<AnyFunction> = {}): void {
     const current: unknown = Reflect.get(target, key);

@@ -30,7 +30,7 @@ export class ScenarioResources {
   readonly timers: ScenarioTimers;
   readonly #run: RunContext;
   readonly #hook: AsyncHook;
-  /** Whether a job is asynchronous only shows after its creation. */
+  /** Jobs to check later, because whether a job is asynchronous is only known after its creation. */
   readonly #cryptoJobs: { readonly job: object; readonly type: string; readonly error: Error }[] = [];
 
   constructor(run: RunContext) {
@@ -51,8 +51,7 @@ export class ScenarioResources {
 
   /**
    * Cancels the pending timers. With `mayResume`, real I/O is in flight and will resume the scenario. The
-   * timers that it
-   * sets from then on do not keep the process alive.
+   * timers that it sets from then on do not keep the process alive.
    */
   close(mayResume: boolean): void {
     this.timers.close();

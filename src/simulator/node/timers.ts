@@ -68,7 +68,7 @@ export class ScenarioTimers {
     return true;
   }
 
-  /** Notes a new Immediate. */
+  /** Records a new Immediate. */
   addImmediate(resource: object): void {
     this.#immediates.push(resource as Immediate);
   }
@@ -80,7 +80,7 @@ export class ScenarioTimers {
     return true;
   }
 
-  /** Cancels all that are pending. */
+  /** Cancels all pending timers and immediates. */
   close(): void {
     for (const timeout of this.#parked) timeout.close();
     for (const immediate of this.#immediates) immediate._onImmediate &&= noop;
