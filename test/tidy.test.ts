@@ -125,7 +125,7 @@ test('no files in src import each other in a cycle', () => {
 });
 
 /** Folders whose subfolders may depend on each other, as long as their files form no cycle. */
-const FOLDERS_WITH_MODULE_CYCLES = ['src/cli', 'src/console'];
+const FOLDERS_WITH_MODULE_CYCLES = ['src/cli'];
 
 test('in every folder of src, the modules (subfolders and files) import each other in no cycle', () => {
   const graph = new Map<string, Set<string>>();
