@@ -49,7 +49,7 @@ export async function serveMultiProcess({ options, warnings, initialCluster = []
       listenMetricsUrls,
       advertiseClientUrls,
       clusterId,
-      founders: initialCluster,
+      initialMembers: initialCluster,
       options: { ...others, token },
       log: ({ level, msg, ...fields }) => logger[level](fields, msg),
       host: [PROGRAM, HOST_SUBCOMMAND],

@@ -16,7 +16,14 @@ import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { ProtoError } from '../../wire/proto.js';
 import { decode, encode } from '../../wire/schema.js';
-import { type CallContext, callMember, failure, isError, type RequestPort, SERVER_CONTEXT } from '../member/call.js';
+import {
+  type CallContext,
+  callMember,
+  createEtcdError,
+  isError,
+  type RequestPort,
+  SERVER_CONTEXT,
+} from '../member/call.js';
 import type { HostAuth } from './host-auth.js';
 import { comparePassword, hashPassword } from './passwords.js';
 
@@ -45,7 +52,7 @@ export async function passwordCall(
     const hashed = await withHash(auth, method, request, options.signal, context.source);
     return await callMember(port, method, hashed, options, context);
   } catch (error) {
-    throw error instanceof ProtoError ? failure(EtcdErrorCode.Undecodable, error.message) : error;
+    throw error instanceof ProtoError ? createEtcdError(EtcdErrorCode.Undecodable, error.message) : error;
   }
 }
 

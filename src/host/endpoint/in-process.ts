@@ -22,7 +22,7 @@ import { openSnapshot } from '../api/snapshot.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { isPasswordMethod, passwordCall } from '../auth/password-calls.js';
 import type { CallListener, StreamResponder } from '../grpc/call.js';
-import { type CallContext, callMember, failure, isError, type RequestPort } from '../member/call.js';
+import { type CallContext, callMember, createEtcdError, isError, type RequestPort } from '../member/call.js';
 import type { MemberPort, StreamWaiter } from '../member/port.js';
 import { awaited } from '../process.js';
 
@@ -239,7 +239,7 @@ class InProcessStream implements ClientStream, StreamWaiter {
   ended(code: EtcdErrorCode | 0, detail: string): void {
     if (this.#canceled) return;
     if (this.#isClosed()) this.#end(new ClosedError());
-    else this.#end(code === 0 ? undefined : failure(code, detail));
+    else this.#end(code === 0 ? undefined : createEtcdError(code, detail));
   }
 
   /** The client was closed. */

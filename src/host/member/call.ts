@@ -69,7 +69,7 @@ class MemberCall implements Waiter {
     }
     holdProcess();
     if (options.timeoutMs !== undefined && options.timeoutMs <= TIMER_MS_MAX) {
-      const expire = (): void => this.#abort(failure(EtcdErrorCode.ContextDeadlineExceeded));
+      const expire = (): void => this.#abort(createEtcdError(EtcdErrorCode.ContextDeadlineExceeded));
       this.#timer = port.clock.setTimeout(expire, options.timeoutMs);
     }
     if (options.signal !== undefined) {
@@ -86,7 +86,7 @@ class MemberCall implements Waiter {
 
   end(code: EtcdErrorCode, detail: string): void {
     this.#settle();
-    this.#reject(failure(code, detail));
+    this.#reject(createEtcdError(code, detail));
   }
 
   readonly #onAbort = (): void => this.#abort(this.#signal?.reason as Error);
@@ -105,7 +105,7 @@ class MemberCall implements Waiter {
 }
 
 /** Converts an error code and the member's detail to an error for the client. */
-export function failure(code: EtcdErrorCode, detail = ''): EtcdError {
+export function createEtcdError(code: EtcdErrorCode, detail = ''): EtcdError {
   const { grpcCode, message } = etcdError(code, detail);
   return new EtcdError(grpcCode, message);
 }

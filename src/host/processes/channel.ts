@@ -17,7 +17,7 @@ export interface JoinRequest {
   /** The client URLs that the member publishes. */
   readonly clientUrls: readonly string[];
   /** All initial members. */
-  readonly founders: readonly { readonly name: string; readonly peerUrls: readonly string[] }[];
+  readonly initialMembers: readonly { readonly name: string; readonly peerUrls: readonly string[] }[];
   /** The options of the cluster, if this process is the one that starts it. */
   readonly options: ClusterOptions;
   /** Whether clients use TLS. */

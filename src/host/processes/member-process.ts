@@ -19,7 +19,7 @@ export interface MemberProcessOptions {
   /** Undefined if the member publishes the addresses where it listens. */
   readonly advertiseClientUrls: readonly string[] | undefined;
   readonly clusterId: string;
-  readonly founders: JoinRequest['founders'];
+  readonly initialMembers: JoinRequest['initialMembers'];
   readonly options: JoinRequest['options'];
   /** Writes the member's log records. */
   readonly log: (record: MemberRecord) => void;
@@ -106,14 +106,14 @@ export class MemberProcess {
     client.pipe(member).pipe(client);
   }
 
-  async #join({ name, dataDir, founders, options, host, ...config }: MemberProcessOptions): Promise<Started> {
+  async #join({ name, dataDir, initialMembers, options, host, ...config }: MemberProcessOptions): Promise<Started> {
     const [program, ...args] = host;
     const known = this.#describe();
     const request: JoinRequest = {
       pid: process.pid,
       name,
       dataDir,
-      founders,
+      initialMembers,
       options,
       known,
       clientUrls: config.advertiseClientUrls ?? this.urls,

@@ -127,7 +127,7 @@ class MembersHost {
       const requests = [...this.#sessions.values()].map(each => each.join);
       const origin = request.known ?? requests.find(each => each.known !== undefined)?.known;
       const agreeing = requests.filter(each => hasSameOrigin(each, origin));
-      if (this.#cluster === undefined && agreeing.length > request.founders.length / 2) {
+      if (this.#cluster === undefined && agreeing.length > request.initialMembers.length / 2) {
         this.#cluster = this.#start(agreeing);
         this.#resolveClusterStarted(this.#cluster);
       }
@@ -199,7 +199,7 @@ class MembersHost {
 
   /** Starts the cluster with the members whose processes are connected. */
   async #start(requests: readonly JoinRequest[]): Promise<Cluster> {
-    const [{ founders, options }] = requests as [JoinRequest];
+    const [{ initialMembers, options }] = requests as [JoinRequest];
     const [known] = requests
       .flatMap(request => request.known ?? [])
       .sort((a, b) => (b.membersIndex ?? 0) - (a.membersIndex ?? 0));
@@ -215,7 +215,7 @@ class MembersHost {
       ...others,
       ...(isSecure && tls !== undefined ? { tls } : {}),
       dataDir: this.#data,
-      initialMembers: (known?.members ?? founders).map(({ name, peerUrls }): InitialMember => {
+      initialMembers: (known?.members ?? initialMembers).map(({ name, peerUrls }): InitialMember => {
         const request = requests.find(each => each.name === name);
         const { plain, secure, metrics } = this.#socketsOf(requests[0] as JoinRequest, name);
         return {
@@ -239,8 +239,8 @@ class MembersHost {
   /**
    * Returns a member's socket paths. They omit its name, because a unix socket's path is limited to about 100 bytes.
    */
-  #socketsOf({ founders }: JoinRequest, name: string): Sockets {
-    const names = founders.map(founder => founder.name).sort();
+  #socketsOf({ initialMembers }: JoinRequest, name: string): Sockets {
+    const names = initialMembers.map(member => member.name).sort();
     const path = join(this.#directory, String(names.indexOf(name)));
     return { plain: `${path}.sock`, secure: `${path}s.sock`, metrics: `${path}m.sock` };
   }
