@@ -215,7 +215,9 @@ test('a restored member whose state is lost does not start with an empty one', a
   await cluster.close();
   const [state] = readdirSync(join(dataDir, 'm2')).filter(name => name.startsWith('state-'));
   rmSync(join(dataDir, 'm2', state as string), { recursive: true });
-  await assert.rejects(startCluster({ dataDir, logLevel: 'silent' }), /does not belong to the log/);
+  const restarted = await startTestCluster(t, { dataDir });
+  await assert.rejects(restarted.member('m2').start(), { code: 'KVORUM_MEMBER_DAMAGED' });
+  assert.equal((await restarted.client().get('k'))?.value, 'v');
 });
 
 test('bumpRevision raises the revision and marks earlier ones as compacted', async t => {
