@@ -25,7 +25,7 @@ import { resolveOptions } from './host/resolve-options.js';
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   // The members' threads load while this one loads the host.
-  const starting = resolveOptions(options).founders.filter(({ startsLater }) => startsLater !== true);
+  const starting = resolveOptions(options).initialMembers.filter(({ autoStart }) => autoStart);
   const threads = new MemberThreads(options).load(starting.length);
   const { Cluster } = await import('./host/cluster/cluster.js');
   return await Cluster.start(options, threads);

@@ -1,5 +1,5 @@
 /**
- * What the verbs beside `start` share: their arguments and where they print.
+ * Argument parsing and output for the subcommands other than `start`.
  */
 import { parseArgs } from 'node:util';
 import { didYouMean } from '../base/nearest.js';
@@ -9,20 +9,20 @@ import type { FlagTable } from './help.js';
 /** Standard output and standard error. */
 export interface Printer {
   out(text: string): void;
-  /** Standard output, for what may be no text; absent: nobody wants it. */
+  /** Writes binary data to standard output. If absent, the caller does not need such output. */
   outBytes?(bytes: Uint8Array): void;
   error(text: string): void;
 }
 
-/** Where a cluster is looked for that nobody named: etcd's own development ports. */
-export const defaultEndpoints = '127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379';
+/** The endpoints to use if none are given: the ports of etcd's Procfile. */
+export const DEFAULT_ENDPOINTS = '127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379';
 
-/** What a variable says. An empty one is taken for unset, as by etcd: compose files have them. */
-export function settingIn(environment: NodeJS.ProcessEnv, variable: string): string | undefined {
+/** Returns an environment variable. As in etcd, an empty one counts as unset; Compose files often have them. */
+export function readVariable(environment: NodeJS.ProcessEnv, variable: string): string | undefined {
   return environment[variable] || undefined;
 }
 
-/** Reads a verb's flags and positionals; throws StartError with one line. */
+/** Parses the flags and positional arguments of a subcommand. Throws a one-line StartError. */
 export function readArgs<Options extends FlagTable>(
   args: readonly string[],
   options: Options,
@@ -37,43 +37,43 @@ export function readArgs<Options extends FlagTable>(
   }
 }
 
-/** One of a verb's own verbs; throws StartError, which names the one that may have been meant. */
-export function oneOf<Name extends string>(verb: string, names: readonly Name[], given: string | undefined): Name {
+/** Returns `given` if it is one of the subcommands `names`. Otherwise throws StartError with a suggestion. */
+export function oneOf<Name extends string>(command: string, names: readonly Name[], given: string | undefined): Name {
   const found = names.find(name => name === given);
   if (found !== undefined) return found;
-  const all = `there are ${names.join(', ')}; see kvorum ${verb} --help`;
-  if (given === undefined) throw invalidOption(`${verb} what? ${all}`);
-  throw invalidOption(`unknown command ${verb} ${given}${didYouMean(given, names) || `; ${all}`}`);
+  const all = `there are ${names.join(', ')}; see kvorum ${command} --help`;
+  if (given === undefined) throw invalidOption(`${command} what? ${all}`);
+  throw invalidOption(`unknown command ${command} ${given}${didYouMean(given, names) || `; ${all}`}`);
 }
 
-/** The one file a verb takes; throws StartError. */
-export function oneFile(verb: string, positionals: readonly string[]): string {
+/** Returns the single file argument of a snapshot subcommand. Throws StartError. */
+export function requireOneFile(command: string, positionals: readonly string[]): string {
   const [file, ...others] = positionals;
-  if (file === undefined || others.length > 0) throw invalidOption(`snapshot ${verb} takes one file`);
+  if (file === undefined || others.length > 0) throw invalidOption(`snapshot ${command} takes one file`);
   return file;
 }
 
-/** Says how far long work is, on one line, at most once a second and not before it has taken as long. */
+/** Prints the progress of a long operation, at most once per second and only after the first second. */
 export class ProgressLine {
   readonly #print: Printer;
-  readonly #what: string;
-  #toldMs = performance.now();
+  readonly #label: string;
+  #printedAtMs = performance.now();
 
-  constructor(print: Printer, what: string) {
+  constructor(print: Printer, label: string) {
     this.#print = print;
-    this.#what = what;
+    this.#label = label;
   }
 
   tell(doneBytes: number, totalBytes: number): void {
     const nowMs = performance.now();
-    if (doneBytes >= totalBytes || nowMs - this.#toldMs < 1_000) return;
-    this.#toldMs = nowMs;
+    if (doneBytes >= totalBytes || nowMs - this.#printedAtMs < 1_000) return;
+    this.#printedAtMs = nowMs;
     const percent = Math.floor((100 * doneBytes) / totalBytes);
-    this.#print.error(`${this.#what}: ${percent} % of ${megabytes(totalBytes)}\n`);
+    this.#print.error(`${this.#label}: ${percent} % of ${megabytes(totalBytes)}\n`);
   }
 }
 
-/** `12.3 MB` */
+/** Formats a size as `12.3 MB`. */
 export function megabytes(bytes: number): string {
   return `${(bytes / 1e6).toFixed(1)} MB`;
 }

@@ -16,7 +16,7 @@ import { EtcdError, GrpcCode, type Member } from '../client/client.js';
 import { makeDirectories } from '../host/data/files.js';
 import { writeOutputFiles } from '../host/output/files.js';
 import { invalidOption, StartError } from '../host/start-error.js';
-import { defaultEndpoints, type Printer, readArgs } from './arguments.js';
+import { DEFAULT_ENDPOINTS, type Printer, readArgs } from './arguments.js';
 import { dashboardFiles } from './dashboard-files.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';
 import { accessFlags, connectTo, endpointsFlag, readServer, type Server } from './server.js';
@@ -57,7 +57,7 @@ export async function dashboardsCommand(args: readonly string[], print: Printer)
   if (values.out === undefined)
     throw invalidOption('dashboards requires an output directory: kvorum dashboards --out DIR');
   if (positionals.length > 0) throw invalidOption(`dashboards takes only flags, got ${positionals[0]}`);
-  const server = await readServer(values, process.env, defaultEndpoints);
+  const server = await readServer(values, process.env, DEFAULT_ENDPOINTS);
   const targets = await discoverTargets(server, print);
   try {
     makeDirectories(values.out);

@@ -12,11 +12,11 @@ import { once } from 'node:events';
 import { constants } from 'node:os';
 import { Cluster } from '../host/cluster/cluster.js';
 import { temporaryPathPrefix } from '../host/data/temporary.js';
-import { membersMax } from '../host/resolve-options.js';
+import { MEMBERS_MAX } from '../host/resolve-options.js';
 import { invalidOption } from '../host/start-error.js';
 import type { LabServer } from '../lab/server.js';
 import type { Printer } from './arguments.js';
-import { booleanOf, clusterOptions, readFlags } from './flags.js';
+import { clusterOptions, readBooleanFlag, readFlags } from './flags.js';
 import { withServer } from './from.js';
 import { askedHelp, type FlagTable, type HelpText } from './help.js';
 import { startFlags } from './start-help.js';
@@ -78,7 +78,10 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
     flags.map(flag => (flag === '--tls' ? '--auto-tls' : flag === '-h' ? '--help' : flag)),
     process.env,
   );
-  const helpText = askedHelp({ help: booleanOf(values, 'help'), 'help-all': booleanOf(values, 'help-all') }, help);
+  const helpText = askedHelp(
+    { help: readBooleanFlag(values, 'help'), 'help-all': readBooleanFlag(values, 'help-all') },
+    help,
+  );
   if (helpText !== undefined) {
     print.out(helpText);
     return 0;
@@ -88,9 +91,9 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
   if (!values.has('log-level')) values.set('log-level', 'warn');
   const guard = startGuard();
   try {
-    const options = clusterOptions(values, new Array<number>(membersMax).fill(0));
+    const options = clusterOptions(values, new Array<number>(MEMBERS_MAX).fill(0));
     await using cluster = await Cluster.start(await withServer(options));
-    const lab = booleanOf(values, 'lab') ? await (await import('../lab/server.js')).openLab(cluster) : undefined;
+    const lab = readBooleanFlag(values, 'lab') ? await (await import('../lab/server.js')).openLab(cluster) : undefined;
     return await run(command, rest, environmentFor(cluster, lab), guard, print);
   } finally {
     guard?.stdin?.end('done\n');

@@ -1,8 +1,8 @@
 /**
  * Parses the flags of `kvorum start` and their ETCD_* variables into cluster options.
  *
- * `--flag value`, `--flag=value` and `-flag` are equivalent; a boolean is `--flag` or `--flag=false`. As in etcd, setting
- * both a flag and its variable is an error. The error for an unknown flag suggests the nearest known one.
+ * `--flag value`, `--flag=value` and `-flag` are equivalent; a boolean is `--flag` or `--flag=false`. As in etcd,
+ * setting both a flag and its variable is an error. The error for an unknown flag suggests the nearest known one.
  */
 import { nearest } from '../base/nearest.js';
 import { parseDurationMs } from '../host/config/duration.js';
@@ -14,7 +14,7 @@ import { initialMemberCount } from '../host/data/description.js';
 import { restoredMemberCount } from '../host/data/etcd-files.js';
 import { isSharedUrl } from '../host/resolve-options.js';
 import { invalidOption } from '../host/start-error.js';
-import { settingIn } from './arguments.js';
+import { readVariable } from './arguments.js';
 import { findFlag } from './etcd/flags.js';
 import { FEATURE_GATES, findStartFlag, placeholderOf, START_FLAGS, variableOf } from './flag-table.js';
 
@@ -60,7 +60,7 @@ export function readFlags(args: readonly string[], environment: NodeJS.ProcessEn
   }
   for (const { flag, noVariable } of START_FLAGS) {
     const variable = variableOf(flag);
-    const value = settingIn(environment, variable);
+    const value = readVariable(environment, variable);
     if (value === undefined || noVariable) continue;
     if (values.has(flag)) {
       throw invalidOption(
@@ -117,7 +117,7 @@ export function evenSizeWarning(members: number): string | undefined {
 }
 
 /** Returns the value of a boolean flag, false if it is absent. Throws StartError. */
-export function booleanOf(values: FlagValues, flag: string): boolean {
+export function readBooleanFlag(values: FlagValues, flag: string): boolean {
   return parseBoolean(values.get(flag) ?? 'false', flag);
 }
 

@@ -11,7 +11,7 @@ import { invalidOption, StartError } from '../host/start-error.js';
 import { ACTIONS, isAction, LISTED_ACTIONS } from '../lab/actions.js';
 import { type AnyBody, FIELD_KINDS, type Fields } from '../lab/fields.js';
 import { QUERIES } from '../lab/queries.js';
-import { type Printer, readArgs, settingIn } from './arguments.js';
+import { type Printer, readArgs, readVariable } from './arguments.js';
 import { askedHelp, type FlagTable, type HelpText, helpFlags, type Row, sections } from './help.js';
 
 /** Placeholder in the help text for each kind of value. */
@@ -90,7 +90,7 @@ export async function labCommand(args: readonly string[], print: Printer): Promi
       (name !== '' && didYouMean(name, names)) || `; expected one of ${names.join(', ')}; see kvorum lab --help`;
     throw invalidOption(problem + hint);
   }
-  const lab = parseLabUrl(typeof values.lab === 'string' ? values.lab : settingIn(process.env, 'KVORUM_LAB'));
+  const lab = parseLabUrl(typeof values.lab === 'string' ? values.lab : readVariable(process.env, 'KVORUM_LAB'));
   const body = parseBody(name, command, words, values);
   print.out(`${isAction(name) ? await runAction(lab, name, body) : await runQuery(lab, name, body)}\n`);
   return 0;

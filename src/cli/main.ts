@@ -9,13 +9,13 @@
  */
 import { didYouMean } from '../base/nearest.js';
 import { ETCD_VERSION, KVORUM_VERSION } from '../base/version.js';
-import { speakOfFlags } from '../host/config/option-names.js';
+import { enableFlagNames } from '../host/config/option-names.js';
 import { MemberThreads } from '../host/member/thread.js';
-import { defaultClientPorts, membersMax } from '../host/resolve-options.js';
+import { DEFAULT_CLIENT_PORTS, MEMBERS_MAX } from '../host/resolve-options.js';
 import { invalidOption, StartError } from '../host/start-error.js';
 import type { Printer } from './arguments.js';
 import { argumentsForEtcd, etcdCommand } from './etcd/command.js';
-import { booleanOf, clusterOptions, readFlags } from './flags.js';
+import { clusterOptions, readBooleanFlag, readFlags } from './flags.js';
 
 type Command = (args: readonly string[], print: Printer) => Promise<number>;
 
@@ -41,7 +41,7 @@ const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
 const DEPRECATED_NAMES: ReadonlyMap<string, string> = new Map([['move-out', 'migrate']]);
 
 async function main(args: string[]): Promise<void> {
-  speakOfFlags();
+  enableFlagNames();
   // etcdctl's flags may precede its command: `--endpoints URL snapshot restore FILE`.
   const snapshotAt = args.findIndex((word, at) => word === 'snapshot' && args[at + 1] === 'restore');
   if (snapshotAt > 0 && args[0]?.startsWith('-')) return await main(['snapshot', ...args.toSpliced(snapshotAt, 1)]);
@@ -68,12 +68,12 @@ async function main(args: string[]): Promise<void> {
     process.env,
   );
   for (const name of ['help', 'help-all']) {
-    if (booleanOf(values, name)) return print((await import('./start-help.js')).startHelp(name === 'help-all'));
+    if (readBooleanFlag(values, name)) return print((await import('./start-help.js')).startHelp(name === 'help-all'));
   }
-  if (booleanOf(values, 'version')) return print(`kvorum ${KVORUM_VERSION}\netcd API ${ETCD_VERSION}\n`);
-  const options = clusterOptions(values, defaultClientPorts);
+  if (readBooleanFlag(values, 'version')) return print(`kvorum ${KVORUM_VERSION}\netcd API ${ETCD_VERSION}\n`);
+  const options = clusterOptions(values, DEFAULT_CLIENT_PORTS);
   // Start the member threads before loading the rest of the host, so that both load concurrently.
-  const members = Math.min(options.members ?? 1, membersMax);
+  const members = Math.min(options.members ?? 1, MEMBERS_MAX);
   const threads = new MemberThreads(options).load(members);
   const { start } = await import('./start.js');
   await start(values, options, threads);

@@ -12,7 +12,7 @@ import { existsSync } from 'node:fs';
 import { type EtcdClient, EtcdError, type Member } from '../client/client.js';
 import { freePeerUrl } from '../host/resolve-options.js';
 import { invalidOption, StartError } from '../host/start-error.js';
-import { defaultEndpoints, oneOf, type Printer, readArgs, settingIn } from './arguments.js';
+import { DEFAULT_ENDPOINTS, oneOf, type Printer, readArgs, readVariable } from './arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';
 import { recover, replaceAtServer, replaceInDirectory } from './member-rebuild.js';
 import { accessFlags, connectTo, endpointsFlag, readServer } from './server.js';
@@ -80,7 +80,7 @@ export async function memberCommand(args: readonly string[], print: Printer): Pr
       : replaceInDirectory(dataDirs, ids[0] as string, print));
     return 0;
   }
-  const server = await readServer(values, process.env, defaultEndpoints);
+  const server = await readServer(values, process.env, DEFAULT_ENDPOINTS);
   const client = connectTo(server);
   try {
     if (subcommand === 'add') await add(client, values['peer-urls']?.split(','), values.learner, print);
@@ -113,7 +113,7 @@ function resolveDataDirs(
     throw invalidOption(`member ${subcommand} cannot use --endpoints for a data directory; keep only --data-dir`);
   }
   if (given !== undefined || subcommand === 'recover') return given ?? [DEFAULT_DATA_DIR];
-  const hasEndpoints = (endpoints ?? settingIn(process.env, 'ETCDCTL_ENDPOINTS')) !== undefined;
+  const hasEndpoints = (endpoints ?? readVariable(process.env, 'ETCDCTL_ENDPOINTS')) !== undefined;
   return !hasEndpoints && existsSync(DEFAULT_DATA_DIR) ? [DEFAULT_DATA_DIR] : undefined;
 }
 

@@ -5,7 +5,7 @@
 import type { EtcdClient } from '../client/client.js';
 import { type ConnectOptions, connect } from '../client/connect.js';
 import { invalidOption } from '../host/start-error.js';
-import { settingIn } from './arguments.js';
+import { readVariable } from './arguments.js';
 import { createPrompt, credentialFlags, readCredentials } from './credentials.js';
 import type { FlagTable } from './help.js';
 import { tlsFlags, tlsOptionsOf } from './tls.js';
@@ -56,7 +56,7 @@ export function parseEndpoints(
   environment: NodeJS.ProcessEnv,
   defaultEndpoints: string,
 ): readonly string[] {
-  return (given ?? settingIn(environment, 'ETCDCTL_ENDPOINTS') ?? defaultEndpoints)
+  return (given ?? readVariable(environment, 'ETCDCTL_ENDPOINTS') ?? defaultEndpoints)
     .split(',')
     .map(endpoint => endpoint.trim());
 }

@@ -9,10 +9,10 @@ import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { shellQuote } from '../host/data/files.js';
 import { type RestoreOptions, restoreSnapshot } from '../host/data/restore.js';
-import { memberName, membersMax, peerUrl } from '../host/resolve-options.js';
+import { MEMBERS_MAX, memberName, peerUrl } from '../host/resolve-options.js';
 import { invalidOption, type StartError } from '../host/start-error.js';
-import { oneFile, type Printer, ProgressLine, readArgs } from './arguments.js';
-import { booleanOf } from './flags.js';
+import { type Printer, ProgressLine, readArgs, requireOneFile } from './arguments.js';
+import { readBooleanFlag } from './flags.js';
 import type { Flag, FlagTable } from './help.js';
 
 const DEFAULT_TOKEN = 'etcd-cluster';
@@ -64,7 +64,7 @@ function withoutBooleanValues(args: readonly string[]): string[] {
   return args.flatMap(argument => {
     const [, name = '', value] = /^--([\w-]+)=(.*)$/.exec(argument) ?? [];
     if (value === undefined || flags[name]?.type !== 'boolean') return [argument];
-    return booleanOf(new Map([[name, value]]), name) ? [`--${name}`] : [];
+    return readBooleanFlag(new Map([[name, value]]), name) ? [`--${name}`] : [];
   });
 }
 
@@ -84,7 +84,7 @@ export async function restoreCommand(args: readonly string[], print: Printer): P
     ...IGNORED_CONNECTION_FLAGS,
     ...restoreFlags,
   });
-  const file = oneFile('restore', positionals);
+  const file = requireOneFile('restore', positionals);
   const members = parseMembers(values);
   const token = values['initial-cluster-token'];
   const dataDir = values['data-dir'];
@@ -127,7 +127,7 @@ function parseMembers(flags: MemberFlags): Members {
   }
   const members =
     named ?? Array.from({ length: wanted }, (_, at) => ({ name: memberName(at), peerUrls: [peerUrl(at)] }));
-  if (members.length > membersMax) throw memberCountError(members.length);
+  if (members.length > MEMBERS_MAX) throw memberCountError(members.length);
   const own = name === undefined ? undefined : members.find(member => member.name === name);
   if (name !== undefined && own === undefined) {
     throw invalidOption(`couldn't find local name "${name}" in the initial cluster configuration`);
@@ -138,7 +138,7 @@ function parseMembers(flags: MemberFlags): Members {
 }
 
 function memberCountError(count: string | number): StartError {
-  return invalidOption(`--members must be an integer from 1 to ${membersMax}, got ${count}; use 3`);
+  return invalidOption(`--members must be an integer from 1 to ${MEMBERS_MAX}, got ${count}; use 3`);
 }
 
 /** Parses `m1=http://host:2380,m2=…`. A name may be repeated with another URL. Throws StartError. */

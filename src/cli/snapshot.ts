@@ -11,7 +11,7 @@ import { BboltError } from '../snapshot/bbolt/format.js';
 import { SnapshotError } from '../snapshot/buckets.js';
 import { SnapshotFile } from '../snapshot/file.js';
 import { formatStatus, STATUS_FORMATS, type StatusFormat, snapshotStatus } from '../snapshot/snapshot-status.js';
-import { oneFile, oneOf, type Printer, readArgs } from './arguments.js';
+import { oneOf, type Printer, readArgs, requireOneFile } from './arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';
 import { accessFlags, endpointsFlag } from './server.js';
 import { checkFile } from './snapshot-check.js';
@@ -55,7 +55,7 @@ export async function snapshotCommand(args: readonly string[], print: Printer): 
   if (forRestore !== undefined) return await restoreCommand(forRestore, print);
   const { values, positionals } = readArgs(args, flags);
   const subcommand = oneOf('snapshot', SUBCOMMANDS, positionals[0]);
-  const file = oneFile(subcommand, positionals.slice(1));
+  const file = requireOneFile(subcommand, positionals.slice(1));
   const format = parseFormat(values['write-out']);
   try {
     return subcommand === 'check' ? check(file, print) : status(file, format, print);

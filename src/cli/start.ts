@@ -8,7 +8,7 @@ import { Cluster, type ClusterMember } from '../host/cluster/cluster.js';
 import type { ClusterOptions } from '../host/config/options.js';
 import type { MemberThreads } from '../host/member/thread.js';
 import type { LabServer } from '../lab/server.js';
-import { booleanOf, evenSizeWarning, type FlagValues, unknownVariables } from './flags.js';
+import { evenSizeWarning, type FlagValues, readBooleanFlag, unknownVariables } from './flags.js';
 import { withServer } from './from.js';
 import { wrapped } from './help.js';
 import { watchNpm } from './npm-parent.js';
@@ -27,7 +27,7 @@ export async function start(values: FlagValues, options: ClusterOptions, threads
   const cluster = await Cluster.start(settings, threads);
   const voters = (await cluster.client().memberList({ serializable: true })).filter(({ isLearner }) => !isLearner);
   stopOnSignals(cluster, stopWatchingNpm);
-  const lab = booleanOf(values, 'lab') ? await (await import('../lab/server.js')).openLab(cluster) : undefined;
+  const lab = readBooleanFlag(values, 'lab') ? await (await import('../lab/server.js')).openLab(cluster) : undefined;
   const warnings = [evenSizeWarning(voters.length)].filter(text => text !== undefined);
   for (const name of unknownVariables(process.env)) warnings.push(`unrecognized environment variable ${name}`);
   const tookMs = Math.round(performance.now() - startedMs);

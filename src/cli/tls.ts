@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import type { TlsOptions } from '../client/connect.js';
 import { invalidOption, StartError } from '../host/start-error.js';
-import { settingIn } from './arguments.js';
+import { readVariable } from './arguments.js';
 import type { FlagTable } from './help.js';
 
 export const tlsFlags = {
@@ -46,7 +46,7 @@ function readSetting(
   environment: NodeJS.ProcessEnv,
 ): string | boolean | undefined {
   const variable = tlsVariable(name);
-  const value = settingIn(environment, variable);
+  const value = readVariable(environment, variable);
   if (value === undefined) return given[name];
   if (given[name] === undefined) return value;
   throw invalidOption(

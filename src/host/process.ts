@@ -39,7 +39,7 @@ export function releaseProcess(): void {
 }
 
 /** Returns `work`, and keeps the process alive until it settles. */
-export async function awaited<Value>(work: Promise<Value>): Promise<Value> {
+export async function keepAliveUntil<Value>(work: Promise<Value>): Promise<Value> {
   holdProcess();
   try {
     return await work;

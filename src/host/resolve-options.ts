@@ -1,5 +1,5 @@
 /**
- * Turns the options of a cluster into the settings of its parts. The defaults and the checks of single options come from
+ * Turns the options of a cluster into the settings of its parts. Defaults and checks of single options come from
  * config/schema.ts; the rules that involve several options are here.
  *
  * Every error is a one-line StartError that names the option and the remedy. If etcd rejects the same input, the text
@@ -50,7 +50,7 @@ export interface ResolvedOptions {
   /** The metrics address of each member; empty if none are configured. */
   readonly listenMetrics: readonly ListenAddress[];
   /** The members of the initial cluster. */
-  readonly founders: readonly ResolvedMember[];
+  readonly initialMembers: readonly ResolvedMember[];
   /** Undefined if no endpoint uses TLS. */
   readonly tls: ClusterTlsOptions | undefined;
   /** Whether the endpoints of added members use TLS, which they do if any initial member does. */
@@ -65,14 +65,14 @@ export interface ResolvedOptions {
 }
 
 /** The client ports in etcd's own Procfile, continued for seven members. */
-export const defaultClientPorts: readonly number[] = [2379, 22379, 32379, 42379, 52379, 62379, 12379];
+export const DEFAULT_CLIENT_PORTS: readonly number[] = [2379, 22379, 32379, 42379, 52379, 62379, 12379];
 /** The peer ports of the same Procfile. Nothing listens on them; peer URLs only determine IDs, as in etcd. */
 const PEER_PORTS: readonly number[] = [12380, 22380, 32380, 42380, 52380, 62380, 2380];
 
 /** etcd's defaultLeaseCheckpointInterval. */
 const LEASE_CHECKPOINT_INTERVAL_MS = 5 * 60 * 1000;
 
-export const membersMax = OPTIONS.members.max;
+export const MEMBERS_MAX = OPTIONS.members.max;
 
 /** Returns the peer URL of the member at `position`, for its ID and for member lists. */
 export function peerUrl(position: number): string {
@@ -81,7 +81,7 @@ export function peerUrl(position: number): string {
 
 /** Returns an unused peer URL for a new member. Nothing listens on it. */
 export function freePeerUrl(used: readonly string[]): string {
-  for (let position = 0; position < membersMax; position++) {
+  for (let position = 0; position < MEMBERS_MAX; position++) {
     if (!used.includes(peerUrl(position))) return peerUrl(position);
   }
   let port = 12_381;
@@ -101,8 +101,8 @@ export function resolveOptions(given: ClusterOptions): ResolvedOptions {
   if (options.initialMembers !== undefined && options.founders !== undefined) {
     throw invalidOption('initialMembers and its deprecated alias founders are mutually exclusive; remove founders');
   }
-  const initialMembers = options.initialMembers ?? options.founders;
-  const named = initialMembers === undefined ? undefined : resolveInitialMembers(initialMembers);
+  const configured = options.initialMembers ?? options.founders;
+  const named = configured === undefined ? undefined : resolveInitialMembers(configured);
   const members =
     named?.length ?? given.members ?? given.listenClientUrls?.length ?? given.ports?.length ?? options.members;
   checkOptionValues({ ...options, members });
@@ -111,24 +111,24 @@ export function resolveOptions(given: ClusterOptions): ResolvedOptions {
   }
   const tls = tlsOptions(options);
   const listen = listenAddresses(options, members, tls !== undefined);
-  const founders = named ?? numberedMembers(members, advertisedUrls(options, members));
-  const further = founders.flatMap(founder => founder.further);
-  rejectDuplicates([...listen, ...further], 'listenClientUrls');
-  const secureAddress = [...listen, ...further].find(({ secure }) => secure);
+  const initialMembers = named ?? numberedMembers(members, advertisedUrls(options, members));
+  const extraAddresses = initialMembers.flatMap(member => member.extraAddresses);
+  rejectDuplicates([...listen, ...extraAddresses], 'listenClientUrls');
+  const secureAddress = [...listen, ...extraAddresses].find(({ secure }) => secure);
   if (secureAddress !== undefined && tls === undefined) {
     throw invalidOption(
       `TLS key/cert (${nameOf('certFile')}, ${nameOf('keyFile')}) must be provided for client url ${urlOf(secureAddress)} with HTTPS scheme`,
     );
   }
-  const advertised = founders.flatMap(({ advertise = [] }) => advertise.map(url => parseClientUrl(url)));
-  const ownAddresses = [...listen, ...further, ...advertised];
+  const advertised = initialMembers.flatMap(({ advertise = [] }) => advertise.map(url => parseClientUrl(url)));
+  const ownAddresses = [...listen, ...extraAddresses, ...advertised];
   const tokens = parseTokenOptions(options.authToken);
   return {
     members,
     dataDir: options.dataDir,
     listen,
     listenMetrics: metricsAddresses(options, members),
-    founders,
+    initialMembers,
     tls: secureAddress === undefined ? undefined : tls,
     secureAdded: secureAddress !== undefined,
     token: options.token,
@@ -149,7 +149,7 @@ export function resolveOptions(given: ClusterOptions): ResolvedOptions {
       limits: connectionLimits(
         options,
         members,
-        listen.length + further.length + (options.listenMetricsUrls?.length ?? 0),
+        listen.length + extraAddresses.length + (options.listenMetricsUrls?.length ?? 0),
       ),
     },
     backup: backupSettings(given, options),
@@ -177,7 +177,7 @@ export function unusedTlsWarnings(options: ClusterOptions, { listen }: ResolvedO
 function numberedMembers(members: number, advertised: readonly string[] | undefined): ResolvedMember[] {
   return Array.from({ length: members }, (_, at) => {
     const advertise = advertised === undefined ? undefined : [advertised[at] as string];
-    return { name: memberName(at), peerUrls: [peerUrl(at)], further: [], advertise };
+    return { name: memberName(at), peerUrls: [peerUrl(at)], extraAddresses: [], advertise, autoStart: true };
   });
 }
 

@@ -20,7 +20,7 @@ import type {
   TaskOutcome,
 } from '../transport/tasks.js';
 import { bundledPath } from './bundled.js';
-import { inherited } from './inherited.js';
+import { inheritedOptions } from './exec-argv.js';
 import { StartError } from './start-error.js';
 
 const THREADS_MAX = 2;
@@ -66,6 +66,6 @@ export async function taskPool(maxThreads: number, idleTimeout: number): Promise
     minThreads: 0,
     maxThreads,
     idleTimeout,
-    ...inherited(),
+    ...inheritedOptions(),
   });
 }

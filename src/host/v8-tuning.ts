@@ -44,7 +44,7 @@ class TemporaryFlag {
 }
 
 /**
- * The amount of bytecode that a function runs between two checks of the optimizer. With one put in flight, Node 20 takes
+ * The bytecode that a function runs between two checks of the optimizer. With one put in flight, Node 20 takes
  * ten seconds to optimize a new cluster, and meanwhile a put costs twice as much. Later releases lack this flag.
  */
 const interruptBudget = new TemporaryFlag('--interrupt-budget', 67_584);

@@ -1,5 +1,5 @@
 /** The entry point of the simulator. */
-import { awaited, KvorumError } from '../internal.js';
+import { KvorumError, keepAliveUntil } from '../internal.js';
 import { withSimulatedNode } from './node/install.js';
 import { resolveSettings, type Settings, type SimulateOptions } from './options.js';
 import { Run, type Scenario } from './run.js';
@@ -43,7 +43,7 @@ export async function simulate(options: SimulateOptions, scenario: (world: World
 
 async function runSeeds(settings: Settings, scenario: Scenario): Promise<string> {
   // Creates the timer that keeps the process alive during calls. Inside a run, it would count as real I/O.
-  await awaited(Promise.resolve());
+  await keepAliveUntil(Promise.resolve());
   if (settings.runs === 1) return await new Run(settings).execute(scenario);
   const series = new Trace();
   for (let seed = settings.seed; seed < settings.seed + settings.runs; seed += 1) {

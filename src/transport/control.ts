@@ -52,7 +52,7 @@ export interface MemberIdentity {
 /**
  * How much larger than --max-request-bytes a request or watch response may be on the wire (etcd: grpcOverheadBytes).
  */
-export const grpcOverheadBytes = 512 * 1024;
+export const GRPC_OVERHEAD_BYTES = 512 * 1024;
 
 /** The default of --quota-backend-bytes. */
 export const quotaBytesDefault = 2 * 1024 * 1024 * 1024;
@@ -222,7 +222,7 @@ export interface ThreadControl {
   /** The members that the thread runs, by the numbers given to `run`. */
   readonly members: Readonly<Record<number, MemberControl>>;
   /**
-   * Adds a member to `members`, and resolves when it has stopped and released its resources. A member that crashes or fails
+   * Adds a member to `members`, and resolves when it has stopped and cleaned up. A member that crashes or fails
    * terminates its thread instead, unless the thread `isShared`: then a failure rejects the call.
    */
   run(number: number, isShared: boolean): Promise<void>;

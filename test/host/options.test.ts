@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { nameOf, speakOfFlags } from '../../src/host/config/option-names.js';
+import { enableFlagNames, nameOf } from '../../src/host/config/option-names.js';
 import type { ClusterOptions } from '../../src/host/config/options.js';
 import { resolveOptions } from '../../src/host/resolve-options.js';
 import { StartError } from '../../src/host/start-error.js';
@@ -155,10 +155,10 @@ test('listenClientUrls accepts IPv6 hosts', () => {
   ]);
 });
 
-// This test must be last, because speakOfFlags cannot be undone.
+// This test must be last, because enableFlagNames cannot be undone.
 test('messages name flags to users of the command, and options to users of the library', () => {
   const names: string[] = [nameOf('dataDir'), nameOf('certFile'), nameOf('ports')];
-  speakOfFlags();
+  enableFlagNames();
   names.push(nameOf('dataDir'), nameOf('certFile'), nameOf('ports'));
   assert.deepEqual(names, ['dataDir', 'certFile', 'ports', '--data-dir', '--cert-file', '--port']);
   assert.match(rejectionMessage({ snapshotCount: 0 }), /^--snapshot-count must be /);

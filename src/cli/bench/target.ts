@@ -11,7 +11,7 @@ import { bundledPath } from '../../host/bundled.js';
 import { DataDirectory } from '../../host/data/directory.js';
 import { temporaryPath } from '../../host/data/temporary.js';
 import { freePorts } from '../../host/endpoint/ports.js';
-import { inherited } from '../../host/inherited.js';
+import { inheritedOptions } from '../../host/exec-argv.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
 import { Server } from './server.js';
 
@@ -65,7 +65,7 @@ async function startKvorum(): Promise<Target> {
   return await startInDirectory('embedded', async (directory, lock) => {
     const urls = Array.from({ length: members }, () => 'http://127.0.0.1:0').join(',');
     const locationFlags = ['--data-dir', join(directory, 'data'), '--listen-client-urls', urls];
-    const { execArgv, env } = inherited();
+    const { execArgv, env } = inheritedOptions();
     const flags = [...execArgv, MAIN_PATH, 'start', ...locationFlags, ...QUOTA_FLAGS, '--log-format', 'json'];
     const server = new Server(process.execPath, flags, { env, lock, stopSignal: 'SIGTERM' });
     const ready = server.waitForLine(/ready to serve client requests/);

@@ -9,7 +9,7 @@ import { didYouMean } from '../../base/nearest.js';
 import { type CallOptions, type EtcdClient, EtcdError } from '../../client/client.js';
 import { parseDurationMs } from '../../host/config/duration.js';
 import { StartError } from '../../host/start-error.js';
-import { type Printer, settingIn } from '../arguments.js';
+import { type Printer, readVariable } from '../arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from '../help.js';
 import { accessFlags, connectTo, endpointsFlag, readServer } from '../server.js';
 import { ControlError, ExitCode } from './errors.js';
@@ -154,7 +154,7 @@ function normalizeGoFlags(args: readonly string[], flags: FlagTable): string[] {
 
 /** Returns the value of a flag, or of its ETCDCTL_* variable. */
 function readSetting(values: Values, flag: string): string | undefined {
-  const value = values[flag] ?? settingIn(process.env, `ETCDCTL_${flag.toUpperCase().replaceAll('-', '_')}`);
+  const value = values[flag] ?? readVariable(process.env, `ETCDCTL_${flag.toUpperCase().replaceAll('-', '_')}`);
   return value === undefined ? undefined : String(value);
 }
 

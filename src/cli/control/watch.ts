@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { EtcdError, type KeyValue, type Watch, type WatchEvent } from '../../client/client.js';
-import { settingIn } from '../arguments.js';
+import { readVariable } from '../arguments.js';
 import { type Arguments, type Invocation, parseArguments, parseIntegerFlag, type Subcommand } from './command.js';
 import { ControlError, ExitCode } from './errors.js';
 import { parseRange } from './get.js';
@@ -91,7 +91,7 @@ function readLine(words: readonly string[]): Arguments {
 
 function keysFromEnvironment(): string[] {
   const names = ['ETCDCTL_WATCH_KEY', 'ETCDCTL_WATCH_RANGE_END'];
-  return names.map(name => settingIn(process.env, name)).filter(word => word !== undefined);
+  return names.map(name => readVariable(process.env, name)).filter(word => word !== undefined);
 }
 
 /** Starts a watch. Throws ControlError for an invalid range. */

@@ -7,7 +7,7 @@
 import { parseDurationMs } from '../../host/config/duration.js';
 import { invalidOption } from '../../host/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
-import { settingIn } from '../arguments.js';
+import { readVariable } from '../arguments.js';
 import { describeFlag, START_FLAGS, variableOf } from '../flag-table.js';
 import type { FlagValues } from '../flags.js';
 import { type EtcdFlag, findFlag, GATE_FLAGS } from './flags.js';
@@ -76,7 +76,7 @@ export function addVariables(values: FlagValues, environment: NodeJS.ProcessEnv)
   const given = new Set(values.keys());
   const unknown: string[] = [];
   for (const variable of Object.keys(environment).filter(each => each.startsWith('ETCD_'))) {
-    const value = settingIn(environment, variable);
+    const value = readVariable(environment, variable);
     if (value === undefined) continue;
     const name = variable.slice('ETCD_'.length).toLowerCase().replaceAll('_', '-');
     const flag = FLAGS_WITHOUT_VARIABLE.includes(name) || variableOf(name) !== variable ? undefined : findAnyFlag(name);

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { MemberThreads } from '../../host/member/thread.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
-import { settingIn } from '../arguments.js';
+import { readVariable } from '../arguments.js';
 import { variableOf } from '../flag-table.js';
 import type { FlagValues } from '../flags.js';
 import { addVariables, HOST_SUBCOMMAND, isTrue, readArguments, UsageError } from './command-line.js';
@@ -68,9 +68,9 @@ function setProcessName(name: string): void {
   }
 }
 
-/** Reads the settings from the configuration file if there is one, and otherwise from flags and variables. Throws StartError. */
+/** Reads the configuration file if there is one, and otherwise flags and variables. Throws StartError. */
 async function loadSettings(values: FlagValues): Promise<Settings> {
-  const path = values.get('config-file') || settingIn(process.env, variableOf('config-file'));
+  const path = values.get('config-file') || readVariable(process.env, variableOf('config-file'));
   if (path !== undefined) {
     const file = (await import('./config-file.js')).readConfigFile(path);
     const { warnings, ...settings } = resolveSettings(file.values);

@@ -103,7 +103,7 @@ export function parseConfig(text: string, name: string): ConfigFile {
   };
   if (isMap(document.contents)) read(document.contents, '', '');
   else if (scalarText(document.contents) !== '') {
-    throw invalidOption(`${locate()}: expected lines suggestion "name: infra0"`);
+    throw invalidOption(`${locate()}: expected lines like "name: infra0"`);
   }
   return { values, warnings };
 }

@@ -13,12 +13,12 @@ export async function importBeforeStart(
 ): Promise<boolean> {
   try {
     const resolved = resolveOptions(options);
-    const { token, founders, dataDir = '' } = resolved;
+    const { token, initialMembers, dataDir = '' } = resolved;
     const { clusterId, members } = restored;
     const cluster =
       initialCluster === undefined
         ? clusterWithAllMembers(restored, resolved)
-        : { clusterId, token, members, standsFor: founders[0]?.name ?? '' };
+        : { clusterId, token, members, standsFor: initialMembers[0]?.name ?? '' };
     const log = openEtcdLog(options);
     await importCluster(dataDir, cluster, resolved.settings, log.logger).finally(() => log.close());
     return true;

@@ -7,7 +7,7 @@ import { OPTIONS } from '../../host/config/schema.js';
 import { peekDescription } from '../../host/data/description.js';
 import { checkEtcdFiles, hasDefaultMembership, pendingEtcdRestore } from '../../host/data/etcd-files.js';
 import type { EtcdIdentity } from '../../host/data/etcd-wal.js';
-import { defaultClientPorts } from '../../host/resolve-options.js';
+import { DEFAULT_CLIENT_PORTS } from '../../host/resolve-options.js';
 import { invalidOption } from '../../host/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { findStartFlag } from '../flag-table.js';
@@ -45,7 +45,7 @@ export function resolveSettings(values: FlagValues): Settings {
   if (dataDir !== undefined && restored === undefined) checkEtcdFiles(dataDir, 1);
   const isSingleMember = known?.standsFor !== undefined || known?.members.length === 1;
   if (!own.has('members')) own.set('members', String(known === undefined || isSingleMember ? 1 : known.members.length));
-  const options = clusterOptions(own, defaultClientPorts);
+  const options = clusterOptions(own, DEFAULT_CLIENT_PORTS);
   const token = known?.token ?? options.token ?? OPTIONS.token.default;
   const common = { warnings, ...(restored && { restored }) };
   if (options.members !== 1) return { options: { ...options, token }, ...common };
@@ -70,7 +70,7 @@ export function resolveSettings(values: FlagValues): Settings {
   return initialCluster.length === 1 ? single : { ...single, initialCluster };
 }
 
-/** Returns the cluster of a restore that awaits its import. As in etcd, `--name` names a member that has no name yet. */
+/** Returns the cluster of a restore that awaits its import. As in etcd, `--name` names an unnamed member. */
 function restoreIn(dataDir: string, values: FlagValues): EtcdIdentity | undefined {
   const restored = pendingEtcdRestore(dataDir, values.get('wal-dir') || undefined);
   if (restored === undefined || !hasDefaultMembership(restored)) return restored;

@@ -7,7 +7,7 @@
 import { randomBytes } from 'node:crypto';
 import { ETCD_VERSION } from '../../base/version.js';
 import { invalidOption } from '../../host/start-error.js';
-import { defaultEndpoints, type Printer, readArgs } from '../arguments.js';
+import { DEFAULT_ENDPOINTS, type Printer, readArgs } from '../arguments.js';
 import { evenSizeWarning } from '../flags.js';
 import { askedHelp, type FlagTable, helpFlags } from '../help.js';
 import { accessFlags, endpointsFlag, parseEndpoints, readServer, type Server } from '../server.js';
@@ -112,7 +112,7 @@ export async function migrateCommand(args: readonly string[], print: Printer): P
   });
   const warning = evenSizeWarning(plan.members.length);
   if (warning !== undefined) print.error(`warning: ${warning}\n`);
-  const server = await readServer(values, process.env, defaultEndpoints);
+  const server = await readServer(values, process.env, DEFAULT_ENDPOINTS);
   const source = sourceAccess(server, values, process.env);
   const image = parseImage(values.image);
   const revision = await writeDirectory(
@@ -131,7 +131,7 @@ async function runLive(values: Values, print: Printer): Promise<number> {
     throw invalidOption('--live cannot be combined with --hosts or --out; generate the files first, then run --live');
   }
   const snapshotRevision = parseRevision(values['snapshot-revision']);
-  const from = await readServer(values, process.env, defaultEndpoints);
+  const from = await readServer(values, process.env, DEFAULT_ENDPOINTS);
   const to = await targetServer(values.to, values, from);
   const { keepUpToDate } = await import('./live/live.js');
   await keepUpToDate(from, to, { mayOverwrite: values.overwrite === true, snapshotRevision }, print);

@@ -1,6 +1,6 @@
 /** The README's commands that connect to a cluster. They have the TLS flags and the user, but no password. */
 import { resolve } from 'node:path';
-import { settingIn } from '../arguments.js';
+import { readVariable } from '../arguments.js';
 import type { Server } from '../server.js';
 import { type tlsFlags, tlsVariable } from '../tls.js';
 import type { Plan } from './plan.js';
@@ -22,7 +22,7 @@ export function sourceAccess(server: Server, values: TlsValues, environment: Nod
   const variables: string[] = [];
   const flags: string[] = [];
   for (const name of ['cacert', 'cert', 'key'] as const) {
-    const variable = settingIn(environment, tlsVariable(name));
+    const variable = readVariable(environment, tlsVariable(name));
     if (variable !== undefined) variables.push(`${tlsVariable(name)}=${quoteWord(resolve(variable))}`);
     else if (values[name] !== undefined) flags.push(formatFlag(name, resolve(String(values[name]))));
   }

@@ -3,7 +3,7 @@
  * The host identifies the caller (principals.ts) and keeps passwords away from the members (password-calls.ts).
  */
 import type { Logger } from 'pino';
-import { PacedLog } from '../paced-log.js';
+import { ThrottledLog } from '../throttled-log.js';
 import type { JwtTokens } from './jwt.js';
 import type { TokenOptions } from './token-options.js';
 
@@ -21,12 +21,12 @@ export interface HostAuth {
   readonly bcryptCost: number;
   readonly commonNames: boolean;
   /** The log for failed logins. */
-  readonly log: Pick<PacedLog, 'warn'>;
+  readonly log: Pick<ThrottledLog, 'warn'>;
 }
 
 /** Reads the keys for signed tokens, if there are any. Rejects with StartError. */
 export async function prepareAuth({ tokens, ...settings }: AuthSettings, logger: Logger): Promise<HostAuth> {
-  const rest = { ...settings, log: new PacedLog(logger) };
+  const rest = { ...settings, log: new ThrottledLog(logger) };
   if (tokens === undefined) return { tokens, ...rest };
   // Loaded when needed, so that clusters with simple tokens start faster.
   const { JwtTokens } = await import('./jwt.js');

@@ -14,15 +14,15 @@ import type { OpenTls } from '../tls/open.js';
 
 /** Opens the TLS settings of the endpoints; undefined if none of them uses TLS. */
 export async function openEndpointTls(
-  { tls, founders }: ResolvedOptions,
+  { tls, initialMembers }: ResolvedOptions,
   addresses: readonly ListenAddress[],
   directory: DataDirectory,
   logger: Logger,
 ): Promise<OpenTls | undefined> {
   if (tls === undefined) return undefined;
   const { openTls } = await import('../tls/open.js');
-  const configured = founders.flatMap(({ further, advertise = [] }) => [
-    ...further,
+  const configured = initialMembers.flatMap(({ extraAddresses, advertise = [] }) => [
+    ...extraAddresses,
     ...advertise.map(url => parseClientUrl(url)),
   ]);
   const hosts = [...addresses, ...configured].map(({ host }) => host);
@@ -43,7 +43,7 @@ export interface BootstrapResult {
 interface MemberAddresses {
   readonly address: ListenAddress;
   readonly metrics: readonly ListenAddress[];
-  readonly further?: readonly ListenAddress[];
+  readonly extraAddresses?: readonly ListenAddress[];
 }
 
 /** Returns the addresses of the current members: the remaining initial members, then those that were added. */
@@ -51,11 +51,11 @@ export function resolveMemberAddresses(
   resolved: ResolvedOptions,
   existing: ClusterDescription | undefined,
 ): MemberAddresses[] {
-  const { founders, listen, listenMetrics, secureAdded: secure } = resolved;
-  const initial = founders.map(({ further, metrics }, at) => ({
+  const { initialMembers, listen, listenMetrics, secureAdded: secure } = resolved;
+  const initial = initialMembers.map(({ extraAddresses, metrics }, at) => ({
     address: listen[at] as ListenAddress,
     metrics: metrics ?? listenMetrics.slice(at, at + 1),
-    further,
+    extraAddresses,
   }));
   const remaining = initial.filter((_, at) => !(existing?.removed ?? []).includes(existing?.members[at]?.id ?? ''));
   const added = (existing?.added ?? []).map(({ clientUrl, metricsUrl }) => ({
@@ -86,7 +86,7 @@ export function bootstrapOrReopen(
   endpoints: readonly Endpoint[],
 ): BootstrapResult {
   const existing = directory.describe();
-  const initial = resolved.founders.map((initialMember, at) => existing?.members[at] ?? initialMember);
+  const initial = resolved.initialMembers.map((initialMember, at) => existing?.members[at] ?? initialMember);
   // Like etcd after a restore, an imported cluster ignores the token.
   const ids =
     existing?.imported === undefined
@@ -134,7 +134,7 @@ export function bootstrapOrReopen(
   const members = [...remaining, ...added.map(member => ({ ...member, id: BigInt(`0x${member.id}`) }))].map(
     ({ id, name, peerUrls }, at) => {
       const endpoint = endpoints[at] as Endpoint;
-      const initialMember = resolved.founders[identities.findIndex(other => other.id === id)];
+      const initialMember = resolved.initialMembers[identities.findIndex(other => other.id === id)];
       const clientUrls = initialMember?.advertise ?? endpoint.advertisedUrls;
       return { identity: { id, name, peerUrls, clientUrls }, endpoint };
     },

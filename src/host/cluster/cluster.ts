@@ -21,7 +21,7 @@ import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { principalOf } from '../auth/principals.js';
-import { exposureWarning } from '../config/connection-limits.js';
+import { formatInsecureListenerWarning } from '../config/connection-limits.js';
 import type { ClusterOptions } from '../config/options.js';
 import type { DataDirectory } from '../data/directory.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
@@ -32,7 +32,7 @@ import type { MemberPort } from '../member/port.js';
 import { type SavedSnapshot, SnapshotFailure, saveSnapshot } from '../member/snapshots.js';
 import { MemberThreads } from '../member/thread.js';
 import { describeValue } from '../option-types.js';
-import { awaited, holdProcess, releaseProcess } from '../process.js';
+import { holdProcess, keepAliveUntil, releaseProcess } from '../process.js';
 import type { BackupSettings, ResolvedOptions } from '../resolve-options.js';
 import { StartError } from '../start-error.js';
 import type { ClientCredentials } from '../tls/auto.js';
@@ -175,7 +175,7 @@ export class Cluster {
    * @throws {@link StartError} if the cluster cannot start. The message says how to fix the problem.
    */
   static start(options: ClusterOptions = {}, threads = new MemberThreads(options)): Promise<Cluster> {
-    return awaited(Cluster.#start(options, threads));
+    return keepAliveUntil(Cluster.#start(options, threads));
   }
 
   static #start(options: ClusterOptions, threads: MemberThreads, parent?: ForkParent): Promise<Cluster> {
@@ -207,7 +207,9 @@ export class Cluster {
 
   /** A warning about members that other machines reach without TLS; undefined if there are none. */
   get insecureListenerWarning(): string | undefined {
-    return exposureWarning(this.#supervisors.filter(member => member.isExposed).map(({ endpoint }) => endpoint));
+    return formatInsecureListenerWarning(
+      this.#supervisors.filter(member => member.isExposed).map(({ endpoint }) => endpoint),
+    );
   }
 
   /** @deprecated Use {@link Cluster.insecureListenerWarning}. */
@@ -271,7 +273,7 @@ export class Cluster {
    * @throws {@link StartError} with `KVORUM_MEMBER_EXISTS`, or {@link EtcdError} if the cluster rejects the change.
    */
   addMember(options: AddMemberOptions = {}): Promise<ClusterMember> {
-    return awaited(this.#membership.add(options));
+    return keepAliveUntil(this.#membership.add(options));
   }
 
   /**
@@ -281,7 +283,7 @@ export class Cluster {
    * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`, or {@link EtcdError} if the cluster rejects the change.
    */
   removeMember(member: MemberRef): Promise<void> {
-    return awaited(this.#membership.remove(member));
+    return keepAliveUntil(this.#membership.remove(member));
   }
 
   /**
@@ -319,7 +321,7 @@ export class Cluster {
    * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`, or {@link EtcdError} if the cluster rejects the change.
    */
   promoteMember(member: MemberRef): Promise<void> {
-    return awaited(this.#membership.promote(member));
+    return keepAliveUntil(this.#membership.promote(member));
   }
 
   /**
@@ -400,7 +402,7 @@ export class Cluster {
     const scope = this.#openScope;
     const fill = (directory: DataDirectory) => forkStores(this.#labRequests, this.#membership, directory);
     const options = forkedOptions(this.#options, this.#resolved);
-    const fork = await awaited(Cluster.#start(options, new MemberThreads(options), { log: this.#log, fill }));
+    const fork = await keepAliveUntil(Cluster.#start(options, new MemberThreads(options), { log: this.#log, fill }));
     scope?.add(() => fork.close());
     return fork;
   }
@@ -504,7 +506,7 @@ export class Cluster {
       );
     }
     checkOptionsArgument("snapshot('backup.db', { signal })", options, { signal: 'object' });
-    return await awaited(this.#snapshot(path, options));
+    return await keepAliveUntil(this.#snapshot(path, options));
   }
 
   async #snapshot(path: string, options: { readonly signal?: AbortSignal }): Promise<SavedSnapshot> {
@@ -536,7 +538,7 @@ export class Cluster {
    * @returns A promise that resolves when the cluster is closed. Every call returns the same one.
    */
   close(): Promise<void> {
-    this.#closing ??= awaited(this.#close());
+    this.#closing ??= keepAliveUntil(this.#close());
     return this.#closing;
   }
 

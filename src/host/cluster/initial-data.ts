@@ -70,19 +70,19 @@ export async function importCluster(
  */
 export function clusterWithAllMembers(
   restored: EtcdIdentity,
-  { founders, token, dataDir }: ResolvedOptions,
+  { initialMembers, token, dataDir }: ResolvedOptions,
 ): NewCluster {
   const count = restored.members.length;
-  if (count > founders.length) {
+  if (count > initialMembers.length) {
     throw new StartError(
       'KVORUM_DATA_DIR_MISMATCH',
-      `data directory ${dataDir} was restored for ${count} members, not ${founders.length}; ` +
+      `data directory ${dataDir} was restored for ${count} members, not ${initialMembers.length}; ` +
         `start it with ${nameOf('members')} ${count}, or restore it with another --initial-cluster`,
     );
   }
-  const unplaced = restored.members.filter(member => !founders.some(({ name }) => name === member.name));
+  const unplaced = restored.members.filter(member => !initialMembers.some(({ name }) => name === member.name));
   const usedUrls = restored.members.flatMap(({ peerUrls }) => peerUrls);
-  const members = founders.map((configured): EtcdMember => {
+  const members = initialMembers.map((configured): EtcdMember => {
     const member = restored.members.find(({ name }) => name === configured.name) ?? unplaced.shift();
     if (member !== undefined) return member;
     const peerUrls = configured.peerUrls.some(url => usedUrls.includes(url))
@@ -97,7 +97,7 @@ export function clusterWithAllMembers(
 async function restore(file: RestoreOptions['file'], resolved: ResolvedOptions, dataDir: string): Promise<() => void> {
   const { restoreSnapshot } = await import('../data/restore.js');
   const { discardRestoredCluster } = await import('../data/staging.js');
-  const members = resolved.founders.map(({ name, peerUrls }) => ({ name, peerUrls }));
+  const members = resolved.initialMembers.map(({ name, peerUrls }) => ({ name, peerUrls }));
   const { durable, quotaBackendBytes } = resolved.settings;
   const existed = existsSync(dataDir);
   await restoreSnapshot({ file, dataDir, members, token: resolved.token, durable, quotaBackendBytes });

@@ -7,11 +7,18 @@ import type { ResolvedOptions } from '../resolve-options.js';
 export { bootstrapIds };
 
 /** Returns the description after every initial member has created its store. */
-export function initialDescription({ founders, token }: ResolvedOptions): Omit<ClusterDescription, 'formatVersion'> {
+export function initialDescription({
+  initialMembers,
+  token,
+}: ResolvedOptions): Omit<ClusterDescription, 'formatVersion'> {
   const { clusterId, memberIds } = bootstrapIds(
-    founders.map(({ peerUrls }) => peerUrls),
+    initialMembers.map(({ peerUrls }) => peerUrls),
     token,
   );
-  const members = founders.map(({ name, peerUrls }, at) => ({ id: idToHex(memberIds[at] as bigint), name, peerUrls }));
+  const members = initialMembers.map(({ name, peerUrls }, at) => ({
+    id: idToHex(memberIds[at] as bigint),
+    name,
+    peerUrls,
+  }));
   return { clusterId: idToHex(clusterId), token, members, complete: true };
 }

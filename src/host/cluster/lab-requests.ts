@@ -11,7 +11,7 @@ import { Method } from '../../wire/methods.js';
 import { decode, encode, type Message, type MessageInput } from '../../wire/schema.js';
 import { callMember, SERVER_CONTEXT } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
-import { awaited } from '../process.js';
+import { keepAliveUntil } from '../process.js';
 import { StartError } from '../start-error.js';
 import { SerialQueue } from './serial-queue.js';
 import type { MemberSupervisor } from './supervisor.js';
@@ -39,7 +39,7 @@ export class LabRequests {
 
   /** Runs `operation` after all earlier ones. The process stays alive until then. */
   enqueue<Result>(operation: () => Promise<Result>): Promise<Result> {
-    return awaited(this.#operations.run(operation));
+    return keepAliveUntil(this.#operations.run(operation));
   }
 
   /** Runs `attempt` with the leader, and again after an EtcdError. Rejects with StartError at the timeout. */

@@ -81,8 +81,8 @@ export async function openCluster<Result>(
     const tls = await openEndpointTls(resolved, addresses, directory, logger);
     for (const warning of unusedTlsWarnings(options, resolved)) logger.warn(warning);
     const { settings, http } = resolved;
-    for (const { address, metrics, further } of memberAddresses) {
-      endpoints.push(await Endpoint.bind(address, settings, http, auth, tls, metrics, further));
+    for (const { address, metrics, extraAddresses } of memberAddresses) {
+      endpoints.push(await Endpoint.bind(address, settings, http, auth, tls, metrics, extraAddresses));
     }
     const moved = portsInUseWarning(addresses, endpoints);
     if (moved !== undefined) logger.warn(moved);
@@ -108,7 +108,7 @@ export async function openCluster<Result>(
 
 /** Returns the names of the initial members that do not start with the cluster. */
 export function deferredMembers(resolved: ResolvedOptions): string[] {
-  return resolved.founders.filter(({ startsLater }) => startsLater === true).map(({ name }) => name);
+  return resolved.initialMembers.filter(({ autoStart }) => !autoStart).map(({ name }) => name);
 }
 
 /** Validates the options and opens the log. If that fails, `threads` are released before the error is thrown. */

@@ -26,7 +26,7 @@ import type { GatewayContext } from '../gateway/gateway.js';
 import { logMemberRecord } from '../logger.js';
 import type { HandleCallbacks, MemberHandle } from '../member/handle.js';
 import type { OptionTypes } from '../option-types.js';
-import { awaited } from '../process.js';
+import { keepAliveUntil } from '../process.js';
 import { invalidOption, StartError } from '../start-error.js';
 import { checkNoArgument, checkOptionsArgument } from './arguments.js';
 import { SerialQueue } from './serial-queue.js';
@@ -228,7 +228,7 @@ export class MemberSupervisor implements ClusterMember {
   }
 
   start(): Promise<void> {
-    return awaited(this.#start());
+    return keepAliveUntil(this.#start());
   }
 
   async #start(): Promise<void> {
@@ -260,7 +260,7 @@ export class MemberSupervisor implements ClusterMember {
       await this.handle.stop(true);
     });
     // An earlier start may be in a delayed sync.
-    return awaited(this.handle.diskFaults.withoutDelay(stopped));
+    return keepAliveUntil(this.handle.diskFaults.withoutDelay(stopped));
   }
 
   /**
@@ -287,7 +287,7 @@ export class MemberSupervisor implements ClusterMember {
     // Not queued, so that it interrupts a start or a graceful stop.
     void this.handle.crash();
     const killed = this.#transitions.run(() => Promise.all([this.handle.crash(), this.#endpoint.suspend(0)]));
-    return awaited(killed.then(() => undefined));
+    return keepAliveUntil(killed.then(() => undefined));
   }
 
   get paused(): boolean {
@@ -305,7 +305,7 @@ export class MemberSupervisor implements ClusterMember {
     this.#endpoint.freeze();
     const paused = this.handle.pause();
     this.handle.port.failOverStreams();
-    await awaited(paused);
+    await keepAliveUntil(paused);
     this.#logger.info('member paused');
   }
 

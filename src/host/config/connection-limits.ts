@@ -14,6 +14,7 @@ import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from '../../http2/limits.js';
 import { StartError } from '../start-error.js';
 import { withDefaults } from './defaults.js';
 import type { ConnectionLimitOptions } from './options.js';
+import { OPTIONS } from './schema.js';
 
 /** grpc-go's default, which it uses if etcd passes 0. */
 const GRPC_MIN_TIME_MS = 5 * 60_000;
@@ -33,10 +34,10 @@ export function connectionLimits(
   const options = withDefaults(given);
   const { connectionsMax } = HTTP2_LIMITS_DEFAULT;
   return {
-    concurrentStreamsMax: options.maxConcurrentStreams,
+    concurrentStreamsMax: options.maxConcurrentStreams || OPTIONS.maxConcurrentStreams.default,
     pingIntervalMsMin: options.grpcKeepaliveMinTimeMs || GRPC_MIN_TIME_MS,
     keepaliveIntervalMs: options.grpcKeepaliveIntervalMs,
-    keepaliveTimeoutMs: options.grpcKeepaliveTimeoutMs,
+    keepaliveTimeoutMs: options.grpcKeepaliveTimeoutMs || OPTIONS.grpcKeepaliveTimeoutMs.default,
     connectionsMax: Math.min(connectionsMax, connectionsPerListener(openFilesMax(), members, listeners)),
   };
 }
@@ -84,7 +85,7 @@ export function reachableHost(host: string): string {
 }
 
 /** Returns a warning about endpoints that other machines can reach without TLS, or undefined if there are none. */
-export function exposureWarning(urls: readonly string[]): string | undefined {
+export function formatInsecureListenerWarning(urls: readonly string[]): string | undefined {
   if (urls.length === 0) return undefined;
   return (
     `serving client traffic insecurely; this is strongly discouraged! Anyone who can reach ${urls.join(', ')} can read and ` +

@@ -1,4 +1,4 @@
-/** Applies the defaults of the schema. Tasks and the simulator use it too, so it depends on nothing else in the host. */
+/** Applies the defaults of the schema. Tasks and the simulator use it too, so it must not import other host code. */
 import type { MemberSettings } from '../../transport/control.js';
 import type { OptionSpec } from './option-spec.js';
 import type { ClusterOptions } from './options.js';

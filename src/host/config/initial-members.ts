@@ -10,13 +10,13 @@ export interface ResolvedMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
   /** The client addresses after the first one. */
-  readonly further: readonly ListenAddress[];
+  readonly extraAddresses: readonly ListenAddress[];
   /** The published client URLs; undefined if the member publishes its listen addresses. */
   readonly advertise: readonly string[] | undefined;
   /** The metrics addresses; undefined if the cluster's option applies. */
   readonly metrics?: readonly ListenAddress[] | undefined;
-  /** The cluster starts without this member. */
-  readonly startsLater?: boolean;
+  /** False if the cluster starts without this member. */
+  readonly autoStart: boolean;
 }
 
 /** Validates the members and parses their URLs. Throws StartError. */
@@ -41,14 +41,14 @@ export function resolveInitialMembers(members: readonly InitialMember[]): Resolv
     for (const url of peerUrls) urls.add(url);
     if (listen.length === 0) throw invalidOption(`${nameOf('listenClientUrls')} of member ${name} is empty`);
     for (const url of advertise ?? []) parseClientUrl(url, 'advertiseClientUrls');
-    const further = listen.slice(1).map(url => parseClientUrl(url));
+    const extraAddresses = listen.slice(1).map(url => parseClientUrl(url));
     return {
       name,
       peerUrls,
-      further,
+      extraAddresses,
       advertise,
       metrics: member.listenMetricsUrls?.map(parseMetricsUrl),
-      startsLater: !autoStart,
+      autoStart,
     };
   });
 }

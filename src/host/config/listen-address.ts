@@ -59,7 +59,7 @@ export function checkedPort(address: ListenAddress, text: string, option: UrlOpt
 export function rejectDuplicates(addresses: readonly ListenAddress[], option: UrlOption | 'ports'): void {
   const seen = new Set<string>();
   for (const address of addresses) {
-    const label = placeOf(address);
+    const label = formatAddress(address);
     const isFixed = address.path !== undefined || address.port !== 0;
     if (isFixed && seen.has(label)) {
       throw invalidOption(`${nameOf(option)} names ${label} twice; each member needs a unique address`);
@@ -75,7 +75,7 @@ export function urlOf({ host, port, path, secure }: ListenAddress): string {
 }
 
 /** Formats an address for a message: `host:port`, or the path of a unix socket. */
-export function placeOf({ host, port, path }: ListenAddress): string {
+export function formatAddress({ host, port, path }: ListenAddress): string {
   return path ?? `${host}:${port}`;
 }
 

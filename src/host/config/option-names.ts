@@ -8,7 +8,7 @@ const SPECS: OptionSpecs = { ...OPTIONS, ...TLS_OPTIONS };
 let usesFlagNames = false;
 
 /** Makes messages name flags instead of options. The command calls it once, at startup. */
-export function speakOfFlags(): void {
+export function enableFlagNames(): void {
   usesFlagNames = true;
 }
 

@@ -27,7 +27,7 @@ export interface OptionSpec<Value = unknown> {
   readonly commandDefault?: Value;
   /** Describes a default that is not a constant, or replaces a constant that would explain nothing. */
   readonly defaultText?: string;
-  /** As in etcd, 0 selects the default. */
+  /** As in etcd, 0 selects the default, although it is below `min`. */
   readonly zeroMeansDefault?: true;
   /** `member`: the value is passed to the members, in the field of `MemberSettings` that has the same name. */
   readonly scope?: 'member';

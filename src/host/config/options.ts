@@ -322,7 +322,7 @@ export interface ClusterTlsOptions {
  *
  * @example
  * await using cluster = await startCluster({
- *   initialMembers: [{ name: 'infra0', peerUrls: ['http://127.0.0.1:2380'], listenClientUrls: ['http://127.0.0.1:0'] }],
+ *   initialMembers: [{ name: 'a', peerUrls: ['http://127.0.0.1:2380'], listenClientUrls: ['http://127.0.0.1:0'] }],
  * });
  */
 export interface InitialMember {

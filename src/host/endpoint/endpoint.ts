@@ -10,7 +10,7 @@
  */
 import { assert } from '../../base/assert.js';
 import type { Http2Limits } from '../../http2/limits.js';
-import { grpcOverheadBytes, type MemberSettings } from '../../transport/control.js';
+import { GRPC_OVERHEAD_BYTES, type MemberSettings } from '../../transport/control.js';
 import type { ReplaceMember } from '../api/replace-member.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { isLoopback, reachableHost } from '../config/connection-limits.js';
@@ -78,7 +78,7 @@ export class Endpoint {
     this.#address = address;
     this.#tls = isSecure ? tls : undefined;
     this.#extra = extra.map(each => new ExtraAddress(each));
-    this.#receiveBytesMax = settings.maxRequestBytes + grpcOverheadBytes;
+    this.#receiveBytesMax = settings.maxRequestBytes + GRPC_OVERHEAD_BYTES;
     this.#counts = new GrpcCounts(http.metrics === 'extensive');
     this.gateway = {
       service: countedService(call => this.#service(call), this.#counts),

@@ -24,7 +24,7 @@ import { isPasswordMethod, passwordCall } from '../auth/password-calls.js';
 import type { CallListener, StreamResponder } from '../grpc/call.js';
 import { type CallContext, callMember, createEtcdError, isError, type RequestPort } from '../member/call.js';
 import type { MemberPort, StreamWaiter } from '../member/port.js';
-import { awaited } from '../process.js';
+import { keepAliveUntil } from '../process.js';
 
 /** The settings of an in-process client. */
 export interface InProcessSettings {
@@ -67,9 +67,9 @@ export function inProcessClient(port: () => MemberPort, settings: InProcessSetti
       if (closed) return rejectClosed();
       if (!isPasswordMethod(method)) return callMember(port(), method, request, options, context);
       const whileOpen = openWhile(port(), () => !closed);
-      return awaited(passwordCall(auth, whileOpen, method, request, options, context));
+      return keepAliveUntil(passwordCall(auth, whileOpen, method, request, options, context));
     },
-    awaited,
+    awaited: keepAliveUntil,
     close: () => {
       closed = true;
       for (const stream of streams) stream.close();

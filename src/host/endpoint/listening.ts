@@ -7,7 +7,7 @@ import { existsSync, lstatSync, unlinkSync } from 'node:fs';
 import { connect } from 'node:net';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
-import { type ListenAddress, placeOf, type UrlOption } from '../config/listen-address.js';
+import { formatAddress, type ListenAddress, type UrlOption } from '../config/listen-address.js';
 import { nameOf } from '../config/option-names.js';
 import { StartError } from '../start-error.js';
 import { tryRandomPort } from './ports.js';
@@ -81,7 +81,7 @@ function isStale(path: string): Promise<boolean> {
 
 function describeListenError(address: ListenAddress, option: UrlOption, error: NodeJS.ErrnoException): string {
   const { path } = address;
-  const place = placeOf(address);
+  const place = formatAddress(address);
   if (error.code === 'EADDRINUSE' && path !== undefined && !isSocket(path)) {
     return `${path} exists and is not a socket; choose another one with ${nameOf(option)}`;
   }

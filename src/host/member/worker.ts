@@ -8,7 +8,7 @@ import { Worker } from 'node:worker_threads';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { bundledPath } from '../bundled.js';
-import { inherited } from '../inherited.js';
+import { inheritedOptions } from '../exec-argv.js';
 
 const PRESTARTED: unique symbol = Symbol.for('kvorum: prestarted worker');
 const globals = globalThis as { [PRESTARTED]?: Worker | undefined };
@@ -40,5 +40,5 @@ export function takeWorker(position: number): Worker {
 
 function startWorker(position: number): Worker {
   keepNodeTicksRunning();
-  return new Worker(bundledPath('workers/member.js'), { name: `kvorum-${position + 1}`, ...inherited() });
+  return new Worker(bundledPath('workers/member.js'), { name: `kvorum-${position + 1}`, ...inheritedOptions() });
 }

@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { DirectoryLock } from '../data/lock.js';
-import { inherited } from '../inherited.js';
+import { inheritedOptions } from '../exec-argv.js';
 import { StartError } from '../start-error.js';
 
 const RETRY_MS = 20;
@@ -78,7 +78,7 @@ function startHost(directory: string, program: string, args: readonly string[]):
   }
   if (typeof lock === 'string') return undefined;
   const log = openSync(hostLogPath(directory), 'a', 0o600);
-  const { execArgv, env } = inherited();
+  const { execArgv, env } = inheritedOptions();
   // Detached, so that a signal to this process or its group only stops one member.
   const child = spawn(process.execPath, [...execArgv, program, ...args, directory], {
     env,

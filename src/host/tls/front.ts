@@ -14,7 +14,7 @@ import type { Socket } from 'node:net';
 import { createServer, type SecureContext, type Server, type TLSSocket } from 'node:tls';
 import type { Logger } from 'pino';
 import { realClock } from '../../runtime/real-clock.js';
-import { PacedLog } from '../paced-log.js';
+import { ThrottledLog } from '../throttled-log.js';
 import type { TlsContext, TlsContexts } from './contexts.js';
 import { CLIENT_GONE, describeHandshakeError } from './handshake-errors.js';
 import { checkClientCertificate, namesOf, peerCommonName } from './peer-certificate.js';
@@ -31,7 +31,7 @@ const REJECTED_MESSAGE = 'rejected connection on client endpoint';
 export class TlsFront {
   readonly #contexts: TlsContexts;
   readonly #logger: Logger;
-  readonly #rejectionLog: PacedLog;
+  readonly #rejectionLog: ThrottledLog;
   readonly #server: Server;
   /** By the client's address and port. */
   readonly #handshakes = new Map<string, Socket>();
@@ -42,7 +42,7 @@ export class TlsFront {
   constructor(contexts: TlsContexts, logger: Logger, ready: Ready, timeoutMs = HANDSHAKE_TIMEOUT_MS) {
     this.#contexts = contexts;
     this.#logger = logger;
-    this.#rejectionLog = new PacedLog(logger);
+    this.#rejectionLog = new ThrottledLog(logger);
     this.#applied = contexts.current;
     const requiresCert = contexts.files.clientCertAuth;
     // This server never listens. It only gets the sockets passed to `accept`.

@@ -1,6 +1,6 @@
 /** Constructs the parts of a member that serve calls, track pending work and do background work. */
 import { Prng } from '../../base/prng.js';
-import { grpcOverheadBytes, requestTimeoutMs, StatusCells } from '../../transport/control.js';
+import { GRPC_OVERHEAD_BYTES, requestTimeoutMs, StatusCells } from '../../transport/control.js';
 import { ResponseHeaderTemplate } from '../../wire/header.js';
 import { IndexSnapshotWriter } from '../background/index-snapshot-writer.js';
 import { LeaseExpiry } from '../background/lease-expiry.js';
@@ -66,7 +66,7 @@ export function createServices(open: OpenMember, callbacks: ServiceCallbacks, li
     sink: host,
     times: metrics,
     progressNotifyIntervalMs: boot.settings.watchProgressNotifyIntervalMs,
-    responseBytesMax: boot.settings.maxRequestBytes + grpcOverheadBytes,
+    responseBytesMax: boot.settings.maxRequestBytes + GRPC_OVERHEAD_BYTES,
     prng: new Prng(boot.seed),
     permissions: {
       checkWatch: (streamId, key, rangeEnd) => streams.checkWatch(streamId, key, rangeEnd),

@@ -1,6 +1,6 @@
 /**
- * The command lines, readiness checks and requests of third-party test harnesses that start an etcd. Only the ports, the
- * directories and, for harnesses that use etcd's default port, the variables that override it differ from the originals.
+ * The command lines, readiness checks and requests of third-party test harnesses that start etcd. Only the ports, the
+ * directories and, for harnesses that use etcd's default port, the variables that override it are changed.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pino } from 'pino';
-import { PacedLog } from '../../src/host/paced-log.js';
+import { ThrottledLog } from '../../src/host/throttled-log.js';
 
 test('the throttled log writes one record per second, with the number of suppressed records', () => {
   const lines: unknown[] = [];
   const base = { base: null, timestamp: false };
   let nowMs = 0;
-  const log = new PacedLog(pino(base, { write: line => lines.push(JSON.parse(line)) }), () => nowMs);
+  const log = new ThrottledLog(pino(base, { write: line => lines.push(JSON.parse(line)) }), () => nowMs);
   for (const atMs of [0, 1, 500, 999, 1_000, 1_001, 2_500, 4_000]) {
     nowMs = atMs;
     log.warn({ atMs }, 'knock');

@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
-import { inherited } from '../../src/host/inherited.js';
+import { inheritedOptions } from '../../src/host/exec-argv.js';
 
 const library = new URL('../../lib/src/index.js', import.meta.url).href;
 
@@ -55,7 +55,7 @@ test('a program passed on the command line can start a cluster', async () => {
 });
 
 test('threads inherit only the options for module resolution and profiling', () => {
-  const { execArgv, env } = inherited(
+  const { execArgv, env } = inheritedOptions(
     ['--import', 'tsx', '--expose-gc', '--max-old-space-size=100', '-C', 'development', '--cpu-prof', '--inspect=0'],
     {
       HOME: '/home/ann',

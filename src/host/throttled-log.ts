@@ -10,7 +10,7 @@ import { realClock } from '../runtime/real-clock.js';
 
 const INTERVAL_MS = 1_000;
 
-export class PacedLog {
+export class ThrottledLog {
   readonly #logger: Logger;
   readonly #nowMs: () => number;
   #loggedAtMs = Number.NEGATIVE_INFINITY;

@@ -37,7 +37,7 @@ export interface Inherited {
 }
 
 /** Returns the inherited options, and the environment without NODE_OPTIONS: for `new Worker`, piscina and `spawn`. */
-export function inherited(execArgv: readonly string[] = process.execArgv, environment = process.env): Inherited {
+export function inheritedOptions(execArgv: readonly string[] = process.execArgv, environment = process.env): Inherited {
   const { NODE_OPTIONS: options = '', ...env } = environment;
   const args = [...splitNodeOptions(options), ...execArgv];
   const { tokens } =
