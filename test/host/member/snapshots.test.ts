@@ -302,7 +302,7 @@ test('a client snapshot is consistent or fails while its member installs a Raft 
     replaced = states().every(state => !previous.includes(state));
   }
   await Promise.all(racing);
-  for (const outcome of outcomes) assert.match(outcome, /^intact$|^etcdserver: /);
+  for (const outcome of outcomes) assert.match(outcome, /^whole$|^etcdserver: /);
 
   for (let next = await slow.next(); next.done !== true; next = await slow.next()) chunks.push(next.value.bytes);
   assert.equal(checkPuts(join(base, 'slow.db'), chunks, values), 61, 'the state at the time of the request');
