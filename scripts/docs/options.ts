@@ -30,7 +30,10 @@ function renderTable(specs: OptionSpecs): string {
       help.replace("'*'", '`*`'),
     ];
   });
-  return [header, header.map(() => '---'), ...rows].map(cells => `| ${cells.join(' | ')} |`).join('\n');
+  const widths = header.map((title, at) => Math.max(title.length, ...rows.map(cells => cells[at]?.length ?? 0)));
+  return [header, widths.map(width => '-'.repeat(width)), ...rows]
+    .map(cells => `| ${cells.map((cell, at) => cell.padEnd(widths[at] ?? 0)).join(' | ')} |`)
+    .join('\n');
 }
 
 function renderDefault(spec: OptionSpec): string {
