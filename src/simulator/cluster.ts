@@ -7,6 +7,7 @@
  * Each purpose has a separate random stream derived from the seed, so a change to one does not shift the others. Faults
  * are separate timers, never part of a turn or a drain.
  */
+import { assert } from '../base/assert.js';
 import { Prng } from '../base/prng.js';
 import { createLink, KvorumError, MEMBER_DEFAULTS } from '../internal.js';
 import type { MemberLimits } from '../member/open.js';
@@ -325,7 +326,12 @@ export class SimulatedCluster {
     const callsBefore = member.disk.calls;
     let sleepMs: number;
     try {
-      sleepMs = member.running!.turn(nowMs, isTick);
+      const running = member.running!;
+      const { uncertainTerm } = running;
+      sleepMs = running.turn(nowMs, isTick);
+      // A member recovers from lost entries, which would hide the bug that lost them.
+      const hasLostEntries = running.uncertainTerm !== uncertainTerm;
+      assert(!hasLostEntries || member.disk.isCorrupted, 'I10: an intact disk keeps acknowledged entries');
     } catch (error) {
       this.#handleCrash(member, error as Error);
       return;

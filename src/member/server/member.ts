@@ -220,6 +220,11 @@ export class Member implements LoopMember, PeerHandler {
     return this.#open.raft.uncertain;
   }
 
+  /** The last term of which the log may have lost entries; 0 for none. */
+  get uncertainTerm(): number {
+    return this.#open.raft.uncertainTerm;
+  }
+
   /** Campaigns at once. */
   campaign(): void {
     this.#open.raft.campaign();
