@@ -88,3 +88,17 @@ test('diffLines keeps every line of both texts in order', () => {
     long,
   );
 });
+
+test('diffLines shows a replaced line as removed and then added', () => {
+  assert.deepEqual(
+    diffLines('a\nb\nc', 'a\nx\nc').map(([sign, line]) => sign + line),
+    ['=a', '-b', '+x', '=c'],
+  );
+});
+
+test('diffLines gives up on large texts that differ too much, and shows them as replaced', () => {
+  const build = (prefix: string): string[] =>
+    Array.from({ length: 100_000 }, (_, at) => (at % 2 ? 'same' : prefix + at));
+  const signs = diffLines(build('old').join('\n'), build('new').join('\n')).map(([sign]) => sign);
+  assert.equal(signs.join(''), '-'.repeat(100_000) + '+'.repeat(100_000));
+});
