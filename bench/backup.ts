@@ -15,7 +15,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { connect, type EtcdClient } from '../src/index.js';
 import { findEtcd } from '../test/support/etcd.js';
-import { ownDirectory } from '../test/support/server-process.js';
+import { createTempDirectory } from '../test/support/server-process.js';
 import { startSubject } from '../test/support/subject.js';
 import { putsDuring, timed } from './samples.js';
 
@@ -26,7 +26,7 @@ const command = fileURLToPath(new URL('../src/cli/main.js', import.meta.url));
 const OUTSTANDING = 200;
 const QUIET_MS = 2_000;
 
-const directory = await ownDirectory('kvorum-bench-', process.argv[4]);
+const directory = await createTempDirectory('kvorum-bench-', process.argv[4]);
 const binaries = await findEtcd('3.5');
 if (binaries === undefined) throw new Error('etcd 3.5 is not available; run `npm run peers` to install it');
 console.log(`${records} records with values of ${value.length} bytes`);

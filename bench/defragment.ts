@@ -11,7 +11,7 @@ import { parseArgs } from 'node:util';
 import { decode, encode } from '../src/wire/schema.js';
 import type { Family } from '../test/support/differential.js';
 import { GrpcClient } from '../test/support/grpc-client.js';
-import { ownDirectory } from '../test/support/server-process.js';
+import { createTempDirectory } from '../test/support/server-process.js';
 import { startSubject } from '../test/support/subject.js';
 
 const { values } = parseArgs({
@@ -30,7 +30,7 @@ const OUTSTANDING = 200;
 for (const side of values.sides.split(',')) await measure(side as Family);
 
 async function measure(side: Family): Promise<void> {
-  const directory = await ownDirectory('kvorum-bench-');
+  const directory = await createTempDirectory('kvorum-bench-');
   const subject = await startSubject(side, { members: 3, parentDirectory: directory.path });
   const clients = await Promise.all(subject.endpoints.map(endpoint => GrpcClient.connect(endpoint)));
   await fill(clients);

@@ -9,7 +9,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { packageRoot } from '../test/support/package-root.js';
-import { ownDirectory, startServer } from '../test/support/server-process.js';
+import { createTempDirectory, startServer } from '../test/support/server-process.js';
 import { median } from './samples.js';
 
 interface Side {
@@ -65,7 +65,7 @@ function ofLibrary({ root, options }: Side): Record<string, number> {
 
 async function ofCommand({ root, options }: Side): Promise<number> {
   const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-  const directory = await ownDirectory('kvorum-start-');
+  const directory = await createTempDirectory('kvorum-start-');
   const flags = [
     join(root, bin.kvorum),
     '--data-dir',

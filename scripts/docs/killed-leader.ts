@@ -11,7 +11,7 @@ import { parseArgs } from 'node:util';
 import { type Cluster, EtcdError, startCluster } from '../../src/index.js';
 import { keyOf } from '../../src/load/request-templates.js';
 import { delay } from '../../src/load/waiting.js';
-import { ownDirectory } from '../../test/support/server-process.js';
+import { createTempDirectory } from '../../test/support/server-process.js';
 import { escapeXml } from './chart.js';
 
 const OUTSTANDING = 100;
@@ -34,7 +34,7 @@ interface Timeline {
 
 async function main(): Promise<void> {
   const { values } = parseArgs({ options: { out: { type: 'string', default: 'docs/killed-leader.svg' } } });
-  const directory = await ownDirectory('kvorum-picture-');
+  const directory = await createTempDirectory('kvorum-picture-');
   const cluster = await startCluster({ dataDir: `${directory.path}/data`, logLevel: 'silent' });
   try {
     const timeline = await record(cluster);

@@ -20,8 +20,8 @@ import { parseArgs, promisify } from 'node:util';
 import { dashboardsCommand } from '../../src/cli/dashboards.js';
 import { type Cluster, startCluster } from '../../src/index.js';
 import { delay } from '../../src/load/waiting.js';
-import { filled, type Panel, Prometheus, readDashboards } from '../../test/support/prometheus.js';
-import { ownDirectory } from '../../test/support/server-process.js';
+import { type Panel, Prometheus, readDashboards, substituteVariables } from '../../test/support/prometheus.js';
+import { createTempDirectory } from '../../test/support/server-process.js';
 import { startWorkload } from '../../test/support/workload.js';
 import type { NamedLine, Span } from './chart.js';
 import { dashboardPage } from './page.js';
@@ -41,7 +41,7 @@ async function main(): Promise<void> {
       keep: { type: 'string' },
     },
   });
-  const directory = await ownDirectory('kvorum-pictures-');
+  const directory = await createTempDirectory('kvorum-pictures-');
   const ports = values.ports.split(',').map(Number);
   const dataDir = join(directory.path, 'members');
   const cluster = await startCluster({ members: 3, dataDir, ports, metrics: 'extensive', logLevel: 'silent' });
@@ -117,7 +117,7 @@ function putLoad(endpoints: readonly string[], outstanding: number, seconds: num
 async function linesOf(prometheus: Prometheus, panel: Panel, instance: string, span: Span): Promise<NamedLine[]> {
   const lines: NamedLine[] = [];
   for (const { expr, legendFormat } of panel.targets ?? []) {
-    for (const line of await prometheus.range(filled(expr, instance), span.from, span.to, 1)) {
+    for (const line of await prometheus.range(substituteVariables(expr, instance), span.from, span.to, 1)) {
       lines.push({ ...line, name: legendFormat.replace(/\{\{(\w+)\}\}/g, (_, label) => line.metric[label] ?? '') });
     }
   }

@@ -9,11 +9,11 @@ import { restoreAndServe, runEtcdctl } from '../snapshot/etcd-fixture.js';
 import { ask, type CallName } from '../support/calls.js';
 import { comparable } from '../support/comparable.js';
 import type { Family, Outcome } from '../support/differential.js';
-import { startDisturbedCluster } from '../support/disturbed-cluster.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import type { Message } from '../support/messages.js';
-import { ownDirectory } from '../support/server-process.js';
+import { startRestartableCluster } from '../support/restartable-cluster.js';
+import { createTempDirectory } from '../support/server-process.js';
 import { signingKeys } from './signing-keys.js';
 
 const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
@@ -77,7 +77,7 @@ for (const release of ['3.4', '3.5'] as const) {
   test(`users and roles survive a snapshot round trip from etcd ${release} to kvorum and back`, async t => {
     const binaries = await requireEtcd(t, release);
     if (binaries === undefined) return;
-    const directory = await ownDirectory('kvorum-auth-');
+    const directory = await createTempDirectory('kvorum-auth-');
     t.after(directory.remove);
     const etcd = await startEtcd({ members: 1, version: release, flags: ['--bcrypt-cost=4'] });
     t.after(etcd.stop);
@@ -105,7 +105,7 @@ for (const release of ['3.4', '3.5'] as const) {
 }
 
 test('users, roles and passwords survive a cluster restart, and simple tokens do not', async t => {
-  const directory = await ownDirectory('kvorum-auth-');
+  const directory = await createTempDirectory('kvorum-auth-');
   t.after(directory.remove);
   const options = { dataDir: join(directory.path, 'data'), members: 3, logLevel: 'silent', bcryptCost: 4 } as const;
   let expected: unknown[];
@@ -144,7 +144,7 @@ test('tokens behave as in etcd after a member is killed and restarted', async t 
  * The restarted member may or may not accept an earlier simple token: it does if it replays the login from its log.
  */
 async function afterRestart(t: TestContext, family: Family, authToken: string): Promise<Partial<Outcome>[]> {
-  const cluster = await startDisturbedCluster(family, { bcryptCost: 4, authToken });
+  const cluster = await startRestartableCluster(family, { bcryptCost: 4, authToken });
   t.after(cluster.stop);
   const [other, restarted] = cluster.endpoints as [string, string];
   await prepare(other);

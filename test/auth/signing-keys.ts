@@ -2,10 +2,10 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 
 export async function signingKeys(): Promise<{ authToken: string; remove(): Promise<void> }> {
-  const directory = await ownDirectory('kvorum-jwt-');
+  const directory = await createTempDirectory('kvorum-jwt-');
   const { privateKey, publicKey } = generateKeyPairSync('rsa', {
     modulusLength: 2048,
     publicKeyEncoding: { type: 'spki', format: 'pem' },

@@ -13,9 +13,9 @@ import { controlCommand } from '../../src/cli/control/subcommands.js';
 import { parseComparison, parseOperation } from '../../src/cli/control/txn.js';
 import { startTestCluster } from '../support/cluster.js';
 import { requireEtcd } from '../support/etcd.js';
-import { controlPatience } from '../support/patience.js';
 import { isThorough } from '../support/seeds.js';
-import { runVerb } from '../support/verb.js';
+import { runSubcommand } from '../support/subcommand.js';
+import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
 
 /** The output formats. A quick run tests only the first two, which have the same information as the others. */
 const formats = ['simple', 'json', 'fields', 'protobuf', 'table'] as const;
@@ -54,7 +54,7 @@ async function ended(child: ChildProcess): Promise<ProcessResult> {
 /** Runs a subcommand in this process. */
 async function runInProcess(endpoint: string, [verb, ...args]: readonly string[]): Promise<ProcessResult> {
   const run = controlCommand(verb as Parameters<typeof controlCommand>[0]);
-  const { code, bytes, error } = await runVerb(run, `--endpoints=${endpoint}`, ...controlPatience, ...args);
+  const { code, bytes, error } = await runSubcommand(run, `--endpoints=${endpoint}`, ...ETCDCTL_TIMEOUT_FLAGS, ...args);
   return { code, out: bytes.toString('latin1'), error };
 }
 
@@ -112,7 +112,7 @@ test('the subcommands print the same output and exit with the same code as etcdc
     const skipsInput = isThorough ? format === 'protobuf' || format === 'table' : format !== 'simple';
     for (const [line, input] of program.filter(([, given]) => !skipsInput || given === undefined)) {
       const words = line.split(' ');
-      const args = [words[0] as string, ...controlPatience, '-w', format, ...words.slice(1)];
+      const args = [words[0] as string, ...ETCDCTL_TIMEOUT_FLAGS, '-w', format, ...words.slice(1)];
       const [theirs, ours]: [ProcessResult, ProcessResult] = await Promise.all([
         ended(start([binaries.control], first.endpoints[0] as string, args, input)),
         input === undefined
@@ -217,7 +217,7 @@ test('watch -i starts a watch for each input line, like etcdctl', async context 
   const session = async (tool: readonly string[]): Promise<ProcessResult> => {
     const [file = '', ...before] = tool;
     const env = { ...process.env, ETCDCTL_API: '3', ETCDCTL_ENDPOINTS: endpoint };
-    const child = spawn(file, [...before, 'watch', '-i', ...controlPatience], { env });
+    const child = spawn(file, [...before, 'watch', '-i', ...ETCDCTL_TIMEOUT_FLAGS], { env });
     const end = ended(child);
     const shows = async (line: string, expected: string): Promise<void> => {
       const shown = new Promise<void>(resolve => {

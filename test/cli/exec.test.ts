@@ -11,7 +11,7 @@ import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { requirePeer } from '../support/peers.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 
 const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
 
@@ -75,7 +75,7 @@ test('exec forwards a signal to the command and stops the cluster when the comma
 });
 
 test('exec terminates the command and removes the data after kill -9', async () => {
-  const { path: TMPDIR } = await ownDirectory('kvorum-exec-');
+  const { path: TMPDIR } = await createTempDirectory('kvorum-exec-');
   const { child, ended } = start(['--members', '1', '--', process.execPath, '-e', waiting], { TMPDIR });
   await firstLine(child);
   assert.equal(readdirSync(TMPDIR).length, 1);
@@ -87,7 +87,7 @@ test('exec terminates the command and removes the data after kill -9', async () 
 
 for (const signal of ['SIGKILL', 'SIGINT'] as const) {
   test(`exec removes only its own data after ${signal} during startup`, { timeout: 120_000 }, async t => {
-    const { path: TMPDIR } = await ownDirectory('kvorum exec *\n');
+    const { path: TMPDIR } = await createTempDirectory('kvorum exec *\n');
     const { child, ended } = start(['--tls', '--', 'true'], { TMPDIR });
     // A process in another container may have the same PID.
     const other = `kvorum-${child.pid}-0`;

@@ -16,7 +16,7 @@ import { labCommand } from '../../src/cli/lab.js';
 import { memberCommand } from '../../src/cli/member.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
 import { startHelp } from '../../src/cli/start-help.js';
-import { runVerb } from '../support/verb.js';
+import { runSubcommand } from '../support/subcommand.js';
 
 type Command = (args: readonly string[], print: Printer) => Promise<number>;
 
@@ -38,7 +38,7 @@ test('every help text fits 80 columns, with a usage line and three examples', as
   ];
   for (const [name, command] of Object.entries(commands)) {
     for (const flag of ['--help', '--help-all']) {
-      texts.push([`${name} ${flag}`, (await runVerb(command, flag)).out]);
+      texts.push([`${name} ${flag}`, (await runSubcommand(command, flag)).out]);
     }
   }
   for (const [name, text] of texts) {
@@ -84,8 +84,8 @@ test('a mistyped subcommand or flag is rejected with a suggestion', async () => 
     ['dashboards', ['--uot', 'x'], /^unknown flag --uot; did you mean --out\?$/],
   ];
   for (const [name, args, message] of cases) {
-    await assert.rejects(runVerb(commands[name]!, ...args), { message });
+    await assert.rejects(runSubcommand(commands[name]!, ...args), { message });
   }
-  const { code, error } = await runVerb(commands.lease!, 'grnat', '5');
+  const { code, error } = await runSubcommand(commands.lease!, 'grnat', '5');
   assert.deepEqual([code, error], [1, 'Error: unknown command lease grnat; did you mean grant?\n']);
 });

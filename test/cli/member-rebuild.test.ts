@@ -11,7 +11,7 @@ import { memberCommand } from '../../src/cli/member.js';
 import type { MemberSupervisor } from '../../src/host/cluster/supervisor.js';
 import { assertIntact, damage, newDirectory, previousFiles, stoppedCluster } from '../host/cluster/damage.js';
 import { leaderOf, startTestCluster, until } from '../support/cluster.js';
-import { runVerb } from '../support/verb.js';
+import { runSubcommand } from '../support/subcommand.js';
 
 const MAIN = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
 
@@ -26,7 +26,7 @@ async function runRemedy(failing: Promise<unknown>): Promise<string> {
 }
 
 function member(...args: string[]) {
-  return runVerb(memberCommand, ...args);
+  return runSubcommand(memberCommand, ...args);
 }
 
 async function enableAuth(cluster: Cluster): Promise<void> {

@@ -4,10 +4,10 @@ import { test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { memberCommand } from '../../src/cli/member.js';
 import { StartError } from '../../src/host/start-error.js';
-import { runVerb } from '../support/verb.js';
+import { runSubcommand } from '../support/subcommand.js';
 
 async function run(...args: string[]): Promise<string> {
-  const { code, out, error } = await runVerb(memberCommand, ...args);
+  const { code, out, error } = await runSubcommand(memberCommand, ...args);
   assert.equal(code, 0);
   return out + error;
 }

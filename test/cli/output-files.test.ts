@@ -22,8 +22,8 @@ import { benchCommand } from '../../src/cli/bench/bench.js';
 import { dashboardsCommand } from '../../src/cli/dashboards.js';
 import { migrateCommand } from '../../src/cli/migrate/command.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
-import { ownDirectory } from '../support/server-process.js';
-import { runVerb } from '../support/verb.js';
+import { createTempDirectory } from '../support/server-process.js';
+import { runSubcommand } from '../support/subcommand.js';
 
 const EXISTS = { name: 'StartError', code: 'KVORUM_FILE_EXISTS', message: /^.+; .+$/ };
 const FOREIGN_CERTIFICATE = rootCertificates[0] as string;
@@ -34,19 +34,19 @@ const endpoint = cluster.endpoints[0] as string;
 
 /** Returns a function that resolves paths in a temporary directory. */
 async function temporary(t: TestContext): Promise<(...parts: string[]) => string> {
-  const { path, remove } = await ownDirectory('kvorum-output-');
+  const { path, remove } = await createTempDirectory('kvorum-output-');
   t.after(remove);
   return (...parts) => join(path, ...parts);
 }
 
 const read = (path: string): string => readFileSync(path, 'utf8');
 const dashboards = (out: string, ...flags: string[]) =>
-  runVerb(dashboardsCommand, '--out', out, '--endpoints', endpoint, ...flags);
+  runSubcommand(dashboardsCommand, '--out', out, '--endpoints', endpoint, ...flags);
 const bench = (...flags: string[]) =>
-  runVerb(benchCommand, 'put', '--target', endpoint, '--clients', '1', '--warmup', '0', '--total', '2', ...flags);
+  runSubcommand(benchCommand, 'put', '--target', endpoint, '--clients', '1', '--warmup', '0', '--total', '2', ...flags);
 
 const singleFileWriters: Record<string, (path: string) => Promise<unknown>> = {
-  'snapshot save': path => runVerb(snapshotCommand, 'save', path, '--endpoints', endpoint),
+  'snapshot save': path => runSubcommand(snapshotCommand, 'save', path, '--endpoints', endpoint),
   'cluster.snapshot': path => cluster.snapshot(path),
   'bench --json': path => bench('--json', path),
   'bench --svg': path => bench('--svg', path),
@@ -116,7 +116,7 @@ test("dashboards rejects a project's compose.yml before it writes anything, unle
 test('dashboards updates its own output, with or without a manifest, and rejects each edited file', async t => {
   const at = await temporary(t);
   const targets = at('prometheus', 'targets.json');
-  await runVerb(dashboardsCommand, '--out', at(), '--endpoints', '127.0.0.1:1');
+  await runSubcommand(dashboardsCommand, '--out', at(), '--endpoints', '127.0.0.1:1');
   const first = read(targets);
   await dashboards(at());
   assert.ok(read(targets).includes(new URL(endpoint).host));
@@ -146,7 +146,7 @@ for (const [name, write, file, directory] of [
   [
     'migrate',
     (out: string, ...flags: string[]) =>
-      runVerb(migrateCommand, '--hosts', 'm1=127.0.0.1', '--out', out, '--endpoints', endpoint, ...flags),
+      runSubcommand(migrateCommand, '--hosts', 'm1=127.0.0.1', '--out', out, '--endpoints', endpoint, ...flags),
     'README.md',
     'm1',
   ],

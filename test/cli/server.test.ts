@@ -12,8 +12,8 @@ import { parseEndpoints } from '../../src/cli/server.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
 import { StartError } from '../../src/host/start-error.js';
 import { encode, type MessageInput } from '../../src/wire/schema.js';
-import { ownDirectory } from '../support/server-process.js';
-import { runVerb } from '../support/verb.js';
+import { createTempDirectory } from '../support/server-process.js';
+import { runSubcommand } from '../support/subcommand.js';
 
 /** Sets a variable for one test. */
 function setVariable(context: TestContext, name: string, value: string): void {
@@ -33,21 +33,21 @@ test('the endpoints come from the flag, then from the variable, then from the de
 });
 
 test('member, snapshot save and dashboards use ETCDCTL_ENDPOINTS', async context => {
-  const { path, remove } = await ownDirectory('kvorum-server-');
+  const { path, remove } = await createTempDirectory('kvorum-server-');
   context.after(remove);
   await using cluster = await startCluster({ members: 1, token: 'the-one-that-is-meant', logLevel: 'silent' });
   const [url] = cluster.endpoints;
   // The second endpoint is unreachable. Every command must accept the list of all endpoints.
   setVariable(context, 'ETCDCTL_ENDPOINTS', `${url},127.0.0.1:1`);
-  const { out } = await runVerb(memberCommand, 'list');
+  const { out } = await runSubcommand(memberCommand, 'list');
   assert.ok(out.includes(url as string), out);
-  assert.equal((await runVerb(snapshotCommand, 'save', join(path, 'saved.db'))).code, 0);
-  assert.equal((await runVerb(dashboardsCommand, '--out', path)).code, 0);
+  assert.equal((await runSubcommand(snapshotCommand, 'save', join(path, 'saved.db'))).code, 0);
+  assert.equal((await runSubcommand(dashboardsCommand, '--out', path)).code, 0);
   assert.deepEqual(targetsIn(path), [new URL(url as string).host]);
 });
 
 test('dashboards waits for a cluster that is slow to list all its members', async context => {
-  const { path, remove } = await ownDirectory('kvorum-server-');
+  const { path, remove } = await createTempDirectory('kvorum-server-');
   context.after(remove);
   const member = (id: number, clientURLs: string[]) => ({
     ID: id,
@@ -63,14 +63,14 @@ test('dashboards waits for a cluster that is slow to list all its members', asyn
     await new Promise(resolve => setTimeout(resolve, 2_500));
     return responses.shift();
   });
-  assert.equal((await runVerb(dashboardsCommand, '--out', path, '--endpoints', endpoint)).code, 0);
+  assert.equal((await runSubcommand(dashboardsCommand, '--out', path, '--endpoints', endpoint)).code, 0);
   assert.deepEqual(targetsIn(path), ['a:1', 'b:2', 'c:3']);
 });
 
 test('dashboards writes nothing if the cluster rejects the member list request', async context => {
   const endpoint = await startFakeCluster(context, () => Promise.reject(new Error('not now')));
   await assert.rejects(
-    runVerb(dashboardsCommand, '--out', '/nowhere', '--endpoints', endpoint),
+    runSubcommand(dashboardsCommand, '--out', '/nowhere', '--endpoints', endpoint),
     (error: Error) => error instanceof StartError && /^cannot list the members \(not now\)/.test(error.message),
   );
 });

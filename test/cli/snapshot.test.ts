@@ -9,7 +9,7 @@ import { after, test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
 import { StartError } from '../../src/host/start-error.js';
-import { runVerb } from '../support/verb.js';
+import { runSubcommand } from '../support/subcommand.js';
 
 const base = mkdtempSync(join(tmpdir(), 'kvorum-cli-'));
 mkdirSync(join(base, 'kept', 'something'), { recursive: true });
@@ -62,7 +62,7 @@ const rejections: [args: string[], expected: RegExp][] = [
 
 for (const [args, expected] of rejections) {
   test(`snapshot rejects ${args.join(' ').replaceAll(base, 'DIR')}`, async () => {
-    await assert.rejects(runVerb(snapshotCommand, ...args), (error: Error) => {
+    await assert.rejects(runSubcommand(snapshotCommand, ...args), (error: Error) => {
       assert.ok(error instanceof StartError, error.stack);
       assert.match(error.message, expected);
       assert.ok(!error.message.includes('\n'), error.message);
@@ -79,13 +79,13 @@ test('a saved snapshot is restored, and the cluster starts with the printed opti
   const source = await startCluster({ members: 1, logLevel: 'silent' });
   await source.client().put('k', 'v');
   const file = join(base, 'saved.db');
-  const saved = await runVerb(snapshotCommand, 'save', file, '--endpoints', source.endpoints[0] as string);
+  const saved = await runSubcommand(snapshotCommand, 'save', file, '--endpoints', source.endpoints[0] as string);
   await source.close();
   const expected = `Snapshot saved at ${file}\nServer version 3.6.0\n`;
   assert.deepEqual([saved.code, saved.out, saved.error], [0, expected, '']);
   const dataDir = join(base, 'restored');
   const flags = ['--data-dir', dataDir, '--initial-cluster', 'a=http://h:1,b=http://h:2,a=http://h:3'];
-  const restored = await runVerb(
+  const restored = await runSubcommand(
     snapshotCommand,
     'restore',
     file,
@@ -109,6 +109,9 @@ test('a saved snapshot is restored, and the cluster starts with the printed opti
   ]);
   assert.equal((await cluster.client().get('k'))?.value, 'v');
   await cluster.close();
-  assert.match((await runVerb(snapshotCommand, 'restore', '--help')).out, /--bump-revision N .*--mark-compacted/s);
+  assert.match(
+    (await runSubcommand(snapshotCommand, 'restore', '--help')).out,
+    /--bump-revision N .*--mark-compacted/s,
+  );
   assert.ok(!existsSync(`${dataDir}.restoring`));
 });

@@ -8,8 +8,8 @@ import { connect, startCluster, type TlsOptions } from 'kvorum';
 import { GrpcCode } from '../../src/wire/errors.js';
 import { certificates } from '../support/certificates.js';
 import { freePorts, missingPeer, requireEtcd } from '../support/etcd.js';
-import { patienceMs } from '../support/patience.js';
-import { ownDirectory, startServer } from '../support/server-process.js';
+import { createTempDirectory, startServer } from '../support/server-process.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 
 const run = promisify(execFile);
 
@@ -50,7 +50,7 @@ test('an IP address is verified against the server certificate and is not sent a
     using client = connect({
       endpoints: cluster.endpoints,
       tls: { ca: ca.cert },
-      connectTimeoutMs: name === 'server' ? patienceMs : 2_000,
+      connectTimeoutMs: name === 'server' ? HANG_TIMEOUT_MS : 2_000,
     });
     if (name === 'server') await client.put('a', 'b');
     else await assert.rejects(client.put('a', 'b'), /127\.0\.0\.1/);
@@ -63,7 +63,7 @@ test('mutual TLS with etcd requires a trusted CA, a matching server name and a c
   if (binaries === undefined) return;
   const openssl = await run('openssl', ['version']).catch(() => undefined);
   if (openssl === undefined) return missingPeer(context, 'openssl');
-  const directory = await ownDirectory('kvorum-tls-');
+  const directory = await createTempDirectory('kvorum-tls-');
   const [clientPort, peerPort] = await freePorts(2);
   const server = await createCertificate(directory.path, 'etcd.test');
   const user = await createCertificate(directory.path, 'user.test');
@@ -103,7 +103,7 @@ test('mutual TLS with etcd requires a trusted CA, a matching server name and a c
       using client = connect({ endpoints: url, ...(tls === undefined ? {} : { tls }), connectTimeoutMs });
       return (await client.put('a', 'b')).revision;
     };
-    assert.equal(await attempt(full, patienceMs), 2);
+    assert.equal(await attempt(full, HANG_TIMEOUT_MS), 2);
     const unavailable = (message: RegExp) => ({ code: GrpcCode.Unavailable, message });
     await assert.rejects(attempt({ ...full, serverName: 'other.test' }), unavailable(/other\.test/));
     await assert.rejects(attempt({ ca: ca!, serverName: 'etcd.test' }), unavailable(/./));

@@ -12,7 +12,7 @@ import { ClosedError, connect, EtcdError } from 'kvorum';
 import { GrpcCode } from '../../src/wire/errors.js';
 import { encode } from '../../src/wire/schema.js';
 import { freePorts } from '../support/etcd.js';
-import { patienceMs } from '../support/patience.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 
 const identity = (bytes: Buffer): Buffer => bytes;
 type Handler = (respond: grpc.sendUnaryData<Buffer>) => void;
@@ -178,8 +178,8 @@ test('sharing one signal among many calls and watches causes no listener leak wa
   const onWarning = (warning: Error): number => warnings.push(warning);
   process.on('warning', onWarning);
   const { signal } = new AbortController();
-  using client = connect({ endpoints: `127.0.0.1:${port}`, connectTimeoutMs: patienceMs });
-  const calls = Array.from({ length: 40 }, () => client.get('a', { signal, timeoutMs: patienceMs }));
+  using client = connect({ endpoints: `127.0.0.1:${port}`, connectTimeoutMs: HANG_TIMEOUT_MS });
+  const calls = Array.from({ length: 40 }, () => client.get('a', { signal, timeoutMs: HANG_TIMEOUT_MS }));
   const watches = Array.from({ length: 40 }, () => client.watch('a', { signal }));
   using _server = await startFake({ Range: respondWith(range) }, port);
   await Promise.all(calls);

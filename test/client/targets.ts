@@ -6,7 +6,7 @@
 import { type TestContext, test } from 'node:test';
 import { connect, type EtcdClient, startCluster } from 'kvorum';
 import { freePorts, requireEtcd } from '../support/etcd.js';
-import { ownDirectory, type ServerProcess, startServer } from '../support/server-process.js';
+import { createTempDirectory, type ServerProcess, startServer } from '../support/server-process.js';
 
 export interface Target {
   readonly isKvorum: boolean;
@@ -84,7 +84,7 @@ export function aborted(signal: AbortSignal): Promise<unknown> {
 async function startEtcdTarget(test: TestContext): Promise<Target | undefined> {
   const binaries = await requireEtcd(test, '3.4');
   if (binaries === undefined) return undefined;
-  const directory = await ownDirectory('kvorum-client-etcd-');
+  const directory = await createTempDirectory('kvorum-client-etcd-');
   const [clientPort, peerPort] = await freePorts(2);
   const clientUrl = `http://127.0.0.1:${clientPort}`;
   const peerUrl = `http://127.0.0.1:${peerPort}`;

@@ -7,11 +7,11 @@ import { promisify } from 'node:util';
 import { generateTest } from '../../src/console/format/test-file.js';
 import { installPackage } from '../support/installed-package.js';
 import { packageRoot } from '../support/package-root.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 import { members, recording } from './recorded.js';
 
 test('a recording exported as TypeScript compiles in strict mode', async t => {
-  const { path: directory, remove } = await ownDirectory('kvorum-recording-');
+  const { path: directory, remove } = await createTempDirectory('kvorum-recording-');
   t.after(remove);
   await installPackage(directory, 'module', ['@types/node']);
   await writeFile(join(directory, 'recorded.mts'), generateTest('TypeScript', recording, members));

@@ -10,7 +10,7 @@ import { LANGUAGES, type Language } from '../../src/console/format/recording.js'
 import { generateTest } from '../../src/console/format/test-file.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePython } from '../support/peers.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 import { members, recording } from './recorded.js';
 
 const run = promisify(execFile);
@@ -19,7 +19,7 @@ for (const language of LANGUAGES) {
   test(`a recording runs as ${language}`, async t => {
     const text = generateTest(language, recording, members);
     assert.match(text, /m3 leads term 3, 1\.3 s later/);
-    const { path: directory } = await ownDirectory('kvorum-recording-');
+    const { path: directory } = await createTempDirectory('kvorum-recording-');
     await programs[language](text, directory, t);
   });
 }

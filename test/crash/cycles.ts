@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Prng } from '../../src/base/prng.js';
 import type { GrpcClient } from '../support/grpc-client.js';
-import { patienceMs } from '../support/patience.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { type DiskEvent, EXIT_HARNESS_FAILED, EXIT_POWER_CUT } from './faulty-disk.js';
 import { Ledger } from './ledger.js';
 import { DEFAULT_LOAD, LedgerClient, type LoadOptions } from './ledger-client.js';
@@ -251,7 +251,7 @@ class Directory {
     const client = new LedgerClient(this.#ledger, server.plan.endpoints, this.#prng, load);
     const running = client.run();
     const { writes, ms } = moment.kind === 'load' ? moment : { writes: Number.POSITIVE_INFINITY, ms: 0 };
-    await Promise.race([client.progress(Math.min(writes, FIRST_WRITES), patienceMs), server.exited]);
+    await Promise.race([client.progress(Math.min(writes, FIRST_WRITES), HANG_TIMEOUT_MS), server.exited]);
     await Promise.race([client.progress(writes, LOAD_MS_MAX), server.exited]);
     await Promise.race([new Promise(resolve => setTimeout(resolve, ms)), server.exited]);
     await crash();

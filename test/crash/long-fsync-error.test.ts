@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Prng } from '../../src/base/prng.js';
-import { patienceMs } from '../support/patience.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { type DiskEvent, requireFaultyDisk } from './faulty-disk.js';
 import { Ledger } from './ledger.js';
 import { DEFAULT_LOAD, LedgerClient } from './ledger-client.js';
@@ -38,7 +38,7 @@ function hasFailed(events: readonly DiskEvent[]): boolean {
 async function loadThroughError(ledger: Ledger, server: ServerRun, prng: Prng): Promise<void> {
   const load = new LedgerClient(ledger, server.plan.endpoints, prng, DEFAULT_LOAD);
   const running = load.run();
-  const giveUpAt = performance.now() + patienceMs;
+  const giveUpAt = performance.now() + HANG_TIMEOUT_MS;
   while (!hasFailed(server.diskEvents) && performance.now() < giveUpAt) await pause(20);
   await Promise.race([pause(LOAD_AFTER_ERROR_MS), server.exited]);
   load.stop();

@@ -8,9 +8,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { EtcdClient } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
 import { connect } from '../../src/client/connect.js';
-import { patienceMs } from '../support/patience.js';
 import { newSeed } from '../support/seeds.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { planKvorum, type ServerPlan, ServerRun } from './server-run.js';
 
 const CYCLES = 3;
@@ -18,7 +18,7 @@ const KILL_WITHIN_MS = 250;
 
 for (const members of [1, 3]) {
   test(`the host recovers from kill -9 while a member is added or removed, members: ${members}`, async t => {
-    const directory = await ownDirectory('kvorum-members-');
+    const directory = await createTempDirectory('kvorum-members-');
     const flags = ['--strict-reconfig-check=false', '--snapshot-count', '20', '--snapshot-catchup-entries', '5'];
     const plan = await planKvorum(directory.path, members, flags);
     const seed = newSeed(t);
@@ -98,7 +98,7 @@ class Host {
 }
 
 async function eventually(client: EtcdClient, holds: () => Promise<boolean>): Promise<void> {
-  const deadlineMs = performance.now() + patienceMs;
+  const deadlineMs = performance.now() + HANG_TIMEOUT_MS;
   while (!(await holds())) {
     assert.ok(
       performance.now() < deadlineMs,

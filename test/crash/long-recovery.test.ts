@@ -11,7 +11,7 @@ import { type Cluster, startCluster } from 'kvorum';
 import { memberCommand } from '../../src/cli/member.js';
 import { assertIntact, damage, newDirectory, stoppedCluster } from '../host/cluster/damage.js';
 import { startTestCluster } from '../support/cluster.js';
-import { runVerb } from '../support/verb.js';
+import { runSubcommand } from '../support/subcommand.js';
 
 const MAIN = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
 const COPIES = 8;
@@ -21,7 +21,7 @@ async function startAndRepair(dataDir: string): Promise<Cluster> {
   const start = () => startCluster({ dataDir, logLevel: 'silent' });
   const cluster = await start().catch(async (error: Error) => {
     const [, names = assert.fail(error)] = /kvorum member recover (.*) --data-dir/.exec(error.message) ?? [];
-    await runVerb(memberCommand, 'recover', ...names.split(' '), '--data-dir', dataDir);
+    await runSubcommand(memberCommand, 'recover', ...names.split(' '), '--data-dir', dataDir);
     return await start();
   });
   for (const member of cluster.members) if (member.damage !== undefined) await cluster.replaceMember(member);

@@ -9,10 +9,10 @@ import { promisify } from 'node:util';
 import { type ClusterOptions, startCluster } from 'kvorum';
 import { treeOf, writeEtcdRestore } from '../support/etcd-restore.js';
 import { requireMounts } from '../support/peers.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 import { kvorumCommand } from './server-run.js';
 
-const { path: root } = await ownDirectory('kvorum-in-place-');
+const { path: root } = await createTempDirectory('kvorum-in-place-');
 const snapshot = join(root, 'snapshot.db');
 const source = await startCluster({ members: 1, logLevel: 'silent' });
 after(() => source.close());

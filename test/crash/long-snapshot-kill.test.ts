@@ -15,14 +15,14 @@ import { restoreSnapshot } from '../../src/host/data/restore.js';
 import { memberName, peerUrl } from '../../src/host/resolve-options.js';
 import { checkSnapshot } from '../../src/snapshot/check.js';
 import { SnapshotFile } from '../../src/snapshot/file.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 import { kvorumCommand, planKvorum, ServerRun } from './server-run.js';
 
 const KEYS = 600;
 const VALUE_BYTES = 10_000;
 const REVISION = KEYS + 1;
 
-const root = await ownDirectory('kvorum-kill-');
+const root = await createTempDirectory('kvorum-kill-');
 const file = join(root.path, 'whole.db');
 
 before(async () => {
@@ -101,7 +101,7 @@ test('a restore that is killed at any step leaves a complete cluster or none, an
 });
 
 test('a server that is killed during a backup leaves only complete backup files and loses no write', async t => {
-  const own = await ownDirectory('kvorum-backup-kill-');
+  const own = await createTempDirectory('kvorum-backup-kill-');
   t.after(own.remove);
   const backups = join(own.path, 'backups');
   const flags = ['--backup-dir', backups, '--backup-interval', '1s', '--backup-retention', '3'];

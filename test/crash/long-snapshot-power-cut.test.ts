@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { restoreSnapshot } from '../../src/host/data/restore.js';
 import { memberName, peerUrl } from '../../src/host/resolve-options.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 import { EXIT_POWER_CUT, requireFaultyDisk } from './faulty-disk.js';
 import { kvorumCommand, ServerRun } from './server-run.js';
 
@@ -25,7 +25,7 @@ async function checkRestored(dataDir: string): Promise<void> {
 
 test('a power cut during a restore leaves a complete cluster or none, and the restore can be repeated', async t => {
   if (!(await requireFaultyDisk(t))) return;
-  const root = await ownDirectory('kvorum-restore-cut-');
+  const root = await createTempDirectory('kvorum-restore-cut-');
   t.after(root.remove);
   const file = join(root.path, 'whole.db');
   const source = await startCluster({ members: 1, logLevel: 'silent' });

@@ -11,8 +11,8 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { freePorts } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
-import { patienceMs } from '../support/patience.js';
 import { environmentWithout } from '../support/server-process.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { range } from './calls.js';
 import {
   buildFaultyDisk,
@@ -164,7 +164,7 @@ export class ServerRun {
 
   /** Returns a client for each endpoint once all serve a linearizable Range. Throws ServerDied otherwise. */
   async ready(): Promise<GrpcClient[]> {
-    const giveUpAt = performance.now() + patienceMs;
+    const giveUpAt = performance.now() + HANG_TIMEOUT_MS;
     const clients: GrpcClient[] = [];
     for (const endpoint of this.plan.endpoints) {
       let client: GrpcClient | undefined;
@@ -174,7 +174,7 @@ export class ServerRun {
         const isLate = performance.now() > giveUpAt;
         if (this.#hasExited || isLate) {
           for (const other of clients) other.close();
-          const how = isLate ? `is not ready after ${patienceMs} ms` : 'exited before it was ready';
+          const how = isLate ? `is not ready after ${HANG_TIMEOUT_MS} ms` : 'exited before it was ready';
           throw new ServerDied(`${this.plan.name} ${how}; last output:\n${this.outputTail}`);
         }
         await Promise.race([this.exited, new Promise(resolve => setTimeout(resolve, READY_RETRY_MS))]);

@@ -9,7 +9,7 @@ import type { TestContext } from 'node:test';
 import { type Cluster, type ClusterOptions, startCluster } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
 import { GrpcClient } from '../support/grpc-client.js';
-import { patienceMs } from '../support/patience.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { Ledger } from './ledger.js';
 import { LedgerClient } from './ledger-client.js';
 import { verify } from './verify.js';
@@ -54,7 +54,7 @@ export async function underLoad(
 }
 
 export async function progress(load: LedgerClient, writes: number): Promise<void> {
-  assert(await load.progress(writes, patienceMs), `fewer than ${writes} writes in ${patienceMs} ms`);
+  assert(await load.progress(writes, HANG_TIMEOUT_MS), `fewer than ${writes} writes in ${HANG_TIMEOUT_MS} ms`);
 }
 
 /** The client address of each member, `host:port`. */

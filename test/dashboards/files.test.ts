@@ -12,9 +12,9 @@ import { StartError } from '../../src/host/start-error.js';
 import { scrape } from '../support/exposition.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePeer } from '../support/peers.js';
-import { type Dashboard, filled, type Panel, promtool, readDashboards } from '../support/prometheus.js';
-import { ownDirectory } from '../support/server-process.js';
-import { runVerb } from '../support/verb.js';
+import { type Dashboard, type Panel, promtool, readDashboards, substituteVariables } from '../support/prometheus.js';
+import { createTempDirectory } from '../support/server-process.js';
+import { runSubcommand } from '../support/subcommand.js';
 import { findViolations } from './schema.js';
 
 const UNITS = ['none', 's', 'bytes', 'Bps', 'ops', 'reqps', 'percentunit'];
@@ -90,7 +90,7 @@ test('promtool accepts the configuration, rules and panel expressions, and the r
   if (requirePeer(t, 'promtool') === undefined) return;
   await using directory = await temporary();
   const expressions = [...readDashboards().values()].flatMap(({ panels }) =>
-    panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => filled(expr, '.*'))),
+    panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => substituteVariables(expr, '.*'))),
   );
   const asRules = expressions.map((expr, at) => ({ record: `panel:expression:${at}`, expr }));
   const file = join(directory.path, 'panels.json');
@@ -139,7 +139,13 @@ test('kvorum dashboards writes all files for the members of a running cluster', 
   await using cluster = await startCluster({ members: 3, logLevel: 'silent' });
   const out = join(directory.path, 'new', 'folder');
   const hosts = cluster.endpoints.map(endpoint => new URL(endpoint).host);
-  const { out: said } = await runVerb(dashboardsCommand, '--out', out, '--endpoints', cluster.endpoints[1] as string);
+  const { out: said } = await runSubcommand(
+    dashboardsCommand,
+    '--out',
+    out,
+    '--endpoints',
+    cluster.endpoints[1] as string,
+  );
   const [written] = targetsIn(out);
   assert.deepEqual([...(written?.targets ?? [])].sort(), hosts.sort());
   assert.equal(said.split('\n')[0], `written to ${out} for ${written?.targets.join(', ')}`);
@@ -152,7 +158,7 @@ test('kvorum dashboards writes all files for the members of a running cluster', 
 
 test('kvorum dashboards falls back to the given endpoints and rejects invalid arguments', async () => {
   await using directory = await temporary();
-  const { out: said, error: warned } = await runVerb(
+  const { out: said, error: warned } = await runSubcommand(
     dashboardsCommand,
     '--out',
     directory.path,
@@ -165,7 +171,7 @@ test('kvorum dashboards falls back to the given endpoints and rejects invalid ar
   ]);
   const refused = (words: RegExp, ...args: string[]) =>
     assert.rejects(
-      runVerb(dashboardsCommand, ...args),
+      runSubcommand(dashboardsCommand, ...args),
       (error: Error) => error instanceof StartError && words.test(error.message),
     );
   await refused(/kvorum dashboards --out DIR/);
@@ -181,6 +187,6 @@ function targetsIn(directory: string): { targets: string[]; labels: Record<strin
 }
 
 async function temporary(): Promise<{ path: string; [Symbol.asyncDispose](): Promise<void> }> {
-  const { path, remove } = await ownDirectory('kvorum-dashboards-');
+  const { path, remove } = await createTempDirectory('kvorum-dashboards-');
   return { path, [Symbol.asyncDispose]: remove };
 }

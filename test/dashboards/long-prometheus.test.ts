@@ -11,10 +11,10 @@ import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { startCluster } from 'kvorum';
 import { dashboardsCommand } from '../../src/cli/dashboards.js';
-import { patienceMs } from '../support/patience.js';
 import { requirePeer } from '../support/peers.js';
-import { filled, Prometheus, readDashboards } from '../support/prometheus.js';
-import { ownDirectory } from '../support/server-process.js';
+import { Prometheus, readDashboards, substituteVariables } from '../support/prometheus.js';
+import { createTempDirectory } from '../support/server-process.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { startWorkload } from '../support/workload.js';
 import { OFFICIAL_ALERTS, OFFICIAL_PANELS, officialRules, seriesOf } from './official.js';
 
@@ -46,7 +46,7 @@ const FAILURE_ALERTS = [
 
 test('with a real Prometheus, every panel has data and alerts fire when they should', async t => {
   if (requirePeer(t, 'prometheus') === undefined) return;
-  const directory = await ownDirectory('kvorum-prometheus-');
+  const directory = await createTempDirectory('kvorum-prometheus-');
   const cluster = await startCluster({ members: 3, logLevel: 'silent', metrics: 'extensive' });
   const [out, endpoints] = [directory.path, cluster.endpoints.join(',')];
   await dashboardsCommand(['--out', out, '--endpoints', endpoints], { out: () => undefined, error: assert.fail });
@@ -96,7 +96,7 @@ function queriesOfPanels(): Queries {
   const queries = new Map<string, string>();
   for (const [name, { panels }] of readDashboards()) {
     for (const { title, targets = [] } of panels) {
-      for (const { refId, expr } of targets) queries.set(`${name}: ${title} ${refId}`, filled(expr, '.*'));
+      for (const { refId, expr } of targets) queries.set(`${name}: ${title} ${refId}`, substituteVariables(expr, '.*'));
     }
   }
   return queries;
@@ -104,7 +104,7 @@ function queriesOfPanels(): Queries {
 
 function officialQueries(): Queries {
   const queries = new Map<string, string>();
-  for (const [panel, expression] of OFFICIAL_PANELS) queries.set(panel, filled(expression, '.*'));
+  for (const [panel, expression] of OFFICIAL_PANELS) queries.set(panel, substituteVariables(expression, '.*'));
   for (const [alert, , condition] of OFFICIAL_ALERTS) {
     for (const series of seriesOf(condition)) queries.set(`${alert}: ${series}`, series);
   }
@@ -143,7 +143,7 @@ async function waitForPanel(prometheus: Prometheus, title: string, expected: rea
   const panel = readDashboards()
     .get('cluster.json')
     ?.panels.find(candidate => candidate.title === title);
-  const query = filled(panel?.targets?.[0]?.expr ?? '', '.*');
+  const query = substituteVariables(panel?.targets?.[0]?.expr ?? '', '.*');
   let values: string[] = [];
   await until(
     async () => {
@@ -155,7 +155,7 @@ async function waitForPanel(prometheus: Prometheus, title: string, expected: rea
 }
 
 async function until(done: () => Promise<boolean>, describe: () => string): Promise<void> {
-  for (const untilMs = performance.now() + patienceMs; !(await done()); ) {
+  for (const untilMs = performance.now() + HANG_TIMEOUT_MS; !(await done()); ) {
     assert.ok(performance.now() < untilMs, describe());
     await new Promise(resolve => setTimeout(resolve, POLL_INTERVAL_MS));
   }

@@ -14,8 +14,8 @@ import type { Cluster } from 'kvorum';
 import { certificates } from '../support/certificates.js';
 import { startTestCluster } from '../support/cluster.js';
 import { freePorts, requireEtcd, startEtcd } from '../support/etcd.js';
-import { controlPatience } from '../support/patience.js';
 import { requirePackage, requirePeer } from '../support/peers.js';
+import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
 import { type Block, pages } from './pages.js';
 import { NOT_RUN_REASONS, type Ports, RUNNERS, Sandbox, withPorts } from './sandbox.js';
 
@@ -175,7 +175,7 @@ function serverVariables(text: string, ports: Ports): NodeJS.ProcessEnv {
 const ETCDCTL_TIMEOUTS = { ETCDCTL_COMMAND_TIMEOUT: '5m', ETCDCTL_DIAL_TIMEOUT: '5m' };
 /** Some etcdctl subcommands set their deadline before reading these variables, so pass flags instead. */
 const etcdctlFunction = `etcdctl() {
-  env -u ${Object.keys(ETCDCTL_TIMEOUTS).join(' -u ')} etcdctl ${controlPatience.join(' ')} "$@"
+  env -u ${Object.keys(ETCDCTL_TIMEOUTS).join(' -u ')} etcdctl ${ETCDCTL_TIMEOUT_FLAGS.join(' ')} "$@"
 }`;
 
 /** Returns etcdctl's variables, including its endpoint unless the block sets one. */

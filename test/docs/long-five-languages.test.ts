@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { packageRoot } from '../support/package-root.js';
 import { requirePeer, requirePython } from '../support/peers.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 import { blocks, runExample } from './lab-examples.js';
 
 test('the Python example in docs/lab.md passes', async t => {
@@ -25,7 +25,7 @@ test('the shell example in docs/lab.md passes', async t => {
 
 test('the TypeScript example in docs/lab.md passes', async t => {
   const text = blocks.find(({ text: each }) => each.includes('kvorum/testing'))?.text ?? '';
-  const { path: directory, remove } = await ownDirectory('kvorum-languages-');
+  const { path: directory, remove } = await createTempDirectory('kvorum-languages-');
   t.after(remove);
   mkdirSync(join(directory, 'node_modules'));
   symlinkSync(packageRoot, join(directory, 'node_modules', 'kvorum'));

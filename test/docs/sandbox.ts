@@ -15,7 +15,7 @@ import { once } from 'node:events';
 import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageRoot } from '../support/package-root.js';
-import { environmentWithout, ownDirectory } from '../support/server-process.js';
+import { createTempDirectory, environmentWithout } from '../support/server-process.js';
 import type { Block } from './pages.js';
 
 /** The allowed values of `not-run`, with their reasons. */
@@ -69,7 +69,7 @@ export class Sandbox {
   }
 
   static async open(): Promise<Sandbox> {
-    const { path, remove } = await ownDirectory('kvorum-docs-');
+    const { path, remove } = await createTempDirectory('kvorum-docs-');
     const sandbox = new Sandbox(path, remove);
     mkdirSync(join(sandbox.#project, 'node_modules'), { recursive: true });
     symlinkSync(packageRoot, join(sandbox.#project, 'node_modules', 'kvorum'));

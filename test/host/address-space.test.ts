@@ -3,13 +3,13 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import { packageRoot } from '../support/package-root.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 
 const skip = process.platform !== 'linux' && 'only Linux enforces ulimit -v';
 
 /** Runs a module under a limit, with a new directory as `process.argv[1]`. Returns the JSON that it prints. */
 async function runLimited(gibibytes: number, source: string): Promise<unknown> {
-  const directory = await ownDirectory('kvorum-limited-');
+  const directory = await createTempDirectory('kvorum-limited-');
   const script = `ulimit -v ${gibibytes * 2 ** 20} && exec "$@"`;
   const args = ['-c', script, 'sh', process.execPath, '--input-type=module', '-e', source, directory.path];
   const { status, signal, stdout, stderr } = spawnSync('sh', args, { cwd: packageRoot, encoding: 'utf8' });

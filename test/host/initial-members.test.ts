@@ -11,7 +11,7 @@ import {
   startCluster,
 } from 'kvorum';
 import { startTestCluster } from '../support/cluster.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 
 const defaultMember: InitialMember = {
   name: 'default',
@@ -30,7 +30,7 @@ test('a named member has the ID that etcd gives it', async context => {
 });
 
 test('a member serves and lists each of its client URLs', async context => {
-  const { path, remove } = await ownDirectory('kvorum-test-');
+  const { path, remove } = await createTempDirectory('kvorum-test-');
   context.after(remove);
   const socket = `unix://${join(path, 'etcd.sock')}`;
   const listenClientUrls = ['http://127.0.0.1:0', 'HTTP://LocalHost:0', socket];
@@ -60,7 +60,7 @@ test('a start that fails on an additional address releases the first address', a
 });
 
 test('any string can be a member name, and unsynced data survives a killed member', async context => {
-  const { path, remove } = await ownDirectory('kvorum-test-');
+  const { path, remove } = await createTempDirectory('kvorum-test-');
   context.after(remove);
   for (const name of ['Node_1', 'lock', '../../up', 'zwölf monkeys <b>', 'x'.repeat(300)]) {
     const options = {

@@ -8,7 +8,7 @@ import { Client, credentials, Metadata, type ServiceError, status } from '@grpc/
 import { Etcd3, EtcdLeaseInvalidError } from 'etcd3';
 import { type Cluster, startCluster } from 'kvorum';
 import { decode, encode } from '../../src/wire/schema.js';
-import { patienceMs } from '../support/patience.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 
 let cluster: Cluster;
 before(async () => {
@@ -57,7 +57,7 @@ test('etcd3 fails over when the leader is killed', async () => {
     await client.put('failover').value('before');
     const victim = cluster.leader();
     await victim?.kill();
-    const deadline = performance.now() + patienceMs;
+    const deadline = performance.now() + HANG_TIMEOUT_MS;
     for (;;) {
       try {
         await client.put('failover').value('after');
@@ -74,7 +74,7 @@ test('etcd3 fails over when the leader is killed', async () => {
 });
 
 /** Makes a unary call with raw bytes. */
-function call(client: Client, path: string, request: Uint8Array, deadlineMs = patienceMs): Promise<Buffer> {
+function call(client: Client, path: string, request: Uint8Array, deadlineMs = HANG_TIMEOUT_MS): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     client.makeUnaryRequest(
       path,

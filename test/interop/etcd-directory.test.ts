@@ -9,14 +9,14 @@ import { test } from 'node:test';
 import { connect, startCluster } from 'kvorum';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
-import { ownDirectory } from '../support/server-process.js';
-import { runVerb } from '../support/verb.js';
+import { createTempDirectory } from '../support/server-process.js';
+import { runSubcommand } from '../support/subcommand.js';
 
 test('the data of a running or stopped etcd can be migrated with the command in the error message', async context => {
   if ((await requireEtcd(context, '3.4')) === undefined) return;
   const etcd = await startEtcd({ members: 1, version: '3.4' });
   context.after(() => etcd.stop());
-  const { path: own } = await ownDirectory('kvorum-takeover-');
+  const { path: own } = await createTempDirectory('kvorum-takeover-');
   const [{ dataDirectory, endpoint }] = etcd.members as [(typeof etcd.members)[0]];
   const client = connect({ endpoints: endpoint });
   await client.put('greeting', 'hello');
@@ -25,7 +25,7 @@ test('the data of a running or stopped etcd can be migrated with the command in 
   const start = () => startCluster({ dataDir: dataDirectory, members: 1 });
   await assert.rejects(start(), /an etcd that is running; .*: kvorum snapshot save etcd.db --endpoints HOST:PORT && /);
   const saved = join(own, 'etcd.db');
-  assert.equal((await runVerb(snapshotCommand, 'save', saved, '--endpoints', endpoint)).code, 0);
+  assert.equal((await runSubcommand(snapshotCommand, 'save', saved, '--endpoints', endpoint)).code, 0);
   await etcd.kill(0);
   const database = join(dataDirectory, 'member', 'snap', 'db');
   const restore = `kvorum snapshot restore ${database} --data-dir ${dataDirectory}.kvorum --skip-hash-check`;
@@ -35,7 +35,7 @@ test('the data of a running or stopped etcd can be migrated with the command in 
   for (const [file, ...flags] of [[saved], [database, '--skip-hash-check']] as [string, ...string[]][]) {
     const dataDir = join(own, `from-${flags.length}`);
     const args = ['restore', file, '--data-dir', dataDir, '--members', '1', ...flags];
-    assert.equal((await runVerb(snapshotCommand, ...args)).code, 0);
+    assert.equal((await runSubcommand(snapshotCommand, ...args)).code, 0);
     await using cluster = await startCluster({ dataDir, members: 1 });
     assert.equal((await cluster.client().get('greeting'))?.value, 'hello');
   }

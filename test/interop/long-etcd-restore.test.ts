@@ -10,7 +10,7 @@ import { kvorumCommand } from '../crash/server-run.js';
 import { type EtcdVersion, freePorts, requireEtcd } from '../support/etcd.js';
 import { treeOf } from '../support/etcd-restore.js';
 import { kvorumEtcd, runToEnd, startEtcdCommand } from '../support/kvorum-etcd.js';
-import { environmentWithout, ownDirectory, startServer } from '../support/server-process.js';
+import { createTempDirectory, environmentWithout, startServer } from '../support/server-process.js';
 
 const READY = 'ready to serve client requests';
 const ROOT = { username: 'root', password: 'secret' };
@@ -20,7 +20,7 @@ const isReady = (line: string) => (line.includes(READY) ? true : undefined);
 async function setUp(t: TestContext, release: EtcdVersion, count = 1) {
   const binaries = await requireEtcd(t, release);
   if (binaries === undefined) return undefined;
-  const { path: directory } = await ownDirectory('kvorum-test-');
+  const { path: directory } = await createTempDirectory('kvorum-test-');
   const urls = (await freePorts(2 * count)).map(port => `http://127.0.0.1:${port}`);
   const peers = urls.splice(count);
   const run = async (program: string, args: readonly string[]) =>

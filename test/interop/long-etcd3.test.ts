@@ -7,9 +7,9 @@ import { once } from 'node:events';
 import { after, type TestContext, test } from 'node:test';
 import { Etcd3, EtcdLeaseInvalidError, EtcdLockFailedError, type IKeyValue, type Watcher } from 'etcd3';
 import type { Family } from '../support/differential.js';
-import { type DisturbedCluster, startDisturbedCluster } from '../support/disturbed-cluster.js';
 import { requireEtcd } from '../support/etcd.js';
-import { patienceMs } from '../support/patience.js';
+import { type RestartableCluster, startRestartableCluster } from '../support/restartable-cluster.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 
 const FAMILIES: readonly Family[] = ['etcd-3.4', 'kvorum'];
 /** The client's default backoff grows to half a minute. */
@@ -26,7 +26,7 @@ test("npm's etcd3 runs the streaming scenarios of its manual against etcd and kv
 });
 
 async function scenarios(t: TestContext, family: Family): Promise<void> {
-  const cluster = await startDisturbedCluster(family);
+  const cluster = await startRestartableCluster(family);
   const clients: Etcd3[] = [];
   const connect = (...members: number[]): Etcd3 => {
     const hosts = members.length === 0 ? [...cluster.endpoints] : members.map(member => cluster.endpoints[member]!);
@@ -63,8 +63,8 @@ class EventRecorder {
 
   /** Waits for `count` events, and removes and returns them. */
   async take(count: number): Promise<string[]> {
-    const timer = setTimeout(() => this.#arrived(), patienceMs);
-    const deadline = performance.now() + patienceMs;
+    const timer = setTimeout(() => this.#arrived(), HANG_TIMEOUT_MS);
+    const deadline = performance.now() + HANG_TIMEOUT_MS;
     while (this.events.length < count && performance.now() < deadline) {
       await new Promise<void>(resolve => {
         this.#arrived = resolve;
@@ -207,7 +207,7 @@ async function transactions(client: Etcd3, other: Etcd3): Promise<void> {
 }
 
 /** Kills two members in turn. Every watch must see exactly the events of the history, in order. */
-async function reconnecting(cluster: DisturbedCluster, connect: (...members: number[]) => Etcd3): Promise<void> {
+async function reconnecting(cluster: RestartableCluster, connect: (...members: number[]) => Etcd3): Promise<void> {
   const writers = cluster.endpoints.map((_, member) => connect(member));
   const header = (await writers[0]!.put('r/start').value('0')).header;
   const watchers = await Promise.all([
@@ -245,7 +245,7 @@ async function reconnecting(cluster: DisturbedCluster, connect: (...members: num
 
 /** Retries a call until the cluster has a leader again. */
 async function retry(call: () => Promise<unknown>): Promise<void> {
-  const deadline = performance.now() + patienceMs;
+  const deadline = performance.now() + HANG_TIMEOUT_MS;
   for (;;) {
     try {
       await call();

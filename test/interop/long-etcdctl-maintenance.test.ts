@@ -5,8 +5,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compareReleases, type Stage } from '../support/control-stage.js';
 import type { Family } from '../support/differential.js';
+import { compareReleases, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
 
 // 3.4 is excluded: its alarm responses have no header, and it does not support downgrades.
 const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
@@ -24,36 +24,36 @@ interface MemberInfo {
 
 const FORMATS = ['simple', 'json', 'fields'];
 
-async function noSpace(stage: Stage): Promise<void> {
-  const [leader, follower] = await findLeaderAndFollower(stage);
-  await stage.run('put', 'k', 'v');
-  for (const format of FORMATS) await stage.run('alarm', 'list', '-w', format);
+async function noSpace(runner: ScenarioRunner): Promise<void> {
+  const [leader, follower] = await findLeaderAndFollower(runner);
+  await runner.run('put', 'k', 'v');
+  for (const format of FORMATS) await runner.run('alarm', 'list', '-w', format);
   await raiseAlarm(follower.endpoint, leader.id, 'NOSPACE');
   await raiseAlarm(follower.endpoint, leader.id, 'NOSPACE');
-  for (const format of FORMATS) await stage.run('alarm', 'list', '-w', format);
+  for (const format of FORMATS) await runner.run('alarm', 'list', '-w', format);
   for (const endpoints of ['leader', 'follower'] as const) {
-    await stage.command({ flags: ['put', 'k', 'v'], endpoints });
-    await stage.command({ flags: ['lease', 'grant', '100'], endpoints });
-    await stage.command({ flags: ['txn'], endpoints, input: '\nput k v\n\n\n' });
-    await stage.command({ flags: ['txn'], endpoints, input: '\nget k\n\n\n' });
-    await stage.command({ flags: ['get', 'k'], endpoints });
+    await runner.command({ flags: ['put', 'k', 'v'], endpoints });
+    await runner.command({ flags: ['lease', 'grant', '100'], endpoints });
+    await runner.command({ flags: ['txn'], endpoints, input: '\nput k v\n\n\n' });
+    await runner.command({ flags: ['txn'], endpoints, input: '\nget k\n\n\n' });
+    await runner.command({ flags: ['get', 'k'], endpoints });
   }
-  await stage.run('endpoint', 'health');
-  await stage.run('endpoint', 'status');
-  await stage.run('del', 'k');
-  await stage.run('compaction', String(await stage.revision()));
-  await stage.run('defrag');
-  await stage.run('put', 'k', 'v');
-  await stage.run('alarm', 'disarm');
-  await stage.run('alarm', 'disarm', '-w', 'json');
-  await stage.run('alarm', 'list');
-  await stage.run('put', 'k', 'v');
+  await runner.run('endpoint', 'health');
+  await runner.run('endpoint', 'status');
+  await runner.run('del', 'k');
+  await runner.run('compaction', String(await runner.revision()));
+  await runner.run('defrag');
+  await runner.run('put', 'k', 'v');
+  await runner.run('alarm', 'disarm');
+  await runner.run('alarm', 'disarm', '-w', 'json');
+  await runner.run('alarm', 'list');
+  await runner.run('put', 'k', 'v');
 }
 
-async function corrupt(stage: Stage): Promise<void> {
-  const [leader, follower] = await findLeaderAndFollower(stage);
+async function corrupt(runner: ScenarioRunner): Promise<void> {
+  const [leader, follower] = await findLeaderAndFollower(runner);
   await raiseAlarm(leader.endpoint, follower.id, 'CORRUPT');
-  await stage.run('alarm', 'disarm', '-w', 'unknown');
+  await runner.run('alarm', 'disarm', '-w', 'unknown');
   for (const command of [
     ['put', 'k', 'v'],
     ['del', 'k'],
@@ -61,49 +61,49 @@ async function corrupt(stage: Stage): Promise<void> {
     ['lease', 'grant', '9'],
     ['get', 'k'],
   ]) {
-    await stage.run(...command);
+    await runner.run(...command);
   }
-  await stage.run('endpoint', 'health');
-  await stage.quiet({ flags: ['alarm', 'disarm'] });
-  await stage.run('alarm', 'list');
-  await stage.run('put', 'k', 'v');
+  await runner.run('endpoint', 'health');
+  await runner.quiet({ flags: ['alarm', 'disarm'] });
+  await runner.run('alarm', 'list');
+  await runner.run('put', 'k', 'v');
 }
 
-async function defragment(stage: Stage): Promise<void> {
-  await stage.run('defrag');
-  await stage.command({ flags: ['defrag'], endpoints: 'all' });
-  const { stdout, code } = await stage.quiet({ flags: ['defrag', '--cluster'] });
+async function defragment(runner: ScenarioRunner): Promise<void> {
+  await runner.run('defrag');
+  await runner.command({ flags: ['defrag'], endpoints: 'all' });
+  const { stdout, code } = await runner.quiet({ flags: ['defrag', '--cluster'] });
   assert.equal(code, 0);
   assert.equal(stdout.match(/Finished defragmenting etcd member/g)?.length, 3, stdout);
-  await stage.command({ flags: ['endpoint', 'hashkv', '--rev=1', '-w', 'json'], endpoints: 'all' });
+  await runner.command({ flags: ['endpoint', 'hashkv', '--rev=1', '-w', 'json'], endpoints: 'all' });
 }
 
 /** The maintenance guide's procedure for a full store. The space must be reclaimed immediately. */
-async function compactAndDefragment(stage: Stage): Promise<void> {
+async function compactAndDefragment(runner: ScenarioRunner): Promise<void> {
   for (let n = 0; n < 12; n += 1) {
-    await stage.quiet({ flags: ['put', 'large'], input: `${n}`.padEnd(1_000_000, 'x') });
+    await runner.quiet({ flags: ['put', 'large'], input: `${n}`.padEnd(1_000_000, 'x') });
   }
-  await stage.run('compaction', String(await stage.revision()));
-  await stage.run('defrag');
-  const { stdout } = await stage.quiet({ flags: ['endpoint', 'status', '-w', 'json'] });
+  await runner.run('compaction', String(await runner.revision()));
+  await runner.run('defrag');
+  const { stdout } = await runner.quiet({ flags: ['endpoint', 'status', '-w', 'json'] });
   const [{ Status }] = JSON.parse(stdout) as [{ Status: { dbSize: number } }];
   assert.ok(Status.dbSize < 4_000_000, `${Status.dbSize} bytes are left of 12 MB`);
 }
 
-async function moveLeader(stage: Stage): Promise<void> {
-  const [leader, follower] = await findLeaderAndFollower(stage);
-  for (const wrong of [[], ['xyz'], ['fff']]) await stage.run('move-leader', ...wrong);
-  await stage.command({ flags: ['move-leader', follower.id], endpoints: 'follower' });
-  await stage.run('move-leader', leader.id);
-  await stage.run('move-leader', follower.id);
-  assert.equal((await findLeaderAndFollower(stage))[0].id, follower.id);
-  await stage.run('put', 'k', 'v');
-  await stage.command({ flags: ['move-leader', leader.id, '-w', 'json'], endpoints: 'all' });
-  assert.equal((await findLeaderAndFollower(stage))[0].id, leader.id);
+async function moveLeader(runner: ScenarioRunner): Promise<void> {
+  const [leader, follower] = await findLeaderAndFollower(runner);
+  for (const wrong of [[], ['xyz'], ['fff']]) await runner.run('move-leader', ...wrong);
+  await runner.command({ flags: ['move-leader', follower.id], endpoints: 'follower' });
+  await runner.run('move-leader', leader.id);
+  await runner.run('move-leader', follower.id);
+  assert.equal((await findLeaderAndFollower(runner))[0].id, follower.id);
+  await runner.run('put', 'k', 'v');
+  await runner.command({ flags: ['move-leader', leader.id, '-w', 'json'], endpoints: 'all' });
+  assert.equal((await findLeaderAndFollower(runner))[0].id, leader.id);
 }
 
-async function downgrade(stage: Stage): Promise<void> {
-  const [, { endpoint }] = await findLeaderAndFollower(stage);
+async function downgrade(runner: ScenarioRunner): Promise<void> {
+  const [, { endpoint }] = await findLeaderAndFollower(runner);
   const { etcdcluster } = (await (await fetch(`http://${endpoint}/version`)).json()) as { etcdcluster: string };
   const [major, minor] = etcdcluster.split('.').map(Number) as [number, number];
   const requestDowngrade = async (action: string, version: string): Promise<void> => {
@@ -112,7 +112,7 @@ async function downgrade(stage: Stage): Promise<void> {
     const { header: _, error: __, version: responseVersion, ...rest } = body;
     const output = { ...rest, version: String(responseVersion).replace(/^\d+\.\d+(\.0)?$/, '<cluster version>') };
     const shown = version.replace(`${major}.${minor - 1}`, '<target>').replace(`${major}.${minor}.0`, '<own>');
-    stage.results.push({ command: `downgrade ${action} ${shown}`, code: status, output, errors: [] });
+    runner.results.push({ command: `downgrade ${action} ${shown}`, code: status, output, errors: [] });
   };
   const target = `${major}.${minor - 1}`;
   const own = `${major}.${minor}.0`;
@@ -124,8 +124,8 @@ async function downgrade(stage: Stage): Promise<void> {
 }
 
 /** Returns the current leader and one follower. */
-async function findLeaderAndFollower(stage: Stage): Promise<[leader: MemberInfo, follower: MemberInfo]> {
-  const { stdout } = await stage.quiet({ flags: ['endpoint', 'status', '-w', 'json'], endpoints: 'all' });
+async function findLeaderAndFollower(runner: ScenarioRunner): Promise<[leader: MemberInfo, follower: MemberInfo]> {
+  const { stdout } = await runner.quiet({ flags: ['endpoint', 'status', '-w', 'json'], endpoints: 'all' });
   const statuses = JSON.parse(stdout.replaceAll(/:(\d{16,})\b/g, ':"$1"')) as {
     Endpoint: string;
     Status: { header: { member_id: string }; leader: string };

@@ -8,16 +8,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ControlSession } from '../support/control-session.js';
-import { compareReleases, type Stage } from '../support/control-stage.js';
 import { requireEtcd } from '../support/etcd.js';
-import { patienceMs } from '../support/patience.js';
+import { compareReleases, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
 import { startSubject } from '../support/subject.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 
 const ADDED = /Member\s+([0-9a-f]+) ADDED/;
 
 /** The first addition is retried until the cluster has been up long enough to count as healthy. */
-async function voters(stage: Stage): Promise<void> {
-  const first = await stage.runUntilDone(
+async function voters(runner: ScenarioRunner): Promise<void> {
+  const first = await runner.runUntilDone(
     ADDED,
     'ADDED1',
     'member',
@@ -25,40 +25,40 @@ async function voters(stage: Stage): Promise<void> {
     'newcomer',
     '--peer-urls=http://127.0.0.1:11',
   );
-  for (const format of ['simple', 'json', 'table', 'fields']) await stage.run('member', 'list', '-w', format);
-  await stage.run('member', 'update', first, '--peer-urls=http://127.0.0.1:12,http://127.0.0.1:13');
-  await stage.run('member', 'list');
-  await stage.run('member', 'update', first, '--peer-urls=http://127.0.0.1:12', '-w', 'json');
-  await stage.run('member', 'promote', first);
-  await stage.run('member', 'remove', first);
-  await stage.run('member', 'remove', first);
-  await stage.run('member', 'update', first, '--peer-urls=http://127.0.0.1:12');
-  await stage.run('member', 'promote', first);
-  await stage.run('member', 'list', '-w', 'json');
+  for (const format of ['simple', 'json', 'table', 'fields']) await runner.run('member', 'list', '-w', format);
+  await runner.run('member', 'update', first, '--peer-urls=http://127.0.0.1:12,http://127.0.0.1:13');
+  await runner.run('member', 'list');
+  await runner.run('member', 'update', first, '--peer-urls=http://127.0.0.1:12', '-w', 'json');
+  await runner.run('member', 'promote', first);
+  await runner.run('member', 'remove', first);
+  await runner.run('member', 'remove', first);
+  await runner.run('member', 'update', first, '--peer-urls=http://127.0.0.1:12');
+  await runner.run('member', 'promote', first);
+  await runner.run('member', 'list', '-w', 'json');
 }
 
-async function learners(stage: Stage): Promise<void> {
+async function learners(runner: ScenarioRunner): Promise<void> {
   const add = ['member', 'add', 'pupil', '--learner', '--peer-urls=http://127.0.0.1:21'];
-  const learner = await stage.runUntilDone(ADDED, 'ADDED2', ...add);
-  await stage.run('member', 'list', '-w', 'fields');
-  await stage.run('member', 'add', 'another', '--learner', '--peer-urls=http://127.0.0.1:22');
-  await stage.run('member', 'add', 'another', '--peer-urls=http://127.0.0.1:22,http://127.0.0.1:21');
-  await stage.run('member', 'promote', learner);
-  await stage.run('member', 'remove', learner, '-w', 'json');
-  await stage.run('member', 'promote', learner);
+  const learner = await runner.runUntilDone(ADDED, 'ADDED2', ...add);
+  await runner.run('member', 'list', '-w', 'fields');
+  await runner.run('member', 'add', 'another', '--learner', '--peer-urls=http://127.0.0.1:22');
+  await runner.run('member', 'add', 'another', '--peer-urls=http://127.0.0.1:22,http://127.0.0.1:21');
+  await runner.run('member', 'promote', learner);
+  await runner.run('member', 'remove', learner, '-w', 'json');
+  await runner.run('member', 'promote', learner);
 }
 
-async function invalidCommands(stage: Stage): Promise<void> {
-  await stage.run('member', 'add');
-  await stage.run('member', 'add', 'nobody');
-  await stage.run('member', 'add', 'nobody', '--peer-urls=127.0.0.1:41');
-  await stage.run('member', 'add', 'nobody', '--peer-urls=http://127.0.0.1');
-  await stage.run('member', 'add', 'nobody', '--peer-urls=http://127.0.0.1:41/path');
-  await stage.run('member', 'remove');
-  await stage.run('member', 'remove', 'not-hex');
-  await stage.run('member', 'remove', '1234abcd');
-  await stage.run('member', 'update', '1234abcd', '--peer-urls=http://127.0.0.1:41');
-  await stage.run('member', 'promote', '1234abcd');
+async function invalidCommands(runner: ScenarioRunner): Promise<void> {
+  await runner.run('member', 'add');
+  await runner.run('member', 'add', 'nobody');
+  await runner.run('member', 'add', 'nobody', '--peer-urls=127.0.0.1:41');
+  await runner.run('member', 'add', 'nobody', '--peer-urls=http://127.0.0.1');
+  await runner.run('member', 'add', 'nobody', '--peer-urls=http://127.0.0.1:41/path');
+  await runner.run('member', 'remove');
+  await runner.run('member', 'remove', 'not-hex');
+  await runner.run('member', 'remove', '1234abcd');
+  await runner.run('member', 'update', '1234abcd', '--peer-urls=http://127.0.0.1:41');
+  await runner.run('member', 'promote', '1234abcd');
 }
 
 test('etcdctl member prints the same with kvorum as with etcd', t =>
@@ -83,7 +83,7 @@ test('kvorum starts a member that etcdctl adds, and lists it as healthy with its
       `^${id}, started, m2, http://127\\.0\\.0\\.1:11, http://127\\.0\\.0\\.1:\\d+, false$`,
       'm',
     );
-    const deadlineMs = performance.now() + patienceMs;
+    const deadlineMs = performance.now() + HANG_TIMEOUT_MS;
     for (;;) {
       const list = await control('member', 'list');
       if (started.test(list.stdout)) break;

@@ -8,9 +8,9 @@ import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { ControlSession } from '../support/control-session.js';
 import type { Family } from '../support/differential.js';
-import { startDisturbedCluster } from '../support/disturbed-cluster.js';
 import { findEtcd, freePorts, requireEtcd } from '../support/etcd.js';
-import { environmentWithout, ownDirectory } from '../support/server-process.js';
+import { startRestartableCluster } from '../support/restartable-cluster.js';
+import { createTempDirectory, environmentWithout } from '../support/server-process.js';
 
 const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
 
@@ -62,7 +62,7 @@ async function endAll(watches: readonly ControlSession[]): Promise<void> {
 for (const family of FAMILIES) {
   test(`${family}: every etcdctl watch continues after the leader is killed`, async t => {
     if ((await requireEtcd(t, '3.5')) === undefined) return;
-    const cluster = await startDisturbedCluster(family);
+    const cluster = await startRestartableCluster(family);
     t.after(() => cluster.stop());
     const control = new Etcdctl((await findEtcd('3.5'))!.control, cluster.endpoints);
     const watches = [0, 1, 2, 0, 1, 2].map(first => control.watch(first));
@@ -101,7 +101,7 @@ for (const family of FAMILIES) {
 
 /** Starts a single-member server that can be restarted with its data and port. Does not wait until it is ready. */
 async function startRestartableServer(t: TestContext, family: Family) {
-  const directory = await ownDirectory('kvorum-restarted-');
+  const directory = await createTempDirectory('kvorum-restarted-');
   const [clients, peers] = (await freePorts(2)).map(port => `http://127.0.0.1:${port}`) as [string, string];
   const data = ['--data-dir', join(directory.path, 'data'), '--bcrypt-cost=4', '--listen-client-urls', clients];
   const [program, flags] =

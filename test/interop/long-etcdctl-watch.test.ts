@@ -6,9 +6,9 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compareReleases, type Stage } from '../support/control-stage.js';
 import type { Family } from '../support/differential.js';
-import { patienceMs } from '../support/patience.js';
+import { compareReleases, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 
 const FAMILIES: readonly Family[] = ['etcd-3.5', 'etcd-3.4', 'kvorum'];
 
@@ -18,16 +18,16 @@ test(`etcdctl watch prints the same with ${FAMILIES.slice(1).join(', ')} as with
   compareReleases(t, FAMILIES, scenarios));
 
 /** Watches that begin in the past. */
-async function history(stage: Stage): Promise<void> {
-  const from = `--rev=${(await stage.revision()) + 1}`;
-  await stage.run('put', 'h/one', '1');
-  await stage.run('put', 'h/two', '2');
-  await stage.run('put', 'h/one', 'one and a half\nin two lines');
-  await stage.run('del', 'h/one');
-  await stage.command({ flags: ['txn'], input: '\nput h/three 3\nput h/umlauts/äöü 日本語\ndel h/two\n\n\n' });
-  await stage.run('put', 'h/last', 'last');
+async function history(runner: ScenarioRunner): Promise<void> {
+  const from = `--rev=${(await runner.revision()) + 1}`;
+  await runner.run('put', 'h/one', '1');
+  await runner.run('put', 'h/two', '2');
+  await runner.run('put', 'h/one', 'one and a half\nin two lines');
+  await runner.run('del', 'h/one');
+  await runner.command({ flags: ['txn'], input: '\nput h/three 3\nput h/umlauts/äöü 日本語\ndel h/two\n\n\n' });
+  await runner.run('put', 'h/last', 'last');
   // A linearizable read ensures that the follower has applied all writes, so they are history for its watches too.
-  await stage.command({ flags: ['get', 'h/last'], endpoints: 'follower' });
+  await runner.command({ flags: ['get', 'h/last'], endpoints: 'follower' });
   for (const format of ['simple', 'json', 'fields']) {
     for (const flags of [
       ['h/one'],
@@ -36,54 +36,54 @@ async function history(stage: Stage): Promise<void> {
       ['h/one', 'h/three'],
       ['h/', 'h0', '--hex'],
     ]) {
-      const watch = stage.openOnFollower('watch', ...flags, from, '-w', format);
+      const watch = runner.openOnFollower('watch', ...flags, from, '-w', format);
       // The last event each of them has to see.
       const last = flags[0] === 'h/one' ? /"?DELETE(.|\n)*h\/(one|two)|"DELETE"|"type":1/ : /last|bGFzdA|x6c\\x61/;
       await watch.shows(last);
-      await stage.end(watch);
+      await runner.end(watch);
     }
   }
   const command = ['sh', '-c', 'env | grep ^ETCD_WATCH_ | sort'];
-  const executing = stage.open('watch', 'h/', '--prefix', from, '--', ...command);
+  const executing = runner.open('watch', 'h/', '--prefix', from, '--', ...command);
   await executing.shows(/ETCD_WATCH_VALUE="last"/);
-  await stage.end(executing, 'SIGTERM');
-  const failing = stage.open('watch', 'h/', '--prefix', from, '--', 'sh', '-c', 'echo called; exit 4');
-  await stage.ended(failing);
-  await stage.run('watch');
-  await stage.run('watch', 'a', 'b', '--prefix');
+  await runner.end(executing, 'SIGTERM');
+  const failing = runner.open('watch', 'h/', '--prefix', from, '--', 'sh', '-c', 'echo called; exit 4');
+  await runner.ended(failing);
+  await runner.run('watch');
+  await runner.run('watch', 'a', 'b', '--prefix');
 }
 
 /** Watches that receive events as they happen. */
-async function live(stage: Stage): Promise<void> {
-  const from = `--rev=${(await stage.revision()) + 1}`;
+async function live(runner: ScenarioRunner): Promise<void> {
+  const from = `--rev=${(await runner.revision()) + 1}`;
   const watches = ['simple', 'json', 'fields'].flatMap(format => [
-    stage.open('watch', 'l/key', from, '-w', format),
-    stage.openOnFollower('watch', 'l/', '--prefix', '--prev-kv', from, '-w', format),
+    runner.open('watch', 'l/key', from, '-w', format),
+    runner.openOnFollower('watch', 'l/', '--prefix', '--prev-kv', from, '-w', format),
   ]);
   const everywhere = (pattern: RegExp) => Promise.all(watches.map(watch => watch.shows(pattern)));
-  await stage.run('put', 'l/key', 'first-value');
+  await runner.run('put', 'l/key', 'first-value');
   await everywhere(/first-value|Zmlyc3QtdmFsdWU=/);
-  await stage.command({ flags: ['txn'], input: '\nput l/key second-value\nput l/other x\n\n\n' });
+  await runner.command({ flags: ['txn'], input: '\nput l/key second-value\nput l/other x\n\n\n' });
   await everywhere(/second-value|c2Vjb25kLXZhbHVl/);
-  await stage.run('del', 'l/', '--prefix');
+  await runner.run('del', 'l/', '--prefix');
   await everywhere(/DELETE|"type":1/);
-  await stage.run('put', 'l/key', 'last-value');
+  await runner.run('put', 'l/key', 'last-value');
   await everywhere(/last-value|bGFzdC12YWx1ZQ==/);
-  for (const watch of watches) await stage.end(watch);
+  for (const watch of watches) await runner.end(watch);
 }
 
 /** Several watches and a progress request in one interactive etcdctl. */
-async function interactive(stage: Stage): Promise<void> {
-  const from = `--rev=${(await stage.revision()) + 1}`;
-  const session = stage.openOnFollower('watch', '-i');
+async function interactive(runner: ScenarioRunner): Promise<void> {
+  const from = `--rev=${(await runner.revision()) + 1}`;
+  const session = runner.openOnFollower('watch', '-i');
   session.write(`watch i/one ${from}\n`);
-  await stage.run('put', 'i/one', 'first');
+  await runner.run('put', 'i/one', 'first');
   await session.shows(/PUT\ni\/one\nfirst/);
   session.write(`watch ${from} --prev-kv --prefix i/t\n`);
-  await stage.run('put', 'i/two', 'second');
+  await runner.run('put', 'i/two', 'second');
   await session.shows(/PUT\n\n?i\/two\nsecond/);
   session.write(`watch i/called ${from} -- echo command\n`);
-  await stage.run('put', 'i/called', 'third');
+  await runner.run('put', 'i/called', 'third');
   await session.shows(/PUT\n\n?i\/called\nthird\ncommand\n/);
   session.write('progress\n');
   await session.shows(/progress notify: \d+\n(?:.*\n)*?progress notify: \d+\n(?:.*\n)*?progress notify: \d+\n/);
@@ -92,12 +92,12 @@ async function interactive(stage: Stage): Promise<void> {
   session.write('watch\n');
   await session.shows(/watch|Watch/);
   session.closeInput();
-  await stage.ended(session);
+  await runner.ended(session);
 }
 
 /** `txn -i` prompts for the comparisons and the success and failure requests. */
-async function typedTransactions(stage: Stage): Promise<void> {
-  await stage.run('put', 't/key', 'value');
+async function typedTransactions(runner: ScenarioRunner): Promise<void> {
+  await runner.run('put', 't/key', 'value');
   const inputs = [
     'value("t/key") = "value"\n\nput t/key changed\nget t/key\n\nget t/other\n\n',
     'value("t/key") = "value"\ncreate("t/key") > "0"\n\nput t/key never\n\nget t/key\ndel t/key\n\n',
@@ -107,36 +107,36 @@ async function typedTransactions(stage: Stage): Promise<void> {
   ];
   for (const input of inputs) {
     for (const format of ['simple', 'json', 'fields']) {
-      await stage.command({ flags: ['txn', '-i', '-w', format], input });
+      await runner.command({ flags: ['txn', '-i', '-w', format], input });
     }
   }
 }
 
 /** The server cancels a watch at a compacted revision. */
-async function compacted(stage: Stage): Promise<void> {
-  await stage.run('put', 'c/key', '1');
-  await stage.run('put', 'c/key', '2');
-  await stage.run('compaction', `${await stage.revision()}`);
+async function compacted(runner: ScenarioRunner): Promise<void> {
+  await runner.run('put', 'c/key', '1');
+  await runner.run('put', 'c/key', '2');
+  await runner.run('compaction', `${await runner.revision()}`);
   for (const format of ['simple', 'json', 'fields']) {
-    await stage.run('watch', 'c/key', '--rev=2', '-w', format);
+    await runner.run('watch', 'c/key', '--rev=2', '-w', format);
   }
   // The revision of the compaction itself is still there.
-  const watch = stage.open('watch', 'c/key', `--rev=${await stage.revision()}`, '-w', 'json');
+  const watch = runner.open('watch', 'c/key', `--rev=${await runner.revision()}`, '-w', 'json');
   await watch.shows(/Events/);
-  await stage.end(watch);
+  await runner.end(watch);
 }
 
 /** A watch without a start revision. It does not report when it has started, so a key is written until it shows up. */
-async function fromNowOn(stage: Stage): Promise<void> {
-  const watch = stage.openOnFollower('watch', 'n/', '--prefix');
-  const deadline = performance.now() + patienceMs;
+async function fromNowOn(runner: ScenarioRunner): Promise<void> {
+  const watch = runner.openOnFollower('watch', 'n/', '--prefix');
+  const deadline = performance.now() + HANG_TIMEOUT_MS;
   while (watch.silent) {
     assert.ok(performance.now() < deadline, 'the watch sees nothing');
-    await stage.quiet({ flags: ['put', 'n/probe', 'probe'] });
+    await runner.quiet({ flags: ['put', 'n/probe', 'probe'] });
   }
-  await stage.quiet({ flags: ['put', 'n/key', 'seen'] });
+  await runner.quiet({ flags: ['put', 'n/key', 'seen'] });
   await watch.shows(/PUT\nn\/key\nseen\n/);
-  await stage.quiet({ flags: ['del', 'n/key'] });
+  await runner.quiet({ flags: ['del', 'n/key'] });
   await watch.shows(/DELETE\nn\/key\n/);
   const { code, signal, stdout } = await watch.end();
   assert.equal(stdout.replaceAll('PUT\nn/probe\nprobe\n', ''), 'PUT\nn/key\nseen\nDELETE\nn/key\n\n');

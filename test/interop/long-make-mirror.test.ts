@@ -9,8 +9,8 @@ import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
-import { patienceMs } from '../support/patience.js';
 import { startSubject } from '../support/subject.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 
 const DIRECTIONS: readonly { from: Family; to: Family; control: '3.4' | '3.5' }[] = [
   { from: 'kvorum', to: 'etcd-3.4', control: '3.5' },
@@ -119,7 +119,7 @@ class Store {
 
   /** Polls until the pairs under the prefix equal `expected`. */
   async waitForPairs(prefix: string, expected: ReadonlyMap<string, string>, end?: string): Promise<void> {
-    const deadline = performance.now() + patienceMs;
+    const deadline = performance.now() + HANG_TIMEOUT_MS;
     for (;;) {
       const found = await this.pairs(prefix, end);
       if (performance.now() > deadline) assert.deepEqual(found, expected);

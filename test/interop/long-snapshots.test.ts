@@ -12,7 +12,7 @@ import { formatStatus, snapshotStatus } from '../../src/snapshot/snapshot-status
 import { createSnapshotFixture, restoreAndRead, runEtcdctl } from '../snapshot/etcd-fixture.js';
 import { startTestCluster } from '../support/cluster.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 import { runRoundTrip } from './round-trip-steps.js';
 
 const run = promisify(execFile);
@@ -61,7 +61,7 @@ for (const release of ['3.4', '3.5'] as const) {
 test('20,000 keys survive a snapshot round trip from kvorum to etcd and back', async t => {
   const binaries = await requireEtcd(t, '3.5');
   if (binaries === undefined) return;
-  const { path, remove } = await ownDirectory('kvorum-round-trip-');
+  const { path, remove } = await createTempDirectory('kvorum-round-trip-');
   t.after(remove);
   await runRoundTrip({ binaries, directory: path, keys: 20_000, valueBytes: 300, log: line => t.diagnostic(line) });
 });
@@ -82,7 +82,7 @@ test('client.snapshot() and kvorum snapshot save download the snapshot of a real
   assert.equal(last, 32, 'the digest is a separate message');
   assert.equal(bytes % 512, 32);
 
-  const directory = await ownDirectory('kvorum-save-');
+  const directory = await createTempDirectory('kvorum-save-');
   t.after(directory.remove);
   const file = join(directory.path, 'etcd.db');
   const kvorum = (...args: string[]) => run(process.execPath, [command, 'snapshot', ...args]);

@@ -17,7 +17,7 @@ import { issueRevocationList } from '../../src/tasks/certificates.js';
 import { type CertificateName, type Certificates, certificates } from '../support/certificates.js';
 import type { Family } from '../support/differential.js';
 import { type EtcdBinaries, requireEtcd } from '../support/etcd.js';
-import { environmentWithout, ownDirectory } from '../support/server-process.js';
+import { createTempDirectory, environmentWithout } from '../support/server-process.js';
 import { type Subject, startSubject } from '../support/subject.js';
 
 interface Outcome {
@@ -155,7 +155,7 @@ test('a trusted CA alone makes client certificates mandatory, and the server cer
   const programs = await requireBothReleases(t);
   if (programs === undefined) return;
   const certs = await certificates();
-  const directory = await ownDirectory('kvorum-tls-');
+  const directory = await createTempDirectory('kvorum-tls-');
   t.after(() => directory.remove());
   const [certFile, keyFile] = [join(directory.path, 'cert.pem'), join(directory.path, 'key.pem')];
   const serve = (name: CertificateName): void => {

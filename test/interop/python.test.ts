@@ -11,9 +11,9 @@ import { promisify } from 'node:util';
 import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { packageRoot } from '../support/package-root.js';
-import { patienceMs } from '../support/patience.js';
 import { requirePython } from '../support/peers.js';
 import { startSubject } from '../support/subject.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 
 const REFERENCE: Family = 'etcd-3.4';
 const COMPARED: readonly Family[] = ['kvorum'];
@@ -38,7 +38,7 @@ async function transcript(python: string, script: string, family: Family): Promi
   try {
     const path = join(packageRoot, 'test', 'interop', 'python', script);
     const [host, port] = subject.endpoints[0]!.split(':') as [string, string];
-    const { stdout } = await promisify(execFile)(python, ['-B', path, host, port], { timeout: patienceMs });
+    const { stdout } = await promisify(execFile)(python, ['-B', path, host, port], { timeout: HANG_TIMEOUT_MS });
     return stdout.split('\n');
   } catch (error) {
     throw new Error(`${family}: ${(error as Error).message}\n${(error as { stdout?: string }).stdout}`);

@@ -9,10 +9,10 @@ import { requireEtcd } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import { comparableWatches, watchDifferences } from '../support/known-differences.js';
 import { decodeMessage, describeMessage, encodeMessage, type Message, type Value } from '../support/messages.js';
-import { patienceMs } from '../support/patience.js';
 import { operation } from '../support/programs.js';
 import { isThorough, seeds } from '../support/seeds.js';
 import { startSubjects } from '../support/subject.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import {
   describeWatchStep,
   generateWatchProgram,
@@ -211,7 +211,7 @@ async function shrinkAndDescribe(
   let smallest = found;
   let kept = generateWatchProgram(seed, 0n, optionsOf(seed)).map((_, index) => index);
   let trials = 0;
-  const deadline = performance.now() + patienceMs;
+  const deadline = performance.now() + HANG_TIMEOUT_MS;
   const more = () => trials < SHRINK_TRIALS_MAX && performance.now() < deadline;
   for (let size = Math.ceil(kept.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
     for (let from = 0; from < kept.length && more(); trials++) {

@@ -20,8 +20,8 @@ import { fileURLToPath } from 'node:url';
 import { connect, type EtcdClient } from 'kvorum';
 import type { LeaseGrant } from '../../src/client/lease.js';
 import { type EtcdBinaries, freePorts } from '../support/etcd.js';
-import { controlPatience } from '../support/patience.js';
 import { environmentWithout, startServer } from '../support/server-process.js';
+import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
 
 export interface RoundTrip {
   readonly binaries: EtcdBinaries;
@@ -57,7 +57,7 @@ export async function runRoundTrip(trip: RoundTrip): Promise<void> {
   await run(trip, 'etcdctl save from kvorum', trip.binaries.control, [
     '--endpoints',
     first.endpoint,
-    ...controlPatience,
+    ...ETCDCTL_TIMEOUT_FLAGS,
     'snapshot',
     'save',
     fromKvorum,
@@ -74,7 +74,7 @@ export async function runRoundTrip(trip: RoundTrip): Promise<void> {
   await run(trip, 'etcdctl save from etcd', trip.binaries.control, [
     '--endpoints',
     second.endpoint,
-    ...controlPatience,
+    ...ETCDCTL_TIMEOUT_FLAGS,
     'snapshot',
     'save',
     fromEtcd,
@@ -143,7 +143,7 @@ async function readContent(served: Server, trip: RoundTrip) {
     const lines = await run(trip, 'etcdctl hashkv', trip.binaries.control, [
       '--endpoints',
       endpoint,
-      ...controlPatience,
+      ...ETCDCTL_TIMEOUT_FLAGS,
       'endpoint',
       'hashkv',
       '-w',

@@ -7,7 +7,7 @@
  */
 import { parseArgs } from 'node:util';
 import { type EtcdVersion, findEtcd } from '../support/etcd.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 import { runRoundTrip } from './round-trip-steps.js';
 
 const { values } = parseArgs({
@@ -22,7 +22,7 @@ const { values } = parseArgs({
 for (const release of values.releases.split(',') as EtcdVersion[]) {
   const binaries = await findEtcd(release);
   if (binaries === undefined) throw new Error(`etcd ${release} is not available; run \`npm run peers\` to install it`);
-  const directory = await ownDirectory('kvorum-round-trip-', values.directory);
+  const directory = await createTempDirectory('kvorum-round-trip-', values.directory);
   console.log(`${values.keys} keys with values of ${values['value-bytes']} bytes, etcd ${binaries.version}`);
   const keys = Number(values.keys);
   const valueBytes = Number(values['value-bytes']);

@@ -6,7 +6,7 @@ import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type EtcdBinaries, type EtcdVersion, freePorts, requireEtcd } from '../support/etcd.js';
-import { environmentWithout, ownDirectory, startServer } from '../support/server-process.js';
+import { createTempDirectory, environmentWithout, startServer } from '../support/server-process.js';
 
 const run = promisify(execFile);
 const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
@@ -43,7 +43,7 @@ async function checkStartup(
     { name: 'kvorum', program: process.execPath, flags: [command, '--members', '1'] },
   ];
   for (const { name, program, flags } of programs) {
-    const directory = await ownDirectory('kvorum-start-');
+    const directory = await createTempDirectory('kvorum-start-');
     t.after(() => directory.remove());
     const [port = 0, peerPort] = await freePorts(2);
     const peerUrl = `http://127.0.0.1:${peerPort}`;

@@ -5,12 +5,12 @@ import { cp, rename } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { packageRoot } from '../support/package-root.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 
 /** Left by a developer who ran the example in place. */
 const GENERATED_FILES = ['node_modules', 'package-lock.json', 'kvorum.tgz'];
 
-const { path: directory, remove } = await ownDirectory('kvorum-example-');
+const { path: directory, remove } = await createTempDirectory('kvorum-example-');
 after(remove);
 // The variables of the npm that runs this test would point the inner npm to this checkout.
 const inherited = Object.entries(process.env).filter(([name]) => !/^(npm_|INIT_CWD|NODE_TEST_CONTEXT)/i.test(name));

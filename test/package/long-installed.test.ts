@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 import { installPackage } from '../support/installed-package.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePackage } from '../support/peers.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 
 const run = promisify(execFile);
 
@@ -23,7 +23,7 @@ const PROGRAM = `
   await cluster.close();`;
 
 test('import and require load the same library from a read-only installation', async () => {
-  const { path: directory } = await ownDirectory('kvorum-installed-');
+  const { path: directory } = await createTempDirectory('kvorum-installed-');
   await installPackage(directory, 'module');
   await setWritable(directory, false);
   try {
@@ -46,7 +46,7 @@ test('import and require load the same library from a read-only installation', a
 });
 
 test('a strict TypeScript project compiles against the declarations without skipLibCheck', async () => {
-  const { path: directory } = await ownDirectory('kvorum-typescript-');
+  const { path: directory } = await createTempDirectory('kvorum-typescript-');
   await installPackage(directory, 'module', ['@types/node']);
   const compilerOptions = {
     strict: true,
@@ -78,7 +78,7 @@ test('a strict TypeScript project compiles against the declarations without skip
 test('jest runs a cluster in a CommonJS project', async t => {
   const jest = await requirePackage(t, 'jest', 'bin/jest.js');
   if (jest === undefined) return;
-  const { path: directory } = await ownDirectory('kvorum-jest-');
+  const { path: directory } = await createTempDirectory('kvorum-jest-');
   await installPackage(directory, 'commonjs');
   await writeFile(
     join(directory, 'greeting.test.js'),

@@ -10,10 +10,10 @@ import { after, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { packageRoot } from '../support/package-root.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 
 const run = promisify(execFile);
-const { path: directory, remove } = await ownDirectory('kvorum npm ');
+const { path: directory, remove } = await createTempDirectory('kvorum npm ');
 after(remove);
 const clone = join(directory, 'my clone');
 // The variables of the npm that runs this test would point the inner npm to this checkout.

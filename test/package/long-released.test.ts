@@ -54,7 +54,7 @@ import {
 import { signingKeys } from '../auth/signing-keys.js';
 import { certificates } from '../support/certificates.js';
 import { packageRoot } from '../support/package-root.js';
-import { environmentWithout, ownDirectory } from '../support/server-process.js';
+import { createTempDirectory, environmentWithout } from '../support/server-process.js';
 
 const run = promisify(execFile);
 const { bin } = JSON.parse(await readFile(join(packageRoot, 'package.json'), 'utf8')) as { bin: { kvorum: string } };
@@ -62,7 +62,7 @@ const command = join(packageRoot, bin.kvorum);
 const anyPort = 'http://127.0.0.1:0';
 
 test('startCluster accepts every released cluster and TLS option', async () => {
-  const { path: directory } = await ownDirectory('kvorum-released-');
+  const { path: directory } = await createTempDirectory('kvorum-released-');
   const { ca, crlFile, of } = await certificates();
   const { authToken, remove } = await signingKeys();
   const logLevel: LogLevel = 'error';
@@ -150,7 +150,7 @@ test('startCluster accepts every released cluster and TLS option', async () => {
 });
 
 test('Cluster keeps its released API for members, faults and snapshots', async () => {
-  const { path: directory } = await ownDirectory('kvorum-released-');
+  const { path: directory } = await createTempDirectory('kvorum-released-');
   await using cluster: Cluster = await startCluster();
   const client = cluster.client();
   const [first, second] = cluster.members as readonly [ClusterMember, ClusterMember];
@@ -362,7 +362,7 @@ async function withServer(
 }
 
 test('kvorum start accepts every released flag, on the command line and in the environment', async () => {
-  const { path: directory } = await ownDirectory('kvorum-released-');
+  const { path: directory } = await createTempDirectory('kvorum-released-');
   const { ca, crlFile, of } = await certificates();
   const values: Readonly<Record<string, string>> = {
     members: '1',
@@ -434,7 +434,7 @@ test('kvorum start accepts every released flag, on the command line and in the e
 });
 
 test('the other subcommands accept every released flag, and every released metric is served', async () => {
-  const { path: directory } = await ownDirectory('kvorum-released-');
+  const { path: directory } = await createTempDirectory('kvorum-released-');
   const { ca } = await certificates();
   const at = (name: string): string => join(directory, name);
   const kvorum = async (...args: string[]): Promise<string> => {

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { installPackage } from '../support/installed-package.js';
 import { packageName, requirePackage, requireRecentNode } from '../support/peers.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 
 /** A test runner: its package specifier, the path of its program there, and other packages that it loads. */
 type Runner = readonly [name: string, program: string, companions?: readonly string[]];
@@ -30,7 +30,7 @@ export async function projectOf(
   if (node === undefined) return undefined;
   const path = runner === undefined ? undefined : await requirePackage(t, ...runner);
   if (runner !== undefined && path === undefined) return undefined;
-  const { path: directory, remove } = await ownDirectory('kvorum-runner-');
+  const { path: directory, remove } = await createTempDirectory('kvorum-runner-');
   t.after(remove);
   await installPackage(directory, type, ['@types/node']);
   if (runner !== undefined && path !== undefined) {

@@ -7,12 +7,12 @@ import { execFile } from 'node:child_process';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { packageRoot } from '../support/package-root.js';
-import { patienceMs } from '../support/patience.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 
 /** Runs a program that has to end by itself, and returns its output. */
 async function run(type: 'module' | 'commonjs', source: string): Promise<string> {
   const args = [`--input-type=${type}`, '-e', source];
-  return (await promisify(execFile)(process.execPath, args, { cwd: packageRoot, timeout: patienceMs })).stdout;
+  return (await promisify(execFile)(process.execPath, args, { cwd: packageRoot, timeout: HANG_TIMEOUT_MS })).stdout;
 }
 
 const CHECK_CLASSES = `

@@ -4,15 +4,15 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { type EtcdBinaries, type EtcdVersion, freePorts, requireEtcd, startEtcd } from '../support/etcd.js';
-import { controlPatience } from '../support/patience.js';
-import { environmentWithout, ownDirectory, startServer } from '../support/server-process.js';
+import { createTempDirectory, environmentWithout, startServer } from '../support/server-process.js';
+import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
 
 const run = promisify(execFile);
 
 /** Runs etcdctl and resolves with its output. */
 export async function runEtcdctl(binaries: EtcdBinaries, args: readonly string[], input?: string): Promise<string> {
   const env = { ...environmentWithout('ETCDCTL_'), ETCDCTL_API: '3' };
-  const child = run(binaries.control, [...controlPatience, ...args], { env, maxBuffer: 1 << 26 });
+  const child = run(binaries.control, [...ETCDCTL_TIMEOUT_FLAGS, ...args], { env, maxBuffer: 1 << 26 });
   // A command that reads no input may exit before its stdin is closed.
   child.child.stdin?.on('error', () => {});
   child.child.stdin?.end(input);
@@ -62,7 +62,7 @@ export async function createSnapshotFixture(
 ): Promise<SnapshotFixture | undefined> {
   const binaries = await requireEtcd(t, release);
   if (binaries === undefined) return undefined;
-  const directory = await ownDirectory('kvorum-snapshot-');
+  const directory = await createTempDirectory('kvorum-snapshot-');
   t.after(directory.remove);
   const cluster = await startEtcd({ members: 1, version: release, parentDirectory: directory.path });
   try {

@@ -1,8 +1,8 @@
 /** A real browser for page tests: headless Chromium, from PATH or $CHROMIUM, with background networking disabled. */
 import { after, type TestContext } from 'node:test';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
-import { patienceMs } from './patience.js';
 import { requirePeer } from './peers.js';
+import { HANG_TIMEOUT_MS } from './timeouts.js';
 
 const FLAGS = [
   '--disable-gpu',
@@ -42,7 +42,7 @@ export interface OpenPage {
 
 export async function openPage(browser: BrowserContext, url: string): Promise<OpenPage> {
   const page = await browser.newPage();
-  page.setDefaultTimeout(patienceMs);
+  page.setDefaultTimeout(HANG_TIMEOUT_MS);
   const complaints: string[] = [];
   page.on('console', message => {
     if (['error', 'warning'].includes(message.type())) complaints.push(message.text());

@@ -7,7 +7,7 @@
 import type { Outcome } from './differential.js';
 import type { GrpcClient } from './grpc-client.js';
 import { decodeMessage, encodeMessage, type Message } from './messages.js';
-import { patienceMs } from './patience.js';
+import { HANG_TIMEOUT_MS } from './timeouts.js';
 
 const services = {
   'etcdserverpb.KV': ['Range', 'Put', 'DeleteRange', 'Txn', 'Compact'],
@@ -73,7 +73,7 @@ export async function ask(client: GrpcClient, name: CallName, request: Message, 
   if (call.isStreaming) return firstResponse(client, call, body, metadata);
   const { grpcStatus, grpcMessage, messages } = await client.unary(call.path, body, {
     metadata,
-    deadlineMs: patienceMs,
+    deadlineMs: HANG_TIMEOUT_MS,
   });
   const [message] = messages;
   if (grpcStatus === 0 && message === undefined) throw new Error(`${name}: OK without a message`);
@@ -83,7 +83,7 @@ export async function ask(client: GrpcClient, name: CallName, request: Message, 
 
 async function firstResponse(client: GrpcClient, call: Call, body: Buffer, metadata: Record<string, string>) {
   const stream = client.stream(call.path, { metadata });
-  const timer = setTimeout(() => stream.cancel(), patienceMs);
+  const timer = setTimeout(() => stream.cancel(), HANG_TIMEOUT_MS);
   stream.send(body);
   if (call.response !== 'WatchResponse') stream.halfClose();
   const { done, value } = await stream.next();

@@ -6,8 +6,8 @@
  * Sessions that are still running when this process exits are killed.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { controlPatience, patienceMs } from './patience.js';
 import { environmentWithout } from './server-process.js';
+import { ETCDCTL_TIMEOUT_FLAGS, HANG_TIMEOUT_MS } from './timeouts.js';
 
 export interface ControlOutput {
   readonly code: number | null;
@@ -38,7 +38,7 @@ export class ControlSession {
   /** Starts `control` with the endpoints and flags; without `input` its standard input stays open for `write`. */
   constructor(control: string, endpoints: string, flags: readonly string[], input?: string | null) {
     this.flags = flags;
-    this.#child = spawn(control, [...controlPatience, `--endpoints=${endpoints}`, ...flags], {
+    this.#child = spawn(control, [...ETCDCTL_TIMEOUT_FLAGS, `--endpoints=${endpoints}`, ...flags], {
       env: { ...environmentWithout('ETCDCTL_'), ETCDCTL_API: '3' },
       stdio: [input === null ? 'ignore' : 'pipe', 'pipe', 'pipe'],
     });
@@ -77,7 +77,7 @@ export class ControlSession {
       await new Promise<void>((resolve, reject) => {
         const silent = () =>
           reject(new Error(`${this.#title()} timed out before printing ${pattern}:\n${this.#shown}`));
-        const timer = setTimeout(silent, patienceMs);
+        const timer = setTimeout(silent, HANG_TIMEOUT_MS);
         this.#changed = () => {
           clearTimeout(timer);
           resolve();
@@ -113,7 +113,7 @@ export class ControlSession {
     const timer = setTimeout(() => {
       late = true;
       this.#child.kill('SIGKILL');
-    }, patienceMs);
+    }, HANG_TIMEOUT_MS);
     const output = await this.#ended;
     clearTimeout(timer);
     if (late) throw new Error(`${this.#title()} did not exit:\n${this.#shown}`);

@@ -15,16 +15,16 @@ import { comparable } from './comparable.js';
 import type { GrpcClient } from './grpc-client.js';
 import { isKnownDifference } from './known-differences.js';
 import { decodeMessage, describeMessage, encodeMessage, type Message, type Value } from './messages.js';
-import { patienceMs } from './patience.js';
 import {
-  furtherLeases,
+  EXTRA_LEASES,
   generateProgram,
   methods,
   type Operation,
   operation,
+  PROGRAM_LEASES,
   type ProgramOptions,
-  programLeases,
 } from './programs.js';
+import { HANG_TIMEOUT_MS } from './timeouts.js';
 
 /** The server implementation, which determines the known differences that apply. */
 export type Family = 'etcd-3.4' | 'etcd-3.5' | 'kvorum';
@@ -65,7 +65,7 @@ export interface RunResult {
 }
 
 const SHRINK_TRIALS_MAX = 150;
-const ALL_LEASES = [...programLeases, ...furtherLeases];
+const ALL_LEASES = [...PROGRAM_LEASES, ...EXTRA_LEASES];
 
 /** Returns a side that calls a real cluster, with one client per endpoint. */
 export function sideOf(name: string, family: Family, clients: readonly GrpcClient[]): Side {
@@ -75,7 +75,9 @@ export function sideOf(name: string, family: Family, clients: readonly GrpcClien
     members: clients.length,
     async call(operation, member) {
       const { path, response } = methods[operation.method];
-      const result = await clients[member % clients.length]!.unary(path, operation.body, { deadlineMs: patienceMs });
+      const result = await clients[member % clients.length]!.unary(path, operation.body, {
+        deadlineMs: HANG_TIMEOUT_MS,
+      });
       const [message] = result.messages;
       if (result.grpcStatus === 0 && message === undefined) throw new Error(`${path}: OK without a message`);
       return {
@@ -99,7 +101,7 @@ export async function runProgram(
   await run.all(frameIn(options));
   const now = await run.revision();
   await run.step(operation('Compact', { revision: now, physical: true }));
-  if (options.leases) for (const id of programLeases) await run.step(operation('LeaseGrant', { ID: id, TTL: 3600n }));
+  if (options.leases) for (const id of PROGRAM_LEASES) await run.step(operation('LeaseGrant', { ID: id, TTL: 3600n }));
   const program = generateProgram(seed, now, options);
   await run.all(keep === undefined ? program : program.filter((_, index) => keep.has(index)));
   await run.step(operation('HashKV', {}));

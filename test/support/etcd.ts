@@ -17,7 +17,7 @@ import { promisify } from 'node:util';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { packageRoot } from './package-root.js';
 import { PEERS_HINT } from './peers.js';
-import { environmentWithout, ownDirectory, startServer } from './server-process.js';
+import { createTempDirectory, environmentWithout, startServer } from './server-process.js';
 
 export { freePorts };
 
@@ -117,7 +117,7 @@ interface MemberPlan {
 }
 
 async function startOnce(binaries: EtcdBinaries, options: StartEtcdOptions): Promise<EtcdCluster> {
-  const directory = await ownDirectory('kvorum-etcd-', options.parentDirectory);
+  const directory = await createTempDirectory('kvorum-etcd-', options.parentDirectory);
   const ports = await freePorts(options.members * 2);
   const plans = Array.from({ length: options.members }, (_, i) => ({
     name: `m${i + 1}`,

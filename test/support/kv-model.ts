@@ -8,7 +8,7 @@
 import type { Message } from './messages.js';
 
 /** An error name, or the response without the IDs and the term in its header. */
-export type ModelAnswer = { readonly error: string } | { readonly response: Message };
+export type ModelResult = { readonly error: string } | { readonly response: Message };
 
 export interface ModelKv {
   readonly key: string;
@@ -49,7 +49,7 @@ export class KvModel {
   }
 
   /** Checks and executes a request of the KV service. */
-  execute(method: 'Range' | 'Put' | 'DeleteRange' | 'Txn' | 'Compact', request: Message): ModelAnswer {
+  execute(method: 'Range' | 'Put' | 'DeleteRange' | 'Txn' | 'Compact', request: Message): ModelResult {
     const changesBefore = this.changes.length;
     try {
       if (method !== 'Compact') this.#check(method, request);
@@ -114,7 +114,7 @@ export class KvModel {
     }
   }
 
-  #compact(revision: bigint): ModelAnswer {
+  #compact(revision: bigint): ModelResult {
     if (revision <= this.compacted) throw new ModelError('Compacted');
     if (revision > this.revision) throw new ModelError('FutureRev');
     this.compacted = revision;

@@ -36,8 +36,8 @@ export interface SubjectOptions {
   readonly clusterVersion?: string;
 }
 
-export const subjectTerm = 7;
-export const subjectClusterId = 0xc1n;
+export const SUBJECT_TERM = 7;
+export const SUBJECT_CLUSTER_ID = 0xc1n;
 
 const fields = {
   Put: InternalField.Put,
@@ -77,13 +77,13 @@ export class KvSubject<Store extends SubjectStore = SubjectStore> {
     if (method === 'Range') {
       const request = decodeRangeRequest(body);
       const error = checkRange(request);
-      return error === undefined ? this.#inChunks(this.applier.beginRange(request, subjectTerm, 1)) : { error };
+      return error === undefined ? this.#inChunks(this.applier.beginRange(request, SUBJECT_TERM, 1)) : { error };
     }
     if (method === 'Txn') {
       const request = decodeTxnRequest(body);
       const error = checkTxn(request, 128);
       if (error !== undefined) return { error };
-      if (isReadOnly(request)) return this.#inChunks(this.applier.beginTxn(request, subjectTerm, 1));
+      if (isReadOnly(request)) return this.#inChunks(this.applier.beginTxn(request, SUBJECT_TERM, 1));
     }
     if (method === 'Put') {
       const error = checkPut(decodePutRequest(body));
@@ -99,7 +99,7 @@ export class KvSubject<Store extends SubjectStore = SubjectStore> {
   /** Appends and applies an entry. `identity` is the requester in the entry's header. */
   propose(field: InternalField, body: Uint8Array, wanted = true, identity?: RequestIdentity): Reply | undefined {
     const data = encodeInternalRequest(field, body, 1, this.log.length + 1, identity);
-    const entry: Entry = { type: 0, term: subjectTerm, index: this.log.length + 1, data };
+    const entry: Entry = { type: 0, term: SUBJECT_TERM, index: this.log.length + 1, data };
     this.log.push(entry);
     return applyEntry(this.applier, entry, wanted);
   }
@@ -139,7 +139,7 @@ export class KvSubject<Store extends SubjectStore = SubjectStore> {
       this.store.put('lease', leaseKey(id), encodeLeaseRecord({ id, ttlSeconds: 3600, remainingSeconds: 0 }));
     }
     return new Applier({
-      clusterId: subjectClusterId,
+      clusterId: SUBJECT_CLUSTER_ID,
       memberId,
       quotaBackendBytes,
       storage: this.store,
@@ -162,7 +162,7 @@ export class KvSubject<Store extends SubjectStore = SubjectStore> {
 export function applyEntry(applier: Applier, entry: Entry, wanted: boolean): Reply | undefined {
   const request = newInternalRequest();
   decodeInternalRequest(entry.data, request);
-  return applier.apply(entry, request, subjectTerm, wanted);
+  return applier.apply(entry, request, SUBJECT_TERM, wanted);
 }
 
 function numbersOf(response: Uint8Array): number[] {

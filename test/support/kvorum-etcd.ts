@@ -5,8 +5,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { packageRoot } from './package-root.js';
-import { patienceMs } from './patience.js';
 import { environmentWithout } from './server-process.js';
+import { HANG_TIMEOUT_MS } from './timeouts.js';
 
 const manifest = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8')) as { bin: Record<string, string> };
 
@@ -81,6 +81,6 @@ export function startEtcdCommand(
 /** Runs a program to completion and returns its exit code and output. */
 export function runToEnd(program: string, args: readonly string[], cwd: string, variables: NodeJS.ProcessEnv = {}) {
   const env = { ...environmentWithout('ETCD_'), ...variables };
-  const { status, stdout, stderr } = spawnSync(program, args, { cwd, env, encoding: 'utf8', timeout: patienceMs });
+  const { status, stdout, stderr } = spawnSync(program, args, { cwd, env, encoding: 'utf8', timeout: HANG_TIMEOUT_MS });
   return { status, stdout, stderr };
 }

@@ -3,7 +3,7 @@ import { type OpenCall, OpenCalls, type ResponseLink } from '../../src/member/pe
 import type { Principal } from '../../src/transport/principal.js';
 import { type EtcdErrorCode, etcdErrorName } from '../../src/wire/errors.js';
 
-export class ToldCalls extends OpenCalls {
+export class RecordingCalls extends OpenCalls {
   readonly #told: string[];
 
   /** `describe` formats a response or a stream message. */

@@ -76,9 +76,9 @@ export interface ProgramOptions {
 }
 
 /** Lease ids granted before every program and revoked after it. */
-export const programLeases = [0x1001n, 0x1002n] as const;
+export const PROGRAM_LEASES = [0x1001n, 0x1002n] as const;
 /** Lease ids that a program may grant itself; one more is never granted. */
-export const furtherLeases = [0x1003n, -0x1004n, 2n ** 63n - 2n] as const;
+export const EXTRA_LEASES = [0x1003n, -0x1004n, 2n ** 63n - 2n] as const;
 const UNKNOWN_LEASE = 0x1fffn;
 const INT64_MAX = 2n ** 63n - 1n;
 const LEASE_SECONDS_MAX = 9_000_000_000n;
@@ -192,7 +192,7 @@ class Generator {
     if (dice < 75) return ['LeaseLeases', {}];
     // No TTL is short enough to expire while the program runs.
     const ttl = this.#pick([3600n, 100_000n, LEASE_SECONDS_MAX, LEASE_SECONDS_MAX + 1n, INT64_MAX]);
-    return ['LeaseGrant', { ID: this.#pick([...programLeases, ...furtherLeases, ...furtherLeases]), TTL: ttl }];
+    return ['LeaseGrant', { ID: this.#pick([...PROGRAM_LEASES, ...EXTRA_LEASES, ...EXTRA_LEASES]), TTL: ttl }];
   }
 
   #compact(): Message {
@@ -329,7 +329,7 @@ class Generator {
 
   #lease(probability: number): bigint {
     if (!this.#chance(probability)) return 0n;
-    const granted = this.#options.leases ? [...programLeases, ...programLeases, ...furtherLeases] : [];
+    const granted = this.#options.leases ? [...PROGRAM_LEASES, ...PROGRAM_LEASES, ...EXTRA_LEASES] : [];
     return this.#pick([...granted, UNKNOWN_LEASE, -5n]);
   }
 

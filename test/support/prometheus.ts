@@ -74,7 +74,7 @@ export function readDashboards(): Map<string, Dashboard> {
 }
 
 /** Substitutes Grafana's variables. The windows are short, so that they fill soon after the start. */
-export function filled(expression: string, instance: string): string {
+export function substituteVariables(expression: string, instance: string): string {
   return expression
     .replaceAll('$job', 'etcd')
     .replaceAll('$instance', instance)

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
-import { patienceMs } from './patience.js';
+import { HANG_TIMEOUT_MS } from './timeouts.js';
 
 export interface ServerProcess {
   readonly pid: number;
@@ -62,7 +62,7 @@ export async function startServer<T>(
   try {
     const value = await new Promise<T>((resolve, reject) => {
       const giveUp = (reason: string) => reject(new Error(`${name}: ${reason}\n${tail.join('\n')}`));
-      const timer = setTimeout(() => giveUp(`not ready after ${patienceMs} ms`), patienceMs);
+      const timer = setTimeout(() => giveUp(`not ready after ${HANG_TIMEOUT_MS} ms`), HANG_TIMEOUT_MS);
       createInterface({ input: child.stderr }).on('line', line => {
         tail.push(line.slice(0, 2000));
         if (tail.length > LOG_TAIL_LINES) tail.shift();
@@ -92,7 +92,7 @@ export async function startServer<T>(
 }
 
 /** Creates a temporary directory that is removed by `remove`, or when this process exits. */
-export async function ownDirectory(
+export async function createTempDirectory(
   prefix: string,
   parent = tmpdir(),
 ): Promise<{ path: string; remove(): Promise<void> }> {

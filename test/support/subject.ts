@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Family } from './differential.js';
 import { startEtcd } from './etcd.js';
-import { ownDirectory, startServer } from './server-process.js';
+import { createTempDirectory, startServer } from './server-process.js';
 
 export interface Subject {
   readonly family: Family;
@@ -56,7 +56,7 @@ export async function startSubjects(families: readonly Family[], options: Subjec
 }
 
 async function startKvorum(options: SubjectOptions): Promise<Subject> {
-  const directory = await ownDirectory('kvorum-', options.parentDirectory);
+  const directory = await createTempDirectory('kvorum-', options.parentDirectory);
   const scheme = options.tls === undefined ? 'http' : 'https';
   const urls = Array.from({ length: options.members }, () => `${scheme}://127.0.0.1:0`).join(',');
   const storage =

@@ -7,7 +7,7 @@
  */
 import { Prng } from '../../src/base/prng.js';
 import { describeMessage, type Message } from './messages.js';
-import { type Operation, operation, programLeases } from './programs.js';
+import { type Operation, operation, PROGRAM_LEASES } from './programs.js';
 
 export type WatchStep =
   | { readonly kind: 'write'; readonly operation: Operation }
@@ -92,7 +92,7 @@ class Generator {
 
   /** Revokes or regrants a lease. A revocation deletes all its keys in one revision. */
   #lease(): Operation {
-    const id = this.#pick(programLeases);
+    const id = this.#pick(PROGRAM_LEASES);
     return this.#chance(0.6) ? operation('LeaseRevoke', { ID: id }) : operation('LeaseGrant', { ID: id, TTL: 3600n });
   }
 
@@ -100,7 +100,7 @@ class Generator {
     return {
       key,
       value: Buffer.from(`value ${this.#written}`),
-      lease: this.#chance(0.15) ? this.#pick(programLeases) : 0n,
+      lease: this.#chance(0.15) ? this.#pick(PROGRAM_LEASES) : 0n,
     };
   }
 

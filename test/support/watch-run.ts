@@ -15,7 +15,7 @@
 import type { Family, Outcome, Side } from './differential.js';
 import type { GrpcStream } from './grpc-client.js';
 import { decodeMessage, describeMessage, encodeMessage, type Message } from './messages.js';
-import { operation, programLeases } from './programs.js';
+import { operation, PROGRAM_LEASES } from './programs.js';
 import type { WatchStep } from './watch-programs.js';
 
 /** A cluster under comparison. Unary calls go to its first member, and each stream to any member. */
@@ -97,7 +97,7 @@ class WatchRun {
   }
 
   async run(program: (base: bigint) => readonly WatchStep[]): Promise<WatchObservation> {
-    for (const id of programLeases) await this.#call('LeaseRevoke', { ID: id });
+    for (const id of PROGRAM_LEASES) await this.#call('LeaseRevoke', { ID: id });
     const { response } = await this.#call('Range', everything);
     const before = (response!.header as Message).revision as bigint;
     for (const stream of this.#streams) {
@@ -106,7 +106,7 @@ class WatchRun {
     }
     await this.#write('DeleteRange', everything);
     await this.#compact(0n);
-    for (const id of programLeases) await this.#call('LeaseGrant', { ID: id, TTL: 3600n });
+    for (const id of PROGRAM_LEASES) await this.#call('LeaseGrant', { ID: id, TTL: 3600n });
     this.#writes.splice(0);
     for (const step of program(this.#newest)) await this.#step(step);
     await this.#settle();

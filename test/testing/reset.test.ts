@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { ClosedError, type Cluster, type ClusterMember } from 'kvorum';
 import { type ClusterFixtures, useCluster } from '../../src/testing/index.js';
 import { freePorts } from '../support/etcd.js';
-import { ownDirectory } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 import { allKeys, manualFixture, startedFixture } from './manual-hooks.js';
 
 const setup = ({ client }: ClusterFixtures) => client.put('seed', '1');
@@ -114,7 +114,7 @@ test('a failing setup fails the before hook and closes the cluster', async t => 
 });
 
 test('the replacement of a cluster with dataDir and ports has its initial data in a temporary directory', async t => {
-  const { path: dataDir, remove } = await ownDirectory('kvorum-fixture-');
+  const { path: dataDir, remove } = await createTempDirectory('kvorum-fixture-');
   const ports = await freePorts(1);
   const first = await startedFixture(t, { dataDir, ports, setup });
   await first.hooks.after();

@@ -7,7 +7,7 @@ import { ETCD_VERSION } from '../../../src/base/version.js';
 import { CURRENT_FLAGS, findFlag } from '../../../src/cli/etcd/flags.js';
 import { requireEtcd } from '../../support/etcd.js';
 import { kvorumEtcd, runToEnd } from '../../support/kvorum-etcd.js';
-import { ownDirectory } from '../../support/server-process.js';
+import { createTempDirectory } from '../../support/server-process.js';
 
 /** Flags that were removed or got another default after etcd 3.5. */
 const CHANGED_AFTER_3_5 = new Set([
@@ -30,7 +30,7 @@ test("kvorum-etcd has etcd's 113 flags, without duplicates", () => {
 test('kvorum-etcd knows every flag of a real etcd, with the same default', async t => {
   const etcd = await requireEtcd(t, '3.5');
   if (etcd === undefined) return;
-  const { path, remove } = await ownDirectory('kvorum-test-');
+  const { path, remove } = await createTempDirectory('kvorum-test-');
   t.after(remove);
   const help = runToEnd(etcd.server, ['--help'], path);
   const rows = [...`${help.stdout}${help.stderr}`.matchAll(/^ {2}--([\w-]+)(?: '?([^'\n]*)'?)?$/gm)];
@@ -45,7 +45,7 @@ test('kvorum-etcd knows every flag of a real etcd, with the same default', async
 });
 
 test('kvorum-etcd --help and --version print what scripts look for', async t => {
-  const { path, remove } = await ownDirectory('kvorum-test-');
+  const { path, remove } = await createTempDirectory('kvorum-test-');
   t.after(remove);
   for (const flag of ['--help', '-help', '-h']) {
     const help = runToEnd(process.execPath, [kvorumEtcd, flag], path);
@@ -63,7 +63,7 @@ test('kvorum-etcd --help and --version print what scripts look for', async t => 
 test('kvorum-etcd rejects an invalid command line with the message and exit code of a real etcd', async t => {
   const etcd = await requireEtcd(t, '3.5');
   if (etcd === undefined) return;
-  const { path, remove } = await ownDirectory('kvorum-test-');
+  const { path, remove } = await createTempDirectory('kvorum-test-');
   t.after(remove);
   // The real etcd leaves data behind.
   const other = join(path, 'other');

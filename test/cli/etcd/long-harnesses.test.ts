@@ -13,7 +13,7 @@ import { ETCD_VERSION } from '../../../src/base/version.js';
 import { certificates } from '../../support/certificates.js';
 import { freePorts } from '../../support/etcd.js';
 import { kvorumEtcd, runToEnd, type Started, startEtcdCommand } from '../../support/kvorum-etcd.js';
-import { ownDirectory } from '../../support/server-process.js';
+import { createTempDirectory } from '../../support/server-process.js';
 
 interface Place {
   readonly port: number;
@@ -286,7 +286,7 @@ test('kvorum-etcd responds to the probes that scripts run before they start it',
 });
 
 async function findPlace(t: TestContext): Promise<Place> {
-  const { path, remove } = await ownDirectory('kvorum-test-');
+  const { path, remove } = await createTempDirectory('kvorum-test-');
   t.after(remove);
   const [port = 0] = await freePorts(1);
   return { port, url: `http://127.0.0.1:${port}`, directory: path };

@@ -11,8 +11,8 @@ import { connect } from 'kvorum';
 import { memberCommand } from '../../../src/cli/member.js';
 import { freePorts } from '../../support/etcd.js';
 import { type Started, startEtcdCommand } from '../../support/kvorum-etcd.js';
-import { ownDirectory } from '../../support/server-process.js';
-import { runVerb } from '../../support/verb.js';
+import { createTempDirectory } from '../../support/server-process.js';
+import { runSubcommand } from '../../support/subcommand.js';
 
 const ready = 'ready to serve client requests';
 
@@ -25,7 +25,7 @@ interface ProcessGroup {
 }
 
 async function setUpProcesses(t: TestContext): Promise<ProcessGroup> {
-  const { path: directory, remove } = await ownDirectory('kvorum-test-');
+  const { path: directory, remove } = await createTempDirectory('kvorum-test-');
   t.after(remove);
   const ports = await freePorts(6);
   const urls = ports.slice(0, 3).map(port => `http://localhost:${port}`);
@@ -112,16 +112,19 @@ test('a damaged member is replaced, and the last intact member recovers the othe
   const lost = start(0);
   assert.ok((await lost.line('failed to start etcd')).includes(`member replace test-0 --data-dir ${dataDirs[0]}`));
   await lost.end();
-  await runVerb(memberCommand, 'replace', 'test-0', '--data-dir', dataDirs[0]);
+  await runSubcommand(memberCommand, 'replace', 'test-0', '--data-dir', dataDirs[0]);
   processes[0] = start(0);
   await processes[0].line(ready);
   assert.equal(await read(urls[0], 'greeting'), 'hello');
-  assert.match((await runVerb(memberCommand, 'replace', 'test-1', '--data-dir', dataDirs[1])).out, /^rebuilt test-1/);
+  assert.match(
+    (await runSubcommand(memberCommand, 'replace', 'test-1', '--data-dir', dataDirs[1])).out,
+    /^rebuilt test-1/,
+  );
 
   await Promise.all(processes.map(each => each.end('SIGTERM')));
   await hostEnded();
   for (const lostDir of dataDirs.slice(1)) rmSync(lostDir, { recursive: true });
-  await runVerb(memberCommand, 'recover', ...dataDirs.map(path => `--data-dir=${path}`));
+  await runSubcommand(memberCommand, 'recover', ...dataDirs.map(path => `--data-dir=${path}`));
   const recovered = [start(1), start(2)];
   await Promise.all(recovered.map(each => each.line(ready)));
   assert.equal(await read(urls[2], 'greeting'), 'hello');

@@ -6,12 +6,12 @@ import { test } from 'node:test';
 import { connect } from 'kvorum';
 import { freePorts } from '../../support/etcd.js';
 import { kvorumEtcd, runToEnd, startEtcdCommand } from '../../support/kvorum-etcd.js';
-import { ownDirectory } from '../../support/server-process.js';
+import { createTempDirectory } from '../../support/server-process.js';
 
 const ready = 'ready to serve client requests';
 
 test('kvorum-etcd logs readiness as JSON, exits by SIGTERM and keeps its data across a restart', async t => {
-  const { path, remove } = await ownDirectory('kvorum-test-');
+  const { path, remove } = await createTempDirectory('kvorum-test-');
   t.after(remove);
   const [port] = await freePorts(1);
   const url = `http://localhost:${port}`;
@@ -36,7 +36,7 @@ test('kvorum-etcd logs readiness as JSON, exits by SIGTERM and keeps its data ac
 });
 
 test("kvorum-etcd reports a port in use in one line, with etcd's text", async t => {
-  const { path, remove } = await ownDirectory('kvorum-test-');
+  const { path, remove } = await createTempDirectory('kvorum-test-');
   t.after(remove);
   const [port] = await freePorts(1);
   const url = `http://127.0.0.1:${port}`;
@@ -51,7 +51,7 @@ test("kvorum-etcd reports a port in use in one line, with etcd's text", async t 
 });
 
 test('kvorum-etcd serves metrics on several addresses and sets its process name', async t => {
-  const { path, remove } = await ownDirectory('kvorum-test-');
+  const { path, remove } = await createTempDirectory('kvorum-test-');
   t.after(remove);
   const urls = (await freePorts(3)).map(port => `http://127.0.0.1:${port}`);
   const [client] = urls;
@@ -65,7 +65,7 @@ test('kvorum-etcd serves metrics on several addresses and sets its process name'
 });
 
 test("kvorum-etcd does not create a cluster over etcd's data", async t => {
-  const { path, remove } = await ownDirectory('kvorum-test-');
+  const { path, remove } = await createTempDirectory('kvorum-test-');
   t.after(remove);
   await mkdir(join(path, 'default.etcd', 'member', 'snap'), { recursive: true });
   await writeFile(join(path, 'default.etcd', 'member', 'snap', 'db'), '');
@@ -75,7 +75,7 @@ test("kvorum-etcd does not create a cluster over etcd's data", async t => {
 });
 
 test('kvorum-etcd runs through a link named etcd, with a configuration file', async t => {
-  const { path, remove } = await ownDirectory('kvorum-test-');
+  const { path, remove } = await createTempDirectory('kvorum-test-');
   t.after(remove);
   await symlink(kvorumEtcd.replace('kvorum-etcd.js', 'main.js'), join(path, 'etcd'));
   const version = runToEnd(process.execPath, [join(path, 'etcd'), '--version'], path);

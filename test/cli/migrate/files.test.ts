@@ -17,9 +17,9 @@ import { quoteWord } from '../../../src/cli/migrate/shell.js';
 import { StartError } from '../../../src/host/start-error.js';
 import { startTestCluster } from '../../support/cluster.js';
 import { type EtcdBinaries, freePorts, requireEtcd } from '../../support/etcd.js';
-import { controlPatience } from '../../support/patience.js';
-import { environmentWithout, ownDirectory, startServer } from '../../support/server-process.js';
-import { runVerb } from '../../support/verb.js';
+import { createTempDirectory, environmentWithout, startServer } from '../../support/server-process.js';
+import { runSubcommand } from '../../support/subcommand.js';
+import { ETCDCTL_TIMEOUT_FLAGS } from '../../support/timeouts.js';
 
 const run = promisify(execFile);
 const user = ['--user', 'root:secret'];
@@ -27,7 +27,7 @@ const user = ['--user', 'root:secret'];
 test('migrate generates files that start three etcd members with every key, revision, lease and user', async t => {
   const binaries = await requireEtcd(t, '3.4');
   if (binaries === undefined) return;
-  const { path, remove } = await ownDirectory('kvorum-migrate-');
+  const { path, remove } = await createTempDirectory('kvorum-migrate-');
   t.after(remove);
   const source = await startTestCluster(t, { members: 1, bcryptCost: 4 });
   const [endpoint] = source.endpoints as [string];
@@ -35,7 +35,7 @@ test('migrate generates files that start three etcd members with every key, revi
 
   const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
   const out = join(path, 'production');
-  const { code, out: printed } = await runVerb(
+  const { code, out: printed } = await runSubcommand(
     migrateCommand,
     '--hosts',
     'm1=127.0.0.1,m2=127.0.0.2,m3=127.0.0.3',
@@ -79,7 +79,7 @@ test('migrate generates files that start three etcd members with every key, revi
 });
 
 test('migrate with certificates generates https URLs and mounts the certificate directories in the pods', async t => {
-  const { path, remove } = await ownDirectory('kvorum-migrate-');
+  const { path, remove } = await createTempDirectory('kvorum-migrate-');
   t.after(remove);
   const source = await startTestCluster(t, { members: 1 });
   const out = join(path, 'production');
@@ -104,7 +104,7 @@ test('migrate with certificates generates https URLs and mounts the certificate 
     '--peer-key-file',
     '/etc/peer/peer.key',
   ];
-  await runVerb(migrateCommand, ...args);
+  await runSubcommand(migrateCommand, ...args);
   const members = 'a=https://etcd-1.example:2380,b=https://[fd00::2]:2380,c=https://10.0.0.3:2380';
   const flags = [
     '--name=a',
@@ -135,21 +135,24 @@ test('migrate with certificates generates https URLs and mounts the certificate 
   assert.match(readFileSync(join(out, 'a', 'restore.sh'), 'utf8'), /--initial-cluster-token=mine/);
 
   writeFileSync(join(out, 'README.md'), 'notes of mine');
-  await assert.rejects(runVerb(migrateCommand, ...args), /is not empty; choose another --out, or .* with --overwrite/);
+  await assert.rejects(
+    runSubcommand(migrateCommand, ...args),
+    /is not empty; choose another --out, or .* with --overwrite/,
+  );
   assert.equal(readFileSync(join(out, 'README.md'), 'utf8'), 'notes of mine');
-  await runVerb(migrateCommand, ...args, '--overwrite');
+  await runSubcommand(migrateCommand, ...args, '--overwrite');
   assert.match(readFileSync(join(out, 'README.md'), 'utf8'), /--cacert=\/etc\/etcd\/ca\.crt/);
 });
 
 test("the generated files leave kubeadm's etcd alone, and work under umask 027", async t => {
-  const { path, remove } = await ownDirectory('kvorum-migrate-');
+  const { path, remove } = await createTempDirectory('kvorum-migrate-');
   t.after(remove);
   await using source = await startCluster({ members: 1, logLevel: 'silent' });
   const [out, dataDir] = [join(path, 'out'), join(path, 'lib', 'etcd')];
   const umask = process.umask(0o027);
   t.after(() => process.umask(umask));
   const flags = ['--hosts', 'm1=127.0.0.1', '--out', out, '--data-dir', dataDir];
-  await runVerb(migrateCommand, ...flags, '--endpoints', source.endpoints.join());
+  await runSubcommand(migrateCommand, ...flags, '--endpoints', source.endpoints.join());
   const modeOf = (...parts: string[]) => statSync(join(...parts)).mode & 0o777;
   const modes = ['m1', 'm1/restore.sh', 'm1/etcd.service', 'm1/etcd.yaml', 'snapshot.db'].map(name =>
     modeOf(out, name),
@@ -213,7 +216,7 @@ const rejections: [args: string[], pattern: RegExp][] = [
 
 for (const [args, pattern] of rejections) {
   test(`migrate rejects ${args.join(' ')}`, async () => {
-    await assert.rejects(runVerb(migrateCommand, ...args), (error: Error) => {
+    await assert.rejects(runSubcommand(migrateCommand, ...args), (error: Error) => {
       assert.ok(error instanceof StartError, error.stack);
       assert.match(error.message, pattern);
       return true;
@@ -263,7 +266,7 @@ async function startEtcdWith(t: TestContext, command: string): Promise<void> {
 }
 
 async function hashOf({ control }: EtcdBinaries, endpoint: string): Promise<string> {
-  const args = ['--endpoints', endpoint, ...user, ...controlPatience, 'endpoint', 'hashkv', '-w', 'fields'];
+  const args = ['--endpoints', endpoint, ...user, ...ETCDCTL_TIMEOUT_FLAGS, 'endpoint', 'hashkv', '-w', 'fields'];
   const { stdout } = await run(control, args, { env: { ...environmentWithout('ETCDCTL_'), ETCDCTL_API: '3' } });
   return /"Hash" : (\d+)/.exec(stdout)?.[1] as string;
 }

@@ -9,13 +9,13 @@ import { connect, type StartError, startCluster } from 'kvorum';
 import { startTestCluster } from '../../support/cluster.js';
 import { requireEtcd, startEtcd } from '../../support/etcd.js';
 import { packageRoot } from '../../support/package-root.js';
-import { ownDirectory, startServer } from '../../support/server-process.js';
+import { createTempDirectory, startServer } from '../../support/server-process.js';
 
 const command = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
 
 test('--from seeds a cluster from a running etcd, and a restart no longer needs that etcd', async t => {
   if ((await requireEtcd(t, '3.4')) === undefined) return;
-  const { path, remove } = await ownDirectory('kvorum-from-');
+  const { path, remove } = await createTempDirectory('kvorum-from-');
   t.after(remove);
   const etcd = await startEtcd({ members: 1, version: '3.4', parentDirectory: path });
   t.after(() => etcd.stop());
@@ -55,7 +55,7 @@ test('--from seeds a cluster from a running etcd, and a restart no longer needs 
 });
 
 test('from rejects an unreachable server, an invalid endpoint, and a combination with fromSnapshot', async t => {
-  const { path, remove } = await ownDirectory('kvorum-from-');
+  const { path, remove } = await createTempDirectory('kvorum-from-');
   t.after(remove);
   const dataDir = join(path, 'data');
   for (const [options, pattern] of [

@@ -13,8 +13,8 @@ import { listLeases } from '../../../src/cli/migrate/live/lease-list.js';
 import { certificates } from '../../support/certificates.js';
 import { type EtcdVersion, freePorts, requireEtcd, startEtcd } from '../../support/etcd.js';
 import { packageRoot } from '../../support/package-root.js';
-import { environmentWithout, ownDirectory, startServer } from '../../support/server-process.js';
-import { runVerb } from '../../support/verb.js';
+import { createTempDirectory, environmentWithout, startServer } from '../../support/server-process.js';
+import { runSubcommand } from '../../support/subcommand.js';
 import { assertSameContent, connectFor, mirrorOnce, startMirror, startSingle } from './mirror-support.js';
 
 const run = promisify(execFile);
@@ -89,7 +89,7 @@ test('listLeases has a new lease although the first endpoint is a partitioned me
 test("the README's --live command runs unchanged with TLS and users, after the source has compacted", async t => {
   const binaries = await requireEtcd(t, '3.4');
   if (binaries === undefined) return;
-  const { path, remove } = await ownDirectory('kvorum-migrate-');
+  const { path, remove } = await createTempDirectory('kvorum-migrate-');
   t.after(remove);
   const { ca, of } = await certificates();
   const { certFile, keyFile } = of.successor;
@@ -109,7 +109,7 @@ test("the README's --live command runs unchanged with TLS and users, after the s
   copyFileSync(ca.certFile, sourceCa);
   const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
   const out = join(path, 'out');
-  await runVerb(
+  await runSubcommand(
     migrateCommand,
     '--endpoints',
     cluster.endpoints.join(),

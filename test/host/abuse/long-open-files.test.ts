@@ -15,7 +15,7 @@ import { fileURLToPath } from 'node:url';
 import { connect } from 'kvorum';
 import { freePorts } from '../../support/etcd.js';
 import { GrpcClient } from '../../support/grpc-client.js';
-import { ownDirectory, startServer } from '../../support/server-process.js';
+import { createTempDirectory, startServer } from '../../support/server-process.js';
 
 const FILES_MAX = 256;
 const CONNECTIONS_PER_PORT = 60;
@@ -69,7 +69,7 @@ async function start(data: string, metricsPorts: readonly number[], limit = FILE
 }
 
 async function flood(t: TestContext): Promise<void> {
-  const directory = await ownDirectory('kvorum-files-');
+  const directory = await createTempDirectory('kvorum-files-');
   t.after(() => directory.remove());
   const data = join(directory.path, 'data');
   const metricsPorts = await freePorts(3);
@@ -115,7 +115,7 @@ async function flood(t: TestContext): Promise<void> {
 }
 
 async function tooFew(): Promise<void> {
-  const directory = await ownDirectory('kvorum-files-');
+  const directory = await createTempDirectory('kvorum-files-');
   const refused = start(join(directory.path, 'data'), [0, 0, 0], 120);
   await assert.rejects(refused, /file descriptor limit of this process is too low; please set higher: it is 120/);
   await directory.remove();

@@ -15,8 +15,8 @@ import { memberCommand } from '../../../src/cli/member.js';
 import { snapshotCommand } from '../../../src/cli/snapshot.js';
 import { decode, encode } from '../../../src/wire/schema.js';
 import { GrpcClient } from '../../support/grpc-client.js';
-import { controlPatience } from '../../support/patience.js';
 import { requirePeer } from '../../support/peers.js';
+import { ETCDCTL_TIMEOUT_FLAGS } from '../../support/timeouts.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'kvorum-auth-'));
 after(() => rmSync(directory, { recursive: true, force: true }));
@@ -78,7 +78,7 @@ async function etcdctl(t: TestContext, cluster: Cluster): Promise<void> {
   const endpoints = cluster.endpoints.join(',');
   const run = async (...args: string[]): Promise<string> => {
     const env = { ...process.env, ETCDCTL_API: '3' };
-    return promisify(execFile)(program, ['--endpoints', endpoints, ...controlPatience, ...args], { env }).then(
+    return promisify(execFile)(program, ['--endpoints', endpoints, ...ETCDCTL_TIMEOUT_FLAGS, ...args], { env }).then(
       ({ stdout }) => stdout,
       (error: { stderr: string }) => error.stderr.split('\n').findLast(line => line.startsWith('Error: ')) ?? '',
     );

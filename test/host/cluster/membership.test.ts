@@ -15,7 +15,7 @@ import {
 } from 'kvorum';
 import { startTestCluster, temporaryDirectory } from '../../support/cluster.js';
 import { scrape } from '../../support/exposition.js';
-import { patienceMs } from '../../support/patience.js';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
 
 let clients: EtcdClient[] = [];
 afterEach(() => {
@@ -35,7 +35,7 @@ function clientOf({ endpoint }: ClusterMember): EtcdClient {
 }
 
 async function until(condition: () => boolean | Promise<boolean>, what: string): Promise<void> {
-  const deadlineMs = performance.now() + patienceMs;
+  const deadlineMs = performance.now() + HANG_TIMEOUT_MS;
   while (!(await condition())) {
     assert.ok(performance.now() < deadlineMs, what);
     await delay(10);

@@ -11,7 +11,7 @@ import { after, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { type Cluster, type ClusterMember, type ClusterOptions, connect, startCluster } from 'kvorum';
 import { isThorough } from '../../support/seeds.js';
-import { ownDirectory } from '../../support/server-process.js';
+import { createTempDirectory } from '../../support/server-process.js';
 
 const DAMAGED = 'm2';
 const SECTOR_BYTES = 512;
@@ -28,7 +28,7 @@ const SAMPLE = [
   'm2/state-N/index-X: flipped bit (content)',
 ];
 
-const root = await ownDirectory('kvorum-damage-');
+const root = await createTempDirectory('kvorum-damage-');
 after(() => root.remove());
 
 interface Scenario {

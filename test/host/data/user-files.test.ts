@@ -7,10 +7,10 @@ import { startCluster } from 'kvorum';
 import { snapshotCommand } from '../../../src/cli/snapshot.js';
 import { DataDirectory } from '../../../src/host/data/directory.js';
 import { treeOf } from '../../support/etcd-restore.js';
-import { ownDirectory } from '../../support/server-process.js';
-import { runVerb } from '../../support/verb.js';
+import { createTempDirectory } from '../../support/server-process.js';
+import { runSubcommand } from '../../support/subcommand.js';
 
-const { path: root } = await ownDirectory('kvorum-user-files-');
+const { path: root } = await createTempDirectory('kvorum-user-files-');
 const snapshot = join(root, 'snapshot.db');
 const source = await startCluster({ members: 1 });
 after(() => source.close());
@@ -73,9 +73,9 @@ test("snapshot restore ignores etcdctl's connection flags, before and after the 
   const before = ['--endpoints', 'https://127.0.0.1:1', '--insecure-transport=false', '--dial-timeout=1s'];
   const rest = ['--cacert', 'no.pem', '--cert=no.pem', '--key=no.pem', '--user', 'root', '-w', 'json', '--debug'];
   const own = ['--data-dir', dataDir, '--members', '1', '--skip-hash-check=false'];
-  assert.equal((await runVerb(snapshotCommand, ...before, 'restore', snapshot, ...rest, ...own)).code, 0);
+  assert.equal((await runSubcommand(snapshotCommand, ...before, 'restore', snapshot, ...rest, ...own)).code, 0);
   assert.deepEqual(readdirSync(dataDir).sort(), ['cluster.json', 'cluster.json.copy', 'm1']);
-  await assert.rejects(runVerb(snapshotCommand, 'restore', snapshot, '--endpoint=x'), {
+  await assert.rejects(runSubcommand(snapshotCommand, 'restore', snapshot, '--endpoint=x'), {
     code: 'KVORUM_INVALID_OPTION',
   });
 });

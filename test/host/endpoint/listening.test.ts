@@ -15,7 +15,7 @@ import { reachableHost } from '../../../src/host/config/connection-limits.js';
 import { parseClientUrl, urlOf } from '../../../src/host/config/listen-address.js';
 import { listenAt } from '../../../src/host/endpoint/listening.js';
 import { certificates } from '../../support/certificates.js';
-import { ownDirectory } from '../../support/server-process.js';
+import { createTempDirectory } from '../../support/server-process.js';
 
 /** In the child process: listen on a unix socket until killed. */
 if (process.argv[2] === 'listen') {
@@ -45,7 +45,7 @@ async function localhost(t: TestContext): Promise<void> {
 }
 
 async function tempDirectory(t: TestContext): Promise<string> {
-  const directory = await ownDirectory('kvorum-sockets-');
+  const directory = await createTempDirectory('kvorum-sockets-');
   t.after(() => directory.remove());
   return directory.path;
 }

@@ -9,8 +9,8 @@ import { promisify } from 'node:util';
 import { type Call, type CallListener, NOOP_LISTENER } from '../../../src/host/grpc/call.js';
 import { createGrpcListener } from '../../../src/host/grpc/server.js';
 import { unknownMethodText } from '../../../src/wire/methods.js';
-import { controlPatience, patienceMs } from '../../support/patience.js';
 import { requirePeer } from '../../support/peers.js';
+import { ETCDCTL_TIMEOUT_FLAGS, HANG_TIMEOUT_MS } from '../../support/timeouts.js';
 
 const run = promisify(execFile);
 
@@ -81,19 +81,21 @@ it('etcdctl put reaches the service with its deadline and API version', async t 
   const started = await start(t);
   if (started === undefined) return;
   const { stub, endpoint } = started;
-  const { stdout } = await run('etcdctl', [endpoint, ...controlPatience, 'put', 'key', 'value'], { env: ENVIRONMENT });
+  const { stdout } = await run('etcdctl', [endpoint, ...ETCDCTL_TIMEOUT_FLAGS, 'put', 'key', 'value'], {
+    env: ENVIRONMENT,
+  });
   assert.equal(stdout, 'OK\n');
   const [put] = stub.seen;
   assert.equal(put!.path, '/etcdserverpb.KV/Put');
   assert.equal(put!.message.toString('latin1'), '\n\x03key\x12\x05value');
-  assert.ok(put!.timeoutMs! > 0 && put!.timeoutMs! <= patienceMs, `${put!.timeoutMs} ms`);
+  assert.ok(put!.timeoutMs! > 0 && put!.timeoutMs! <= HANG_TIMEOUT_MS, `${put!.timeoutMs} ms`);
   assert.match(put!.apiVersion!, /^3\.\d+/);
 });
 
 it('etcdctl sends a large put in many frames and prints the error', async t => {
   const started = await start(t);
   if (started === undefined) return;
-  const child = spawn('etcdctl', [started.endpoint, ...controlPatience, 'put', 'key'], { env: ENVIRONMENT });
+  const child = spawn('etcdctl', [started.endpoint, ...ETCDCTL_TIMEOUT_FLAGS, 'put', 'key'], { env: ENVIRONMENT });
   child.stdin.end('x'.repeat(1_200_000));
   const failed = await outcome(child);
   assert.match(failed, /etcdserver: request is too large/);
@@ -104,7 +106,7 @@ it('etcdctl reports an unknown method', async t => {
   const started = await start(t);
   if (started === undefined) return;
   const failed = await outcome(
-    spawn('etcdctl', [started.endpoint, ...controlPatience, 'lease', 'grant', '10'], { env: ENVIRONMENT }),
+    spawn('etcdctl', [started.endpoint, ...ETCDCTL_TIMEOUT_FLAGS, 'lease', 'grant', '10'], { env: ENVIRONMENT }),
   );
   assert.match(failed, /unknown method LeaseGrant for service etcdserverpb\.Lease/);
 });
@@ -116,7 +118,7 @@ it('etcdctl watch receives events, and its exit cancels the call', async t => {
   const cancelled = new Promise<void>(resolve => {
     stub.onCancel = resolve;
   });
-  const child = spawn('etcdctl', [endpoint, ...controlPatience, 'watch', 'k'], { env: ENVIRONMENT });
+  const child = spawn('etcdctl', [endpoint, ...ETCDCTL_TIMEOUT_FLAGS, 'watch', 'k'], { env: ENVIRONMENT });
   t.after(() => child.kill('SIGKILL'));
   let output = '';
   for await (const text of child.stdout.setEncoding('utf8')) {

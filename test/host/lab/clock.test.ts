@@ -9,8 +9,8 @@ import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
 import { connect, type EtcdClient, type Watch } from 'kvorum';
 import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
-import { controlPatience } from '../../support/patience.js';
 import { requirePeer, requirePython } from '../../support/peers.js';
+import { ETCDCTL_TIMEOUT_FLAGS } from '../../support/timeouts.js';
 
 /** Prevents unplanned elections even on a busy machine, because a new leader resets all TTLs. */
 const STABLE_LEADER = { heartbeatIntervalMs: 100, electionTimeoutMs: 5_000 } as const;
@@ -137,7 +137,7 @@ test('advance() keeps the leases of etcdctl and Python clients alive until the c
   const address = new URL(followerOf(cluster).endpoint);
   const [first, second] = [await putWithLease(client, 'of Go', 30), await putWithLease(client, 'of Python', 40)];
   process.env.ETCDCTL_API = '3';
-  const keepAlive = ['--endpoints', address.host, ...controlPatience, 'lease', 'keep-alive', first.toString(16)];
+  const keepAlive = ['--endpoints', address.host, ...ETCDCTL_TIMEOUT_FLAGS, 'lease', 'keep-alive', first.toString(16)];
   const script = `
 import sys, threading, etcd3
 from etcd3.etcdrpc import LeaseKeepAliveRequest

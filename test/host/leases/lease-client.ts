@@ -9,7 +9,7 @@ import type { TestContext } from 'node:test';
 import type { ClusterMember } from 'kvorum';
 import { GrpcClient, type GrpcStream } from '../../support/grpc-client.js';
 import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
-import { patienceMs } from '../../support/patience.js';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
 
 /** A member reads the clock before it receives requests, so a TTL may be this much shorter on a busy machine. */
 export const CLOCK_SLACK_MS = 50;
@@ -56,7 +56,7 @@ export class LeaseClient {
     this.grpc.close();
   }
 
-  async call(path: string, message: string, request: Message, deadlineMs = patienceMs): Promise<Message> {
+  async call(path: string, message: string, request: Message, deadlineMs = HANG_TIMEOUT_MS): Promise<Message> {
     const body = encodeMessage(`${message}Request`, request);
     const { grpcStatus, grpcMessage, messages } = await this.grpc.unary(`/etcdserverpb.${path}`, body, { deadlineMs });
     if (grpcStatus !== 0) throw new RpcError(`${grpcStatus} ${grpcMessage}`);

@@ -7,7 +7,7 @@ import type { ClusterMember } from 'kvorum';
 import { METHODS } from '../../../src/wire/methods.js';
 import { decode, encode } from '../../../src/wire/schema.js';
 import { GrpcClient } from '../../support/grpc-client.js';
-import { patienceMs } from '../../support/patience.js';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
 
 type Fields = Record<string, unknown>;
 
@@ -25,7 +25,7 @@ export async function clientFor(context: TestContext, member: ClusterMember): Pr
 export async function call(client: GrpcClient, method: string, request: Fields = {}): Promise<Fields> {
   const info = METHODS.find(({ path }) => path.endsWith(`.${method}`)) ?? assert.fail(`no method ${method}`);
   const body = encode(info.request as 'etcdserverpb.StatusRequest', request as never);
-  const { grpcStatus, grpcMessage, messages } = await client.unary(info.path, body, { deadlineMs: patienceMs });
+  const { grpcStatus, grpcMessage, messages } = await client.unary(info.path, body, { deadlineMs: HANG_TIMEOUT_MS });
   if (grpcStatus !== 0) throw new RpcError(`${grpcStatus} ${grpcMessage}`);
   return decode(info.response as 'etcdserverpb.StatusResponse', messages[0] ?? assert.fail('no message')) as never;
 }

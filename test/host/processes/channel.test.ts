@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { Channel, type FromHost, type ToHost } from '../../../src/host/processes/channel.js';
-import { ownDirectory } from '../../support/server-process.js';
+import { createTempDirectory } from '../../support/server-process.js';
 
 test('a connection reset by a killed peer closes the channel without an uncaught error', async t => {
-  const { path, remove } = await ownDirectory('kvorum-test-');
+  const { path, remove } = await createTempDirectory('kvorum-test-');
   t.after(remove);
   const server = createServer().listen(join(path, 'host.sock'));
   t.after(() => server.close());

@@ -18,7 +18,7 @@ import { type Protocol, TlsFront } from '../../../src/host/tls/front.js';
 import { protocolSettings } from '../../../src/host/tls/settings.js';
 import { issueRevocationList } from '../../../src/tasks/certificates.js';
 import { type CertificateName, certificates } from '../../support/certificates.js';
-import { ownDirectory } from '../../support/server-process.js';
+import { createTempDirectory } from '../../support/server-process.js';
 
 interface Line {
   readonly level: number;
@@ -56,7 +56,7 @@ async function startFront(t: TestContext, files: Partial<TlsFiles>, timeoutMs?: 
   const front = new TlsFront(contexts, logger, ready, timeoutMs);
   const server = createServer(socket => front.accept(socket)).listen(0, '127.0.0.1');
   await once(server, 'listening');
-  const directory = await ownDirectory('kvorum-front-');
+  const directory = await createTempDirectory('kvorum-front-');
   const path = join(directory.path, 'socket');
   const unixServer = createServer(socket => front.accept(socket)).listen(path);
   await once(unixServer, 'listening');
@@ -297,7 +297,7 @@ test('close() aborts handshakes in progress', async t => {
 
 test('changed certificate files are reloaded for the next connection, unless invalid', async t => {
   const { of } = await certificates();
-  const directory = await ownDirectory('kvorum-reload-');
+  const directory = await createTempDirectory('kvorum-reload-');
   t.after(() => directory.remove());
   const [certFile, keyFile] = [join(directory.path, 'cert.pem'), join(directory.path, 'key.pem')];
   const put = (name: CertificateName): void => {
@@ -336,7 +336,7 @@ test('changed certificate files are reloaded for the next connection, unless inv
 
 test('a session cannot be resumed after the TLS files change', async t => {
   const { ca, crlFile, of } = await certificates();
-  const directory = await ownDirectory('kvorum-crl-');
+  const directory = await createTempDirectory('kvorum-crl-');
   t.after(() => directory.remove());
   const list = join(directory.path, 'revoked.pem');
   // Start with an empty revocation list.

@@ -18,13 +18,13 @@ import { openTls } from '../../../src/host/tls/open.js';
 import { revokedSerials } from '../../../src/host/tls/revocation-list.js';
 import { issue } from '../../../src/tasks/certificates.js';
 import { certificates } from '../../support/certificates.js';
-import { ownDirectory } from '../../support/server-process.js';
+import { createTempDirectory } from '../../support/server-process.js';
 
 const DAY_MS = 24 * 3_600_000;
 const silent = pino({ level: 'silent' });
 
 async function tempDirectory(t: TestContext): Promise<string> {
-  const directory = await ownDirectory('kvorum-tls-start-');
+  const directory = await createTempDirectory('kvorum-tls-start-');
   t.after(() => directory.remove());
   return directory.path;
 }

@@ -17,10 +17,10 @@ import {
   run,
   txn,
 } from '../../support/kv-requests.js';
-import { KvSubject, type SubjectOptions, subjectClusterId, subjectTerm } from '../../support/kv-subject.js';
+import { KvSubject, SUBJECT_CLUSTER_ID, SUBJECT_TERM, type SubjectOptions } from '../../support/kv-subject.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 import { decodeMessage, type Message } from '../../support/messages.js';
-import { generateProgram, programLeases } from '../../support/programs.js';
+import { generateProgram, PROGRAM_LEASES } from '../../support/programs.js';
 
 type Subject = KvSubject<MemoryStateStore>;
 
@@ -74,7 +74,7 @@ test('the applied index advances with every entry, whatever its outcome', () => 
     step();
     assert.equal(subject.store.appliedIndex, at + 1);
   });
-  subject.applier.applyEmpty({ type: 0, term: subjectTerm, index: steps.length + 1, data: Buffer.alloc(0) });
+  subject.applier.applyEmpty({ type: 0, term: SUBJECT_TERM, index: steps.length + 1, data: Buffer.alloc(0) });
   assert.equal(subject.store.appliedIndex, steps.length + 1);
   assert.equal(subject.applier.currentRevision, 2);
 });
@@ -83,7 +83,7 @@ test('response headers carry the ids, the term and the current revision, even fo
   const subject = createSubject();
   run(subject, put('a'));
   run(subject, put('a'));
-  const expected = { cluster_id: subjectClusterId, member_id: SELF, revision: 3n, raft_term: BigInt(subjectTerm) };
+  const expected = { cluster_id: SUBJECT_CLUSTER_ID, member_id: SELF, revision: 3n, raft_term: BigInt(SUBJECT_TERM) };
   assert.deepEqual((run(subject, range('a', { revision: 2n })) as Message).header, expected);
   assert.deepEqual(alarm(subject, 0, 0n, 0).header, expected);
 });
@@ -117,7 +117,7 @@ test('whether a client waits for the response does not affect the applied state 
   };
   for (let seed = 1; seed <= 150; seed += 1) {
     const prng = new Prng(seed);
-    const subjects = [true, false].map(wanted => ({ wanted, subject: createSubject({ leases: programLeases }) }));
+    const subjects = [true, false].map(wanted => ({ wanted, subject: createSubject({ leases: PROGRAM_LEASES }) }));
     for (const { method, body, request, local } of generateProgram(seed, 1n, options)) {
       if (request === undefined || local || !['Put', 'DeleteRange', 'Txn', 'Compact'].includes(method)) continue;
       const errors = subjects.map(({ subject, wanted }) => {
@@ -360,8 +360,8 @@ test('the HashKV header carries the revision at which hashing started, despite c
   for (let at = 0; at < 6; at++) run(subject, put('a', `v${at}`));
   const responses: DecodedMessage<'etcdserverpb.HashKVResponse'>[] = [];
   const take = (bytes: Uint8Array): unknown => responses.push(decode('etcdserverpb.HashKVResponse', bytes));
-  subject.applier.hashKv(0, () => subjectTerm, take);
-  subject.applier.hashKv(4, () => subjectTerm, take);
+  subject.applier.hashKv(0, () => SUBJECT_TERM, take);
+  subject.applier.hashKv(4, () => SUBJECT_TERM, take);
   while (subject.applier.background(1)) run(subject, put('a', 'meanwhile'));
   assert.deepEqual(
     responses.map(({ header, hash_revision }) => [header?.revision, hash_revision]),

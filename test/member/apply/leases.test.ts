@@ -8,7 +8,7 @@ import { etcdErrorName } from '../../../src/wire/errors.js';
 import { InternalField } from '../../../src/wire/internal.js';
 import { decode, encode } from '../../../src/wire/schema.js';
 import { compact, fromKey, keysOf, put, range, remove, run, txn } from '../../support/kv-requests.js';
-import { KvSubject, type SubjectOptions, subjectClusterId, subjectTerm } from '../../support/kv-subject.js';
+import { KvSubject, SUBJECT_CLUSTER_ID, SUBJECT_TERM, type SubjectOptions } from '../../support/kv-subject.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 import type { Message } from '../../support/messages.js';
 
@@ -50,10 +50,10 @@ function keysOfLease({ applier }: Subject, id: bigint): string {
 }
 
 const headerAt = (revision: bigint): unknown => ({
-  cluster_id: subjectClusterId,
+  cluster_id: SUBJECT_CLUSTER_ID,
   member_id: 0xa1n,
   revision,
-  raft_term: BigInt(subjectTerm),
+  raft_term: BigInt(SUBJECT_TERM),
 });
 
 test('grant returns the id and the granted TTL without changing the revision', () => {

@@ -9,11 +9,11 @@ import { revisionBytes } from '../../../src/member/mvcc/storage.js';
 import { etcdErrorName } from '../../../src/wire/errors.js';
 import { ProtoError } from '../../../src/wire/proto.js';
 import { decode } from '../../../src/wire/schema.js';
-import { KvModel, kvMessage, type ModelAnswer } from '../../support/kv-model.js';
-import { KvSubject, subjectClusterId, subjectTerm } from '../../support/kv-subject.js';
+import { KvModel, kvMessage, type ModelResult } from '../../support/kv-model.js';
+import { KvSubject, SUBJECT_CLUSTER_ID, SUBJECT_TERM } from '../../support/kv-subject.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
-import { generateProgram, methods, type Operation, programLeases } from '../../support/programs.js';
+import { generateProgram, methods, type Operation, PROGRAM_LEASES } from '../../support/programs.js';
 import { seeds } from '../../support/seeds.js';
 
 const PROGRAM_SEEDS = seeds(60, 1_000);
@@ -44,8 +44,8 @@ function isDecodable(method: KvMethod, body: Uint8Array): boolean {
 
 class Run {
   readonly #prng: Prng;
-  readonly model = new KvModel(programLeases);
-  subject = new KvSubject(new MemoryStateStore(), { leases: programLeases });
+  readonly model = new KvModel(PROGRAM_LEASES);
+  subject = new KvSubject(new MemoryStateStore(), { leases: PROGRAM_LEASES });
 
   constructor(seed: number) {
     this.#prng = new Prng(seed);
@@ -73,7 +73,7 @@ class Run {
     assert.equal(BigInt(revision), this.model.compacted);
     while (!this.subject.applier.compacted(revision)) this.subject.applier.background(1 + this.#prng.nextBelow(4));
     this.subject.store.commit();
-    return this.subject.applier.compactionReply(subjectTerm);
+    return this.subject.applier.compactionReply(SUBJECT_TERM);
   }
 
   #between(): void {
@@ -89,7 +89,7 @@ class Run {
     const { mvcc } = this.subject.applier;
     if (mvcc.finishedCompactRevision !== mvcc.compactRevision) return;
     this.subject.store.commit();
-    const rebuilt = new KvSubject(this.subject.store.crash(), { leases: programLeases });
+    const rebuilt = new KvSubject(this.subject.store.crash(), { leases: PROGRAM_LEASES });
     assert.deepEqual(dumpIndex(rebuilt), dumpIndex(this.subject));
   }
 
@@ -112,10 +112,10 @@ class Run {
   }
 }
 
-function encoded(method: KvMethod, expected: ModelAnswer): Buffer {
+function encoded(method: KvMethod, expected: ModelResult): Buffer {
   assert.ok('response' in expected);
   const { response } = expected;
-  const ids = { cluster_id: subjectClusterId, member_id: 0xa1n, raft_term: BigInt(subjectTerm) };
+  const ids = { cluster_id: SUBJECT_CLUSTER_ID, member_id: 0xa1n, raft_term: BigInt(SUBJECT_TERM) };
   const header = { ...(response.header as Message), ...ids };
   return encodeMessage(methods[method].response, { ...response, header });
 }

@@ -16,7 +16,7 @@ import { lmdbDisk, lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.
 import { StateExporter } from '../../../src/member/transfer/exporter.js';
 import type { MemberBoot } from '../../../src/transport/control.js';
 import { CrashPoints } from '../../support/crash-points.js';
-import { ToldCalls } from '../../support/open-calls.js';
+import { RecordingCalls } from '../../support/open-calls.js';
 import { temporaryDirectory } from '../log/support.js';
 
 const settings = {
@@ -314,7 +314,7 @@ test('a compaction above an index snapshot invalidates it, and one below it is s
 test('a defragmented state and a state received from the leader each get a new index snapshot', async t => {
   const directory = await prepareDirectory(t);
   const run = new MemberRun(directory);
-  run.defragmentation.request(new ToldCalls().make(1));
+  run.defragmentation.request(new RecordingCalls().make(1));
   while (run.defragmentation.turn(run.nowMs));
   run.writer.turn(run.nowMs);
   const copy = `state-${run.member.log.stateGeneration}/`;

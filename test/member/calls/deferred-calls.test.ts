@@ -5,7 +5,7 @@ import { DeferredCalls } from '../../../src/member/calls/deferred-calls.js';
 import type { OpenCall } from '../../../src/member/pending/open-calls.js';
 import type { Principal } from '../../../src/transport/principal.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
-import { ToldCalls } from '../../support/open-calls.js';
+import { RecordingCalls } from '../../support/open-calls.js';
 
 const token = (text: string): Principal => ({ kind: 'token', text, revision: 0 });
 const TIMEOUT_MS = 7_000;
@@ -13,7 +13,7 @@ const TIMEOUT_MS = 7_000;
 /** Deferred calls, with a log of the events that their handlers receive. */
 class Fixture {
   readonly deferred = new DeferredCalls();
-  readonly calls = new ToldCalls();
+  readonly calls = new RecordingCalls();
   #events: string[] = [];
 
   /** Opens a deferred call with the given token. */

@@ -19,7 +19,7 @@ import { ResponseHeaderTemplate } from '../../../src/wire/header.js';
 import { Method } from '../../../src/wire/methods.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 import { decodeMessage, encodeMessage } from '../../support/messages.js';
-import { ToldCalls } from '../../support/open-calls.js';
+import { RecordingCalls } from '../../support/open-calls.js';
 
 const CALL_TIMEOUT_MS = 1_000;
 const REQUEST_TIMEOUT_MS = 7_000;
@@ -41,7 +41,7 @@ class Fixture {
   readonly replied: string[] = [];
   readonly cleared: bigint[] = [];
   readonly calls: PeerCalls;
-  readonly clients = new ToldCalls(bytes => this.#describe(bytes));
+  readonly clients = new RecordingCalls(bytes => this.#describe(bytes));
   readonly leases: LeaseCalls;
   nowMs = 0;
   readonly #peers: PeerLinks;

@@ -16,7 +16,7 @@ import { addedMemberId } from '../../../src/transport/derived-ids.js';
 import { EtcdErrorCode, etcdErrorName } from '../../../src/wire/errors.js';
 import { Method } from '../../../src/wire/methods.js';
 import { decode, encode } from '../../../src/wire/schema.js';
-import { ToldCalls } from '../../support/open-calls.js';
+import { RecordingCalls } from '../../support/open-calls.js';
 
 const [SELF, OTHER] = [0x1234_5678_9abc_0001n, 2n];
 const UNIX_SECONDS = 1_700_000_000;
@@ -48,7 +48,7 @@ class Fixture {
   readonly peerCalls: PeerCalls;
   readonly calls: MembershipCalls;
   readonly #methods = new Map<number, number>();
-  readonly clients = new ToldCalls((bytes, id) => this.#describe(bytes, id));
+  readonly clients = new RecordingCalls((bytes, id) => this.#describe(bytes, id));
   readonly #peers: PeerLinks;
 
   constructor() {

@@ -8,7 +8,7 @@ import {
 } from '../../../src/member/mvcc/storage.js';
 import { etcdErrorName } from '../../../src/wire/errors.js';
 import { compact, fromKey, keysOf, put, range, remove, revisionOf, run } from '../../support/kv-requests.js';
-import { KvSubject, subjectTerm } from '../../support/kv-subject.js';
+import { KvSubject, SUBJECT_TERM } from '../../support/kv-subject.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 import { decodeMessage, type Message } from '../../support/messages.js';
 
@@ -172,7 +172,7 @@ test('a physical compaction responds after its records are removed', () => {
   subject.settle(1);
   assert.equal(subject.applier.compacted(5), true);
   run(subject, put('later'));
-  const { header } = decodeMessage('CompactionResponse', subject.applier.compactionReply(subjectTerm));
+  const { header } = decodeMessage('CompactionResponse', subject.applier.compactionReply(SUBJECT_TERM));
   assert.equal((header as Message).revision, 9n);
 });
 

@@ -4,12 +4,12 @@ import { test } from 'node:test';
 import { CALLS_MAX } from '../../../src/transport/envelope.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import { ProtoError } from '../../../src/wire/proto.js';
-import { ToldCalls } from '../../support/open-calls.js';
+import { RecordingCalls } from '../../support/open-calls.js';
 
 const EMPTY = new Uint8Array(0);
 
 test('a call is closed by the first reply, error, finish or cancel, and later ones are ignored', () => {
-  const calls = new ToldCalls();
+  const calls = new RecordingCalls();
   const [replied, failed, finished, canceled] = [1, 2, 3, 4].map(id => calls.make(id));
   replied?.reply(EMPTY);
   failed?.end(EtcdErrorCode.NoSpace);
@@ -29,7 +29,7 @@ test('a call is closed by the first reply, error, finish or cancel, and later on
 });
 
 test("a call's handler is notified once, after the call is marked closed", () => {
-  const calls = new ToldCalls();
+  const calls = new RecordingCalls();
   const ended: boolean[] = [];
   for (const id of [1, 2]) {
     const call = calls.make(id);
@@ -43,7 +43,7 @@ test("a call's handler is notified once, after the call is marked closed", () =>
 });
 
 test('a call that reuses a slot is unaffected by operations on the previous call', () => {
-  const calls = new ToldCalls();
+  const calls = new RecordingCalls();
   const slot = 5;
   const first = calls.make(slot);
   first.reply(EMPTY);
@@ -57,14 +57,14 @@ test('a call that reuses a slot is unaffected by operations on the previous call
 });
 
 test('endUndecodable fails the call on a ProtoError and rethrows other errors', () => {
-  const calls = new ToldCalls();
+  const calls = new RecordingCalls();
   calls.make(1).endUndecodable(new ProtoError('truncated'));
   assert.deepEqual(calls.told(), ['1: Undecodable']);
   assert.throws(() => calls.make(2).endUndecodable(new TypeError('a server bug')), TypeError);
 });
 
 test('endAll fails only the calls that match the predicate', () => {
-  const calls = new ToldCalls();
+  const calls = new RecordingCalls();
   calls.make(1).requiresLeader = true;
   calls.make(2);
   calls.endAll(EtcdErrorCode.NoLeader, ({ requiresLeader }) => requiresLeader);

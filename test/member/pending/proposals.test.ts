@@ -4,7 +4,7 @@ import { Proposals } from '../../../src/member/pending/proposals.js';
 import type { Raft } from '../../../src/member/raft/raft.js';
 import type { ProposalResult, Proposal as RaftProposal } from '../../../src/member/raft/types.js';
 import { PROPOSED_WEIGHT_PER_TURN } from '../../../src/member/turn-limits.js';
-import { ToldCalls } from '../../support/open-calls.js';
+import { RecordingCalls } from '../../support/open-calls.js';
 
 /** Creates a fake Raft that returns the given result and records the entries that it accepts. */
 function fakeRaft(getResult: () => ProposalResult): { raft: Raft; accepted: Uint8Array[] } {
@@ -72,7 +72,7 @@ test('proposals beyond sentBytesMax wait until others are applied, and an oversi
 
 test('Proposals.applied returns a proposal only once', () => {
   const proposals = new Proposals(0);
-  const call = new ToldCalls().make(7);
+  const call = new RecordingCalls().make(7);
   const counter = proposals.nextCounter();
   proposals.add(counter, data(1), 0, call, 5);
   const proposal = proposals.applied(counter);
@@ -85,7 +85,7 @@ test('Proposals.applied returns a proposal only once', () => {
 
 test('a canceled proposal is never offered, or is forgotten if Raft has already accepted it', () => {
   const proposals = new Proposals(0);
-  const calls = new ToldCalls();
+  const calls = new RecordingCalls();
   const { raft, accepted } = fakeRaft(() => 'accepted');
   const [first, second] = [proposals.nextCounter(), proposals.nextCounter()];
   proposals.add(first, data(1), 0, calls.make(1));
@@ -102,7 +102,7 @@ test('a canceled proposal is never offered, or is forgotten if Raft has already 
 
 test('proposals that are canceled while Raft drops entries are not offered after the next tick', () => {
   const proposals = new Proposals(0);
-  const calls = new ToldCalls();
+  const calls = new RecordingCalls();
   let result: ProposalResult = 'dropped';
   const { raft, accepted } = fakeRaft(() => result);
   for (const id of [1, 2, 3]) proposals.add(proposals.nextCounter(), data(id), 0, calls.make(id));
@@ -116,7 +116,7 @@ test('proposals that are canceled while Raft drops entries are not offered after
 
 test("a proposal times out with etcd's error for an accepted or an unsent entry", () => {
   const proposals = new Proposals(0);
-  const calls = new ToldCalls();
+  const calls = new RecordingCalls();
   let result: ProposalResult = 'accepted';
   const { raft } = fakeRaft(() => result);
   proposals.add(proposals.nextCounter(), data(1), 100, calls.make(1));
@@ -134,7 +134,7 @@ test("a proposal times out with etcd's error for an accepted or an unsent entry"
 
 test('a proposal made around a leader failure times out with TimeoutDueToLeaderFail', () => {
   const proposals = new Proposals(0);
-  const calls = new ToldCalls();
+  const calls = new RecordingCalls();
   const { raft } = fakeRaft(() => 'forwarded');
   proposals.add(proposals.nextCounter(), data(1), 100, calls.make(1));
   proposals.offer(raft);

@@ -1,7 +1,7 @@
 /** Runs a `kvorum` subcommand in this process, which is about 100 times faster than spawning it. */
 import type { Printer } from '../../src/cli/arguments.js';
 
-export interface VerbEnd {
+export interface SubcommandResult {
   readonly code: number;
   /** Standard output as bytes. `out` is the same as text. */
   readonly bytes: Buffer;
@@ -10,10 +10,10 @@ export interface VerbEnd {
 }
 
 /** Runs a subcommand and resolves with its exit code and output. Rejects if the subcommand does. */
-export async function runVerb(
-  verb: (args: readonly string[], print: Printer) => Promise<number>,
+export async function runSubcommand(
+  subcommand: (args: readonly string[], print: Printer) => Promise<number>,
   ...args: readonly string[]
-): Promise<VerbEnd> {
+): Promise<SubcommandResult> {
   const printed: Uint8Array[] = [];
   let error = '';
   const print: Printer = {
@@ -23,7 +23,7 @@ export async function runVerb(
       error += text;
     },
   };
-  const code = await verb(args, print);
+  const code = await subcommand(args, print);
   const bytes = Buffer.concat(printed);
   return { code, bytes, out: bytes.toString(), error };
 }

@@ -2,7 +2,7 @@
  * Timeout for anything that must eventually happen. It is long enough that only a hang reaches it, because a shorter
  * one would only detect a busy machine.
  */
-export const patienceMs = 10 * 60_000;
+export const HANG_TIMEOUT_MS = 10 * 60_000;
 
 /** The same timeout for etcdctl. Its dial timeout, two seconds by default, includes the login. */
-export const controlPatience = ['--dial-timeout=10m', '--command-timeout=10m'];
+export const ETCDCTL_TIMEOUT_FLAGS = ['--dial-timeout=10m', '--command-timeout=10m'];

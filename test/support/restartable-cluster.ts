@@ -6,7 +6,7 @@ import { startCluster } from 'kvorum';
 import type { Family } from './differential.js';
 import { startEtcd } from './etcd.js';
 
-export interface DisturbedCluster {
+export interface RestartableCluster {
   /** Client addresses, `host:port`. */
   readonly endpoints: readonly string[];
   /** Kills a member, as kill -9 does. */
@@ -23,7 +23,7 @@ export interface AuthSettings {
 }
 
 /** Starts three members and resolves when they serve clients. */
-export async function startDisturbedCluster(family: Family, auth: AuthSettings = {}): Promise<DisturbedCluster> {
+export async function startRestartableCluster(family: Family, auth: AuthSettings = {}): Promise<RestartableCluster> {
   if (family !== 'kvorum') {
     const { bcryptCost, authToken } = auth;
     const flags = [

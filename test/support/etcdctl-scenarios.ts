@@ -10,16 +10,16 @@ import type { ControlOutput, ControlSession } from './control-session.js';
 import type { Family } from './differential.js';
 import { type EtcdVersion, requireEtcd } from './etcd.js';
 import { type ControlCommand, ControlledCluster, type ControlResult } from './etcdctl.js';
-import { patienceMs } from './patience.js';
 import { isThorough } from './seeds.js';
 import { type SubjectOptions, startSubjects } from './subject.js';
+import { HANG_TIMEOUT_MS } from './timeouts.js';
 
 type ExtraOptions = Partial<Pick<SubjectOptions, 'members' | 'flags' | 'kvorumFlags'>>;
 
-export type Scenario = (stage: Stage) => Promise<void>;
+export type Scenario = (runner: ScenarioRunner) => Promise<void>;
 
 /** Runs the commands of one scenario on one cluster and records their output. */
-export class Stage {
+export class ScenarioRunner {
   readonly results: ControlResult[] = [];
   readonly #cluster: ControlledCluster;
   readonly #sessions: ControlSession[] = [];
@@ -52,7 +52,7 @@ export class Stage {
 
   /** Retries a command until it succeeds, and records that result. Returns the ID that `pattern` captured. */
   async runUntilDone(pattern: RegExp, label: string, ...flags: string[]): Promise<string> {
-    const deadline = performance.now() + patienceMs;
+    const deadline = performance.now() + HANG_TIMEOUT_MS;
     for (;;) {
       const output = await this.quiet({ flags });
       const id = output.code === 0 ? pattern.exec(output.stdout)?.[1] : undefined;
@@ -111,7 +111,7 @@ export class Stage {
 
   /** Polls until exactly `count` keys have the prefix. */
   async keysBelow(prefix: string, count: number): Promise<void> {
-    const deadline = performance.now() + patienceMs;
+    const deadline = performance.now() + HANG_TIMEOUT_MS;
     for (;;) {
       const { stdout } = await this.quiet({ flags: ['get', prefix, '--prefix', '--keys-only'] });
       const found = stdout.split('\n').filter(line => line !== '').length;
@@ -161,14 +161,14 @@ async function compareScenarios(
     const clusters = await Promise.all(subjects.map(subject => ControlledCluster.of(subject, binaries.control)));
     const differing: string[] = [];
     for (const [title, scenario] of Object.entries(scenarios)) {
-      const stages = clusters.map(cluster => new Stage(cluster));
-      const played = await Promise.allSettled(stages.map(stage => scenario(stage)));
-      await Promise.all(stages.map(stage => stage.close()));
+      const runners = clusters.map(cluster => new ScenarioRunner(cluster));
+      const played = await Promise.allSettled(runners.map(runner => scenario(runner)));
+      await Promise.all(runners.map(runner => runner.close()));
       for (const [i, family] of families.entries()) {
         const outcome = played[i]!;
         const where = `etcdctl ${release}, ${title}, ${family}`;
         if (outcome.status === 'rejected') differing.push(`${where}: ${outcome.reason}`);
-        const differences = differencesOf(stages[0]!.results, stages[i]!.results);
+        const differences = differencesOf(runners[0]!.results, runners[i]!.results);
         differing.push(...differences.map(text => `${where} and ${families[0]}:\n${text}`));
       }
       if (differing.length > 0) assert.fail(differing.join('\n\n'));
