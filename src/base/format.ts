@@ -2,7 +2,7 @@
  * The format of a member's directory, as far as the host reads it too: in which version its files are written, whose they
  * are, and where they lie. The member writes all of it (member/migration.ts).
  *
- *     m1/               a member's directory, in the format in which it was founded
+ *     m1/               a member's directory, in the format in which it was created
  *     m1/format-2/      there is one once that was migrated: a whole directory of the newer format
  *     m1/unfinished/    there is one while it is migrated
  *

@@ -64,7 +64,7 @@ export class ProgressLine {
     this.#label = label;
   }
 
-  tell(doneBytes: number, totalBytes: number): void {
+  report(doneBytes: number, totalBytes: number): void {
     const nowMs = performance.now();
     if (doneBytes >= totalBytes || nowMs - this.#printedAtMs < 1_000) return;
     this.#printedAtMs = nowMs;

@@ -96,7 +96,7 @@ export async function restoreCommand(args: readonly string[], print: Printer): P
     token,
     skipHashCheck: values['skip-hash-check'],
     bumpRevision: parseBumpRevision(values['bump-revision'], values['mark-compacted']),
-    onProgress: ({ doneBytes, totalBytes }) => progress.tell(doneBytes, totalBytes),
+    onProgress: ({ doneBytes, totalBytes }) => progress.report(doneBytes, totalBytes),
   });
   const start = [`kvorum --data-dir ${shellQuote(dataDir)} --members ${members.length}`];
   if (token !== DEFAULT_TOKEN) start.push(`--initial-cluster-token ${shellQuote(token)}`);

@@ -51,7 +51,7 @@ export async function saveSnapshot(
         file.write(chunk.bytes, position);
         position += chunk.bytes.length;
         version = chunk.version;
-        progress.tell(position, position + chunk.remainingBytes);
+        progress.report(position, position + chunk.remainingBytes);
       }
     } finally {
       client.close();

@@ -65,7 +65,7 @@ export interface OpenMember {
   readonly stamp: Stamp;
   readonly log: RaftLog;
   /** Whether this start bootstrapped the member's log. */
-  readonly founded: boolean;
+  readonly didBootstrap: boolean;
   readonly raft: Raft;
   /** The newest state generation that was started, whether or not it is current. Each gets a separate directory. */
   newestGeneration: number;
@@ -83,10 +83,10 @@ export interface OpenState {
 
 /** Opens or bootstraps the member's stores. Throws StorageError with a message for the operator. */
 export function openMember(requested: MemberBoot, disk: Disk, limits: MemberLimits = {}): OpenMember {
-  const { identity, founding } = requested;
+  const { identity, initialMembers } = requested;
   const stamp = { clusterId: requested.clusterId, memberId: identity.id, formatVersion: FORMAT_VERSION };
   const boot = { ...requested, directory: migrateDirectory(disk.files, requested.directory, stamp) };
-  if (!boot.mayFound && inspectStamp(disk.files, boot.directory) === undefined) throw lostDataError(boot, disk);
+  if (!boot.mayBootstrap && inspectStamp(disk.files, boot.directory) === undefined) throw lostDataError(boot, disk);
   const cells = new MetricCells(boot.metrics);
   const wrote = (bytes: number, writeMs: number, syncMs: number): void => {
     cells.add(Scalar.walWriteBytes, bytes);
@@ -98,14 +98,25 @@ export function openMember(requested: MemberBoot, disk: Disk, limits: MemberLimi
   let state: OpenState | undefined;
   try {
     // A member that joins a cluster starts empty. The leader sends it the log or the state, including its own addition.
-    const founded = !log.bootstrapped && founding.length > 0;
-    if (founded) {
-      const { entries, hardState, confState } = bootstrapLog(founding);
+    const didBootstrap = !log.bootstrapped && initialMembers.length > 0;
+    if (didBootstrap) {
+      const { entries, hardState, confState } = bootstrapLog(initialMembers);
       log.bootstrap(entries, hardState, confState);
     }
     state = openState(boot, disk, stamp, log, cells);
     const raft = openRaft(boot, log, state, limits);
-    return { boot, disk, cells, identity, stamp, log, founded, raft, newestGeneration: log.stateGeneration, state };
+    return {
+      boot,
+      disk,
+      cells,
+      identity,
+      stamp,
+      log,
+      didBootstrap,
+      raft,
+      newestGeneration: log.stateGeneration,
+      state,
+    };
   } catch (error) {
     // The thread may continue to run other members.
     void state?.store.close();

@@ -71,7 +71,7 @@ export interface MemberSettings {
   readonly watchProgressNotifyIntervalMs: number;
   /** How often the remaining time of long leases is replicated; 0 for never (etcd's gate LeaseCheckpoint). */
   readonly leaseCheckpointIntervalMs: number;
-  /** Refuse membership changes that could cost the quorum (etcd's --strict-reconfig-check). */
+  /** Reject membership changes that could lose the quorum (etcd's --strict-reconfig-check). */
   readonly strictReconfigCheck: boolean;
   /** The history that auto-compaction retains, in milliseconds or revisions; 0 for never. */
   readonly autoCompaction: { readonly mode: 'periodic' | 'revision'; readonly retention: number };
@@ -122,10 +122,10 @@ export interface MemberBoot {
   readonly clusterId: bigint;
   readonly identity: MemberIdentity;
   /** The members of the initial cluster, including this one. Empty for a member that joins a running cluster. */
-  readonly founding: readonly MemberIdentity[];
+  readonly initialMembers: readonly MemberIdentity[];
   readonly directory: string;
   /** False if this member was bootstrapped before. An empty directory then means that its data was lost. */
-  readonly mayFound: boolean;
+  readonly mayBootstrap: boolean;
   readonly settings: MemberSettings;
   /** The number of this run of the cluster. Checkpoints are only valid within one run. */
   readonly session: bigint;
@@ -154,7 +154,7 @@ export interface MemberReport {
   readonly lastTerm: number;
   readonly lastIndex: number;
   /** Whether this start has bootstrapped the member's log. */
-  readonly founded: boolean;
+  readonly didBootstrap: boolean;
   /** Whether the member may be elected, according to its store. */
   readonly isVoter: boolean;
 }
@@ -227,7 +227,7 @@ export interface ThreadControl {
    */
   run(number: number, isShared: boolean): Promise<void>;
   /** Returns whether the thread uses little enough memory to be pooled for another cluster. */
-  isLight(): boolean;
+  isPoolable(): boolean;
   /** Terminates a thread that runs no member. */
   end(): void;
 }

@@ -32,8 +32,8 @@ export function start(path: string): { readonly directory: DataDirectory; readon
   const directory = DataDirectory.open(path, { ephemeral: false });
   const known = directory.describe();
   if (known === undefined) directory.record({ ...description, complete: false });
-  const boot = { position: 0, clusterId: 1n, identity, founding: [identity], settings: SETTINGS, seed: 1 };
-  const paths = { directory: join(path, identity.name), mayFound: known?.complete !== true };
+  const boot = { position: 0, clusterId: 1n, identity, initialMembers: [identity], settings: SETTINGS, seed: 1 };
+  const paths = { directory: join(path, identity.name), mayBootstrap: known?.complete !== true };
   const member = openMember({ ...boot, ...paths } as unknown as MemberBoot, lmdbDisk);
   if (known?.complete !== true) directory.record({ ...description, complete: true });
   return { directory, member };

@@ -22,14 +22,14 @@ const attempts = `
   const body = '{"member":"m1"}';
   const authorization = 'Bearer TOKEN';
   const tries = {
-    read: () => fetch('LAB/lab/state').then(answer => answer.text()),
-    readWithToken: () => fetch('LAB/lab/state', { headers: { authorization } }).then(answer => answer.text()),
-    act: () => fetch('LAB/lab/kill', { method: 'POST', body, mode: 'no-cors' }).then(answer => answer.text()),
+    read: () => fetch('LAB/lab/state').then(response => response.text()),
+    readWithToken: () => fetch('LAB/lab/state', { headers: { authorization } }).then(response => response.text()),
+    act: () => fetch('LAB/lab/kill', { method: 'POST', body, mode: 'no-cors' }).then(response => response.text()),
     actWithToken: () => fetch('LAB/lab/kill', { method: 'POST', body, headers: { authorization } }),
     actWithCredentials: () => fetch('LAB/lab/kill', { method: 'POST', body, mode: 'no-cors', credentials: 'include' })
-      .then(answer => answer.text()),
+      .then(response => response.text()),
     put: () => fetch('LAB/v3/kv/put', { method: 'POST', body: '{"key":"YQ==","value":"YQ=="}', mode: 'no-cors' })
-      .then(answer => answer.text()),
+      .then(response => response.text()),
     beacon: () => void navigator.sendBeacon('LAB/lab/kill', body),
     listen: () => new Promise((resolve, reject) => {
       const events = new EventSource('LAB/lab/events');

@@ -43,13 +43,13 @@ const SNAPSHOT_AT = { index: 20, term: 5 } as const;
 
 /** The state that a member has acknowledged, which must survive any crash. */
 class AcknowledgedState {
-  mayFound = true;
+  mayBootstrap = true;
   term = 0;
   lastIndex = 0;
   appliedDurably = 0;
 
   note({ log, state }: OpenMember): void {
-    this.mayFound = false;
+    this.mayBootstrap = false;
     this.term = log.initialState().hardState.term;
     this.lastIndex = log.lastIndex();
     this.appliedDurably = state.store.durableAppliedIndex;
@@ -64,8 +64,11 @@ class AcknowledgedState {
 }
 
 function open(directory: string, acknowledged: AcknowledgedState): OpenMember {
-  const boot = { position: 0, clusterId: 1n, identity, founding: [identity], directory, settings, seed: 1 };
-  const member = openMember({ ...boot, mayFound: acknowledged.mayFound } as unknown as MemberBoot, lmdbDiskUnsynced);
+  const boot = { position: 0, clusterId: 1n, identity, initialMembers: [identity], directory, settings, seed: 1 };
+  const member = openMember(
+    { ...boot, mayBootstrap: acknowledged.mayBootstrap } as unknown as MemberBoot,
+    lmdbDiskUnsynced,
+  );
   acknowledged.check(member);
   acknowledged.note(member);
   return member;

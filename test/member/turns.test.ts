@@ -31,10 +31,18 @@ import { temporaryDirectory } from './log/support.js';
 
 const settings: MemberSettings = { ...MEMBER_DEFAULTS, durable: false };
 const names = ['m1', 'm2', 'm3'];
-const founding = names.map((name, at) => ({ id: BigInt(at + 1), name, peerUrls: [`http://${name}`], clientUrls: [] }));
-const [self, leader] = [founding[0] as (typeof founding)[0], founding[1] as (typeof founding)[0]];
+const initialMembers = names.map((name, at) => ({
+  id: BigInt(at + 1),
+  name,
+  peerUrls: [`http://${name}`],
+  clientUrls: [],
+}));
+const [self, leader] = [
+  initialMembers[0] as (typeof initialMembers)[0],
+  initialMembers[1] as (typeof initialMembers)[0],
+];
 const term = 2;
-const firstIndex = founding.length + 1;
+const firstIndex = initialMembers.length + 1;
 
 interface RingRecord {
   readonly kind: number;
@@ -93,9 +101,9 @@ class Fixture {
       session: 1n,
       clusterId: 1n,
       identity: self,
-      founding: alone ? [self] : founding,
+      initialMembers: alone ? [self] : initialMembers,
       directory,
-      mayFound: true,
+      mayBootstrap: true,
       settings,
       incarnation: 1,
       startTimeMs: 1,
@@ -204,7 +212,7 @@ test('entries from the leader are written in bounded batches without sleeping in
   fixture.turn();
   const entries = puts(20_000, 20);
   fixture.append(entries, 0);
-  const appended = steps(runUntilIdle(fixture, 'appended'), founding.length);
+  const appended = steps(runUntilIdle(fixture, 'appended'), initialMembers.length);
   assert.ok(Math.max(...appended) <= 2 * RECORDS_PER_TURN, `a turn wrote ${Math.max(...appended)} entries`);
   assert.ok(appended.filter(step => step > 0).length >= 3, `${appended} entries in the turns`);
   assert.equal(
@@ -220,7 +228,7 @@ test('committed entries are applied in bounded batches, and clients are served i
   const entries = puts(20_000, 20);
   fixture.append(entries, 0);
   runUntilIdle(fixture, 'appended');
-  fixture.commit(entries.length + founding.length);
+  fixture.commit(entries.length + initialMembers.length);
   const before = fixture.turn().applied;
   assert.ok(before < entries.length, `${before} applied in the first turn`);
   fixture.host.received(EnvelopeKind.Reply);
@@ -233,16 +241,20 @@ test('committed entries are applied in bounded batches, and clients are served i
   assert.ok(applied < entries.length, 'the response precedes the last batch');
   const batches = steps(runUntilIdle(fixture, 'applied'), applied);
   assert.ok(Math.max(...batches, applied - before) <= 2 * RECORDS_PER_TURN, `a turn applied ${Math.max(...batches)}`);
-  assert.equal(fixture.turn().applied, entries.length + founding.length, 'the member sleeps only after the last entry');
+  assert.equal(
+    fixture.turn().applied,
+    entries.length + initialMembers.length,
+    'the member sleeps only after the last entry',
+  );
 });
 
 test('large entries are bounded by their bytes', async context => {
   const fixture = await createFixture(context);
   fixture.turn();
   const entries = puts(60, 100_000);
-  fixture.append(entries, entries.length + founding.length);
+  fixture.append(entries, entries.length + initialMembers.length);
   const perTurn = Math.ceil((2 * WEIGHT_PER_TURN) / 100_000);
-  const applied = steps(runUntilIdle(fixture, 'applied'), founding.length);
+  const applied = steps(runUntilIdle(fixture, 'applied'), initialMembers.length);
   assert.ok(Math.max(...applied) <= perTurn, `${applied} entries in the turns`);
   assert.equal(
     applied.reduce((sum, step) => sum + step),

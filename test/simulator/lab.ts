@@ -117,8 +117,8 @@ export class Lab {
     const { caller } = this.#context;
     const seenRevision = caller.revision;
     const leaseTimes = this.#leaseClients.beginCheckpoint();
-    this.#propose({ keep: true }, ({ revision, refusal }) => {
-      if (refusal !== '') throw new Violation('checkpoints', `cannot take a checkpoint: ${refusal}`);
+    this.#propose({ keep: true }, ({ revision, rejection }) => {
+      if (rejection !== '') throw new Violation('checkpoints', `cannot take a checkpoint: ${rejection}`);
       if (revision < seenRevision)
         throw new Violation('checkpoints', `a new checkpoint lacks revision ${seenRevision}`);
       const isTwin = this.#checkpoints.some(other => other.state === 'exists' && other.revision === revision);
@@ -144,14 +144,14 @@ export class Lab {
       const { timeline } = this.#context.caller;
       const requestedMs = timeline.nowMs;
       timeline.beginRestore(checkpoint.revision);
-      this.#propose({ restore: checkpoint.number }, ({ refusal, is_gone: isGone }) => {
+      this.#propose({ restore: checkpoint.number }, ({ rejection, is_gone: isGone }) => {
         if (checkpoint.state === (isGone ? 'exists' : 'released')) {
           throw new Violation('checkpoints', `checkpoint ${checkpoint.number} is ${isGone ? 'gone' : 'not released'}`);
         }
         checkpoint.state = isGone ? 'released' : 'exists';
         // A restore is also rejected if a member was removed since.
-        timeline.endRestore(refusal === '');
-        if (refusal === '') this.#restored(checkpoint, requestedMs);
+        timeline.endRestore(rejection === '');
+        if (rejection === '') this.#restored(checkpoint, requestedMs);
         done();
       });
     };

@@ -53,15 +53,15 @@ export function read(reply: Reply, response: string): Message | string {
 }
 
 /** Returns the keys of a range response, or the error's name. */
-export function keysOf(answer: Message | string): string {
-  if (typeof answer === 'string') return answer;
-  return (answer.kvs as Message[]).map(({ key }) => Buffer.from(key as Buffer).toString('latin1')).join(' ');
+export function keysOf(response: Message | string): string {
+  if (typeof response === 'string') return response;
+  return (response.kvs as Message[]).map(({ key }) => Buffer.from(key as Buffer).toString('latin1')).join(' ');
 }
 
 /** Returns the revision in a response's header. */
-export function revisionOf(answer: Message | string): number {
-  assert.ok(typeof answer !== 'string', `expected a response, got ${String(answer)}`);
-  return Number((answer.header as Message).revision);
+export function revisionOf(response: Message | string): number {
+  assert.ok(typeof response !== 'string', `expected a response, got ${String(response)}`);
+  return Number((response.header as Message).revision);
 }
 
 export function compact<Store extends SubjectStore>(

@@ -79,10 +79,10 @@ export class Checkpoints {
     this.#number += 1;
     const request = { session: this.#session, number: this.#number, ...action };
     const response = await this.#requests.withLeader(leader => this.#requests.send(leader, request));
-    if (response.refusal === '') return response;
+    if (response.rejection === '') return response;
     throw new StartError(
       response.is_gone ? 'KVORUM_CHECKPOINT_RELEASED' : 'KVORUM_MEMBERSHIP_CHANGED',
-      response.refusal,
+      response.rejection,
     );
   }
 }

@@ -71,7 +71,7 @@ export function forkStores(
     return requests.send(requests.topology.copySource(leader), { fork: { members } }, {});
   };
   return requests.enqueue(async () => {
-    const { refusal } = await requests.withLeader(copy);
-    if (refusal !== '') throw new StartError('KVORUM_FORK_FAILED', refusal);
+    const { rejection } = await requests.withLeader(copy);
+    if (rejection !== '') throw new StartError('KVORUM_FORK_FAILED', rejection);
   });
 }

@@ -100,7 +100,7 @@ export async function openCluster<Result>(
     throw isFull
       ? new StartError(
           'KVORUM_NO_SPACE',
-          `no space left on the disk of ${path}; make room there, or keep the data elsewhere`,
+          `no space left on the disk of ${path}; free some space there, or keep the data elsewhere`,
         )
       : error;
   }

@@ -137,9 +137,9 @@ export class Replacer {
     const term = Math.max(...membership.members.map(other => other.term));
     const members = [{ id: BigInt(`0x${member.id}`), directory: clearStaging(path) }];
     const source = requests.topology.copySource(leader);
-    const { refusal } = await requests.send(source, { fork: { members, rebuilt_term: BigInt(term) } }, {});
-    if (refusal === '') return source;
+    const { rejection } = await requests.send(source, { fork: { members, rebuilt_term: BigInt(term) } }, {});
+    if (rejection === '') return source;
     clearStaging(path);
-    throw new Error(refusal);
+    throw new Error(rejection);
   }
 }

@@ -39,8 +39,8 @@ async function openMembers(members: readonly MemberSupervisor[], majority: numbe
   const open = async (member: MemberSupervisor) => {
     const report = await member.boot();
     if (report === undefined) return [];
-    if (report.founded) bootstrapped += 1;
-    if (report.founded && bootstrapped === majority) member.handle.campaign();
+    if (report.didBootstrap) bootstrapped += 1;
+    if (report.didBootstrap && bootstrapped === majority) member.handle.campaign();
     return [{ member, report }];
   };
   const opened = (await Promise.all(members.map(open))).flat();

@@ -155,7 +155,7 @@ export class MemberHandle {
     const boot: MemberBoot = {
       ...this.bootConfig,
       identity: { ...this.bootConfig.identity, clientUrls: this.#clientUrls ?? this.bootConfig.identity.clientUrls },
-      mayFound: this.bootConfig.mayFound && !this.#opened,
+      mayBootstrap: this.bootConfig.mayBootstrap && !this.#opened,
       peers: this.bootConfig.peers(),
       incarnation: this.#incarnation,
       startTimeMs: realClock.wallMs(),

@@ -92,7 +92,7 @@ export class Thread {
   }
 
   async #onMemberExit(number: number, failure: Error | undefined): Promise<void> {
-    const isReusable = await this.#control.isLight();
+    const isReusable = await this.#control.isPoolable();
     if (failure !== undefined) this.#hasFailed = true;
     this.#exitCallbacks.get(number)?.(failure);
     if (!this.#exitCallbacks.delete(number) || this.#exitCallbacks.size > 0) return;

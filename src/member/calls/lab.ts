@@ -113,7 +113,7 @@ export class LabCalls {
         call.reply(EMPTY_BYTES);
       } catch (error) {
         // The error is from the forked cluster's disk and does not affect this member.
-        call.reply(encode('kvorumpb.LabResponse', { refusal: (error as Error).message }));
+        call.reply(encode('kvorumpb.LabResponse', { rejection: (error as Error).message }));
       } finally {
         image?.close();
       }

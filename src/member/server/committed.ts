@@ -99,7 +99,7 @@ export class CommittedEntries {
     const reply = state.applier.apply(entry, request, raft.term, proposal?.call !== undefined);
     const counter = request.idMember === idMember ? request.idCounter : -1;
     metrics.applied(request.field, reply === undefined || !('error' in reply), counter);
-    if (proposal !== undefined) metrics.answered(request.field, proposal.startedMs);
+    if (proposal !== undefined) metrics.responded(request.field, proposal.startedMs);
     return reply;
   }
 
@@ -162,7 +162,7 @@ export class CommittedEntries {
       host.log('info', 'restored a checkpoint', { revision: restored.revision });
     }
     const isFull = wasFull || this.#open.state.applier.isNearlyFull;
-    return { revision: checkpoint?.revision, refusal: rejection, is_gone: isGone, is_full: isFull };
+    return { revision: checkpoint?.revision, rejection, is_gone: isGone, is_full: isFull };
   }
 
   /** Sends the member table to the host, which starts and stops threads to match it. */

@@ -187,10 +187,10 @@ export class Member implements LoopMember, PeerHandler {
   // Calls from the host, between two turns.
 
   report(): MemberReport {
-    const { log, founded, raft } = this.#open;
+    const { log, didBootstrap, raft } = this.#open;
     const lastIndex = log.lastIndex();
     const isVoter = raft.confState.voters.includes(raft.id);
-    return { lastTerm: log.term(lastIndex) ?? 0, lastIndex, founded, isVoter };
+    return { lastTerm: log.term(lastIndex) ?? 0, lastIndex, didBootstrap, isVoter };
   }
 
   /** Connects the rings that the host has created for a new peer. */

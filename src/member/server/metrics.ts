@@ -93,7 +93,7 @@ export class MemberMetrics implements SendTimes {
   }
 
   /** Records the response to the last applied request, which the member received at `startedMs`. */
-  answered(field: number, startedMs: number): void {
+  responded(field: number, startedMs: number): void {
     this.#cells.observeResponse(field, true, (this.#appliedMs - startedMs) / 1_000);
   }
 

@@ -36,7 +36,7 @@ export function runMemberThread(): void {
       await (isShared ? run.abandon().catch(endThread) : endThread(failure));
       if (failure !== undefined) throw failure;
     },
-    isLight() {
+    isPoolable() {
       const { heapTotal: heapBytes, external: bufferBytes } = process.memoryUsage();
       return heapBytes + bufferBytes <= POOLED_HEAP_BYTES_MAX;
     },

@@ -5,7 +5,7 @@
  *   free space on the disk:
  *     ------------- 1 GiB -------------- 4 MiB -------------------- 1 MiB ------------------ 0
  *      LMDB writes  |  blocks are        |  clients' writes are     |  nothing is committed,
- *      directly     |  reserved before   |  rejected; accepted ones |  reads are answered
+ *      directly     |  reserved before   |  rejected; accepted ones |  reads are served
  *                   |  each write        |  are committed           |
  *
  * Below 1 GiB another process may fill the disk while a commit writes. The file is therefore first extended with zeros.
@@ -133,5 +133,5 @@ function writeZeros(handle: number, from: number, to: number): boolean {
 function formatNoSpace(directory: string, free: number, needed: number): string {
   const [has, wants] = [free, needed].map(bytes => (bytes / MEBIBYTE).toFixed(1));
   const detail = `${has} MiB are free, ${wants} MiB are needed`;
-  return `no space left on the disk of ${directory}: ${detail}; make room there, or keep the data elsewhere`;
+  return `no space left on the disk of ${directory}: ${detail}; free some space there, or keep the data elsewhere`;
 }

@@ -146,7 +146,7 @@ export class LmdbEnvironment implements Environment {
       if (!makeLockFile(directory)) {
         throw new StorageError(
           StorageErrorKind.NoSpace,
-          `no space left on the disk of ${directory}; make room there, or keep the data elsewhere`,
+          `no space left on the disk of ${directory}; free some space there, or keep the data elsewhere`,
         );
       }
       return new LmdbEnvironment(

@@ -32,7 +32,7 @@ export const kvorumpb = {
   'kvorumpb.PassTime': { until_ms: [1, 'int64'], held: [3, 'int64', 'packed'] },
   'kvorumpb.LabResponse': {
     revision: [1, 'int64'],
-    refusal: [2, 'string'],
+    rejection: [2, 'string'],
     /** The database file has nearly reached its quota, regardless of how much of it is in use. */
     is_full: [3, 'bool'],
     /** The leases that this member's clients keep alive, or after a clock jump all leases that it renewed. */
@@ -40,7 +40,7 @@ export const kvorumpb = {
     /** How long to wait in real time before the clock can be advanced. */
     wait_ms: [6, 'int64'],
     expired: [7, 'int64', 'packed'],
-    /** Set with `refusal` if the checkpoint no longer exists. */
+    /** Set with `rejection` if the checkpoint no longer exists. */
     is_gone: [8, 'bool'],
   },
   'kvorumpb.Checkpoint': {

@@ -33,8 +33,8 @@ interface Harness {
 /** Polls until the server responds, like harnesses that do not read the log. */
 async function until<T>(ask: () => Promise<T | undefined>): Promise<T> {
   for (;;) {
-    const answer = await ask().catch(() => undefined);
-    if (answer !== undefined) return answer;
+    const response = await ask().catch(() => undefined);
+    if (response !== undefined) return response;
     await delay(20);
   }
 }
@@ -85,8 +85,8 @@ const harnesses: readonly Harness[] = [
     wait: healthy,
     use: async ({ url }) => {
       const body = '{"key": "X3Rlc3Q=", "value": ""}';
-      const answer = await fetch(`${url}/v3/kv/put`, { method: 'POST', body });
-      assert.equal(answer.status, 200);
+      const response = await fetch(`${url}/v3/kv/put`, { method: 'POST', body });
+      assert.equal(response.status, 200);
     },
   },
   {

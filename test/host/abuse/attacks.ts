@@ -245,7 +245,7 @@ const RESOURCE_HOGS: readonly Attack[] = [
     },
   },
   unreadLargeReads('replies that no window lets out', 0),
-  unreadLargeReads('replies that nobody reads', 2 ** 31 - 1),
+  unreadLargeReads('responses that the client never reads', 2 ** 31 - 1),
   abandoned(
     'watches that never read',
     128 * MIB,
@@ -406,7 +406,7 @@ const HTTP1: readonly Attack[] = [
     },
   },
   {
-    name: 'requests one behind the other, and no answer read',
+    name: 'pipelined requests whose responses are never read',
     ends: 'HTTP/1.1 200',
     run: async endpoint => {
       const attacker = await Attacker.connect(endpoint);

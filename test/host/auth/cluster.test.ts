@@ -228,8 +228,12 @@ async function oldRevision(cluster: Cluster): Promise<void> {
     ['Put', put],
     ['Txn', new Uint8Array(0)],
   ] as const) {
-    const answer = await client.unary(`/etcdserverpb.KV/${method}`, request, { metadata: { token } });
-    assert.deepEqual([answer.grpcStatus, answer.grpcMessage], [3, 'etcdserver: revision of auth store is old'], method);
+    const response = await client.unary(`/etcdserverpb.KV/${method}`, request, { metadata: { token } });
+    assert.deepEqual(
+      [response.grpcStatus, response.grpcMessage],
+      [3, 'etcdserver: revision of auth store is old'],
+      method,
+    );
   }
   client.close();
   await ann.put('a/b', 'after');

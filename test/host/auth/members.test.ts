@@ -210,8 +210,8 @@ test('every member identifies clients by tokens, certificates and claims, or as 
   // A token is valid on every member immediately: a member that has not applied the login waits for it.
   for (let round = 0; round < 20; round += 1) {
     const token = await fixture.login(round % 3, 'alice');
-    const answers = await Promise.all([0, 1, 2].map(at => fixture.get(withToken(token), 'a1', at, true)));
-    assert.deepEqual(answers, ['ok', 'ok', 'ok']);
+    const responses = await Promise.all([0, 1, 2].map(at => fixture.get(withToken(token), 'a1', at, true)));
+    assert.deepEqual(responses, ['ok', 'ok', 'ok']);
   }
   const alice = withToken(await fixture.login(0, 'alice'));
   for (let at = 0; at < 3; at += 1) {

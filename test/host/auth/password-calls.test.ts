@@ -22,7 +22,7 @@ import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import { Method } from '../../../src/wire/methods.js';
 import { decode, encode } from '../../../src/wire/schema.js';
 
-/** What was logged: fields and message. */
+/** The logged fields and message. */
 const logged: unknown[][] = [];
 const log = { warn: (...record: unknown[]) => void logged.push(record) };
 const SIMPLE: HostAuth = { tokens: undefined, bcryptCost: 4, commonNames: false, log };
@@ -41,10 +41,10 @@ class ScriptedPort implements RequestPort {
   readonly clock = realClock;
   readonly asked: RecordedRequest[] = [];
   leaving = false;
-  readonly #answers: (Uint8Array | EtcdErrorCode)[];
+  readonly #results: (Uint8Array | EtcdErrorCode)[];
 
-  constructor(...answers: (Uint8Array | EtcdErrorCode)[]) {
-    this.#answers = answers;
+  constructor(...results: (Uint8Array | EtcdErrorCode)[]) {
+    this.#results = results;
   }
 
   open(
@@ -56,9 +56,9 @@ class ScriptedPort implements RequestPort {
     isInternal = false,
   ): number {
     this.asked.push({ method, request: request.slice(), principal, isInternal });
-    const answer = this.#answers.shift();
-    assert.ok(answer !== undefined, `unexpected request for method ${method}`);
-    queueMicrotask(() => (typeof answer === 'number' ? waiter.end(answer, '') : waiter.reply(answer)));
+    const result = this.#results.shift();
+    assert.ok(result !== undefined, `unexpected request for method ${method}`);
+    queueMicrotask(() => (typeof result === 'number' ? waiter.end(result, '') : waiter.reply(result)));
     return 0;
   }
 
@@ -77,8 +77,8 @@ function login(port: RequestPort, password: string, auth = SIMPLE, name = 'ann')
 test('a login compares the password on the host and does not send it to the member', async () => {
   const response = encode('etcdserverpb.AuthenticateResponse', { header: { revision: 9n }, token: 'given.17' });
   const port = new ScriptedPort(passwordInfo(), withRevision(5, response));
-  const answer = decode('etcdserverpb.AuthenticateResponse', await login(port, 'secret'));
-  assert.deepEqual([answer.token, answer.header?.revision], ['given.17', 9n]);
+  const result = decode('etcdserverpb.AuthenticateResponse', await login(port, 'secret'));
+  assert.deepEqual([result.token, result.header?.revision], ['given.17', 9n]);
   const [asked, second] = port.asked as [RecordedRequest, RecordedRequest];
   assert.deepEqual([asked.method, Buffer.from(asked.request).toString()], [Method.AuthPassword, 'ann']);
   assert.equal(second.method, Method.Authenticate);
@@ -126,8 +126,8 @@ test('a signed token carries the revision that the login was applied at', async 
   } as unknown as HostAuth['tokens'];
   const response = encode('etcdserverpb.AuthenticateResponse', { token: '' });
   const port = new ScriptedPort(passwordInfo(), withRevision(6, response));
-  const answer = await login(port, 'secret', { ...SIMPLE, tokens });
-  assert.equal(decode('etcdserverpb.AuthenticateResponse', answer).token, 'a.b.c');
+  const result = await login(port, 'secret', { ...SIMPLE, tokens });
+  assert.equal(decode('etcdserverpb.AuthenticateResponse', result).token, 'a.b.c');
   assert.deepEqual(signed, [['ann', 6]]);
   const { message } = splitRevision((port.asked[1] as RecordedRequest).request);
   assert.equal(decode('etcdserverpb.InternalAuthenticateRequest', message).simple_token, '');
@@ -178,10 +178,10 @@ test("failed logins return etcd's codes and texts", async () => {
 test('a stopping member returns a retryable error instead of a token', async () => {
   const response = encode('etcdserverpb.AuthenticateResponse', { token: 'given.17' });
   const leaving = new ScriptedPort(passwordInfo(), withRevision(5, response));
-  const answer = login(leaving, 'secret');
+  const result = login(leaving, 'secret');
   leaving.leaving = true;
   const again = { code: 14, message: 'kvorum: the server is stopping' };
-  await assert.rejects(answer, again);
+  await assert.rejects(result, again);
   await assert.rejects(login(new ScriptedPort(EtcdErrorCode.Stopped), 'secret'), again);
 });
 
@@ -191,8 +191,8 @@ test("UserAdd sends a bcrypt hash in etcd's format and overwrites the client's h
   const port = new ScriptedPort(new Uint8Array([7]));
   const given = { name: 'ann', password: 'secret', hashedPassword: 'x', options: { no_password: false } };
   const request = encode('etcdserverpb.AuthUserAddRequest', given);
-  const answer = await passwordCall(SIMPLE, port, Method.UserAdd, request, {}, { principal: client });
-  assert.deepEqual([...answer], [7]);
+  const result = await passwordCall(SIMPLE, port, Method.UserAdd, request, {}, { principal: client });
+  assert.deepEqual([...result], [7]);
   const [asked] = port.asked as [RecordedRequest];
   assert.deepEqual([asked.method, asked.principal, asked.isInternal], [Method.UserAdd, client, false]);
   const sent = decode('etcdserverpb.AuthUserAddRequest', asked.request);

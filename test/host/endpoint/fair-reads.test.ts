@@ -22,11 +22,11 @@ for (const serializable of [false, true]) {
     try {
       await call(greedy, 'Put', put('large', Buffer.alloc(MIB)));
       await call(polite, 'Put', put('small', Buffer.from('v')));
-      let answered = 0;
+      let completed = 0;
       const large = Array.from({ length: READ_COUNT }, async () => {
         const { messages } = await call(greedy, 'Range', range('large'));
         assert.ok((messages[0]?.length ?? 0) > MIB);
-        answered += 1;
+        completed += 1;
       });
       await Promise.race(large);
       const results = [
@@ -37,7 +37,7 @@ for (const serializable of [false, true]) {
         results.map(({ grpcStatus }) => grpcStatus),
         [0, 0],
       );
-      assert.ok(answered < READ_COUNT / 2, `${answered} of ${READ_COUNT} large ones came first`);
+      assert.ok(completed < READ_COUNT / 2, `${completed} of ${READ_COUNT} large ones came first`);
       await Promise.all(large);
     } finally {
       greedy.close();

@@ -100,7 +100,7 @@ describe('health', { concurrency: true }, () => {
     const started = behind.start();
     await until(() =>
       probe(behind, '/livez').then(
-        answer => answer === '200 ok\n',
+        response => response === '200 ok\n',
         () => false,
       ),
     );

@@ -138,9 +138,9 @@ test('checks of a blocked member time out and cancel their reads', async t => {
   const fixture = new Fixture();
   fixture.local = 'never';
   fixture.linearizable = 'never';
-  const answers = Promise.all([fixture.probe('/health'), fixture.probe('/livez')]);
+  const responses = Promise.all([fixture.probe('/health'), fixture.probe('/livez')]);
   t.mock.timers.tick(requestTimeoutMs(settings));
-  assert.deepEqual(await answers, [
+  assert.deepEqual(await responses, [
     '503 {"health":"false","reason":"RANGE ERROR:etcdserver: request timed out"}\n',
     '503 [-]serializable_read failed: etcdserver: request timed out\n\n',
   ]);

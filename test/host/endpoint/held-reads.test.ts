@@ -120,8 +120,8 @@ for (const serializable of [false, true]) {
       assert.equal(stalled.made, made + 2);
       stalled.openWindows();
       assert.deepEqual((await written)[0], '0');
-      for (const answer of large) {
-        const [status, bytes] = await answer;
+      for (const response of large) {
+        const [status, bytes] = await response;
         assert.equal(status, '0');
         assert.ok(bytes > MIB);
       }

@@ -53,9 +53,9 @@ test('every port uses the same TCP keepalive delay as etcd', async t => {
   const expected = await keepAliveOf(t, `http://${etcd.endpoints[0]}`);
   assert.ok(expected !== undefined && expected > 20 && expected <= 30, `${expected} s`);
   const listenClientUrls = ['http://127.0.0.1:0', 'http://127.0.0.1:0'];
-  const founders = [{ name: 'm1', peerUrls: ['http://127.0.0.1:2380'], listenClientUrls }];
+  const initialMembers = [{ name: 'm1', peerUrls: ['http://127.0.0.1:2380'], listenClientUrls }];
   const listenMetricsUrls = ['http://127.0.0.1:0'];
-  await using cluster = await startCluster({ founders, listenMetricsUrls, logLevel: 'silent' });
+  await using cluster = await startCluster({ initialMembers, listenMetricsUrls, logLevel: 'silent' });
   const [member] = await cluster.client().memberList();
   const urls = [...(member?.clientUrls ?? []), cluster.members[0]?.metricsUrl as string];
   assert.equal(urls.length, 3);

@@ -101,7 +101,7 @@ class Server {
   }
 
   /** What the client got on stream 1: fields of headers, messages with flags, fields of trailers, RST_STREAM codes. */
-  answer(): { headers: string; messages: [number, number[]][]; trailers: string; resets: number[] } {
+  response(): { headers: string; messages: [number, number[]][]; trailers: string; resets: number[] } {
     const atOnce = this.peer.frames();
     this.peer.connection.resetEarlyEnded(); // the client has had enough time to end its request
     const frames = [...atOnce, ...this.peer.frames()].filter(({ streamId }) => streamId === 1);
@@ -166,7 +166,7 @@ describe('a call', () => {
     server.peer.send(dataFrame(1, true, message([1, 2, 3])));
     assert.deepEqual([listener.messages, listener.halfCloses], [[[1, 2, 3]], 1]);
     listener.call.reply(Uint8Array.of(4, 5));
-    assert.deepEqual(server.answer(), {
+    assert.deepEqual(server.response(), {
       headers: OK_HEADERS,
       messages: [[0, [4, 5]]],
       trailers: 'grpc-status: 0',
@@ -190,7 +190,7 @@ describe('a call', () => {
     server.peer.send(dataFrame(1, false, bytes), dataFrame(1, true, []));
     assert.deepEqual(listener.messages, [[], [1], [2, 3, 4], [], [1], [2, 3, 4]]);
     listener.call.end(0, '');
-    const { messages, trailers } = server.answer();
+    const { messages, trailers } = server.response();
     assert.deepEqual(
       messages.map(([, octets]) => octets),
       listener.messages,
@@ -203,7 +203,7 @@ describe('a call', () => {
     const server = new Server();
     const listener = server.open([], true);
     listener.call.end(5, 'schlüssel 100%');
-    const { headers, messages, trailers } = server.answer();
+    const { headers, messages, trailers } = server.response();
     assert.equal(headers, `${OK_HEADERS}, grpc-status: 5, grpc-message: schl%C3%BCssel 100%25`);
     assert.deepEqual([messages, trailers], [[], '']);
     server.expectClean();
@@ -214,7 +214,7 @@ describe('a call', () => {
     const listener = server.open([], true);
     listener.call.sendMessage(Uint8Array.of(1));
     listener.call.end(14, 'etcdserver: no leader');
-    assert.equal(server.answer().trailers, 'grpc-status: 14, grpc-message: etcdserver: no leader');
+    assert.equal(server.response().trailers, 'grpc-status: 14, grpc-message: etcdserver: no leader');
     server.expectClean();
   });
 
@@ -224,14 +224,14 @@ describe('a call', () => {
     const listener = server.open();
     server.peer.send(dataFrame(1, true, message([1])));
     assert.deepEqual([listener.messages, listener.halfCloses, listener.cancels], [[], 0, []]);
-    assert.equal(server.answer().headers, `${OK_HEADERS}, grpc-status: 12, grpc-message: unknown service x`);
+    assert.equal(server.response().headers, `${OK_HEADERS}, grpc-status: 12, grpc-message: unknown service x`);
     server.expectClean();
   });
 
   it('sends RST_STREAM(NO_ERROR) when it responds before the request is complete', () => {
     const server = new Server();
     server.open().call.reply(Uint8Array.of(1));
-    assert.deepEqual(server.answer().resets, [0]);
+    assert.deepEqual(server.response().resets, [0]);
     server.expectClean();
   });
 });
@@ -265,7 +265,7 @@ describe('call cancellation', () => {
     assert.deepEqual(listener.cancels, []);
     server.sleep(11);
     assert.deepEqual(listener.cancels, ['deadline']);
-    assert.equal(server.answer().headers, `${OK_HEADERS}, grpc-status: 4, grpc-message: context deadline exceeded`);
+    assert.equal(server.response().headers, `${OK_HEADERS}, grpc-status: 4, grpc-message: context deadline exceeded`);
     server.peer.send(rstStreamFrame(1, 8));
     listener.call.end(0, '');
     server.expectClean();
@@ -278,7 +278,7 @@ describe('call cancellation', () => {
     server.sleep(200);
     listener.call.end(1, '');
     server.peer.send(windowUpdateFrame(1, 10));
-    assert.equal(server.answer().trailers, 'grpc-status: 4, grpc-message: context deadline exceeded');
+    assert.equal(server.response().trailers, 'grpc-status: 4, grpc-message: context deadline exceeded');
     server.expectClean();
   });
 
@@ -287,7 +287,7 @@ describe('call cancellation', () => {
     const listener = server.open();
     server.peer.send(windowUpdateFrame(1, 0));
     assert.deepEqual(listener.cancels, ['protocol']);
-    assert.deepEqual(server.answer().resets, [1]);
+    assert.deepEqual(server.response().resets, [1]);
     listener.call.end(1, '');
     server.expectClean();
   });
@@ -300,7 +300,7 @@ describe('call cancellation', () => {
     assert.equal(listener.call.unsentBytes, 120);
     assert.equal(listener.call.sendMessage(new Uint8Array(10)), false);
     assert.deepEqual(listener.cancels, ['slow-reader']);
-    assert.deepEqual(server.answer().resets, [11]);
+    assert.deepEqual(server.response().resets, [11]);
     listener.call.end(1, '');
     server.expectClean();
   });
@@ -323,7 +323,7 @@ describe('a message', () => {
     const listener = server.open();
     server.peer.send(dataFrame(1, false, [0, 0, 0, 3, 233]));
     const text = 'grpc: received message larger than max (1001 vs. 1000)';
-    const { headers, resets } = server.answer();
+    const { headers, resets } = server.response();
     assert.equal(headers, `${OK_HEADERS}, grpc-status: 8, grpc-message: ${text}`);
     assert.deepEqual([resets, listener.cancels, listener.messages], [[0], ['protocol'], []]);
     server.peer.send(dataFrame(1, true, new Uint8Array(1_001)));
@@ -336,7 +336,7 @@ describe('a message', () => {
     const server = new Server();
     const listener = server.open();
     server.peer.send(dataFrame(1, true, [0, 0, 0, 0, 2, 1]));
-    assert.equal(server.answer().headers, `${OK_HEADERS}, grpc-status: 13, grpc-message: unexpected EOF`);
+    assert.equal(server.response().headers, `${OK_HEADERS}, grpc-status: 13, grpc-message: unexpected EOF`);
     assert.deepEqual([listener.cancels, listener.halfCloses], [['protocol'], 0]);
     listener.call.end(1, '');
     server.expectClean();
@@ -350,7 +350,7 @@ describe('a message', () => {
       const server = new Server();
       const listener = server.open();
       server.peer.send(dataFrame(1, true, message([1], flag)));
-      assert.equal(server.answer().headers, `${OK_HEADERS}, grpc-status: 13, grpc-message: ${text}`);
+      assert.equal(server.response().headers, `${OK_HEADERS}, grpc-status: 13, grpc-message: ${text}`);
       assert.deepEqual([listener.cancels, listener.messages], [['protocol'], []]);
     }
   });
@@ -361,7 +361,7 @@ describe('a message', () => {
     server.peer.send(dataFrame(1, true, [...message(gzipSync(Uint8Array.of(1, 2, 3)), 1), ...message([4])]));
     assert.deepEqual(listener.messages, [[1, 2, 3], [4]]);
     listener.call.reply(new Uint8Array(500).fill(7));
-    const { headers, messages, trailers } = server.answer();
+    const { headers, messages, trailers } = server.response();
     assert.equal(headers, `${OK_HEADERS}, grpc-encoding: gzip`);
     assert.deepEqual([messages.length, messages[0]![0], trailers], [1, 1, 'grpc-status: 0']);
     assert.deepEqual(gunzipSync(Uint8Array.from(messages[0]![1])), Buffer.alloc(500, 7));
@@ -376,7 +376,7 @@ describe('a message', () => {
       const server = new Server();
       const listener = server.open([['grpc-encoding', 'gzip']]);
       server.peer.send(dataFrame(1, true, message(packed.subarray(0, 999), 1)));
-      const { headers } = server.answer();
+      const { headers } = server.response();
       assert.ok(headers.startsWith(`${OK_HEADERS}, grpc-status: ${code}, grpc-message: ${text}`), headers);
       assert.deepEqual(listener.cancels, ['protocol']);
     }
@@ -432,7 +432,7 @@ describe('sending', () => {
     assert.equal(listener.drains, 1);
     listener.call.end(0, '');
     server.peer.send(windowUpdateFrame(1, 1_000));
-    assert.equal(server.answer().messages.length, 12);
+    assert.equal(server.response().messages.length, 12);
     assert.equal(listener.drains, 1, 'drain is not called after the end');
     server.expectClean();
   });
@@ -445,7 +445,7 @@ describe('sending', () => {
       listener.call.reply(shared.subarray(10, 30));
       shared.fill(0);
       server.peer.send(windowUpdateFrame(1, 1_000));
-      const [flag, octets] = server.answer().messages[0]!;
+      const [flag, octets] = server.response().messages[0]!;
       const message = flag === 1 ? [...gunzipSync(Uint8Array.from(octets))] : octets;
       assert.deepEqual(message, new Array(20).fill(5));
       server.expectClean();
@@ -459,7 +459,7 @@ describe('sending', () => {
     listener.call.reply(body);
     body.fill(9);
     server.peer.send(windowUpdateFrame(1, 100));
-    assert.deepEqual(server.answer().messages, [[0, [1, 2, 3, 4]]]);
+    assert.deepEqual(server.response().messages, [[0, [1, 2, 3, 4]]]);
     server.expectClean();
   });
 });
@@ -475,7 +475,7 @@ describe('a non-gRPC request', () => {
       ),
     );
     assert.equal(server.calls.length, 0);
-    const { headers, resets } = server.answer();
+    const { headers, resets } = server.response();
     assert.match(headers, /^:status: 415, content-type: application\/grpc, grpc-status: 3, grpc-message: /);
     assert.deepEqual(resets, [0]);
     server.peer.send(dataFrame(1, false, [1, 2, 3]));

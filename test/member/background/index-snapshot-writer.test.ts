@@ -45,8 +45,8 @@ class MemberRun {
 
   constructor(directory: string, durable = true) {
     const identity = { id: 0xa1n, name: 'm1', peerUrls: ['http://127.0.0.1:12380'], clientUrls: [] };
-    const stores = { directory, mayFound: true, settings, seed: 1 };
-    const boot = { position: 0, clusterId: 1n, identity, founding: [identity], peers: [], ...stores };
+    const stores = { directory, mayBootstrap: true, settings, seed: 1 };
+    const boot = { position: 0, clusterId: 1n, identity, initialMembers: [identity], peers: [], ...stores };
     this.member = openMember(boot as unknown as MemberBoot, durable ? lmdbDisk : lmdbDiskUnsynced);
     const { store } = this.member.state;
     if (store.appliedIndex === 0) store.setApplied(1, 1);

@@ -299,7 +299,7 @@ describe('state store', () => {
     store.setApplied(1, 1);
     disk.freeBytes = 500_000;
     assert.equal(store.tryCommit(), false);
-    assert.throws(() => store.commit(), fails('noSpace', /^no space left on the disk of .*make room there/));
+    assert.throws(() => store.commit(), fails('noSpace', /^no space left on the disk of .*free some space there/));
     assert.equal(store.admits(10), false);
     assert.equal(text(store.getRecord(2, 0)), 'a');
     assert.throws(() => openStore(path.join(directory, 'other')), fails('noSpace', /no space left/));
