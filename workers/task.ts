@@ -2,6 +2,7 @@
  * Entry point of a task thread. Every export is a job that the pool runs by name. A job's module is loaded on first
  * use, not when the pool starts.
  */
+import { conserveAddressSpace } from '../src/transport/address-space.js';
 import { StoreGate } from '../src/transport/store-gate.js';
 import type {
   CertificateTask,
@@ -17,6 +18,8 @@ import type {
   StoredMember,
   TaskOutcome,
 } from '../src/transport/tasks.js';
+
+conserveAddressSpace();
 
 export async function encodeSnapshot(task: EncodeTask): Promise<TaskOutcome<EncodedSnapshot>> {
   return (await import('../src/tasks/encode-snapshot.js')).encodeSnapshot(task);

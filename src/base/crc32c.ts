@@ -128,6 +128,11 @@ function multiply(left: number, right: number): number {
   return product;
 }
 
+/** Like {@link crc32c}, but never loads WebAssembly. For threads that checksum only a few kilobytes. */
+export function crc32cInJavaScript(bytes: Uint8Array, previous = 0): number {
+  return ~updateShort(bytes, 0, ~previous) >>> 0;
+}
+
 /** Makes this thread compute checksums without WebAssembly, whose memory reserves about 10 GiB of address space. */
 export function avoidWebAssembly(): void {
   updateLong ??= updateLongInJavaScript;

@@ -11,7 +11,6 @@ import { TupleStream } from '../member/transfer/tuples.js';
 import { checkSnapshot } from '../snapshot/check.js';
 import { AtomicFile, DIGEST_BYTES, SnapshotFile, SnapshotFileWriter } from '../snapshot/file.js';
 import { EtcdExporter } from '../snapshot/to-etcd.js';
-import { conserveAddressSpace } from '../transport/address-space.js';
 import {
   decodeStateHead,
   type EncodedSnapshot,
@@ -23,7 +22,6 @@ import { formatProblem } from './problems.js';
 
 /** Resolves after the last frame. Disk and state errors are returned as a `problem`. */
 export async function encodeSnapshot({ target, port }: EncodeTask): Promise<TaskOutcome<EncodedSnapshot>> {
-  conserveAddressSpace();
   let file: AtomicFile | undefined;
   try {
     if ('path' in target) file = new AtomicFile(target.path);

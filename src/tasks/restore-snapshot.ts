@@ -26,7 +26,6 @@ import { Database } from '../snapshot/bbolt/database.js';
 import { SnapshotError } from '../snapshot/buckets.js';
 import { SnapshotFile } from '../snapshot/file.js';
 import { type ImportResult, importFromEtcd } from '../snapshot/from-etcd.js';
-import { conserveAddressSpace } from '../transport/address-space.js';
 import type { RestoredSnapshot, RestoreProgress, RestoreTask, TaskOutcome } from '../transport/tasks.js';
 import { formatProblem } from './problems.js';
 
@@ -36,7 +35,6 @@ const PROGRESS_INTERVAL_BYTES = 4 << 20;
 
 /** Everything is durable when this resolves. An invalid file and disk errors are returned as a `problem`. */
 export async function restoreSnapshot(task: RestoreTask): Promise<TaskOutcome<RestoredSnapshot>> {
-  conserveAddressSpace();
   let file: SnapshotFile | undefined;
   try {
     file = SnapshotFile.open(task.path);

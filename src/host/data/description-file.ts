@@ -1,7 +1,7 @@
 /** The files of a cluster's description: `cluster.json`, and a copy with a checksum that replaces a damaged one. */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { crc32c } from '../../base/crc32c.js';
+import { crc32cInJavaScript } from '../../base/crc32c.js';
 import { FORMAT_VERSION } from '../../base/format.js';
 import { describeFileError, syncPath } from './files.js';
 
@@ -102,7 +102,7 @@ export function writeDescription(
 }
 
 function checksumOf(description: unknown): number {
-  return crc32c(Buffer.from(JSON.stringify(description)));
+  return crc32cInJavaScript(Buffer.from(JSON.stringify(description)));
 }
 
 function isDescription(value: unknown): value is ClusterDescription {

@@ -8,7 +8,7 @@
  * An etcd appends a record before it changes any data, so a log with nothing after these records has no newer data than
  * the database next to it.
  */
-import { crc32c } from '../../base/crc32c.js';
+import { crc32cInJavaScript } from '../../base/crc32c.js';
 import { clusterIdOf } from '../../transport/derived-ids.js';
 import { idToHex } from '../../wire/ids.js';
 import { ProtoError, ProtoReader, WireType } from '../../wire/proto.js';
@@ -82,7 +82,7 @@ function parseRecords(bytes: Buffer): WalRecord[] {
     if (end > bytes.length) throw new ProtoError('incomplete WAL record');
     const record = parseFields(bytes.subarray(start, end));
     const data = bytesField(record, 3);
-    checksum = crc32c(data, checksum);
+    checksum = crc32cInJavaScript(data, checksum);
     if (BigInt(checksum) !== integerField(record, 2)) throw new ProtoError('WAL checksum mismatch');
     records.push({ type: integerField(record, 1), fields: parseFields(data) });
     offset = end + (bytes.readUInt8(start - 1) & 7);
