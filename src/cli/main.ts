@@ -37,8 +37,11 @@ const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   lock: async () => (await import('./control/subcommands.js')).controlCommand('lock'),
 };
 
-/** Deprecated command names, which still work but are not listed, and their replacements. */
-const DEPRECATED_NAMES: ReadonlyMap<string, string> = new Map([['move-out', 'migrate']]);
+/** The commands with their deprecated names, which still work but are not listed. */
+const ALL_COMMANDS: typeof COMMANDS = {
+  ...COMMANDS,
+  'move-out': async () => (await import('./migrate/command.js')).moveOutCommand,
+};
 
 async function main(args: string[]): Promise<void> {
   enableFlagNames();
@@ -51,8 +54,7 @@ async function main(args: string[]): Promise<void> {
   const rest = subcommand === args[0] ? args.slice(1) : args;
   // `kvorum help put` is `kvorum put --help`.
   if (subcommand === 'help') return await main([...rest.slice(0, 1), '--help']);
-  const name = DEPRECATED_NAMES.get(subcommand) ?? subcommand;
-  const command = Object.hasOwn(COMMANDS, name) ? await COMMANDS[name]?.() : undefined;
+  const command = Object.hasOwn(ALL_COMMANDS, subcommand) ? await ALL_COMMANDS[subcommand]?.() : undefined;
   if (command !== undefined) {
     const printer: Printer = { out: print, outBytes: print, error: text => void process.stderr.write(text) };
     process.exitCode = await command(rest, printer);

@@ -88,7 +88,16 @@ const help = {
 type Values = ReturnType<typeof readArgs<typeof flags>>['values'];
 
 /** Runs the command and returns its exit code. Rejects with StartError for invalid arguments or a failed migration. */
-export async function migrateCommand(args: readonly string[], print: Printer): Promise<number> {
+export function migrateCommand(args: readonly string[], print: Printer): Promise<number> {
+  return run('migrate', args, print);
+}
+
+/** The deprecated name of {@link migrateCommand}. Its README keeps that name, for scripts that extract the command. */
+export function moveOutCommand(args: readonly string[], print: Printer): Promise<number> {
+  return run('move-out', args, print);
+}
+
+async function run(subcommand: string, args: readonly string[], print: Printer): Promise<number> {
   const { values, positionals } = readArgs(args, flags);
   const helpText = askedHelp(values, help);
   if (helpText !== undefined) {
@@ -113,7 +122,7 @@ export async function migrateCommand(args: readonly string[], print: Printer): P
   const warning = evenSizeWarning(plan.members.length);
   if (warning !== undefined) print.error(`warning: ${warning}\n`);
   const server = await readServer(values, process.env, DEFAULT_ENDPOINTS);
-  const source = sourceAccess(server, values, process.env);
+  const source = { ...sourceAccess(server, values, process.env), subcommand };
   const image = parseImage(values.image);
   const revision = await writeDirectory(
     { folder: out, plan, server, source, image, mayOverwrite: values.overwrite === true },

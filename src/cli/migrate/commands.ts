@@ -13,6 +13,8 @@ export interface SourceAccess {
   /** Assignments for the settings that came from the environment. A flag would conflict with its variable. */
   readonly variables: readonly string[];
   readonly flags: readonly string[];
+  /** The name by which the command was called; default `migrate`. */
+  readonly subcommand?: string;
 }
 
 type TlsValues = { readonly [Name in keyof typeof tlsFlags]?: string | boolean | undefined };
@@ -48,7 +50,7 @@ export function liveCommand(plan: Plan, source: SourceAccess, revision: number):
   const target: Record<string, string | undefined> = files === undefined ? {} : { ...files, user: source.username };
   return [
     ...source.variables,
-    'kvorum migrate --live',
+    `kvorum ${source.subcommand ?? 'migrate'} --live`,
     formatFlag('endpoints', source.endpoints.join(',')),
     formatFlag('to', clientUrls(plan)),
     ...source.flags,

@@ -10,7 +10,7 @@ import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { connect, type EtcdClient, startCluster } from 'kvorum';
 import { parse } from 'yaml';
-import { migrateCommand } from '../../../src/cli/migrate/command.js';
+import { migrateCommand, moveOutCommand } from '../../../src/cli/migrate/command.js';
 import { liveCommand, sourceAccess } from '../../../src/cli/migrate/commands.js';
 import { createPlan } from '../../../src/cli/migrate/plan.js';
 import { quoteWord } from '../../../src/cli/migrate/shell.js';
@@ -270,3 +270,14 @@ async function hashOf({ control }: EtcdBinaries, endpoint: string): Promise<stri
   const { stdout } = await run(control, args, { env: { ...environmentWithout('ETCDCTL_'), ETCDCTL_API: '3' } });
   return /"Hash" : (\d+)/.exec(stdout)?.[1] as string;
 }
+
+test('the README repeats the name by which the command was called', async t => {
+  const { endpoints } = await startTestCluster(t, { members: 1 });
+  const { path, remove } = await createTempDirectory('kvorum-migrate-');
+  t.after(remove);
+  for (const [name, command] of Object.entries({ migrate: migrateCommand, 'move-out': moveOutCommand })) {
+    const out = join(path, name);
+    await runSubcommand(command, '--hosts', 'm1=127.0.0.1', '--out', out, '--endpoints', endpoints.join());
+    assert.equal(/kvorum (\S+) --live/.exec(readFileSync(join(out, 'README.md'), 'utf8'))?.[1], name);
+  }
+});

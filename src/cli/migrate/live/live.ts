@@ -32,7 +32,7 @@ export async function keepUpToDate(
           'copied; if clients still write there, stop them and run this command again with --overwrite',
       );
     }
-    print.out(`${to.endpoints.join(',')} has all data up to revision ${revision}; start the clients there\n`);
+    print.out(`${to.endpoints.join(',')} has everything up to revision ${revision}; start the clients there\n`);
   } catch (error) {
     throw error instanceof EtcdError ? migrationError(`migrate --live: ${error.message}`) : error;
   } finally {
