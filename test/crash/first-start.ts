@@ -8,8 +8,13 @@ import { DataDirectory } from '../../src/host/data/directory.js';
 import { type OpenMember, openMember } from '../../src/member/open.js';
 import { lmdbDisk } from '../../src/member/store/lmdb-disk.js';
 import type { MemberBoot } from '../../src/transport/control.js';
+import { bootstrapIds } from '../../src/transport/derived-ids.js';
 
-const identity = { id: 0xa1n, name: 'm1', peerUrls: ['http://127.0.0.1:12380'], clientUrls: [] };
+const peerUrls = ['http://127.0.0.1:12380'];
+const token = 'first-start';
+// The host checks that the ids in cluster.json derive from the peer URLs and the token.
+const { clusterId, memberIds } = bootstrapIds([peerUrls], token);
+const identity = { id: memberIds[0]!, name: 'm1', peerUrls, clientUrls: [] };
 const SETTINGS = {
   heartbeatIntervalMs: 100,
   electionTimeoutMs: 1_000,
@@ -22,8 +27,8 @@ const SETTINGS = {
   durable: true,
 };
 const description = {
-  clusterId: '1',
-  token: 'first-start',
+  clusterId: clusterId.toString(16),
+  token,
   members: [{ id: identity.id.toString(16), name: identity.name, peerUrls: identity.peerUrls }],
 };
 
@@ -32,7 +37,7 @@ export function start(path: string): { readonly directory: DataDirectory; readon
   const directory = DataDirectory.open(path, { ephemeral: false });
   const known = directory.describe();
   if (known === undefined) directory.record({ ...description, complete: false });
-  const boot = { position: 0, clusterId: 1n, identity, initialMembers: [identity], settings: SETTINGS, seed: 1 };
+  const boot = { position: 0, clusterId, identity, initialMembers: [identity], settings: SETTINGS, seed: 1 };
   const paths = { directory: join(path, identity.name), mayBootstrap: known?.complete !== true };
   const member = openMember({ ...boot, ...paths } as unknown as MemberBoot, lmdbDisk);
   if (known?.complete !== true) directory.record({ ...description, complete: true });

@@ -104,9 +104,11 @@ async function check(directory: string, without: Model, withInFlight: Model): Pr
   const log = openLog(directory);
   try {
     if (without.last === 0 && !log.bootstrapped) return without;
-    const reasons = [difference(log, without), difference(log, withInFlight)];
-    assert(reasons.includes(undefined), `the log holds neither state: ${reasons.join('; ')}`);
-    return reasons[0] === undefined ? without : withInFlight;
+    // A new term is written ahead of its entries.
+    const termOnly = Object.assign(without.copy(), { term: withInFlight.term });
+    const candidates = [without, withInFlight, termOnly];
+    const reasons = candidates.map(model => difference(log, model));
+    return candidates[reasons.indexOf(undefined)] ?? assert.fail(`the log matches no state: ${reasons.join('; ')}`);
   } finally {
     await log.close();
   }

@@ -11,6 +11,7 @@ import { type EtcdVersion, freePorts, requireEtcd } from '../support/etcd.js';
 import { treeOf } from '../support/etcd-restore.js';
 import { kvorumEtcd, runToEnd, startEtcdCommand } from '../support/kvorum-etcd.js';
 import { createTempDirectory, environmentWithout, startServer } from '../support/server-process.js';
+import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
 
 const READY = 'ready to serve client requests';
 const ROOT = { username: 'root', password: 'secret' };
@@ -44,7 +45,8 @@ async function setUp(t: TestContext, release: EtcdVersion, count = 1) {
     directory,
     urls,
     flags,
-    control: (...args: string[]) => run(binaries.control, [`--endpoints=${urls[0]}`, ...args]),
+    control: (...args: string[]) =>
+      run(binaries.control, [`--endpoints=${urls[0]}`, ...ETCDCTL_TIMEOUT_FLAGS, ...args]),
     start: (at: number, ...more: string[]) =>
       startEtcdCommand(t, [...flags(at), ...more], directory, { TMPDIR: directory }),
     /** Restores with a token that the command line does not have, as etcd's documentation does. */

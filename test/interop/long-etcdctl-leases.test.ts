@@ -9,7 +9,7 @@ import { compareReleases, type ScenarioRunner } from '../support/etcdctl-scenari
 const FAMILIES: readonly Family[] = ['etcd-3.5', 'etcd-3.4', 'kvorum'];
 
 const scenarios = { leases, expiry, lock, lockOfLostLease, elect };
-const GRANTED = /lease ([0-9a-f]+) GRANTED/;
+const GRANTED = /lease ([0-9a-f]+) granted/;
 const LOCK_KEY = /mutex\/([0-9a-f]+)\n/;
 
 test(`etcdctl lease, lock, elect print the same with ${FAMILIES.slice(1).join(', ')} as with ${FAMILIES[0]}`, t =>

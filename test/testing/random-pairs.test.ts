@@ -119,7 +119,9 @@ async function apply(
     work.catch(error => {
       const isCoded =
         error instanceof EtcdError || (error instanceof KvorumError && error.code !== 'KVORUM_START_FAILED');
-      if (!isCoded) unexpected.push(error);
+      // A member whose next fsync is set to fail cannot start, also after it was replaced.
+      const isInjected = names.includes('diskFaults') && error instanceof KvorumError && /EIO/.test(error.message);
+      if (!isCoded && !isInjected) unexpected.push(error);
     });
   const context: Context = { ...shared, background: work => void settle(work) };
   for (const name of names) {
