@@ -13,7 +13,7 @@ import { compareReleases, type ScenarioRunner } from '../support/etcdctl-scenari
 import { startSubject } from '../support/subject.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 
-const ADDED = /Member\s+([0-9a-f]+) ADDED/;
+const ADDED = /Member\s+([0-9a-f]+) added/;
 
 /** The first addition is retried until the cluster has been up long enough to count as healthy. */
 async function voters(runner: ScenarioRunner): Promise<void> {

@@ -43,5 +43,5 @@ test('a watch on a history of large values is split into the same responses as i
   if ((await requireEtcd(t, '3.5')) === undefined) return;
   const [theirs, ours] = [await responses(t, 'etcd-3.5'), await responses(t, 'kvorum')];
   assert.deepEqual(ours, theirs);
-  assert.deepEqual(ours[0], ['without fragment, all events are in one response'], 'all in one');
+  assert.deepEqual(ours[0], [`${VALUE_COUNT}`], 'without fragment, all events are in one response');
 });

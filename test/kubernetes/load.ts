@@ -27,6 +27,8 @@ export interface LoadOptions {
   readonly endpoints: readonly string[];
   readonly seed: number;
   readonly durationMs: number;
+  /** On a slow machine, the load continues after `durationMs` until this many writes are acknowledged. */
+  readonly acknowledgedMin?: number;
   /** The server's known deviations. Clients do not rely on guarantees that it lacks. */
   readonly rules: Rules;
   readonly compactEveryMs?: number;
@@ -111,6 +113,8 @@ class Run {
     const faults = this.#options.faults?.(this.#prng(), stop);
     const loops = this.#sites.flatMap(site => this.#loops(site));
     await pause(this.#options.durationMs, stop);
+    while (this.#ledger.count('acknowledged') < (this.#options.acknowledgedMin ?? 0) && !stop.aborted)
+      await pause(100, stop);
     this.#stop.abort();
     this.#ledger.writersStopped();
     await Promise.all([...loops, faults]);

@@ -29,7 +29,12 @@ const MIN_COUNTS: Readonly<Record<string, number>> = {
 
 async function runAndCheck(t: TestContext, options: Omit<LoadOptions, 'seed' | 'durationMs'>): Promise<Recording> {
   const seed = newSeed(t);
-  const recording = await runLoad({ seed, durationMs: DURATION_MS, ...options });
+  const recording = await runLoad({
+    seed,
+    durationMs: DURATION_MS,
+    acknowledgedMin: MIN_COUNTS.acknowledged!,
+    ...options,
+  });
   const report = checkRun(recording, options.rules);
   t.diagnostic(JSON.stringify({ ...report.counts, ...report.failures }));
   assert.deepEqual(report.violations.slice(0, 20), []);

@@ -131,7 +131,8 @@ test('the package exports every type that a public signature refers to', async (
     const original = /^export type \w+ = (\w+);/.exec(text)?.[1];
     if (original !== undefined) exported.add(await find(path, original));
     const signatures = text.replace(/^.*\n/, '').replace(/^\s*(#|private |protected |static |constructor).*$/gm, '');
-    for (const word of new Set(signatures.match(/\b[A-Z]\w+\b/g))) {
+    // The symbol in a computed method name is a value, not a type.
+    for (const word of new Set(signatures.replace(/\[\w+\]\(/g, '(').match(/\b[A-Z]\w+\b/g))) {
       const target = await find(path, word);
       if (target !== undefined && !exported.has(target)) missing.push(`${word}, used by ${name}`);
     }
