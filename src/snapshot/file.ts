@@ -65,7 +65,7 @@ export class SnapshotFile implements ByteSource {
     closeSync(descriptor);
     if (!stat.isFile()) throw new SnapshotError(`${path} is not a file`);
     throw new SnapshotError(
-      `${path} is not a snapshot, or is truncated: ${stat.size} bytes is not a whole number of pages plus an optional digest`,
+      `${path} is not a snapshot, or is truncated: ${stat.size} bytes is not a multiple of the page size plus an optional digest`,
     );
   }
 
