@@ -1,10 +1,11 @@
 /** The README's commands that connect to a cluster. They have the TLS flags and the user, but no password. */
 import { resolve } from 'node:path';
+import { shellQuote } from '../../host/data/files.js';
 import { readVariable } from '../arguments.js';
 import type { Server } from '../server.js';
 import { type tlsFlags, tlsVariable } from '../tls.js';
 import type { Plan } from './plan.js';
-import { formatFlag, quoteWord } from './shell.js';
+import { formatFlag } from './shell.js';
 
 /** How `migrate` has connected to the source, as words for a shell. */
 export interface SourceAccess {
@@ -25,7 +26,7 @@ export function sourceAccess(server: Server, values: TlsValues, environment: Nod
   const flags: string[] = [];
   for (const name of ['cacert', 'cert', 'key'] as const) {
     const variable = readVariable(environment, tlsVariable(name));
-    if (variable !== undefined) variables.push(`${tlsVariable(name)}=${quoteWord(resolve(variable))}`);
+    if (variable !== undefined) variables.push(`${tlsVariable(name)}=${shellQuote(resolve(variable))}`);
     else if (values[name] !== undefined) flags.push(formatFlag(name, resolve(String(values[name]))));
   }
   const skipVerify = 'insecure-skip-tls-verify';
@@ -38,7 +39,7 @@ export function sourceAccess(server: Server, values: TlsValues, environment: Nod
 /** Returns the etcdctl command that shows the new members. */
 export function statusCommand(plan: Plan, { username }: SourceAccess): string {
   const flags = Object.entries({ endpoints: clientUrls(plan), ...clientFiles(plan), user: username }).flatMap(
-    ([name, value]) => (value === undefined ? [] : [`--${name}=${quoteWord(value)}`]),
+    ([name, value]) => (value === undefined ? [] : [`--${name}=${shellQuote(value)}`]),
   );
   return `ETCDCTL_API=3 etcdctl ${flags.join(' ')} endpoint status -w table`;
 }

@@ -8,10 +8,10 @@
  */
 import { dirname } from 'node:path/posix';
 import { stringify } from 'yaml';
+import { shellQuote } from '../../host/data/files.js';
 import type { OutputFile } from '../../host/output/files.js';
 import { clientUrls, liveCommand, type SourceAccess, statusCommand } from './commands.js';
 import { type CertificateFiles, etcdFlags, type Plan, type PlannedMember } from './plan.js';
-import { quoteWord } from './shell.js';
 
 export const SNAPSHOT_NAME = 'snapshot.db';
 
@@ -62,9 +62,9 @@ if command -v etcdutl >/dev/null; then tool=etcdutl; else tool=etcdctl; fi
 ETCDCTL_API=3 "$tool" snapshot restore "$snapshot" \\
   --name=${name} \\
   --data-dir=${dataDir} \\
-  --initial-cluster=${quoteWord(plan.initialCluster)} \\
+  --initial-cluster=${shellQuote(plan.initialCluster)} \\
   --initial-cluster-token=${plan.token} \\
-  --initial-advertise-peer-urls=${quoteWord(peerUrl)}
+  --initial-advertise-peer-urls=${shellQuote(peerUrl)}
 
 if [ "$(id -u)" = 0 ] && id etcd >/dev/null 2>&1; then
   chown -R etcd: ${dataDir}
@@ -145,7 +145,7 @@ function certificateDirectories(tls: CertificateFiles | undefined): string[] {
 function readme(plan: Plan, { source, revision }: Origin): string {
   const { members } = plan;
   const copies = members.map(({ name, host }) => {
-    const [home, folder] = [quoteWord(`root@${host}:`), quoteWord(`root@${host}:${name}/`)];
+    const [home, folder] = [shellQuote(`root@${host}:`), shellQuote(`root@${host}:${name}/`)];
     return `scp -r ${name} ${home} && scp ${SNAPSHOT_NAME} ${folder}`;
   });
   return `# Migration to etcd on ${members.map(({ name }) => name).join(', ')}

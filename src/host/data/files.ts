@@ -29,7 +29,7 @@ export function describeFileError(error: unknown): string {
   return code === 'ENOSPC' ? 'no space left on its disk' : code;
 }
 
-/** Quotes a word for a shell, if necessary. */
+/** Returns `word` quoted, if a shell would otherwise split or expand it. */
 export function shellQuote(word: string): string {
-  return /^[\w./:@%+=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+  return /^[\w%+,./:@-][\w%+,./:=@-]*$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

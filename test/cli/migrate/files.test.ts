@@ -13,7 +13,7 @@ import { parse } from 'yaml';
 import { migrateCommand, moveOutCommand } from '../../../src/cli/migrate/command.js';
 import { liveCommand, sourceAccess } from '../../../src/cli/migrate/commands.js';
 import { createPlan } from '../../../src/cli/migrate/plan.js';
-import { quoteWord } from '../../../src/cli/migrate/shell.js';
+import { shellQuote } from '../../../src/host/data/files.js';
 import { StartError } from '../../../src/host/start-error.js';
 import { startTestCluster } from '../../support/cluster.js';
 import { type EtcdBinaries, freePorts, requireEtcd } from '../../support/etcd.js';
@@ -188,7 +188,7 @@ test('the --live command repeats TLS settings from the environment as variables,
   assert.equal(
     liveCommand(plan, source, 7),
     "ETCDCTL_CACERT=/ca.pem kvorum migrate --live --endpoints https://a:1 --to 'http://[::1]:1' " +
-      `--cert ${quoteWord(resolve('c.pem'))} --key '/k k' --user=-ann --snapshot-revision 7`,
+      `--cert ${shellQuote(resolve('c.pem'))} --key '/k k' --user=-ann --snapshot-revision 7`,
   );
 });
 
