@@ -12,7 +12,7 @@
  * A bundled module keeps its path, relative to dist/lib: `import.meta.url` in src/host/x.ts becomes
  * dist/lib/src/host/x.js, so relative URLs resolve to other bundles.
  */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import {
   appendFileSync,
   chmodSync,
@@ -41,14 +41,13 @@ const ENTRIES = [
     name => `src/testing/${name}`,
   ),
 ];
-/** The bundles that every start loads use the code cache (src/loader/code-cache.ts), through these entry shims. */
+/** The bundles that are loaded through an entry shim. */
 const ENTRY_SHIMS = {
   'src/index': 'src/loader/library-entry',
   'src/cli/main': 'src/cli/entry',
   'workers/member': 'src/loader/member-entry',
 };
-const cachedEntries = Object.keys(ENTRY_SHIMS);
-const WARM_UP_TIMEOUT_MS = 120_000;
+const shimmedEntries = Object.keys(ENTRY_SHIMS);
 /**
  * comlink and jose are ESM-only, which some test runners cannot load. lmdb and pino consist of about 30 files that
  * every start would otherwise have to resolve and compile.
@@ -66,7 +65,7 @@ function latestMtime(path) {
 }
 
 function isCurrent() {
-  const inputs = ['src', 'workers', 'scripts/code-cache', 'build.js', 'package.json', 'tsconfig.json'];
+  const inputs = ['src', 'workers', 'build.js', 'package.json', 'tsconfig.json'];
   const sources = inputs.map(name => latestMtime(join(root, name)));
   const made = statSync(marker, { throwIfNoEntry: false })?.mtimeMs ?? 0;
   return Math.max(...sources) < made;
@@ -125,18 +124,6 @@ const slimLmdb = {
   },
 };
 
-/**
- * For the warm-up run: the entry shims record bytecode instead of reading it.
- * @type {import('esbuild').Plugin}
- */
-const recording = {
-  name: 'recording',
-  setup(builder) {
-    const path = join(root, 'scripts/code-cache/recording.ts');
-    builder.onResolve({ filter: /\/code-cache\.js$/ }, ({ importer }) => (importer === path ? undefined : { path }));
-  },
-};
-
 /** Declarations that shadow globals in a bundle. */
 const FIXED_GLOBALS = {
   // These globals are getters. Fake timers cannot replace them in a member's thread.
@@ -163,6 +150,7 @@ async function bundle(entry, output = entry, morePlugins = []) {
     external: [
       ...Object.keys(dependencies).filter(name => !BUNDLED_PACKAGES.includes(name)),
       './main.js',
+      '*.bundle.js',
       ...TEST_RUNNERS,
     ],
     inject: entry === 'src/index' ? ['src/runtime/bundle-globals.ts'] : [],
@@ -175,18 +163,9 @@ async function bundle(entry, output = entry, morePlugins = []) {
     legalComments: 'eof',
     metafile: true,
     logLevel: 'warning',
+    logOverride: { 'commonjs-variable-in-esm': 'silent' },
   });
   return Object.keys(metafile.inputs);
-}
-
-async function bundleCached(entry) {
-  const inputs = await bundle(entry, `${entry}.bundle`);
-  // A single non-ASCII character, even in a comment or a regular expression, makes every thread decode the whole file.
-  const escaped = character => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
-  const code = readFileSync(bundleOf(entry), 'utf8').replace(/[\u0080-\uffff]/g, escaped);
-  // The code becomes the body of a function.
-  writeFileSync(bundleOf(entry), code.replace(/^#!/, '//'));
-  return inputs;
 }
 
 async function bundleShim(entry) {
@@ -198,22 +177,6 @@ async function bundleShim(entry) {
 
 function bundleOf(entry) {
   return join(library, `${entry}.bundle.js`);
-}
-
-/** Runs a cluster briefly to record the code cache. If no cluster can start, the package is built without it. */
-async function warmUp() {
-  // The program loads the library and the CLI by relative paths.
-  const program = 'src/warm-up/main';
-  await Promise.all([
-    bundle('scripts/code-cache/warm-up', program),
-    ...cachedEntries.map(entry => bundle(ENTRY_SHIMS[entry], entry, [recording])),
-  ]);
-  // Remove the variables that would change which code runs.
-  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(NODE|ETCD|KVORUM)_/.test(name)));
-  const options = { env, encoding: 'utf8', timeout: WARM_UP_TIMEOUT_MS };
-  const { status, stderr } = spawnSync(process.execPath, [join(library, `${program}.js`)], options);
-  if (status !== 0) console.warn(`no cluster ran during the build, so starts may take longer:\n${stderr}`);
-  rmSync(join(library, dirname(program)), { recursive: true });
 }
 
 /** Builds the vitest entry as an ES module, because vitest cannot be required. */
@@ -282,20 +245,17 @@ function writeLicenses(folder, inputs) {
 if (!isCurrent()) {
   for (const folder of [library, types]) rmSync(folder, { recursive: true, force: true });
   const compiler = join(root, 'node_modules', 'typescript', 'bin', 'tsc');
-  for (const project of ['src', 'src/console']) {
-    execFileSync(process.execPath, [compiler, '-p', join(root, project)], { stdio: 'inherit' });
-  }
+  execFileSync(process.execPath, [compiler, '-p', join(root, 'src'), '--noCheck'], { stdio: 'inherit' });
   const inputs = await Promise.all([
     ...ENTRIES.map(entry => bundle(entry)),
-    ...cachedEntries.map(bundleCached),
+    ...shimmedEntries.map(entry => bundle(entry, `${entry}.bundle`)),
     bundle('src/simulator/index', undefined, [simulatorImports]),
   ]);
   writeLicenses(library, inputs.flat());
   const commonJs = `${JSON.stringify({ type: 'commonjs' })}\n`;
   for (const folder of [library, types]) writeFileSync(join(folder, 'package.json'), commonJs);
   utimesSync(marker, 0, 0);
-  await warmUp();
-  await Promise.all([bundleForVitest(), bundlePage(), ...cachedEntries.map(bundleShim)]);
+  await Promise.all([bundleForVitest(), bundlePage(), ...shimmedEntries.map(bundleShim)]);
   // Package managers link to these files, so they must be executable.
   const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   for (const file of Object.values(bin)) chmodSync(join(root, file), 0o755);

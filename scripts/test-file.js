@@ -75,8 +75,8 @@ function needsBundles(test) {
  * Runs Node.js in the repository's root. Exits this process if it fails.
  * @param {string[]} args
  */
-function runNode(args, env = process.env) {
-  const { status } = spawnSync(process.execPath, args, { cwd: ROOT, env, stdio: 'inherit' });
+function runNode(args) {
+  const { status } = spawnSync(process.execPath, args, { cwd: ROOT, stdio: 'inherit' });
   if (status !== 0) process.exit(1);
 }
 
@@ -86,10 +86,8 @@ const nodeFlags = args.filter(arg => arg.startsWith('-') && !OWN_FLAGS.includes(
 const buildOnly = args.includes('--build-only');
 const tests = [...new Set(paths.length > 0 ? paths.flatMap(findTests) : UNIT_FOLDERS.flatMap(listTests))];
 
-// Under `npm run coverage`, the build's warm-up run must not count as a test.
-const buildEnv = { ...process.env, NODE_V8_COVERAGE: '' };
 // The simulator's mutants match the exact text that tsc emits.
-if (tests.some(test => test.startsWith('test/simulator/'))) runNode(['node_modules/typescript/bin/tsc'], buildEnv);
+if (tests.some(test => test.startsWith('test/simulator/'))) runNode(['node_modules/typescript/bin/tsc']);
 else if (!(await transpileChanged())) process.exit(1);
-if (!args.includes('--no-bundle') && (buildOnly || tests.some(needsBundles))) runNode(['build.js'], buildEnv);
+if (!args.includes('--no-bundle') && (buildOnly || tests.some(needsBundles))) runNode(['build.js']);
 if (!buildOnly) runNode(['--test', '--test-reporter=spec', ...nodeFlags, ...tests.map(outputPath)]);

@@ -13,7 +13,6 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { bundleOf, cacheOf, compile } from '../src/loader/code-cache.js';
 
 /** The expected packages, excluding those that build.js bundles. */
 const expected = { main: ['koffi'], member: [] } as const;
@@ -51,14 +50,5 @@ test('a default start loads only the packages that it needs', async context => {
       scripts.some(url => url.includes(`/node_modules/${name}/`)),
     );
     assert.deepEqual(loaded, expected[thread], thread);
-  }
-});
-
-test('the build produces a code cache that V8 accepts, and entry shims that only read it', () => {
-  for (const name of ['src/index.js', 'src/cli/main.js', 'workers/member.js']) {
-    const entry = fileURLToPath(new URL(`../lib/${name}`, import.meta.url));
-    const bundle = bundleOf(entry);
-    assert.equal(compile(bundle, readFileSync(cacheOf(bundle))).cachedDataRejected, false, name);
-    assert.doesNotMatch(readFileSync(entry, 'utf8'), /createCachedData/, name);
   }
 });

@@ -1,10 +1,11 @@
 #!/usr/bin/env node
 /** Entry shim of the command: starts a server's first worker thread early, then loads the bundle next to this file. */
 import { prestartWorker } from '../host/member/worker.js';
-import { loadBundle } from '../loader/code-cache.js';
+import { enableCompileCache } from '../loader/compile-cache.js';
 
 if (seemsToRunMembers(process.argv.slice(2))) prestartWorker();
-loadBundle(__filename, module, require)();
+enableCompileCache();
+require('./main.bundle.js');
 
 /** Guesses before the flags are parsed. A wrong guess only costs an idle thread or a later start of the first one. */
 function seemsToRunMembers(args: readonly string[]): boolean {

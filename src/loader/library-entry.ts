@@ -1,4 +1,2 @@
-/** The library's entry shim, which runs the bundle next to it. */
-import { loadBundle } from './code-cache.js';
-
-loadBundle(__filename, module, require)();
+/** The library's entry shim. `import` scans a CommonJS file for its exports, which takes 0.1 s for the whole bundle. */
+module.exports = require('./index.bundle.js');

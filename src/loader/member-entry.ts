@@ -5,11 +5,11 @@
  * carries that data. Until then the thread has not loaded LMDB, and can be terminated at any point.
  */
 import { parentPort, type Serializable, setEnvironmentData } from 'node:worker_threads';
-import { loadBundle } from './code-cache.js';
+import { enableCompileCache } from './compile-cache.js';
 
-const run = loadBundle(__filename, module, require);
+enableCompileCache();
 
 parentPort?.once('message', (data: ReadonlyMap<string, Serializable>) => {
   for (const [key, value] of data) setEnvironmentData(key, value);
-  run();
+  require('./member.bundle.js');
 });

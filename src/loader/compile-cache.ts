@@ -1,0 +1,10 @@
+/** Node's on-disk cache of compiled code, which exists from Node 22.8 on. */
+import Module from 'node:module';
+
+/**
+ * Makes this thread cache the modules that it loads from now on. Node validates the cache, keeps it in the temporary
+ * directory or in NODE_COMPILE_CACHE, and continues without it if it cannot be written.
+ */
+export function enableCompileCache(): void {
+  (Module as { enableCompileCache?: () => unknown }).enableCompileCache?.();
+}
