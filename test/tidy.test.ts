@@ -63,6 +63,8 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
     'src/lab/actions.ts',
     'src/lab/queries.ts',
     'src/lab/fields.ts',
+    'src/lab/health.ts',
+    'src/lab/prose.ts',
     'src/lab/responses.ts',
   ],
   'src/loader': ['src/loader'],

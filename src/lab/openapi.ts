@@ -55,6 +55,9 @@ const member = object({
   appliedIndex: count,
   terms: list(run),
   discarded: list(run),
+  isLearner: flag,
+  isDamaged: flag,
+  disk: object({ delayMs: count, failNextSync: flag, full: flag }),
 });
 const link = object({
   from: text,
@@ -75,6 +78,7 @@ const RESPONSE_SCHEMAS: Readonly<Record<QueryName, Schema>> = {
     keys: count,
     checkpoint: orNull(text),
     clock: object({ advancedSeconds: number }),
+    alarms: list(oneOf('NOSPACE', 'CORRUPT')),
     members: list(member),
     links: list(link),
   }),

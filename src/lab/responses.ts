@@ -30,6 +30,12 @@ export interface MemberState {
   readonly terms: readonly IndexAndTerm[];
   /** Entries that a new leader has recently overwritten. */
   readonly discarded: readonly IndexAndTerm[];
+  /** Unlike `role`, this is also known while the member is down. */
+  readonly isLearner: boolean;
+  /** Whether damaged files keep the member down. */
+  readonly isDamaged: boolean;
+  /** The injected disk faults. `full` is also true if the real disk is full. */
+  readonly disk: { readonly delayMs: number; readonly failNextSync: boolean; readonly full: boolean };
 }
 
 export interface LinkState {
@@ -53,6 +59,8 @@ export interface ClusterState {
   /** Name of the latest checkpoint. */
   readonly checkpoint: string | null;
   readonly clock: { readonly advancedSeconds: number };
+  /** etcd's names of the active alarms: `NOSPACE`, `CORRUPT`. */
+  readonly alarms: readonly string[];
   readonly members: readonly MemberState[];
   readonly links: readonly LinkState[];
 }

@@ -5,7 +5,7 @@ import type { Cluster } from '../host/cluster/cluster.js';
 import { MemberSupervisor } from '../host/cluster/supervisor.js';
 import { sleep } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
-import { Cell, type RemoteMemberControl, Role } from '../transport/control.js';
+import { alarmBit, Cell, type RemoteMemberControl, Role } from '../transport/control.js';
 import { LinkFaultCells } from '../transport/faults.js';
 import { readLogSummary } from '../transport/log-summary.js';
 import { PeerHistogram, Scalar } from '../transport/metric-cells.js';
@@ -28,6 +28,9 @@ const ROLE_NAMES: ReadonlyMap<number, MemberRole> = new Map([
   [Role.candidate, 'candidate'],
   [Role.leader, 'leader'],
 ]);
+
+/** The values of etcdserverpb.AlarmType. */
+const ALARM_TYPES = { NOSPACE: 1, CORRUPT: 2 } as const;
 
 /** Timeout for a control request to a member. */
 const QUERY_TIMEOUT_MS = 2_000;
@@ -86,6 +89,7 @@ export function readState(
   const appliedBy = ({ handle }: MemberSupervisor): number => handle.metrics.get(Scalar.proposalsApplied);
   const source = leader ?? supervisors.toSorted((a, b) => appliedBy(b) - appliedBy(a))[0];
   const read = (scalar: number): number => Math.max(0, source?.handle.metrics.get(scalar) ?? 0);
+  const alarmBits = source?.handle.cells.get(Cell.alarms) ?? 0;
   return {
     leader: leader?.name ?? null,
     quorum: Math.floor(voters / 2) + 1,
@@ -94,6 +98,7 @@ export function readState(
     keys: read(Scalar.keys),
     checkpoint: checkpoints.last,
     clock: { advancedSeconds },
+    alarms: Object.entries(ALARM_TYPES).flatMap(([name, type]) => (alarmBits & alarmBit(type) ? [name] : [])),
     members,
     links: supervisors.flatMap(member => readLinks(member, supervisors, windows)),
   };
@@ -106,7 +111,7 @@ function isLearner({ handle }: MemberSupervisor): boolean {
 
 function readMemberState(member: MemberSupervisor, supervisors: readonly MemberSupervisor[]): MemberState {
   const { handle, running, paused } = member;
-  const { cells, metrics } = handle;
+  const { cells, metrics, diskFaults } = handle;
   const nameAt = (cell: number): string | null => {
     const position = cells.get(cell);
     return supervisors.find(other => other.handle.position === position)?.name ?? null;
@@ -137,6 +142,9 @@ function readMemberState(member: MemberSupervisor, supervisors: readonly MemberS
     appliedIndex: metrics.get(Scalar.proposalsApplied),
     terms: runs.map(({ firstIndex, term }) => [firstIndex, term] as const),
     discarded: discarded.slice(-DISCARDED_MAX),
+    isLearner: isLearner(member),
+    isDamaged: member.damage !== undefined,
+    disk: { delayMs: diskFaults.delayMs, failNextSync: diskFaults.failsNextSync, full: diskFaults.isFull },
   };
 }
 

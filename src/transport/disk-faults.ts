@@ -77,6 +77,10 @@ export class DiskFaultCells {
     }
   }
 
+  get failsNextSync(): boolean {
+    return Atomics.load(this.#cells, FAIL_NEXT_SYNC) === 1;
+  }
+
   get isFull(): boolean {
     return Atomics.load(this.#cells, FULL) === 1;
   }

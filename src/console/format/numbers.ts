@@ -1,12 +1,11 @@
 /** Formats numbers, durations and lists for display. */
 
+export { formatList, plural } from '../../lab/prose.js';
+
 const numberFormat = new Intl.NumberFormat('en-US');
 
 export const formatCount = (value: number | null | undefined): string =>
   value == null ? '–' : numberFormat.format(value);
-
-export const plural = (value: number, one: string, many = `${one}s`): string =>
-  `${formatCount(value)} ${value === 1 ? one : many}`;
 
 export function formatMs(value: number | null | undefined): string {
   if (value == null) return '–';
@@ -23,7 +22,3 @@ export function formatDuration(seconds: number): string {
   const left = Math.floor((whole % size) / (unit === 'h' ? 60 : 1));
   return `${Math.floor(whole / size)} ${unit}${left > 0 ? ` ${left} ${rest}` : ''}`;
 }
-
-/** Formats a list as `m1`, `m1 and m2` or `m1, m2 and m3`. */
-export const formatList = (names: readonly string[]): string =>
-  names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;

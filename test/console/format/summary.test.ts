@@ -27,6 +27,9 @@ function cluster(
       appliedIndex: 10,
       terms: [[1, 2]],
       discarded: [],
+      isLearner: false,
+      isDamaged: false,
+      disk: { delayMs: 0, failNextSync: false, full: false },
       ...changes[name],
     }),
   );
@@ -54,6 +57,7 @@ function cluster(
     keys: 0,
     checkpoint: null,
     clock: { advancedSeconds: 0 },
+    alarms: [],
     members,
     links,
   };

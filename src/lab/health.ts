@@ -1,0 +1,228 @@
+/**
+ * Assesses the health of a cluster, for the console's headline and `kvorum status`. This module is pure.
+ *
+ * The response of `GET /lab/state` is a valid input. Without a lab, the `Status` responses of the members are enough;
+ * links and injected faults are then unknown, and show only through their effects.
+ */
+import { formatList, plural } from './prose.js';
+import type { MemberRole } from './responses.js';
+
+/** The facts about one member on which the assessment depends. */
+export interface HealthMember {
+  readonly name: string;
+  /** `unreachable` is for a member that did not respond, if the reason is unknown. */
+  readonly state: 'running' | 'paused' | 'down' | 'unreachable';
+  /** Null unless the member is running or paused. */
+  readonly role: MemberRole | null;
+  readonly term: number;
+  /** Name of the leader that this member follows. A leader names itself. */
+  readonly leader: string | null;
+  /** Whether the member is a learner. Needed only if `role` is null. */
+  readonly isLearner?: boolean;
+  readonly disk?: { readonly full?: boolean; readonly delayMs?: number; readonly failNextSync?: boolean };
+  /** Whether damaged files keep the member down. */
+  readonly isDamaged?: boolean;
+}
+
+/** The faults of one direction of a link. */
+export interface HealthLink {
+  readonly from: string;
+  readonly to: string;
+  readonly cut: boolean;
+  readonly delayMs: number;
+  readonly dropRate: number;
+}
+
+export interface HealthInput {
+  /** All members, including those that do not respond. */
+  readonly members: readonly HealthMember[];
+  readonly links?: readonly HealthLink[];
+  /** etcd's names of the active alarms: `NOSPACE`, `CORRUPT`. */
+  readonly alarms?: readonly string[];
+}
+
+export interface Health {
+  /** `degraded`: writes succeed despite a fault. `unavailable`: writes block or are rejected. */
+  readonly level: 'healthy' | 'degraded' | 'unavailable';
+  /** Whether a leader reaches a majority of the voters. With an alarm or a full disk, writes fail nevertheless. */
+  readonly hasQuorum: boolean;
+  /** The running leader with the highest term, even if it has lost its quorum. */
+  readonly leader: string | null;
+  /** The most important fact, without a period: `m1 leads term 3, but m2 is down`. */
+  readonly title: string;
+  /** The faults that the title does not name, as clauses: `m3 is paused`. */
+  readonly problems: readonly string[];
+  /** The title and the problems as one sentence. */
+  readonly sentence: string;
+  /** Number of additional voters that can fail before writes block. */
+  readonly toleratedFailures: number;
+}
+
+const ALARM_EFFECTS: Readonly<Record<string, string>> = {
+  CORRUPT: 'Reads and writes are rejected',
+  NOSPACE: 'Writes are rejected',
+};
+
+const STATE_PHRASES = { down: 'down', paused: 'paused', unreachable: 'not responding' } as const;
+
+/** Returns the health of a cluster. Any fault, injected or real, lowers the level. */
+export function assessHealth({ members, links = [], alarms = [] }: HealthInput): Health {
+  const leader = members
+    .filter(({ state, role }) => state === 'running' && role === 'leader')
+    .toSorted((a, b) => b.term - a.term)[0];
+  const quorum = Math.floor(members.filter(isVoter).length / 2) + 1;
+  const following = leader === undefined ? [] : findFollowers(leader, members, links);
+  const voting = following.filter(isVoter);
+  const hasQuorum = voting.length >= quorum;
+  const alarmProblems = alarms.toSorted().map(alarm => `the ${alarm} alarm is active`);
+  const fullDisks = describeFullDisks(members);
+  const faults = [
+    ...describeStates(members),
+    ...(leader === undefined ? [] : describeStragglers(leader, members, following, links)),
+    ...fullDisks,
+    ...members.flatMap(describeDiskFaults),
+    ...describeLinks(leader, members, links),
+  ];
+  // A member with a full disk soon stops acknowledging entries.
+  const spare = voting.filter(({ disk }) => disk?.full !== true).length - quorum;
+  const result = (level: Health['level'], title: string, problems: readonly string[]): Health => ({
+    level,
+    hasQuorum,
+    leader: leader?.name ?? null,
+    title,
+    problems,
+    sentence: `${[title, ...problems].join('; ')}.`,
+    toleratedFailures: level === 'unavailable' ? 0 : spare,
+  });
+
+  if (leader === undefined || !hasQuorum) {
+    return result('unavailable', describeNoQuorum(leader, members, links, quorum), [...faults, ...alarmProblems]);
+  }
+  if (alarms.length > 0) {
+    const effect = ALARM_EFFECTS[alarms.toSorted()[0] as string] ?? 'Requests may be rejected';
+    return result('unavailable', `${effect}: ${alarmProblems[0]}`, [...alarmProblems.slice(1), ...faults]);
+  }
+  if (leader.disk?.full === true || spare < 0) {
+    const others = faults.filter(fault => !fullDisks.includes(fault));
+    return result('unavailable', `Writes are rejected: ${fullDisks[0]}`, others);
+  }
+  const leads = `${leader.name} leads term ${leader.term}`;
+  const [first, ...others] = faults;
+  return first === undefined ? result('healthy', leads, []) : result('degraded', `${leads}, but ${first}`, others);
+}
+
+/** Returns the leader and the running members that follow it and exchange messages with it. */
+export function findFollowers<Member extends HealthMember>(
+  leader: Member,
+  members: readonly Member[],
+  links: readonly HealthLink[],
+): readonly Member[] {
+  return members.filter(
+    ({ name, state, leader: followed }) =>
+      name === leader.name || (state === 'running' && followed === leader.name && !isCut(links, name, leader.name)),
+  );
+}
+
+const isVoter = ({ role, isLearner }: HealthMember): boolean => role !== 'learner' && isLearner !== true;
+
+const blocksMessages = ({ cut, dropRate }: HealthLink): boolean => cut || dropRate >= 1;
+
+const joins = ({ from, to }: HealthLink, a: string, b: string): boolean =>
+  (from === a && to === b) || (from === b && to === a);
+
+/** Returns whether messages between two members are blocked in at least one direction. */
+function isCut(links: readonly HealthLink[], a: string, b: string): boolean {
+  return links.some(link => blocksMessages(link) && joins(link, a, b));
+}
+
+/** Returns `m1 is down` or `m1 and m2 are down`, or nothing for no members. */
+function describeGroup(members: readonly HealthMember[], phrase: string): string[] {
+  if (members.length === 0) return [];
+  return [`${formatList(members.map(({ name }) => name))} ${members.length === 1 ? 'is' : 'are'} ${phrase}`];
+}
+
+function describeNoQuorum(
+  leader: HealthMember | undefined,
+  members: readonly HealthMember[],
+  links: readonly HealthLink[],
+  quorum: number,
+): string {
+  const voters = members.filter(isVoter);
+  const running = voters.filter(({ state }) => state === 'running');
+  if (running.length < quorum) {
+    return `No quorum: ${running.length} of ${plural(voters.length, 'voting member')} available, ${quorum} needed`;
+  }
+  if (leader !== undefined) return `${leader.name} has lost its quorum`;
+  const canWin = ({ name }: HealthMember): boolean =>
+    running.filter(other => !isCut(links, name, other.name)).length >= quorum;
+  return running.some(canWin) ? 'No leader yet' : 'No quorum: no member reaches a majority';
+}
+
+function describeStates(members: readonly HealthMember[]): string[] {
+  const intact = members.filter(({ isDamaged }) => isDamaged !== true);
+  return [
+    ...describeGroup(
+      members.filter(member => !intact.includes(member)),
+      'down with damaged files',
+    ),
+    ...Object.entries(STATE_PHRASES).flatMap(([state, phrase]) =>
+      describeGroup(
+        intact.filter(member => member.state === state),
+        phrase,
+      ),
+    ),
+  ];
+}
+
+/** Describes the running members that do not follow the leader. */
+function describeStragglers(
+  leader: HealthMember,
+  members: readonly HealthMember[],
+  following: readonly HealthMember[],
+  links: readonly HealthLink[],
+): string[] {
+  const others = members.filter(member => member.state === 'running' && !following.includes(member));
+  const disconnected = others.filter(({ name }) => isCut(links, name, leader.name));
+  const connected = others.filter(member => !disconnected.includes(member));
+  return [
+    ...describeGroup(disconnected, `disconnected from ${leader.name}`),
+    ...describeGroup(connected, `not following ${leader.name}`),
+  ];
+}
+
+function describeFullDisks(members: readonly HealthMember[]): string[] {
+  const names = members.filter(({ disk }) => disk?.full === true).map(({ name }) => name);
+  if (names.length === 0) return [];
+  return [names.length === 1 ? `the disk of ${names[0]} is full` : `the disks of ${formatList(names)} are full`];
+}
+
+function describeDiskFaults({ name, disk: { delayMs = 0, failNextSync = false } = {} }: HealthMember): string[] {
+  return [
+    ...(delayMs > 0 ? [`the disk of ${name} is slowed by ${delayMs} ms`] : []),
+    ...(failNextSync ? [`the next fsync of ${name} will fail`] : []),
+  ];
+}
+
+/** Describes the faulty links, except for the cuts that {@link describeStragglers} accounts for. */
+function describeLinks(
+  leader: HealthMember | undefined,
+  members: readonly HealthMember[],
+  links: readonly HealthLink[],
+): string[] {
+  const pairs = members.flatMap(({ name: a }, at) => members.slice(at + 1).map(({ name: b }) => [a, b] as const));
+  const isReported = (name: string): boolean =>
+    leader !== undefined &&
+    isCut(links, name, leader.name) &&
+    members.some(member => member.name === name && member.state === 'running');
+  const describe = (found: typeof pairs, phrase: string): string[] => {
+    const [first, second] = found;
+    if (first === undefined) return [];
+    return [second === undefined ? `the link ${first.join('–')} is ${phrase}` : `${found.length} links are ${phrase}`];
+  };
+  const cut = pairs.filter(([a, b]) => isCut(links, a, b) && !isReported(a) && !isReported(b));
+  const openWith = (hasFault: (link: HealthLink) => boolean): typeof pairs =>
+    pairs.filter(([a, b]) => !isCut(links, a, b) && links.some(link => joins(link, a, b) && hasFault(link)));
+  const dropping = openWith(({ dropRate }) => dropRate > 0);
+  const delayed = openWith(({ delayMs }) => delayMs > 0);
+  return [...describe(cut, 'cut'), ...describe(dropping, 'dropping messages'), ...describe(delayed, 'delayed')];
+}
