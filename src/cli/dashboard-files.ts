@@ -31,8 +31,14 @@ const DIGESTS_BEFORE_MANIFEST: Digests = {
   'prometheus/rules/recording.yml': '306269f9b3682948511ff84e7eeeb017e076808428963cbc05db121e340bc5df',
 };
 
-/** Returns the files to write to `directory` for the `host:port` addresses in `targets`. */
-export function dashboardFiles(directory: string, targets: readonly string[]): OutputFile[] {
+/** A member's name and its `host:port` address. */
+export interface Target {
+  readonly member: string;
+  readonly address: string;
+}
+
+/** Returns the files to write to `directory`. */
+export function dashboardFiles(directory: string, targets: readonly Target[]): OutputFile[] {
   const texts = [...readTemplates().set(TARGETS, formatTargets(targets))];
   const recorded = readManifest(join(directory, MANIFEST));
   const files = texts.map(([name, text]) => {
@@ -79,14 +85,16 @@ function digestOf(text: string): string {
 }
 
 /** Returns Prometheus' format for file-based service discovery. etcd's dashboards need the label. */
-function formatTargets(targets: readonly string[]): string {
-  return `${JSON.stringify([{ targets, labels: { cluster: 'dev' } }], undefined, 2)}\n`;
+function formatTargets(targets: readonly Target[]): string {
+  const cluster = targets[0]?.address;
+  const groups = targets.map(({ member, address }) => ({ targets: [address], labels: { cluster, member } }));
+  return `${JSON.stringify(groups, undefined, 2)}\n`;
 }
 
 function isGeneratedTargets(text: string): boolean {
   try {
     const [{ targets }] = JSON.parse(text) as [{ targets: string[] }];
-    return digestOf(text) === digestOf(formatTargets(targets));
+    return digestOf(text) === digestOf(`${JSON.stringify([{ targets, labels: { cluster: 'dev' } }], undefined, 2)}\n`);
   } catch {
     return false;
   }

@@ -17,7 +17,7 @@ import { makeDirectories } from '../host/data/files.js';
 import { writeOutputFiles } from '../host/output/files.js';
 import { invalidOption, StartError } from '../host/start-error.js';
 import { DEFAULT_ENDPOINTS, type Printer, readArgs } from './arguments.js';
-import { dashboardFiles } from './dashboard-files.js';
+import { dashboardFiles, type Target } from './dashboard-files.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';
 import { accessFlags, connectTo, endpointsFlag, readServer, type Server } from './server.js';
 
@@ -77,7 +77,7 @@ export async function dashboardsCommand(args: readonly string[], print: Printer)
 }
 
 /** Returns `host:port` of each member, or of the endpoints themselves if no server listens at any of them. */
-async function discoverTargets(server: Server, print: Printer): Promise<string[]> {
+async function discoverTargets(server: Server, print: Printer): Promise<Target[]> {
   const own = server.endpoints.map(toTarget);
   const requests = server.endpoints.map(endpoint =>
     listMembers({ ...server, endpoints: [endpoint], connectTimeoutMs }),
@@ -93,7 +93,7 @@ async function discoverTargets(server: Server, print: Printer): Promise<string[]
     );
   }
   print.error(`cannot list the members (no server is listening); using ${own.join(', ')}\n`);
-  return own;
+  return own.map((address, index) => ({ member: `m${index + 1}`, address }));
 }
 
 /**
@@ -122,13 +122,15 @@ async function listMembers(server: Server): Promise<Member[] | undefined> {
   }
 }
 
-function toTargets(members: readonly Member[], print: Printer): string[] {
+function toTargets(members: readonly Member[], print: Printer): Target[] {
   const unstarted = members.filter(({ clientUrls }) => clientUrls.length === 0);
   if (unstarted.length > 0) {
     const ids = unstarted.map(({ id }) => id.toString(16)).join(', ');
     print.error(`skipping unstarted members: ${ids}; run this command again when they have started\n`);
   }
-  return members.flatMap(({ clientUrls }) => clientUrls.slice(0, 1).map(toTarget));
+  return members
+    .flatMap(({ name, clientUrls }) => clientUrls.slice(0, 1).map(url => ({ member: name, address: toTarget(url) })))
+    .sort((a, b) => a.member.localeCompare(b.member, 'en', { numeric: true }));
 }
 
 /** Converts an endpoint, with or without a scheme, to a Prometheus target. Throws StartError if it is invalid. */
@@ -138,9 +140,9 @@ function toTarget(endpoint: string): string {
   return host;
 }
 
-function summary(directory: string, targets: readonly string[]): string {
+function summary(directory: string, targets: readonly Target[]): string {
   return [
-    `written to ${directory} for ${targets.join(', ')}`,
+    `written to ${directory} for ${targets.map(({ address }) => address).join(', ')}`,
     '',
     `  docker compose -f ${join(directory, 'compose.yml')} up`,
     '',

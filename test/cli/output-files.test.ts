@@ -123,8 +123,10 @@ test('dashboards updates its own output, with or without a manifest, and rejects
   writeFileSync(targets, first);
   await assert.rejects(dashboards(at()), EXISTS);
   rmSync(at('.kvorum-dashboards.json'));
+  // The format of the releases that wrote no manifest.
+  writeFileSync(targets, `${JSON.stringify([{ targets: ['a:1'], labels: { cluster: 'dev' } }], undefined, 2)}\n`);
   await dashboards(at());
-  assert.notEqual(read(targets), first);
+  assert.ok(read(targets).includes(new URL(endpoint).host));
   appendFileSync(at('prometheus', 'rules', 'alerts.yml'), '# mine\n');
   await assert.rejects(dashboards(at()), EXISTS);
   assert.match(read(at('prometheus', 'rules', 'alerts.yml')), /# mine/);

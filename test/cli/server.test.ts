@@ -76,10 +76,8 @@ test('dashboards writes nothing if the cluster rejects the member list request',
 });
 
 function targetsIn(directory: string): string[] {
-  const [group] = JSON.parse(readFileSync(join(directory, 'prometheus', 'targets.json'), 'utf8')) as [
-    { targets: string[] },
-  ];
-  return group.targets;
+  const text = readFileSync(join(directory, 'prometheus', 'targets.json'), 'utf8');
+  return (JSON.parse(text) as { targets: string[] }[]).flatMap(({ targets }) => targets);
 }
 
 type Members = MessageInput<'etcdserverpb.MemberListResponse'>['members'];

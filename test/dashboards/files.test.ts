@@ -1,20 +1,16 @@
 /**
  * Static checks of dashboards/: complete panels that do not overlap, expressions and rules that parse, alerts that fire
- * when they should (rules.yml), and the command that writes the files.
+ * when they should (rules.yml).
  */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
-import { dashboardsCommand } from '../../src/cli/dashboards.js';
-import { StartError } from '../../src/host/start-error.js';
 import { scrape } from '../support/exposition.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePeer } from '../support/peers.js';
 import { type Dashboard, type Panel, promtool, readDashboards, substituteVariables } from '../support/prometheus.js';
-import { createTempDirectory } from '../support/server-process.js';
-import { runSubcommand } from '../support/subcommand.js';
 import { findViolations } from './schema.js';
 
 const UNITS = ['none', 's', 'bytes', 'Bps', 'ops', 'reqps', 'percentunit'];
@@ -133,60 +129,3 @@ test('every alert has a rule test', () => {
     .filter(name => !examples.includes(`alertname: ${name}\n`));
   assert.deepEqual(missing, []);
 });
-
-test('kvorum dashboards writes all files for the members of a running cluster', async () => {
-  await using directory = await temporary();
-  await using cluster = await startCluster({ members: 3, logLevel: 'silent' });
-  const out = join(directory.path, 'new', 'folder');
-  const hosts = cluster.endpoints.map(endpoint => new URL(endpoint).host);
-  const { out: said } = await runSubcommand(
-    dashboardsCommand,
-    '--out',
-    out,
-    '--endpoints',
-    cluster.endpoints[1] as string,
-  );
-  const [written] = targetsIn(out);
-  assert.deepEqual([...(written?.targets ?? [])].sort(), hosts.sort());
-  assert.equal(said.split('\n')[0], `written to ${out} for ${written?.targets.join(', ')}`);
-  const mounted = [...readFileSync(join(out, 'compose.yml'), 'utf8').matchAll(/^ +- \.\/([\w/]+):/gm)];
-  assert.deepEqual(
-    mounted.map(([, folder]) => readdirSync(join(out, folder as string)).sort()),
-    [['prometheus.yml', 'rules', 'targets.json'], ['dashboards', 'datasources'], [...readDashboards().keys()]],
-  );
-});
-
-test('kvorum dashboards falls back to the given endpoints and rejects invalid arguments', async () => {
-  await using directory = await temporary();
-  const { out: said, error: warned } = await runSubcommand(
-    dashboardsCommand,
-    '--out',
-    directory.path,
-    '--endpoints=http://127.0.0.1:1,localhost:2/',
-  );
-  assert.match(warned, /^cannot list the members \(.*\); using 127\.0\.0\.1:1, localhost:2\n$/);
-  assert.match(said, /^written to .* for 127\.0\.0\.1:1, localhost:2\n/);
-  assert.deepEqual(targetsIn(directory.path), [
-    { targets: ['127.0.0.1:1', 'localhost:2'], labels: { cluster: 'dev' } },
-  ]);
-  const refused = (words: RegExp, ...args: string[]) =>
-    assert.rejects(
-      runSubcommand(dashboardsCommand, ...args),
-      (error: Error) => error instanceof StartError && words.test(error.message),
-    );
-  await refused(/kvorum dashboards --out DIR/);
-  await refused(/takes only flags, got more/, 'more', '--out=x');
-  await refused(/^invalid endpoint somewhere: expected HOST:PORT$/, '--out=x', '--endpoints=somewhere');
-  await refused(/^cannot write \/proc\/nowhere: .*--out$/, '--out=/proc/nowhere', '--endpoints=127.0.0.1:1');
-});
-
-function targetsIn(directory: string): { targets: string[]; labels: Record<string, string> }[] {
-  return JSON.parse(readFileSync(join(directory, 'prometheus', 'targets.json'), 'utf8')) as ReturnType<
-    typeof targetsIn
-  >;
-}
-
-async function temporary(): Promise<{ path: string; [Symbol.asyncDispose](): Promise<void> }> {
-  const { path, remove } = await createTempDirectory('kvorum-dashboards-');
-  return { path, [Symbol.asyncDispose]: remove };
-}

@@ -8,4 +8,4 @@ datasources:
     isDefault: true
     jsonData:
       # $__rate_interval is four times this: keep it at prometheus.yml's scrape_interval.
-      timeInterval: 5s
+      timeInterval: 1s
