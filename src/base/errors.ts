@@ -42,6 +42,7 @@ export type KvorumErrorCode =
   | 'KVORUM_SIMULATION_REAL_IO'
   | 'KVORUM_SIMULATION_FAILED'
   // Commands
+  | 'KVORUM_CLUSTER_NOT_RUNNING'
   | 'KVORUM_COMMAND_FAILED'
   | 'KVORUM_FILE_EXISTS'
   // A bug in kvorum

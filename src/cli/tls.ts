@@ -3,7 +3,8 @@
  * ETCDCTL_CACERT and so on, but not from both.
  */
 import { readFileSync } from 'node:fs';
-import type { TlsOptions } from '../client/connect.js';
+import type { ConnectOptions, TlsOptions } from '../client/connect.js';
+import type { RecordedTls } from '../host/data/running-record.js';
 import { invalidOption, StartError } from '../host/start-error.js';
 import { readVariable } from './arguments.js';
 import type { FlagTable } from './help.js';
@@ -33,6 +34,17 @@ export function tlsOptionsOf(given: FlagValues, environment: NodeJS.ProcessEnv):
     ...(cert === undefined || key === undefined ? {} : { cert, key }),
     ...(skips ? { insecureSkipVerify: true } : {}),
   };
+}
+
+/** Adds the files of a running cluster for the TLS settings that the user has not given. Throws StartError. */
+export function withRecordedTls<Options extends ConnectOptions>(options: Options, files?: RecordedTls): Options {
+  if (files === undefined) return options;
+  const { ca = readPem('cacert', files.ca), ...given } = options.tls ?? {};
+  const client =
+    given.cert !== undefined || files.cert === undefined || files.key === undefined
+      ? {}
+      : { cert: readPem('cert', files.cert), key: readPem('key', files.key) };
+  return { ...options, tls: { ...given, ...client, ca } };
 }
 
 /** Returns the name of etcdctl's environment variable for a TLS flag. */

@@ -48,6 +48,7 @@ import { type AddMemberOptions, MembershipManager } from './membership.js';
 import { Mesh } from './mesh.js';
 import { type ClusterParts, deferredMembers, type ForkParent, openCluster } from './open.js';
 import { Partitions } from './partitions.js';
+import { Recorder } from './recorder.js';
 import { Replacer } from './replacer.js';
 import { ResourceScope } from './resource-scope.js';
 import { RingReader } from './ring-reader.js';
@@ -114,6 +115,7 @@ export class Cluster {
   readonly #labRequests: LabRequests;
   readonly #checkpoints: Checkpoints;
   readonly #replacer: Replacer;
+  readonly #recorder: Recorder;
   readonly #clock: ClusterClock;
   readonly #log: Log;
   #scope: ResourceScope | undefined;
@@ -130,12 +132,22 @@ export class Cluster {
     const createMember = (identity: MemberIdentity, endpoint: Endpoint): MemberSupervisor => {
       const clockOffset = this.#clock.offset.buffer;
       const context = { directory, resolved, bootstrap, mesh, hostDoorbell, clockOffset, logger, membership, threads };
-      return createSupervisor({ ...context, damage: this.#damage, replacer: this.#replacer }, identity, endpoint);
+      const member = createSupervisor(
+        { ...context, damage: this.#damage, replacer: this.#replacer },
+        identity,
+        endpoint,
+      );
+      endpoint.onListeningChange = updateRecord;
+      updateRecord();
+      return member;
     };
+    const updateRecord = (): void => this.#recorder.update();
+    const client = this.#clientWith(SERVER_CONTEXT);
     const membership = new MembershipManager(
-      { directory, resolved, auth, mesh, logger, tls, client: this.#clientWith(SERVER_CONTEXT), createMember },
+      { directory, resolved, auth, mesh, logger, tls, client, createMember, onRemoved: updateRecord },
       bootstrap.description,
     );
+    this.#recorder = new Recorder(directory.path, membership, tls?.clientFiles, logger);
     this.#options = options;
     this.#resolved = resolved;
     this.#directory = directory;
@@ -186,6 +198,7 @@ export class Cluster {
       const starting = cluster.#supervisors.filter(member => !deferred.includes(member.name));
       await cluster.#boot(starting);
       await threads.abandon();
+      if (resolved.dataDir !== undefined) await cluster.record();
       if (deferred.length === 0) cluster.#membership.markBootstrapped();
       cluster.#replacer.watchRequests();
       if (cluster.insecureListenerWarning !== undefined) cluster.logger.warn(cluster.insecureListenerWarning);
@@ -444,6 +457,16 @@ export class Cluster {
   }
 
   /**
+   * Records the cluster's addresses in its data directory, where commands find them. A cluster with a permanent
+   * directory does that when it starts.
+   *
+   * @internal
+   */
+  record(labUrl?: string): Promise<void> {
+    return this.#recorder.open(labUrl);
+  }
+
+  /**
    * Opens the scope of one test. Until it is closed, it owns the results of `client`, `checkpoint` and `fork`.
    *
    * @internal
@@ -583,6 +606,7 @@ export class Cluster {
   }
 
   async #close(): Promise<void> {
+    this.#recorder.close();
     this.#replacer.close();
     await this.#backups?.stop();
     await this.#membership.close();

@@ -91,6 +91,8 @@ export interface MembershipContext {
   readonly client: EtcdClient;
   /** Creates the member for an identity and an open endpoint, and adds it to the mesh. Does not start its thread. */
   readonly createMember: (identity: MemberIdentity, endpoint: Endpoint) => MemberSupervisor;
+  /** Called when a member has been marked as removed. */
+  readonly onRemoved: () => void;
 }
 
 /** How long a removed member keeps running, as etcd's process does, so that its clients are notified of the removal. */
@@ -307,6 +309,7 @@ export class MembershipManager {
     const { directory, logger, mesh } = this.#context;
     const { id, name } = member;
     member.removed = true;
+    this.#context.onRemoved();
     logger.warn(
       { member: name, 'local-member-id': id },
       'the member has been permanently removed from the cluster; stopping it',

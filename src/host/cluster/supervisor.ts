@@ -182,6 +182,14 @@ export class MemberSupervisor implements ClusterMember {
     return this.#endpoint.metricsUrl;
   }
 
+  get listenUrls(): string[] {
+    return this.#endpoint.listenUrls;
+  }
+
+  get isListening(): boolean {
+    return this.#endpoint.isListening;
+  }
+
   get isExposed(): boolean {
     return this.#endpoint.isExposed;
   }

@@ -28,16 +28,13 @@ import {
 import { createRequire } from 'node:module';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { identifyThisProcess, isAlive, type ProcessIdentity } from './process-identity.js';
 
 const LOCK_FILE = 'lock';
 const LOCK_BYTES_MAX = 4096;
 
 /** The content of a lock file. */
-interface Owner {
-  /** 0 if the file is unreadable. */
-  readonly pid: number;
-  /** In clock ticks after boot; empty if the system does not report it. */
-  readonly startTime: string;
+interface Owner extends ProcessIdentity {
   /** Empty if the owner did not hold a kernel lock. */
   readonly host: string;
   readonly isTemporary: boolean;
@@ -94,6 +91,12 @@ export class DirectoryLock {
     if (lockOpenFile(file) === 'locked' && isSameFile(path, file)) return new DirectoryLock(file, undefined);
     closeSync(file);
     return undefined;
+  }
+
+  /** Describes the live process that the lock file names, without trying the lock, which could make a start fail. */
+  static findOwner(directory: string): string | undefined {
+    const owner = readOwner(join(directory, LOCK_FILE));
+    return isAlive(owner) ? describeOwner(owner) : undefined;
   }
 
   /** Marks the directory as no longer temporary. */
@@ -173,7 +176,8 @@ function isSameFile(path: string, file: number): boolean {
 }
 
 function writeOwner(file: number, isLocked: boolean, isTemporary: boolean): void {
-  const fields: (string | number)[] = [process.pid, readStartTime(process.pid) ?? ''];
+  const { pid, startTime } = identifyThisProcess();
+  const fields: (string | number)[] = [pid, startTime];
   if (isLocked) fields.push(hostName());
   if (isLocked && isTemporary) fields.push('temporary');
   const length = writeSync(file, `${fields.join(' ')}\n`, 0);
@@ -202,26 +206,4 @@ function describeOwner(owner: Owner): string {
 
 function hostName(): string {
   return hostname().replaceAll(/\s/g, '') || 'localhost';
-}
-
-/** Whether the owner is running. Process ids are reused, so the start time must match, too, if /proc reports it. */
-function isAlive({ pid, startTime }: Owner): boolean {
-  if (pid === 0) return false;
-  try {
-    process.kill(pid, 0);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ESRCH') return false;
-  }
-  const now = readStartTime(pid);
-  return now === undefined || startTime === '' || now === startTime;
-}
-
-/** Reads field 22 of /proc/<pid>/stat: the start time in clock ticks after boot. Undefined without /proc. */
-function readStartTime(pid: number): string | undefined {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
-    return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19];
-  } catch {
-    return undefined;
-  }
 }

@@ -38,6 +38,8 @@ import { Sources } from './sources.js';
 export class Endpoint {
   /** Serves etcd's JSON API for this member. */
   readonly gateway: GatewayContext;
+  /** Called when {@link isListening} has changed: after the listener has opened, and before it closes. */
+  onListeningChange: () => void = () => undefined;
   readonly #auth: HostAuth;
   readonly #tls: OpenTls | undefined;
   readonly #extra: readonly ExtraAddress[];
@@ -125,6 +127,15 @@ export class Endpoint {
     return urlOf(this.#address);
   }
 
+  /** {@link url}, and the URLs of the extra addresses. */
+  get listenUrls(): string[] {
+    return [this.#address, ...this.#extra.map(({ address }) => address)].map(urlOf);
+  }
+
+  get isListening(): boolean {
+    return this.#listener !== undefined;
+  }
+
   /** The URLs to advertise. A wildcard address is replaced, because clients would connect to their own machine. */
   get advertisedUrls(): string[] {
     const first = urlOf({ ...this.#address, host: reachableHost(this.#address.host) });
@@ -188,6 +199,7 @@ export class Endpoint {
   async #stopListening(graceMs: number): Promise<void> {
     const listener = this.#listener;
     this.#listener = undefined;
+    if (listener !== undefined) this.onListeningChange();
     this.#front?.close();
     for (const extra of this.#extra) extra.close();
     await Promise.all([...this.#metricsListeners.map(each => each.close()), listener?.close(graceMs)]);
@@ -223,5 +235,6 @@ export class Endpoint {
       await this.#stopListening(0);
       throw error;
     }
+    this.onListeningChange();
   }
 }

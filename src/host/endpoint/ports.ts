@@ -15,6 +15,8 @@ const CHOSEN_PORTS = { from: 10_240, to: 32_768 } as const;
 /** Does not keep the process alive. */
 export interface PortReservation {
   readonly port: number;
+  /** False where UDP is forbidden. Other processes then do not see the reservation. */
+  readonly isBound: boolean;
   release(): void;
 }
 
@@ -22,15 +24,31 @@ export interface PortReservation {
 export function reservePort(port: number): Promise<PortReservation | undefined> {
   return new Promise(resolve => {
     const socket = createSocket('udp4').unref();
-    const reservation = { port, release: () => void socket.close() };
+    const reservation = { port, isBound: true, release: () => void socket.close() };
     socket.on('error', (error: NodeJS.ErrnoException) => {
       // Where UDP is forbidden, ports are chosen without reservations.
-      if (error.code !== 'EADDRINUSE') return resolve(reservation);
+      if (error.code !== 'EADDRINUSE') return resolve({ ...reservation, isBound: false });
       reservation.release();
       resolve(undefined);
     });
     socket.bind({ address: '127.0.0.1', port, exclusive: true }, () => resolve(reservation));
   });
+}
+
+/** Whether `port` is known not to be reserved. */
+export async function isPortFree(port: number): Promise<boolean> {
+  const reservation = await reservePort(port);
+  reservation?.release();
+  return reservation?.isBound === true;
+}
+
+/** Reserves a random port. Resolves with undefined where UDP is forbidden. */
+export async function reserveAnyPort(): Promise<PortReservation | undefined> {
+  for (;;) {
+    const reservation = await reservePort(randomInt(CHOSEN_PORTS.from, CHOSEN_PORTS.to));
+    if (reservation?.isBound === true) return reservation;
+    if (reservation !== undefined) return void reservation.release();
+  }
 }
 
 /**

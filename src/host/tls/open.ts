@@ -1,9 +1,11 @@
 /**
  * Prepares TLS for the endpoints according to the options. Only loaded by clusters with TLS.
  */
+import { resolve } from 'node:path';
 import type { Logger } from 'pino';
 import type { ClusterTlsOptions } from '../config/options.js';
 import { TLS_OPTIONS } from '../config/schema.js';
+import type { RecordedTls } from '../data/running-record.js';
 import { invalidOption } from '../start-error.js';
 import { autoTls, type ClientCredentials } from './auto.js';
 import { TlsContexts, type TlsFiles } from './contexts.js';
@@ -15,6 +17,8 @@ export interface OpenTls {
   readonly front: (ready: Ready) => TlsFront;
   /** For --auto-tls: what a client needs to connect. */
   readonly credentials: ClientCredentials | undefined;
+  /** The files that commands use. A certificate that the user has given is trusted by itself: its CA is unknown. */
+  readonly clientFiles: RecordedTls;
 }
 
 /** Reads or generates the certificates. `hosts` are the listen addresses. Rejects with StartError. */
@@ -42,5 +46,6 @@ export async function openTls(
     allowedHostnames: clientCertAllowedHostname,
   };
   const contexts = new TlsContexts(files, protocol, logger);
-  return { front: ready => new TlsFront(contexts, logger, ready), credentials: generated?.client };
+  const clientFiles = generated?.client.files ?? { ca: resolve(certFile) };
+  return { clientFiles, front: ready => new TlsFront(contexts, logger, ready), credentials: generated?.client };
 }

@@ -1,0 +1,105 @@
+/** Keeps the record of a running cluster (data/running-record.ts) up to date, and removes it when the cluster closes. */
+import { rmSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import type { Logger } from 'pino';
+import { parseClientUrl, urlOf } from '../config/listen-address.js';
+import { describeFileError } from '../data/files.js';
+import { identifyThisProcess } from '../data/process-identity.js';
+import {
+  identifyDirectory,
+  RECORD_FILE,
+  type RecordedMember,
+  type RecordedTls,
+  type RunningRecord,
+  writePrivateFile,
+} from '../data/running-record.js';
+import { type PortReservation, reserveAnyPort } from '../endpoint/ports.js';
+import type { MembershipManager } from './membership.js';
+import type { MemberSupervisor } from './supervisor.js';
+
+export class Recorder {
+  readonly #dataDir: string;
+  readonly #membership: MembershipManager;
+  readonly #tls: RecordedTls | undefined;
+  readonly #logger: Logger;
+  #state: 'new' | 'open' | 'closed' = 'new';
+  #reservation: PortReservation | undefined;
+  #labUrl: string | undefined;
+
+  constructor(dataDir: string, membership: MembershipManager, tls: RecordedTls | undefined, logger: Logger) {
+    this.#dataDir = resolve(dataDir);
+    this.#membership = membership;
+    this.#tls = tls;
+    this.#logger = logger;
+  }
+
+  /** Writes the record, and from now on follows {@link update}. */
+  async open(labUrl?: string): Promise<void> {
+    this.#labUrl = labUrl;
+    if (this.#state === 'new') {
+      this.#state = 'open';
+      this.#reservation = await reserveAnyPort();
+      if (this.#state !== 'open') this.#reservation?.release();
+    }
+    this.update();
+  }
+
+  /** Rewrites the record after a member was added or removed, or its endpoint has opened or closed. */
+  update(): void {
+    if (this.#state !== 'open') return;
+    try {
+      writePrivateFile(join(this.#dataDir, RECORD_FILE), this.#describe());
+    } catch (error) {
+      // The cluster works without a record, and an outdated one could name a port that it no longer has.
+      this.#remove();
+      const cause = `cannot write ${join(this.#dataDir, RECORD_FILE)}: ${describeFileError(error)}`;
+      this.#logger.warn(`${cause}; commands need --endpoints to reach this cluster`);
+    }
+  }
+
+  /** Removes the record. Call this before the endpoints close. */
+  close(): void {
+    if (this.#state === 'open') {
+      this.#remove();
+      this.#reservation?.release();
+    }
+    this.#state = 'closed';
+  }
+
+  #describe(): RunningRecord {
+    return {
+      ...identifyThisProcess(),
+      directory: identifyDirectory(this.#dataDir),
+      reservedPort: this.#reservation?.port,
+      clusterId: this.#membership.description.clusterId,
+      members: this.#membership.members.filter(({ removed }) => !removed).map(describeMember),
+      labUrl: this.#labUrl,
+      tls: this.#tls,
+    };
+  }
+
+  #remove(): void {
+    try {
+      rmSync(join(this.#dataDir, RECORD_FILE), { force: true });
+    } catch {
+      // Readers reject the record once its port is no longer reserved.
+    }
+  }
+}
+
+function describeMember({ name, id, listenUrls, endpoint, metricsUrl, isListening }: MemberSupervisor): RecordedMember {
+  return {
+    name,
+    id,
+    clientUrls: listenUrls.map(toLocalUrl),
+    metricsUrl: toLocalUrl(metricsUrl ?? endpoint),
+    isListening,
+  };
+}
+
+/** Replaces a wildcard address with the loopback address, and makes the path of a unix socket absolute. */
+function toLocalUrl(url: string): string {
+  const address = parseClientUrl(url);
+  if (address.path !== undefined) return urlOf({ ...address, path: resolve(address.path) });
+  return ['0.0.0.0', '::'].includes(address.host) ? urlOf({ ...address, host: '127.0.0.1' }) : url;
+}

@@ -1,0 +1,107 @@
+/**
+ * The record of a running cluster: the file in its data directory from which commands learn its addresses.
+ *
+ * The file outlives a killed process and is copied with its directory, while another cluster may take the ports. A
+ * reader therefore accepts a record only if all of these hold:
+ *
+ *     directory   the record is in the directory that it was written to, not in a copy
+ *     process     its process is alive, with the same start time where the system reports one
+ *     port        its reserved port (endpoint/ports.ts) is still reserved, which a reused process id does not imitate
+ */
+import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { isPortFree } from '../endpoint/ports.js';
+import { describeFileError } from './files.js';
+import { isAlive, type ProcessIdentity } from './process-identity.js';
+
+export const RECORD_FILE = 'kvorum-running.json';
+
+export interface RecordedMember {
+  readonly name: string;
+  /** In hexadecimal. */
+  readonly id: string;
+  /** The URLs at which programs on this machine reach the member. */
+  readonly clientUrls: readonly string[];
+  /** The base URL that serves /metrics: the metrics listener if there is one, otherwise the first client URL. */
+  readonly metricsUrl: string;
+  /** False while the member is down. Another program may then have its port, so send nothing there. */
+  readonly isListening: boolean;
+}
+
+/** Absolute paths of the PEM files that a client needs. */
+export interface RecordedTls {
+  /** Verifies the members' certificate. */
+  readonly ca: string;
+  /** The client certificate and its key, if kvorum has generated them. */
+  readonly cert?: string;
+  readonly key?: string;
+}
+
+export interface RunningRecord extends ProcessIdentity {
+  /** The result of {@link identifyDirectory}. */
+  readonly directory: string;
+  /** Absent if the process cannot reserve ports. */
+  readonly reservedPort?: number | undefined;
+  /** In hexadecimal. Clusters with the same options have the same id. */
+  readonly clusterId: string;
+  readonly members: readonly RecordedMember[];
+  /** `http://127.0.0.1:PORT/#TOKEN`, if the lab is open. */
+  readonly labUrl?: string | undefined;
+  readonly tls?: RecordedTls | undefined;
+}
+
+/** Returns a text that differs between a directory and its copies. */
+export function identifyDirectory(path: string): string {
+  const { dev, ino } = statSync(path, { bigint: true });
+  return `${dev}:${ino}`;
+}
+
+/** Replaces a JSON file atomically with one that only its owner can read. Does not sync it. Throws the system error. */
+export function writePrivateFile(path: string, value: object): void {
+  const temporary = `${path}.new`;
+  // An existing file would keep its permissions.
+  rmSync(temporary, { force: true });
+  try {
+    writeFileSync(temporary, `${JSON.stringify(value, undefined, 2)}\n`, { mode: 0o600, flag: 'wx' });
+    renameSync(temporary, path);
+  } catch (error) {
+    rmSync(temporary, { force: true });
+    throw error;
+  }
+}
+
+/** Returns the record in `dataDir` if its cluster is running. Rejects with the system error if it is not readable. */
+export async function readRunningRecord(dataDir: string): Promise<RunningRecord | undefined> {
+  let record: unknown;
+  try {
+    record = JSON.parse(readFileSync(join(dataDir, RECORD_FILE), 'utf8'));
+  } catch (error) {
+    if (error instanceof SyntaxError || ['ENOENT', 'ENOTDIR'].includes(describeFileError(error))) return undefined;
+    throw error;
+  }
+  if (!isRecord(record) || record.directory !== identifyDirectory(dataDir) || !isAlive(record)) return undefined;
+  return record.reservedPort !== undefined && (await isPortFree(record.reservedPort)) ? undefined : record;
+}
+
+function isRecord(value: unknown): value is RunningRecord {
+  const { pid, startTime, clusterId, reservedPort = 1, members, labUrl = '', tls = { ca: '' } } = Object(value);
+  const { ca, cert = '', key = '' } = Object(tls);
+  return (
+    [pid, reservedPort].every(number => Number.isInteger(number) && number > 0) &&
+    reservedPort <= 65_535 &&
+    [startTime, clusterId, labUrl, ca, cert, key].every(isString) &&
+    Array.isArray(members) &&
+    members.length > 0 &&
+    members.every(isMember)
+  );
+}
+
+function isMember(value: unknown): boolean {
+  const { name, id, clientUrls, metricsUrl, isListening } = Object(value);
+  const hasUrls = Array.isArray(clientUrls) && clientUrls.length > 0 && clientUrls.every(isString);
+  return hasUrls && [name, id, metricsUrl].every(isString) && typeof isListening === 'boolean';
+}
+
+function isString(value: unknown): value is string {
+  return typeof value === 'string';
+}
