@@ -19,6 +19,7 @@ import {
   type RunningRecord,
   readRunningRecord,
 } from '../host/data/running-record.js';
+import { isPortFree } from '../host/endpoint/ports.js';
 import { invalidOption, StartError } from '../host/start-error.js';
 import { DEFAULT_ENDPOINTS, readVariable } from './arguments.js';
 import type { FlagTable } from './help.js';
@@ -79,11 +80,9 @@ export function defaultDataDir(environment: NodeJS.ProcessEnv = process.env): st
 
 /** Returns the cluster that runs in `dataDir`, or undefined. Rejects with StartError if its record is not readable. */
 export async function findRunningCluster(dataDir = defaultDataDir()): Promise<RunningCluster | undefined> {
-  const record = await readRunningRecord(dataDir).catch((error: unknown) => {
-    const cause = `cannot read ${join(dataDir, RECORD_FILE)}: ${describeFileError(error)}`;
-    throw new StartError('KVORUM_FILE_ACCESS', `${cause}; run the command as the cluster's user, or use --endpoints`);
-  });
+  const record = readRecord(dataDir);
   if (record === undefined) return undefined;
+  if (record.reservedPort !== undefined && (await isPortFree(record.reservedPort))) return undefined;
   const { pid, clusterId, members, labUrl, tls } = record;
   return { dataDir: resolve(dataDir), pid, clusterId, members, labUrl, tls };
 }
@@ -141,6 +140,15 @@ export function listEndpoints({ members, dataDir }: RunningCluster): string[] {
     'KVORUM_MEMBER_NOT_RUNNING',
     `all members of the cluster in ${dataDir} are down; start them with kvorum lab start MEMBER, or restart the cluster`,
   );
+}
+
+function readRecord(dataDir: string): RunningRecord | undefined {
+  try {
+    return readRunningRecord(dataDir);
+  } catch (error) {
+    const cause = `cannot read ${join(dataDir, RECORD_FILE)}: ${describeFileError(error)}`;
+    throw new StartError('KVORUM_FILE_ACCESS', `${cause}; run the command as the cluster's user, or use --endpoints`);
+  }
 }
 
 function hasEndpoints(given: ConnectionValues, environment: NodeJS.ProcessEnv): boolean {

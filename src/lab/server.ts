@@ -35,18 +35,25 @@ export interface LabServer {
   close(): Promise<void>;
 }
 
-/** Starts a lab server for `cluster` on a free port. */
-export async function openLab(cluster: Cluster): Promise<LabServer> {
+/** Starts a lab server for `cluster` at `address`, or on a free port with a new token. Rejects with StartError. */
+export async function openLab(
+  cluster: Cluster,
+  address?: { readonly port: number; readonly token: string },
+): Promise<LabServer> {
   const lab = new Lab(cluster);
-  const token = randomBytes(TOKEN_BYTES).toString('base64url');
+  const token = address?.token ?? randomBytes(TOKEN_BYTES).toString('base64url');
   const server = createServer({ maxHeaderSize: HEADER_BYTES_MAX }, (request, response) => {
     handleRequest(request, response).catch((error: unknown) => sendError(response, error));
   });
   let boundPort = 0;
-  await listenAt({ host: '127.0.0.1', port: 0, secure: false }, 'listenClientUrls', async (host, port) => {
-    await listen(server, host, port);
-    boundPort = (server.address() as { port: number }).port;
-  });
+  await listenAt(
+    { host: '127.0.0.1', port: address?.port ?? 0, secure: false },
+    'listenClientUrls',
+    async (host, port) => {
+      await listen(server, host, port);
+      boundPort = (server.address() as { port: number }).port;
+    },
+  );
   // The lab must not keep the process alive; the owner of the cluster controls that.
   server.unref();
 

@@ -50,11 +50,16 @@ export function findLeader(cluster: Pick<Cluster, 'members' | 'leader'>): Member
   return listMembers(cluster).find(member => member === leader);
 }
 
-/** Finds a member by name or hexadecimal ID. Throws LabError if there is none. */
-export function findMember(cluster: Pick<Cluster, 'members'>, nameOrId: string): MemberSupervisor {
+/** Finds a member by name or hexadecimal ID, or as `leader`. Throws LabError if there is none. */
+export function findMember(cluster: Pick<Cluster, 'members' | 'leader'>, nameOrId: string): MemberSupervisor {
   const supervisors = listMembers(cluster);
   const member = supervisors.find(({ name, id }) => name === nameOrId || id === nameOrId);
   if (member !== undefined) return member;
+  if (nameOrId === 'leader') {
+    const leader = findLeader(cluster);
+    if (leader !== undefined) return leader;
+    throw new LabError(409, 'member', 'there is no leader; name a member, or wait for one with kvorum lab leader');
+  }
   throw new LabError(
     404,
     'member',

@@ -28,6 +28,8 @@ function createSecureContext({ ca, cert, key }: TlsOptions): ConnectionOptions['
       cert: toBuffer(cert),
       key: toBuffer(key),
       ciphers,
+      // As in Go, any certificate in `ca` is trusted, not only a self-signed one.
+      allowPartialTrustChain: ca !== undefined,
     });
   } catch (error) {
     const remedy = 'use a PEM certificate and its unencrypted key';

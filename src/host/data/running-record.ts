@@ -10,7 +10,6 @@
  */
 import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isPortFree } from '../endpoint/ports.js';
 import { describeFileError } from './files.js';
 import { isAlive, type ProcessIdentity } from './process-identity.js';
 
@@ -70,8 +69,11 @@ export function writePrivateFile(path: string, value: object): void {
   }
 }
 
-/** Returns the record in `dataDir` if its cluster is running. Rejects with the system error if it is not readable. */
-export async function readRunningRecord(dataDir: string): Promise<RunningRecord | undefined> {
+/**
+ * Returns the record in `dataDir` if its directory and process match. The caller checks the reserved port. Throws the
+ * system error if the record is not readable.
+ */
+export function readRunningRecord(dataDir: string): RunningRecord | undefined {
   let record: unknown;
   try {
     record = JSON.parse(readFileSync(join(dataDir, RECORD_FILE), 'utf8'));
@@ -79,8 +81,7 @@ export async function readRunningRecord(dataDir: string): Promise<RunningRecord 
     if (error instanceof SyntaxError || ['ENOENT', 'ENOTDIR'].includes(describeFileError(error))) return undefined;
     throw error;
   }
-  if (!isRecord(record) || record.directory !== identifyDirectory(dataDir) || !isAlive(record)) return undefined;
-  return record.reservedPort !== undefined && (await isPortFree(record.reservedPort)) ? undefined : record;
+  return isRecord(record) && record.directory === identifyDirectory(dataDir) && isAlive(record) ? record : undefined;
 }
 
 function isRecord(value: unknown): value is RunningRecord {
