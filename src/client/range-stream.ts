@@ -39,7 +39,8 @@ const STREAM_OPTIONS = optionRules<RangeStreamOptions>({
 
 /** The number of keys in the first page. It doubles with each page until a response reaches PAGE_TARGET_BYTES. */
 const FIRST_PAGE_KEYS = 10;
-const PAGE_TARGET_BYTES = 512 * 1024;
+/** Each page takes a round trip, so small pages are slow over distance. */
+const PAGE_TARGET_BYTES = 4 * 1024 * 1024;
 
 type Page = Omit<RangeResult, typeof Symbol.iterator>;
 

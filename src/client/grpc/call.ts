@@ -31,6 +31,9 @@ const INVALID_FRAMING: Status = {
   message: 'the response is compressed, truncated or not gRPC',
 };
 
+/** The encoding that maps every byte to one character. */
+const BYTES_AS_TEXT = 'latin1';
+
 export class GrpcCall {
   readonly #stream: ClientHttp2Stream;
   readonly #owner: CallOwner;
@@ -50,7 +53,7 @@ export class GrpcCall {
     stream.on('trailers', trailers => {
       this.#status = statusFromHeaders(trailers);
     });
-    stream.on('data', (chunk: Buffer) => this.#onData(chunk));
+    stream.on('data', (chunk: Buffer | string) => this.#onData(chunk));
     stream.on('end', onEnd);
     stream.on('close', onEnd);
     // 'close' follows, and the reset code or the connection tells the cause.
@@ -74,7 +77,11 @@ export class GrpcCall {
 
   /** Stops reading, so that the server's flow-control window runs out. */
   pause(): void {
-    if (!this.#isEnded) this.#stream.pause();
+    if (this.#isEnded) return;
+    // A chunk is a view of an entire socket read, so 70 buffered bytes could retain 64 KiB of other calls' data. With an
+    // encoding, the stream buffers copies.
+    if (this.#stream.readableEncoding === null) this.#stream.setEncoding(BYTES_AS_TEXT);
+    this.#stream.pause();
   }
 
   resume(): void {
@@ -113,9 +120,9 @@ export class GrpcCall {
     if (this.#status === undefined && httpStatus !== 200) this.finish(statusFromHttp(httpStatus));
   }
 
-  #onData(chunk: Buffer): void {
+  #onData(chunk: Buffer | string): void {
     if (this.#isEnded) return;
-    const messages = this.#reader.read(chunk);
+    const messages = this.#reader.read(typeof chunk === 'string' ? Buffer.from(chunk, BYTES_AS_TEXT) : chunk);
     if (messages === undefined) return this.finish(this.#status?.code ? this.#status : INVALID_FRAMING);
     for (const message of messages) if (!this.#isEnded) this.#listener.message(message);
   }

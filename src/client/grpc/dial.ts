@@ -18,12 +18,15 @@ import { findProxy, type HttpProxy, openTunnel } from './proxy.js';
 const NEXT_ADDRESS_DELAY_MS = 250;
 
 /**
- * The data that a server may send on a stream ahead of its reader. It bounds the memory of a paused stream, and allows
- * at least 25 MB/s over a round trip of 40 ms.
+ * The data that a server may send on a stream ahead of its reader. It bounds the memory of a paused stream, and the data
+ * per round trip. Go's gRPC client grows its window up to the same size.
  */
-const STREAM_WINDOW_BYTES = 2 * 1024 * 1024;
-/** Node returns connection credit on arrival, so a paused stream does not hold back the others. */
-const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
+export const STREAM_WINDOW_BYTES = 16 * 1024 * 1024;
+/**
+ * Node returns connection credit on arrival, so a paused stream does not hold back the others, and this window bounds no
+ * memory. Credit is returned only after half a window, so it must be larger than a stream's.
+ */
+const CONNECTION_WINDOW_BYTES = 4 * STREAM_WINDOW_BYTES;
 /** Effectively unlimited. By default, Node refuses streams once 10 MB are waiting to be sent. */
 const SESSION_MEMORY_MEGABYTES = 2 ** 31 - 1;
 
