@@ -72,6 +72,8 @@ interface Peer {
   /** The number and time of the last keep-alive that was sent. */
   pingId: number;
   pingMs: number;
+  /** The number of keep-alives that were sent since the peer's last response. */
+  unansweredPings: number;
   /** Whether the peer has been silent for so long that sends to it count as failed. */
   silent: boolean;
   /** Ids of the peer's recent proposals, oldest first. A duplicate would be applied as a second write. */
@@ -131,6 +133,7 @@ export class PeerLinks {
       cellsAt: this.#cells.allocatePeer(id),
       pingId: 0,
       pingMs: 0,
+      unansweredPings: 0,
       silent: false,
       proposed: new Set(),
     };
@@ -166,6 +169,12 @@ export class PeerLinks {
     return this.#byId.get(id)?.connectedSinceMs;
   }
 
+  /** Whether a peer responds to keep-alives, which requires both directions of its link. */
+  isReachable(id: MemberId): boolean {
+    const peer = this.#byId.get(id);
+    return peer !== undefined && peer.unansweredPings * KEEP_ALIVE_INTERVAL_MS <= SILENCE_MAX_MS;
+  }
+
   /** Called each tick: sends keep-alives, and detects peers that have become silent. */
   tick(nowMs: number): void {
     for (const peer of this.#peers) {
@@ -177,6 +186,7 @@ export class PeerLinks {
     for (const peer of this.#peers) {
       peer.pingId = (peer.pingId + 1) >>> 0;
       peer.pingMs = performance.now();
+      peer.unansweredPings += 1;
       peer.sender.trySend(EnvelopeKind.Alive, Alive.ping, peer.pingId, EMPTY_BYTES);
     }
   }
@@ -258,7 +268,10 @@ export class PeerLinks {
     if (aux === Alive.ping) {
       peer.due = FlushAction.ring;
       peer.sender.trySend(EnvelopeKind.Alive, Alive.pong, id, EMPTY_BYTES);
-    } else if (id === peer.pingId && peer.cellsAt !== undefined) {
+      return;
+    }
+    peer.unansweredPings = 0;
+    if (id === peer.pingId && peer.cellsAt !== undefined) {
       const seconds = (performance.now() - peer.pingMs) / 1_000;
       this.#cells.observe(PeerHistogram.roundTrip, seconds, peer.cellsAt);
       this.#cells.observe(PeerHistogram.roundTripFine, seconds, peer.cellsAt);

@@ -105,6 +105,14 @@ export const SCALAR_METRICS = {
   leasesExpired: counter('The total number of expired leases.', 'etcd_debugging_server_lease_expired_total'),
   authRevision: gauge('The current revision of auth store.', 'etcd_debugging_auth_revision'),
   raftTerm: gauge('The current raft term.', 'kvorum_raft_term'),
+  raftVoters: gauge(
+    'The number of voting members in the configuration that this member has applied.',
+    'kvorum_raft_voters',
+  ),
+  leaderReachable: gauge(
+    'Whether or not this member is the leader, or the leader has responded to it within 5 s.',
+    'kvorum_leader_reachable',
+  ),
   logEntries: gauge('The number of entries in the raft log.', 'kvorum_raft_log_entries'),
   pausedReads: gauge(
     'The current number of reads paused because their client does not read its responses.',

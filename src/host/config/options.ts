@@ -211,7 +211,7 @@ export interface ClusterOptions extends ConnectionLimitOptions {
    */
   readonly hostWhitelist?: readonly string[];
   /**
-   * Level of detail of the metrics. `extensive` adds latency histograms of calls.
+   * Level of detail of the metrics. `extensive` adds etcd's histogram `grpc_server_handling_seconds`.
    * @default 'basic'
    */
   readonly metrics?: 'basic' | 'extensive';

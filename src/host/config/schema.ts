@@ -401,7 +401,7 @@ const METRICS_AND_LOGS = {
     placeholder: 'LEVEL',
     default: 'basic',
     choices: ['basic', 'extensive'],
-    help: 'basic, or extensive, which adds latency histograms of calls',
+    help: "basic, or extensive, which adds etcd's gRPC histograms",
   },
   listenMetricsUrls: {
     kind: 'list',

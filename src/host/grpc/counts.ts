@@ -3,8 +3,7 @@
  *
  *     call begins -> started -> message* received -> message* sent -> handled, with a code, once
  *
- * As in etcd, calls of unknown methods are not counted. Durations are only measured if they are shown (--metrics
- * extensive), because each call then reads the clock twice.
+ * As in etcd, calls of unknown methods are not counted.
  */
 
 import { realClock } from '../../runtime/real-clock.js';
@@ -29,6 +28,9 @@ export interface Durations {
   readonly counts: Float64Array;
   sum: number;
 }
+
+/** The methods whose durations are shown from the start. Prometheus' rate() misses the first sample of a series. */
+const PREINITIALIZED_METHODS = [Method.KvRange, Method.KvPut, Method.KvDeleteRange, Method.KvTxn];
 
 /** Identifies the counters of a method. */
 export interface CountedMethod {
@@ -64,20 +66,24 @@ export class GrpcCounts {
   readonly promotionFailures = new Map<string, number>();
   /** The number of broken watch and keep-alive streams: `send watch`, `receive lease-keepalive`. */
   readonly streamFailures = new Map<string, number>();
-  /** The durations by slot; undefined if they are not measured. */
-  readonly durations: Map<number, { readonly official: Durations; readonly fine: Durations }> | undefined;
+  /** The durations by slot, in the buckets of `fineHandlingSeconds`. */
+  readonly durations = new Map<number, Durations>(
+    PREINITIALIZED_METHODS.map(slot => [slot, emptyDurations(fineHandlingSeconds)]),
+  );
+  /** The durations by slot in etcd's buckets. As in etcd, they require --metrics extensive. */
+  readonly etcdDurations: Map<number, Durations> | undefined;
 
   constructor(extensive = false) {
-    this.durations = extensive ? new Map() : undefined;
+    this.etcdDurations = extensive ? new Map() : undefined;
   }
 
-  /** Counts a started call. Returns the start time to pass to `end`, if durations are measured. */
+  /** Counts a started call. Returns the start time to pass to `end`. */
   begin({ slot, isStream }: CountedMethod, version: string): number {
     if (slot === -1) return 0;
     this.started[slot] = (this.started[slot] as number) + 1;
     const requests = this.requests.get(version) ?? this.#addVersion(version);
     requests[isStream ? 1 : 0] += 1;
-    return this.durations === undefined ? 0 : realClock.nowMs();
+    return realClock.nowMs();
   }
 
   messageReceived(slot: number, bytes: number): void {
@@ -95,15 +101,9 @@ export class GrpcCounts {
     if (slot === -1) return;
     const at = slot * CODES_COUNT + (code >= 0 && code < CODES_COUNT ? code : 2);
     this.handled[at] = (this.handled[at] as number) + 1;
-    if (this.durations === undefined) return;
     const seconds = (realClock.nowMs() - startMs) / 1_000;
-    let durations = this.durations.get(slot);
-    if (durations === undefined) {
-      durations = { official: emptyDurations(HANDLING_SECONDS), fine: emptyDurations(fineHandlingSeconds) };
-      this.durations.set(slot, durations);
-    }
-    observe(durations.official, HANDLING_SECONDS, seconds);
-    observe(durations.fine, fineHandlingSeconds, seconds);
+    observe(this.durations, slot, fineHandlingSeconds, seconds);
+    if (this.etcdDurations !== undefined) observe(this.etcdDurations, slot, HANDLING_SECONDS, seconds);
   }
 
   /** Records the error text of a failed call. Only learner promotions are counted. */
@@ -132,7 +132,12 @@ function emptyDurations(bounds: readonly number[]): Durations {
   return { counts: new Float64Array(bounds.length + 1), sum: 0 };
 }
 
-function observe(durations: Durations, bounds: readonly number[], seconds: number): void {
+function observe(bySlot: Map<number, Durations>, slot: number, bounds: readonly number[], seconds: number): void {
+  let durations = bySlot.get(slot);
+  if (durations === undefined) {
+    durations = emptyDurations(bounds);
+    bySlot.set(slot, durations);
+  }
   let bucket = 0;
   while (bucket < bounds.length && seconds > (bounds[bucket] as number)) bucket += 1;
   durations.counts[bucket] = (durations.counts[bucket] as number) + 1;

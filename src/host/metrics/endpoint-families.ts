@@ -101,6 +101,16 @@ export function endpointFamilies(source: MetricsSource): Family[] {
     gauge('kvorum_member_paused', 'Whether or not the member is paused. 1 is paused, 0 is not.', (sink, { paused }) =>
       sink.series([], paused ? 1 : 0),
     ),
+    gauge(
+      'kvorum_member_responsive',
+      "Whether or not the member's loop runs. 0 if it is paused, or blocked for two election timeouts.",
+      (sink, { responsive }) => sink.series([], responsive ? 1 : 0),
+    ),
+    gauge(
+      'kvorum_member_disk_full',
+      'Whether or not the member rejects writes because its disk is full.',
+      (sink, { diskFull }) => sink.series([], diskFull ? 1 : 0),
+    ),
     scalarFamily('counter', 'kvorum_member_starts_total', "The total number of starts of the member's thread.", sink =>
       sink.series([], member()?.starts ?? 0),
     ),

@@ -150,31 +150,31 @@ export function grpcFamilies(counts: GrpcCounts): Family[] {
   ];
 }
 
-/** Only shown with --metrics extensive. */
-function durationFamilies({ durations }: GrpcCounts): Family[] {
-  if (durations === undefined) return [];
+function durationFamilies({ durations, etcdDurations }: GrpcCounts): Family[] {
+  const fine = histogramFamily(
+    'kvorum_request_fine_seconds',
+    'The latency distributions of unary calls, with buckets from 10 us.',
+    sink => {
+      for (const { slot, short, labels } of all) {
+        const found = durations.get(slot);
+        if (found === undefined || labels[0]?.[1] !== 'unary') continue;
+        sink.histogram([['method', short]], fineHandlingSeconds, found.counts, found.sum);
+      }
+    },
+  );
+  if (etcdDurations === undefined) return [fine];
   return [
     histogramFamily(
       'grpc_server_handling_seconds',
       'Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.',
       sink => {
         for (const { slot, labels } of all) {
-          const official = durations.get(slot)?.official;
-          if (official !== undefined) sink.histogram(labels, HANDLING_SECONDS, official.counts, official.sum);
+          const found = etcdDurations.get(slot);
+          if (found !== undefined) sink.histogram(labels, HANDLING_SECONDS, found.counts, found.sum);
         }
       },
     ),
-    histogramFamily(
-      'kvorum_request_fine_seconds',
-      'The latency distributions of unary calls, with buckets from 10 us.',
-      sink => {
-        for (const { slot, short, labels } of all) {
-          const fine = durations.get(slot)?.fine;
-          if (fine === undefined || labels[0]?.[1] !== 'unary') continue;
-          sink.histogram([['method', short]], fineHandlingSeconds, fine.counts, fine.sum);
-        }
-      },
-    ),
+    fine,
   ];
 }
 

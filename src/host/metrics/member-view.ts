@@ -1,10 +1,14 @@
 /**
  * The view of a member for metrics: its identity, its thread's cells and its rings.
  */
+import { sharedClockMs } from '../../transport/clock.js';
 import { Cell, type MemberSettings, quotaBytesDefault, type StatusCells } from '../../transport/control.js';
-import type { MetricCells } from '../../transport/metric-cells.js';
+import { type MetricCells, Scalar } from '../../transport/metric-cells.js';
 import type { MemberHandle } from '../member/handle.js';
 import type { MetricMember, RingView } from './source.js';
+
+/** A member is unresponsive after two election timeouts without a tick, but no sooner than this. */
+const UNRESPONSIVE_MIN_MS = 2_000;
 
 /** What a scrape needs of the member behind an endpoint. It is created once and used hundreds of times per scrape. */
 export class MemberView implements MetricMember {
@@ -41,6 +45,17 @@ export class MemberView implements MetricMember {
 
   get paused(): boolean {
     return this.#handle.paused;
+  }
+
+  get responsive(): boolean {
+    const limitMs = Math.max(UNRESPONSIVE_MIN_MS, 2 * this.#handle.bootConfig.settings.electionTimeoutMs);
+    const tickedMs = this.metrics.get(Scalar.tickedMs);
+    return this.running && !this.paused && tickedMs > 0 && sharedClockMs() - tickedMs < limitMs;
+  }
+
+  get diskFull(): boolean {
+    // The member notices an injected fault only at its next write.
+    return this.#handle.diskFaults.isFull || this.metrics.get(Scalar.isOutOfSpace) === 1;
   }
 
   get starts(): number {

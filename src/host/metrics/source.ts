@@ -29,6 +29,10 @@ export interface MetricMember {
   readonly cells: StatusCells;
   readonly running: boolean;
   readonly paused: boolean;
+  /** Whether the member's loop runs: it is not paused, blocked or still opening its files. */
+  readonly responsive: boolean;
+  /** Whether the member's disk is full, really or by an injected fault. */
+  readonly diskFull: boolean;
   readonly starts: number;
   /** The bytes that the host has sent and received through its rings. */
   readonly ringBytes: { readonly toMember: number; readonly fromMember: number };

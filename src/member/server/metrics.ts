@@ -142,6 +142,7 @@ export class MemberMetrics implements SendTimes {
     // NaN at the first tick, which is never late.
     const lateMs = nowMs - this.#tickedMs - this.#tickMs;
     this.#tickedMs = nowMs;
+    this.#cells.set(Scalar.tickedMs, nowMs + SHARED_CLOCK_OFFSET_MS);
     if (lateMs >= 0) this.#cells.observe(Histogram.loopLag, lateMs / 1_000);
     if (raft.isLeader && lateMs > this.#tickMs) this.#cells.add(Scalar.heartbeatSendFailures);
     this.#publishSlow(sources);
@@ -151,6 +152,10 @@ export class MemberMetrics implements SendTimes {
     const cells = this.#cells;
     const { store, applier } = open.state;
     const { mvcc } = applier;
+    const { raft } = open;
+    cells.set(Scalar.leaderReachable, raft.isLeader || peers.isReachable(raft.leader) ? 1 : 0);
+    cells.set(Scalar.raftVoters, raft.confState.voters.length);
+    cells.set(Scalar.isOutOfSpace, store.noSpaceReason === undefined ? 0 : 1);
     cells.set(Scalar.dbSizeBytes, store.sizeBytes());
     cells.set(Scalar.dbSizeInUseBytes, store.sizeInUseBytes());
     cells.set(Scalar.dbOpenReads, store.heldViews);

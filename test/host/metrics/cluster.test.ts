@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type ClusterMember, connect } from 'kvorum';
 import { decode } from '../../../src/wire/schema.js';
-import { startTestCluster } from '../../support/cluster.js';
+import { followersOf, startTestCluster } from '../../support/cluster.js';
 import { type Exposition, scrape } from '../../support/exposition.js';
 import { GrpcClient } from '../../support/grpc-client.js';
 
@@ -166,6 +166,45 @@ test('a metrics URL serves only metrics and health checks', async t => {
     );
     assert.deepEqual(statuses, [200, 200, 200, 404, 404]);
   }
+});
+
+test('call latency is measured with default options, and its series exist before the first call', async t => {
+  const [member] = (await startTestCluster(t, { members: 1 })).members as [ClusterMember];
+  const count = async () => (await scrape(member.endpoint)).value('kvorum_request_fine_seconds_count{method="KV/Put"}');
+  assert.equal(await count(), 0);
+  const response = await fetch(`${member.endpoint}/v3/kv/put`, { method: 'POST', body: '{"key":"aw=="}' });
+  await response.text();
+  assert.equal(await count(), 1);
+});
+
+test('the health gauges report a pause, a blocked thread, a full disk and a one-way cut', async t => {
+  const cluster = await startTestCluster(t, { members: 3 });
+  const [one, two] = followersOf(cluster);
+  const reaches = (member: ClusterMember, name: string, value: number) =>
+    scrapeUntil(member, found => found.value(name) === value);
+  await reaches(one, 'kvorum_raft_voters', 3);
+  await reaches(one, 'kvorum_member_responsive', 1);
+  await one.pause();
+  assert.equal((await scrape(one.endpoint)).value('kvorum_member_responsive'), 0);
+  one.resume();
+  await reaches(one, 'kvorum_member_responsive', 1);
+
+  one.disk({ full: true });
+  assert.equal((await scrape(one.endpoint)).value('kvorum_member_disk_full'), 1);
+  one.disk({ delayMs: 60_000 });
+  await reaches(one, 'kvorum_member_disk_full', 0);
+  // The put makes the member sync. Its outcome depends on which member leads.
+  const put = Promise.allSettled([cluster.client().put('k', 'v')]);
+  await reaches(one, 'kvorum_member_responsive', 0);
+  one.disk({});
+  await put;
+
+  // The member still receives the leader's heartbeats.
+  await reaches(two, 'kvorum_leader_reachable', 1);
+  for (const other of cluster.members) if (other !== two) cluster.setLinkFaults(two, other, { cut: true });
+  await reaches(two, 'kvorum_leader_reachable', 0);
+  cluster.heal();
+  await reaches(two, 'kvorum_leader_reachable', 1);
 });
 
 test('JSON gateway requests are counted as gRPC calls', async t => {
