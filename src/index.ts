@@ -34,67 +34,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
 // For the simulator's bundle (build.js). `require` keeps it unloaded until then, and only the bundle ever calls it.
 Object.defineProperty(startCluster, Symbol.for('kvorum.internal'), { value: () => require('./internal.js') });
 
-export { KvorumError, type KvorumErrorCode } from './base/errors.js';
-export type { Channel, ClientStream, StreamListener, StreamOptions } from './client/channel.js';
-export {
-  type Auth,
-  type AuthStatus,
-  type Bytes,
-  type CallOptions,
-  type CampaignOptions,
-  ClosedError,
-  CompactedError,
-  type CompactOptions,
-  type Comparison,
-  type DeleteOptions,
-  type DeleteResult,
-  type Election,
-  type EtcdClient,
-  EtcdError,
-  type GetOptions,
-  type KeyValue,
-  type Leadership,
-  type Lease,
-  type LeaseGrant,
-  LeaseLostError,
-  type LeaseOptions,
-  type LeaseRef,
-  type LeaseTimeToLive,
-  type Lock,
-  type LockOptions,
-  type Member,
-  type MemberAddOptions,
-  type MemberListOptions,
-  type MemberStatus,
-  type Operation,
-  type OperationResult,
-  OwnershipLostError,
-  type Permission,
-  type PermissionType,
-  type PutOptions,
-  type PutResult,
-  type Range,
-  type RangeOptions,
-  type RangeResult,
-  type RangeStreamOptions,
-  type ResponseHeader,
-  type Roles,
-  type SnapshotChunk,
-  type SnapshotPiece,
-  type TimeToLiveOptions,
-  type Transaction,
-  type TxnResult,
-  type Users,
-  type Watch,
-  type WatchBatch,
-  type WatchEvent,
-  type WatchOptions,
-} from './client/client.js';
-export { type ConnectOptions, connect, type TlsOptions } from './client/connect.js';
-export type { DeleteSettings, GetSettings, PutSettings, RangeSettings } from './client/kv-requests.js';
-export type { LeaseSettings } from './client/lease.js';
-export type { Held, HoldOptions, Ownership, OwnershipOptions } from './client/ownership.js';
-export type { WatchSettings } from './client/watch-messages.js';
+export * from './client/index.js';
 export type {
   AddMemberOptions,
   Advanced,
@@ -123,5 +63,3 @@ export type {
 export type { SavedSnapshot } from './host/member/snapshots.js';
 export { StartError } from './host/start-error.js';
 export type { ClientCredentials } from './host/tls/auto.js';
-export { GrpcCode } from './wire/errors.js';
-export type { Method } from './wire/methods.js';

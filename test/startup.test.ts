@@ -15,7 +15,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
 /** The expected packages, excluding those that build.js bundles. */
-const expected = { main: ['koffi'], member: [] } as const;
+const expected = { main: ['koffi', 'pino'], member: [] } as const;
 
 /** Only direct dependencies are checked. */
 const { dependencies } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as {

@@ -213,8 +213,9 @@ test('every source file is reachable from an entry', () => {
         'src/cli/kvorum-etcd.ts',
         'src/console/main.tsx',
         'src/cli/entry.ts',
-        'src/loader/library-entry.ts',
+        'src/entry.ts',
         'src/loader/member-entry.ts',
+        'src/loader/task-entry.ts',
         'src/runtime/bundle-globals.ts',
       ].includes(path) || /^(workers|bench)\/|^src\/testing\/(index|vitest|playwright|jest-[a-z]+)\.ts$/.test(path),
   );

@@ -4,14 +4,11 @@
  * A module such as node:http2 saves the exports of node:timers when it is first loaded. sinon and node:test replace
  * those exports, so the module would keep the fakes for the life of the process.
  */
-import { createRequire } from 'node:module';
 import timers from 'node:timers';
 import type { Timer } from './clock.js';
 import { areNodeTimersIntact, realClock } from './real-clock.js';
 
 type Callback = (...args: unknown[]) => void;
-
-const load = createRequire(import.meta.url);
 
 /** The functions of node:timers that Node's modules use, on the real clock. */
 const REAL_TIMERS = {
@@ -26,11 +23,11 @@ const REAL_TIMERS = {
 
 /** Returns the built-in module `name`, such as `node:http2`. If this call loads it, it gets the real timers. */
 export function loadBuiltIn<Module>(name: `node:${string}`): Module {
-  if (areNodeTimersIntact()) return load(name);
+  if (areNodeTimersIntact()) return process.getBuiltinModule(name) as Module;
   const fakes = Object.fromEntries(Object.keys(REAL_TIMERS).map(key => [key, Reflect.get(timers, key)]));
   Object.assign(timers, REAL_TIMERS);
   try {
-    return load(name);
+    return process.getBuiltinModule(name) as Module;
   } finally {
     Object.assign(timers, fakes);
   }

@@ -5,7 +5,6 @@
  * globals and the exports of node:timers, and node:test offers no way back to the originals. In that case the timers
  * are built from parts of Node that no fake replaces.
  */
-import { createRequire } from 'node:module';
 import { performance } from 'node:perf_hooks';
 import timers from 'node:timers';
 import { scheduler } from 'node:timers/promises';
@@ -22,9 +21,6 @@ type TimeoutClass = new (
   isRefed: boolean,
 ) => NodeJS.Timeout;
 
-// Only the fallbacks need further modules, so an ordinary start does not load them.
-const load = createRequire(import.meta.url);
-
 /** The clock of the machine. */
 export const realClock: Clock = {
   // A spy on `performance.now` is an own property, which leaves the prototype as it is.
@@ -37,7 +33,7 @@ export const realClock: Clock = {
 /** Returns `current` if it is V8's function, otherwise the function at `path` in a new realm. */
 function builtIn(current: () => number, path: string): () => number {
   const isNative = /^function \w+\(\) \{\s*\[native code\]/.test(Function.prototype.toString.call(current));
-  return isNative ? current : (load('node:vm') as typeof import('node:vm')).runInNewContext(path);
+  return isNative ? current : process.getBuiltinModule('node:vm').runInNewContext(path);
 }
 
 /** Returns false while fake timers have replaced the exports of node:timers. */
@@ -65,7 +61,7 @@ function rebuiltTimers(): Timers {
 
 /** A socket creates its idle timer without `setTimeout`. It opens nothing until it connects. */
 function findTimeoutClass(): TimeoutClass {
-  const { Socket } = load('node:net') as typeof import('node:net');
+  const { Socket } = process.getBuiltinModule('node:net');
   const socket = new Socket().setTimeout(1);
   const values = Object.getOwnPropertySymbols(socket).map(symbol => Reflect.get(socket, symbol));
   const timer: NodeJS.Timeout = values.find(value => value?.constructor?.name === 'Timeout');

@@ -13,5 +13,5 @@ const requireOutside = realProcess.getBuiltinModule('node:module').createRequire
 const requireInside = createRequire(import.meta.url);
 
 const { jest } = requireInside('@jest/globals') as { jest: { setMock(name: string, module: unknown): void } };
-jest.setMock('../index.js', requireOutside('../index.js'));
+for (const entry of ['../index.js', '../client/index.js']) jest.setMock(entry, requireOutside(entry));
 (requireOutside('./jest-worker.js') as typeof import('./jest-worker.js')).installGlobals(globalThis, requireInside);

@@ -1,0 +1,71 @@
+/**
+ * `kvorum/client`: the client for kvorum and etcd servers. It loads no server code and no native addon, and can be
+ * bundled. `kvorum` exports the same functions and classes.
+ *
+ *     import { connect } from 'kvorum/client';
+ *     using client = connect({ endpoints: 'etcd.example:2379' });
+ *     await client.put('greeting', 'hello');
+ */
+export { KvorumError, type KvorumErrorCode } from '../base/errors.js';
+export { GrpcCode } from '../wire/errors.js';
+export type { Method } from '../wire/methods.js';
+export type { Channel, ClientStream, StreamListener, StreamOptions } from './channel.js';
+export {
+  type Auth,
+  type AuthStatus,
+  type Bytes,
+  type CallOptions,
+  type CampaignOptions,
+  ClosedError,
+  CompactedError,
+  type CompactOptions,
+  type Comparison,
+  type DeleteOptions,
+  type DeleteResult,
+  type Election,
+  type EtcdClient,
+  EtcdError,
+  type GetOptions,
+  type KeyValue,
+  type Leadership,
+  type Lease,
+  type LeaseGrant,
+  LeaseLostError,
+  type LeaseOptions,
+  type LeaseRef,
+  type LeaseTimeToLive,
+  type Lock,
+  type LockOptions,
+  type Member,
+  type MemberAddOptions,
+  type MemberListOptions,
+  type MemberStatus,
+  type Operation,
+  type OperationResult,
+  OwnershipLostError,
+  type Permission,
+  type PermissionType,
+  type PutOptions,
+  type PutResult,
+  type Range,
+  type RangeOptions,
+  type RangeResult,
+  type RangeStreamOptions,
+  type ResponseHeader,
+  type Roles,
+  type SnapshotChunk,
+  type SnapshotPiece,
+  type TimeToLiveOptions,
+  type Transaction,
+  type TxnResult,
+  type Users,
+  type Watch,
+  type WatchBatch,
+  type WatchEvent,
+  type WatchOptions,
+} from './client.js';
+export { type ConnectOptions, connect, type TlsOptions } from './connect.js';
+export type { DeleteSettings, GetSettings, PutSettings, RangeSettings } from './kv-requests.js';
+export type { LeaseSettings } from './lease.js';
+export type { Held, HoldOptions, Ownership, OwnershipOptions } from './ownership.js';
+export type { WatchSettings } from './watch-messages.js';
