@@ -20,12 +20,17 @@ import { ROOT, TYPES } from './project.js';
  * @typedef {{ statements: Statement[], usedNames: Set<string> }} Module
  */
 
+/** Comments, a line that starts with a keyword, and the lines up to the next comment or keyword in the first column. */
+const STATEMENT = /^(\/\*[\s\S]*?\*\/\s*)*[a-z].*\n([^a-z/].*\n)*/gm;
 const DECLARATION =
   /^(?:export )?(?:default )?(?:declare )?(?:abstract )?(?:interface|type|class|const|function) ([\w$]+)/;
 const LIST = /^((?:import|export)(?: type)?) \{([^}]*)\} from '([^']+)';/;
 /** A name that is not that of a property, a method or a parameter. */
 const REFERENCE = /(?<![\w$#]|[\w$)]\.)[A-Za-z_$][\w$]*(?![\w$]|\??[:(])/g;
 const EXPORT_ALL = /^export \* from '([^']+)';/;
+/** A class member that the holder of an instance cannot use, with its doc comment. */
+const NON_INSTANCE_MEMBER =
+  /^( {4}\/\*\*(?:[^*]|\*(?!\/))*\*\/\n)? {4}(constructor\(|(private|protected|static) )[\s\S]*?(?<=^ {4}\S.*);\n/gm;
 const INLINE_IMPORT = /import\(["'](\.[^"']+)["']\)\.([\w$]+)/g;
 
 export async function emitDeclarations() {
@@ -108,9 +113,12 @@ function listEntries() {
  * @returns {Statement[]}
  */
 function parseStatements(path) {
-  const texts = readFileSync(join(TYPES, path), 'utf8').match(/^(\/\*[^]*?\*\/\s*)*[a-z].*\n([^a-z/].*\n)*/gm) ?? [];
-  return texts.map(text => {
-    const code = text.replace(/\/\*[^]*?\*\//g, '').trim();
+  const texts = readFileSync(join(TYPES, path), 'utf8').match(STATEMENT) ?? [];
+  return texts.map(emitted => {
+    // Only the error classes are exported as values.
+    const isTypeOnlyClass = /^export declare (abstract )?class (?!\w*Error\b)/m.test(emitted);
+    const text = isTypeOnlyClass ? emitted.replace(NON_INSTANCE_MEMBER, '') : emitted;
+    const code = text.replace(/\/\*.*?\*\//gs, '').trim();
     const [, keyword, specifiers = '', from = ''] = LIST.exec(code) ?? [];
     const list = keyword ? { keyword, from, specifiers: specifiers.trim().split(/,\s*/).filter(Boolean) } : undefined;
     if (!list && !EXPORT_ALL.test(code) && /^(import|export (type )?(\*|\{ \w))/.test(code)) {
