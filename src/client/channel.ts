@@ -125,6 +125,19 @@ export interface Channel {
    */
   isLoginRefusal?(error: EtcdError, stream: ClientStream | undefined): boolean;
   /**
+   * Checks whether a new stream would use the same connection as `stream`. Watches share streams only on channels that
+   * have this method; the others have no limit on the number of streams.
+   *
+   * @internal
+   */
+  isCurrent?(stream: ClientStream): boolean;
+  /**
+   * Reports that the server of `stream` has not responded in time, so that later calls prefer another one.
+   *
+   * @internal
+   */
+  reportTimeout?(stream: ClientStream): void;
+  /**
    * Keeps the process alive while a caller waits for a stream. Absent on channels whose connections keep the process
    * alive. If it is present, the timers that belong to streams must be unreferenced.
    *

@@ -57,6 +57,22 @@ export function errorFromCode(code: EtcdErrorCode): EtcdError {
   return new EtcdError(grpcCode, message);
 }
 
+/** Returns true if a learner has rejected the call without processing it. The code depends on etcd's version. */
+export function isLearnerRejection(error: EtcdError | undefined): boolean {
+  return error?.message === etcdError(EtcdErrorCode.NotSupportedForLearner).message;
+}
+
+/** Returns true for an exceeded deadline, and for the reason of `AbortSignal.timeout()`. */
+export function isTimeout(error: unknown): boolean {
+  if (error instanceof EtcdError) return error.code === GrpcCode.DeadlineExceeded;
+  return (error as Error | null | undefined)?.name === 'TimeoutError';
+}
+
+/** Returns true if a call has failed because its server is unavailable or has not responded in time. */
+export function isOutage(error: unknown): boolean {
+  return isTimeout(error) || (error instanceof EtcdError && error.code === GrpcCode.Unavailable);
+}
+
 /** Converts the failure to decode a response into an EtcdError. Returns any other error unchanged. */
 export function fromDecodeError(error: unknown): unknown {
   return error instanceof ProtoError ? new EtcdError(GrpcCode.Internal, error.message, { cause: error }) : error;

@@ -141,8 +141,13 @@ export class LeaseKeeper {
       return entry.lease.lost('it could not be renewed in time');
     }
     if (entry.requestedAtMs === undefined) this.#sendRenewal(entry, nowMs);
-    else if (isOverdue(entry, nowMs)) this.#reopen(true);
+    else if (isOverdue(entry, nowMs)) this.#reopen(this.#isAtCurrentEndpoint());
     this.#schedule(entry, nowMs + entry.ttlMs / RENEWALS_PER_TTL);
+  }
+
+  /** Returns false if calls have already left the stream's endpoint. Another failover could lead back to it. */
+  #isAtCurrentEndpoint(): boolean {
+    return this.#stream === undefined || this.#channel.isCurrent?.(this.#stream) !== false;
   }
 
   #sendRenewal(entry: Entry, nowMs: number): void {

@@ -40,8 +40,17 @@ export class Login {
    */
   token(): string | Promise<string> {
     if (this.#token !== undefined) return this.#token;
-    this.#pendingLogin ??= this.#renew();
-    return this.#pendingLogin;
+    if (this.#pendingLogin !== undefined) return this.#pendingLogin;
+    const login = this.#renew().finally(() => {
+      if (this.#pendingLogin === login) this.#pendingLogin = undefined;
+    });
+    this.#pendingLogin = login;
+    return login;
+  }
+
+  /** Makes the next call start another login instead of waiting for the pending one, whose token is still accepted. */
+  abandon(): void {
+    this.#pendingLogin = undefined;
   }
 
   /**
@@ -61,8 +70,6 @@ export class Login {
     } catch (error) {
       if (!(error instanceof EtcdError) || error.message !== AUTH_NOT_ENABLED) throw error;
       this.#token = NO_TOKEN;
-    } finally {
-      this.#pendingLogin = undefined;
     }
     return this.#token;
   }

@@ -6,7 +6,7 @@ import { CALL_OPTIONS, CALL_RULES, checkOptions, optionRules } from './arguments
 import { withCallerStack } from './call.js';
 import { type CallOptions, clockOf, EtcdError } from './channel.js';
 import { decodeText, displayBytes, formatInstance, INSPECT_CUSTOM, toJsonValue } from './display.js';
-import { ClosedError, LeaseLostError } from './errors.js';
+import { ClosedError, isOutage, LeaseLostError } from './errors.js';
 import { type LeaseRef, toLeaseId } from './kv-requests.js';
 import { Lease } from './lease.js';
 import { checkEntry, leave, type QueueClient, type QueueEntry, type WireHeader, waitForDeletion } from './queue.js';
@@ -250,7 +250,7 @@ class OwnershipMonitor {
       try {
         return await checkEntry(client.channel, entry);
       } catch (error) {
-        if (!(error instanceof EtcdError && error.code === GrpcCode.Unavailable)) throw error;
+        if (!isOutage(error)) throw error;
         const clock = clockOf(client.channel);
         await sleep(clock, backoffMs(clock, attempt), { signal: this.#stop.signal });
       }

@@ -6,9 +6,10 @@
  */
 import { GrpcCode } from '../wire/errors.js';
 import { type ClientStream, EtcdError, type StreamListener } from './channel.js';
-import { fromDecodeError } from './errors.js';
+import { fromDecodeError, isLearnerRejection } from './errors.js';
 import type { GrpcCall } from './grpc/call.js';
 import type { CallHeaders, Connection } from './grpc/connection.js';
+import type { Endpoint } from './grpc/endpoint.js';
 import { frameMessage } from './grpc/framing.js';
 import type { Status } from './grpc/status.js';
 import { NO_TOKEN } from './login.js';
@@ -17,6 +18,8 @@ import { NO_TOKEN } from './login.js';
 export interface StreamOwner {
   /** Opens the stream again, because the server has refused it without processing it. */
   reopen(): void;
+  /** Returns true if the stream will be opened again, at another endpoint. */
+  rejectedByLearner(): boolean;
   /** Called once, however the stream ends. */
   ended(error: EtcdError | undefined): void;
 }
@@ -24,6 +27,10 @@ export interface StreamOwner {
 export class RemoteStream implements ClientStream {
   /** The token that the stream was opened with. */
   token = NO_TOKEN;
+  /** The endpoint at which the stream was last opened. */
+  endpoint: Endpoint | undefined;
+  /** Undefined while the stream waits for a connection. */
+  connection: Connection | undefined;
   readonly #listener: StreamListener;
   readonly #owner: StreamOwner;
   #call: GrpcCall | undefined;
@@ -42,6 +49,7 @@ export class RemoteStream implements ClientStream {
   open(connection: Connection, headers: CallHeaders): void {
     if (this.#isEnded) return;
     this.token = headers.token;
+    this.connection = connection;
     const call = connection.startCall(headers, {
       message: message => this.#onMessage(message),
       end: status => this.#onStatus(status),
@@ -101,11 +109,14 @@ export class RemoteStream implements ClientStream {
 
   #onStatus({ code, message, isUnprocessed = false }: Status): void {
     this.#call = undefined;
+    this.connection = undefined;
     if (isUnprocessed && !this.#wasRefused && this.#requests !== undefined) {
       this.#wasRefused = true;
       return this.#owner.reopen();
     }
-    this.#finish(code === GrpcCode.Ok ? undefined : new EtcdError(code, message));
+    const error = code === GrpcCode.Ok ? undefined : new EtcdError(code, message);
+    if (isLearnerRejection(error) && this.#requests !== undefined && this.#owner.rejectedByLearner()) return;
+    this.#finish(error);
   }
 
   #finish(error: EtcdError | undefined): void {

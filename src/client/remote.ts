@@ -1,17 +1,18 @@
 /**
  * The remote channel: gRPC calls to one of several endpoints.
  *
- * All calls go to the first endpoint that accepts a connection, until it fails; then to the next one, round-robin.
- * Within `connectTimeoutMs` of its start, a call
+ * All calls go to the first endpoint that accepts a connection, until it is unavailable, is a learner, or lets a call
+ * time out; then to the next one, round-robin. Within `connectTimeoutMs` of its start, a call
  *   - waits for a connection to any endpoint;
  *   - is retried after Unavailable if it is a read, or if the server has certainly not processed it.
+ * A partitioned or frozen server takes longer than that to fail, so such a call also gets one attempt per endpoint.
  * A stream that has reached a server is not opened again here, because only its user knows where to resume.
  * With a username, every call carries a token. A call that is rejected only for its token is retried with a new one.
  */
 import { defer, sleep } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import { allowManyListeners } from '../runtime/signals.js';
-import { EtcdErrorCode, GrpcCode } from '../wire/errors.js';
+import { EtcdErrorCode, etcdError, GrpcCode } from '../wire/errors.js';
 import { Method, methodByNumber } from '../wire/methods.js';
 import { decode, encode } from '../wire/schema.js';
 import { invalidArgument } from './arguments.js';
@@ -25,7 +26,7 @@ import {
   type StreamOptions,
 } from './channel.js';
 import { type ConnectOptions, checkConnectOptions, endpointsOf } from './connect-options.js';
-import { ClosedError, errorFromCode } from './errors.js';
+import { ClosedError, errorFromCode, isLearnerRejection, isTimeout } from './errors.js';
 import type { CallHeaders, Connection } from './grpc/connection.js';
 import { Endpoint } from './grpc/endpoint.js';
 import { frameMessage } from './grpc/framing.js';
@@ -41,6 +42,8 @@ const ENDPOINT_TIMEOUT_MIN_MS = 500;
 const ROUND_DELAY_MS = 50;
 /** Maximum number of logins for one call. Users and roles may change while it is in flight. */
 const LOGINS_MAX = 3;
+/** etcd 3.4 and 3.5 send this message with the code Unknown. */
+const DEADLINE_EXCEEDED = etcdError(EtcdErrorCode.ContextDeadlineExceeded).message;
 
 export class RemoteChannel implements Channel {
   readonly #endpoints: readonly Endpoint[];
@@ -69,9 +72,19 @@ export class RemoteChannel implements Channel {
     return stream instanceof RemoteStream && this.#login?.isTokenError(error, stream.token) === true;
   }
 
+  isCurrent(stream: ClientStream): boolean {
+    if (!(stream instanceof RemoteStream)) return false;
+    return stream.connection === undefined || stream.connection === this.#endpoint.connection;
+  }
+
+  reportTimeout(stream: ClientStream): void {
+    if (stream instanceof RemoteStream) this.#failOverAfterTimeout(stream.endpoint ?? this.#endpoint);
+  }
+
   stream(method: Method, listener: StreamListener, options: StreamOptions = {}): ClientStream {
     const { requireLeader, failover = options.elsewhere } = options;
-    let endpoint: Endpoint | undefined;
+    const retryUntilMs = realClock.nowMs() + this.#connectTimeoutMs;
+    let rejections = 0;
     // Runs synchronously if a token and a connection are there, so that the stream keeps its order with other calls.
     const open = async (): Promise<void> => {
       const { signal } = this.#closing;
@@ -80,16 +93,22 @@ export class RemoteChannel implements Channel {
       const token = typeof login === 'string' ? login : await waitForToken(login, signal);
       const giveUpAtMs = realClock.nowMs() + this.#connectTimeoutMs;
       while (this.#endpoint.connection === undefined) await this.#connect(giveUpAtMs, signal);
-      endpoint = this.#endpoint;
+      stream.endpoint = this.#endpoint;
       stream.open(this.#endpoint.connection, { path: methodPath(method), token, requireLeader });
     };
     const start = (): void => void open().catch((error: unknown) => stream.fail(toEtcdError(error)));
     const stream = new RemoteStream(listener, {
       reopen: () => defer(start),
+      rejectedByLearner: () => {
+        this.#failOverFrom(stream.endpoint);
+        if (this.#endpoints.length === 1 || !this.#hasAttemptsLeft(rejections, retryUntilMs)) return false;
+        realClock.setTimeout(start, backoffMs(realClock, rejections++));
+        return true;
+      },
       ended: error => {
         this.#abortCallbacks.delete(stream.fail);
         if (error !== undefined) this.isLoginRefusal(error, stream);
-        if (error?.code === GrpcCode.Unavailable && endpoint !== undefined) this.#failOverFrom(endpoint);
+        if (error?.code === GrpcCode.Unavailable) this.#failOverFrom(stream.endpoint);
       },
     });
     this.#abortCallbacks.add(stream.fail);
@@ -125,33 +144,43 @@ export class RemoteChannel implements Channel {
   ): Promise<Uint8Array> {
     if (this.#closing.signal.aborted) throw new ClosedError();
     const path = methodPath(method);
+    const hadExpired = options?.signal?.aborted === true || options?.timeoutMs === 0;
     const scope = new Scope(realClock, options);
     const end = (error: EtcdError): void => scope.abort(error);
     this.#abortCallbacks.add(end);
     const startMs = realClock.nowMs();
-    const giveUpAtMs = startMs + this.#connectTimeoutMs;
+    let giveUpAtMs = startMs + this.#connectTimeoutMs;
+    const retryUntilMs = giveUpAtMs;
+    // The endpoint that the call is waiting for: for a token, a connection or the response.
+    let endpoint = this.#endpoint;
     const deadlineMs = options?.timeoutMs === undefined ? undefined : startMs + options.timeoutMs;
     try {
       for (let attempt = 0, logins = 0; ; attempt++) {
         scope.throwIfAborted();
+        endpoint = this.#endpoint;
         const pending = login?.token() ?? NO_TOKEN;
         const token = typeof pending === 'string' ? pending : await waitForToken(pending, scope.signal);
         while (this.#endpoint.connection === undefined) await this.#connect(giveUpAtMs, scope.signal);
-        const endpoint = this.#endpoint;
+        endpoint = this.#endpoint;
         const timeoutMs = deadlineMs === undefined ? undefined : deadlineMs - realClock.nowMs();
         if (timeoutMs !== undefined && timeoutMs <= 0) throw errorFromCode(EtcdErrorCode.ContextDeadlineExceeded);
         const outcome = await exchange(this.#endpoint.connection, { path, token, timeoutMs }, request, scope);
         if (!('code' in outcome)) return outcome;
         const error = toCallError(outcome, deadlineMs);
         if (login?.isTokenError(error, token) === true && logins++ < LOGINS_MAX) continue;
-        if (error.code !== GrpcCode.Unavailable) throw error;
+        const isLearner = isLearnerRejection(error);
+        if (isLearner ? this.#endpoints.length === 1 : error.code !== GrpcCode.Unavailable) throw error;
         // A server or proxy that recycles its connections refuses the calls in flight, but is healthy.
         if (outcome.isUnprocessed === true && attempt === 0) continue;
         this.#failOverFrom(endpoint);
-        const isSafeToRetry = outcome.isUnprocessed === true || IDEMPOTENT_METHODS.has(method);
-        if (!isSafeToRetry || realClock.nowMs() >= giveUpAtMs) throw error;
+        const isSafeToRetry = isLearner || outcome.isUnprocessed === true || IDEMPOTENT_METHODS.has(method);
+        if (!isSafeToRetry || !this.#hasAttemptsLeft(attempt, retryUntilMs)) throw error;
         await sleep(realClock, backoffMs(realClock, attempt), { signal: scope.signal });
+        if (attempt + 1 < this.#endpoints.length) giveUpAtMs = realClock.nowMs() + this.#connectTimeoutMs;
       }
+    } catch (error) {
+      if (isTimeout(error) && !hadExpired) this.#failOverAfterTimeout(endpoint);
+      throw error;
     } finally {
       this.#abortCallbacks.delete(end);
       scope.end();
@@ -185,8 +214,20 @@ export class RemoteChannel implements Channel {
   }
 
   /** Sends later calls to the next endpoint, unless they already go to another one. */
-  #failOverFrom(endpoint: Endpoint): void {
+  #failOverFrom(endpoint: Endpoint | undefined): void {
     if (this.#endpoint === endpoint) this.#current = (this.#current + 1) % this.#endpoints.length;
+  }
+
+  /** Like `#failOverFrom`. Later calls also stop waiting for a login that was sent to `endpoint`. */
+  #failOverAfterTimeout(endpoint: Endpoint): void {
+    if (this.#endpoint !== endpoint || this.#endpoints.length === 1) return;
+    this.#failOverFrom(endpoint);
+    this.#login?.abandon();
+  }
+
+  /** Returns true if a call may be retried after its attempt with the zero-based number `attempt` has failed. */
+  #hasAttemptsLeft(attempt: number, retryUntilMs: number): boolean {
+    return attempt + 1 < this.#endpoints.length || realClock.nowMs() < retryUntilMs;
   }
 }
 
@@ -239,7 +280,7 @@ function toCallError({ code, message }: Status, deadlineMs: number | undefined):
   const isDeadline =
     code === GrpcCode.DeadlineExceeded
       ? message.startsWith('Deadline exceeded')
-      : code === GrpcCode.Canceled && hasExpired;
+      : (code === GrpcCode.Canceled && hasExpired) || (code === GrpcCode.Unknown && message === DEADLINE_EXCEEDED);
   return isDeadline ? errorFromCode(EtcdErrorCode.ContextDeadlineExceeded) : new EtcdError(code, message);
 }
 

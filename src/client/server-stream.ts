@@ -14,6 +14,7 @@ import {
   type EtcdError,
   type StreamListener,
 } from './channel.js';
+import { isTimeout } from './errors.js';
 import { Scope } from './scope.js';
 
 /** The number of unread messages at which the stream is paused. */
@@ -50,7 +51,10 @@ export async function* readStream(
     return opened;
   };
   let stream = open();
-  const onAbort = (): void => wake();
+  const onAbort = (): void => {
+    if (!hasStarted && isTimeout(scope.signal.reason)) channel.reportTimeout?.(stream);
+    wake();
+  };
   scope.signal.addEventListener('abort', onAbort);
   try {
     for (let loginRetries = 0; ; ) {

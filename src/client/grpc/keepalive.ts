@@ -34,6 +34,10 @@ export class Keepalive {
     this.#timer = undefined;
   }
 
+  get #bytesRead(): number {
+    return this.#session.destroyed ? 0 : this.#session.socket.bytesRead;
+  }
+
   #schedule(): void {
     this.#timer = realClock.setTimeout(() => this.#ping(), this.#intervalMs).unref();
   }
@@ -42,9 +46,16 @@ export class Keepalive {
     this.#isDue = !this.#hasCalls;
     if (this.#isDue || this.#session.destroyed) return;
     keepNodeTicksRunning();
+    let bytesRead = this.#bytesRead;
+    const expire = (): void => {
+      if (this.#timer !== timer) return;
+      if (this.#bytesRead === bytesRead) return this.#onTimeout();
+      // On a slow link, the response waits behind the data of other calls.
+      bytesRead = this.#bytesRead;
+      timer.refresh();
+    };
     // If this process was blocked, the response may be waiting in the socket, which is read before an immediate.
-    const expire = (): void => realClock.setImmediate(() => this.#timer === timer && this.#onTimeout());
-    const timer = realClock.setTimeout(expire, PING_TIMEOUT_MS).unref();
+    const timer = realClock.setTimeout(() => realClock.setImmediate(expire), PING_TIMEOUT_MS).unref();
     this.#timer = timer;
     this.#session.ping(error => {
       if (this.#timer !== timer) return;
