@@ -62,7 +62,12 @@ async function round(cluster: Cluster, puts: () => number): Promise<void> {
 }
 
 const directory = await mkdtemp(join(tmpdir(), 'kvorum-catch-up-'));
-const cluster = await startCluster({ dataDir: join(directory, 'data'), logLevel: 'error', snapshotCount: 100_000_000 });
+const cluster = await startCluster({
+  dataDir: join(directory, 'data'),
+  logLevel: 'error',
+  snapshotCount: 100_000_000,
+  tuneV8: true,
+});
 const client = cluster.client();
 const value = Buffer.alloc(256, 'kvorum');
 let [running, done] = [true, 0];

@@ -46,7 +46,13 @@ async function runChild(dataDir: string): Promise<void> {
   const { startCluster }: typeof import('../src/index.js') = await import(
     String(new URL('../lib/src/index.js', import.meta.url))
   );
-  const cluster = await startCluster({ dataDir, ports: [0, 0, 0], logLevel: 'error', quotaBackendBytes: -1 });
+  const cluster = await startCluster({
+    dataDir,
+    ports: [0, 0, 0],
+    logLevel: 'error',
+    quotaBackendBytes: -1,
+    tuneV8: true,
+  });
   const client = cluster.client();
   await client.put('started', new Date().toISOString());
   const { user, system } = process.cpuUsage();

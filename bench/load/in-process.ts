@@ -5,7 +5,7 @@
  *
  * Starts three members with durable data under --directory. Prints one JSON object with the milliseconds from
  * startCluster() to the first acknowledged put, and one result per number of outstanding puts. A failed put aborts the
- * run.
+ * run. --tune-v8 sets the option `tuneV8`.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -30,11 +30,12 @@ async function main(): Promise<void> {
       seconds: { type: 'string', default: '5' },
       warmup: { type: 'string', default: '1' },
       'value-bytes': { type: 'string', default: '256' },
+      'tune-v8': { type: 'boolean', default: false },
     },
   });
   const directory = await mkdtemp(join(values.directory, 'kvorum-in-process-'));
   const startedMs = performance.now();
-  const cluster = await startCluster({ members: 3, dataDir: join(directory, 'data'), ports: [0, 0, 0] });
+  const cluster = await startCluster({ dataDir: join(directory, 'data'), ports: [0, 0, 0], tuneV8: values['tune-v8'] });
   try {
     await cluster.client().put(keyOf(0), 'first');
     const firstWriteMs = performance.now() - startedMs;

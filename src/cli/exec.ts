@@ -92,7 +92,7 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
   const guard = startGuard();
   try {
     const options = clusterOptions(values, new Array<number>(MEMBERS_MAX).fill(0));
-    await using cluster = await Cluster.start(await withServer(options));
+    await using cluster = await Cluster.start({ ...(await withServer(options)), tuneV8: true });
     const lab = readBooleanFlag(values, 'lab') ? await (await import('../lab/server.js')).openLab(cluster) : undefined;
     return await run(command, rest, environmentFor(cluster, lab), guard, print);
   } finally {

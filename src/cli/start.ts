@@ -23,6 +23,7 @@ export async function start(values: FlagValues, options: ClusterOptions, threads
     ...(await withServer(options)),
     ...(quiet ? { logLevel: 'warn' as const } : {}),
     keepProcessAlive: true,
+    tuneV8: true,
   };
   const cluster = await Cluster.start(settings, threads);
   const voters = (await cluster.client().memberList({ serializable: true })).filter(({ isLearner }) => !isLearner);

@@ -1,5 +1,5 @@
 /**
- * Two settings of V8 that a cluster changes while it is under load.
+ * Two settings of V8 that a cluster with the option `tuneV8` changes while it is under load.
  *
  * V8's flags apply to the whole process, and a thread that starts while one is changed rejects every code cache, even
  * Node's own. The flags are therefore only set temporarily, under load, and reset before a member's thread starts. A

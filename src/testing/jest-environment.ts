@@ -6,7 +6,7 @@ import { argumentError } from '../base/errors.js';
 import { FILE_OPTIONS_KEY, type FileOptions } from './jest-options.js';
 
 /** The parts of jest's configuration that are read here. */
-interface Config {
+export interface Config {
   readonly projectConfig: {
     readonly rootDir: string;
     readonly runner: string;
@@ -15,7 +15,8 @@ interface Config {
   };
 }
 
-interface Environment {
+/** The parts of a jest environment that are used here. */
+export interface Environment {
   readonly global: object;
   teardown(): Promise<void>;
 }

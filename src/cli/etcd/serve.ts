@@ -19,7 +19,7 @@ export async function serve({ options, warnings }: Settings, threads: MemberThre
   const stopWatchingNpm = watchNpm(() => process.kill(process.pid, 'SIGTERM'));
   let cluster: Cluster;
   try {
-    cluster = await Cluster.start({ ...(await withServer(options)), keepProcessAlive: true }, threads);
+    cluster = await Cluster.start({ ...(await withServer(options)), keepProcessAlive: true, tuneV8: true }, threads);
   } catch (error) {
     stopWatchingNpm();
     if (!(error instanceof StartError)) throw error;

@@ -156,7 +156,7 @@ export class Cluster {
     this.#damage = new DamageReport(membership, directory);
     this.#mesh = mesh;
     this.#partitions = new Partitions(mesh, membership.members);
-    this.#ringReader = new RingReader(hostDoorbell, membership.members, () => this.closed);
+    this.#ringReader = new RingReader(hostDoorbell, membership.members, () => this.closed, options.tuneV8 === true);
     this.logger = logger;
     this.#log = log;
     this.tls = tls?.credentials;

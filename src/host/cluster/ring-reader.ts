@@ -16,12 +16,19 @@ export class RingReader {
   readonly #doorbell: Doorbell;
   readonly #members: readonly MemberSupervisor[];
   readonly #isClosing: () => boolean;
+  readonly #tuning: V8Tuning | undefined;
   #draining: Promise<void> = Promise.resolve();
 
-  constructor(doorbell: DoorbellBuffer, members: readonly MemberSupervisor[], isClosing: () => boolean) {
+  constructor(
+    doorbell: DoorbellBuffer,
+    members: readonly MemberSupervisor[],
+    isClosing: () => boolean,
+    tuneV8: boolean,
+  ) {
     this.#doorbell = new Doorbell(doorbell);
     this.#members = members;
     this.#isClosing = isClosing;
+    this.#tuning = tuneV8 ? new V8Tuning(() => this.#ringBytes()) : undefined;
   }
 
   /** Starts the loop. It runs until the cluster is closing and every member's thread has exited. */
@@ -37,7 +44,6 @@ export class RingReader {
   }
 
   async #drainLoop(): Promise<void> {
-    const tuning = new V8Tuning(() => this.#ringBytes());
     while (!this.#isClosing() || this.#members.some(member => member.handle.running)) {
       keepNodeTicksRunning();
       let more = false;
@@ -46,7 +52,7 @@ export class RingReader {
         handle.port.flush();
       }
       const nowMs = realClock.nowMs();
-      tuning.round(nowMs);
+      this.#tuning?.round(nowMs);
       // A doorbell that keeps ringing never lets the loop sleep, so yield to the event loop for the sockets.
       await ((more ? undefined : this.#doorbell.wait(IDLE_WAIT_MS, nowMs)) ?? nextRound(realClock));
     }

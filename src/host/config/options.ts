@@ -47,6 +47,12 @@ export interface ClusterOptions extends ConnectionLimitOptions {
    * @default false
    */
   readonly keepProcessAlive?: boolean;
+  /**
+   * Whether the cluster changes V8's optimizer and heap flags while it is under load, as the commands do. That raises
+   * its throughput, but the flags apply to the whole process.
+   * @default false
+   */
+  readonly tuneV8?: boolean;
   /** Snapshot file of kvorum or etcd to restore a new cluster from. `dataDir` must not contain a cluster yet. */
   readonly fromSnapshot?: string;
   /**

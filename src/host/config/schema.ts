@@ -70,6 +70,7 @@ const CLUSTER = {
     help: 'disable fsync: data survives a crash of the process, but not of the machine',
   },
   keepProcessAlive: { kind: 'boolean', default: false, help: 'keep the process alive until the cluster is closed' },
+  tuneV8: { kind: 'boolean', default: false, help: 'change process-wide V8 flags under load, as the commands do' },
   listenClientUrls: {
     kind: 'list',
     flag: 'listen-client-urls',

@@ -231,6 +231,7 @@ class MembersHost {
       startAddedMembers: false,
       logOutputs: [hostLogPath(this.#directory)],
       keepProcessAlive: true,
+      tuneV8: true,
     });
     for (const member of cluster.members as MemberSupervisor[]) member.isAbsent = !this.#sessions.has(member.name);
     return cluster;

@@ -27,7 +27,11 @@ import { matchesHost } from './peer-certificate.js';
  * @example
  * const client = connect({ endpoints: cluster.endpoints, tls: cluster.tls });
  */
-export interface ClientCredentials extends CredentialsPem {
+export interface ClientCredentials {
+  /** The client's certificate, in PEM format. */
+  readonly cert: string;
+  /** The private key of that certificate, in PEM format. */
+  readonly key: string;
   /** The certificate of the CA that signed the server's certificate, in PEM format. */
   readonly ca: string;
   /** Absolute paths of files with the same contents, for other programs such as etcdctl. */
