@@ -37,12 +37,15 @@ const BYTES_AS_TEXT = 'latin1';
 export class GrpcCall {
   readonly #stream: ClientHttp2Stream;
   readonly #owner: CallOwner;
-  readonly #listener: CallListener;
+  /**
+   * Undefined after the end. Node frees a stream only in a full garbage collection, and until then every minor one would
+   * copy all that the listener references.
+   */
+  #listener: CallListener | undefined;
   readonly #reader = new MessageReader();
   /** The status that the server has sent. It is reported after the last message. */
   #status: Status | undefined;
   #unsent: Buffer[] | undefined;
-  #isEnded = false;
 
   constructor(stream: ClientHttp2Stream, owner: CallOwner, listener: CallListener) {
     this.#stream = stream;
@@ -91,20 +94,25 @@ export class GrpcCall {
 
   cancel(): void {
     if (this.#isEnded) return;
-    this.#isEnded = true;
+    this.#listener = undefined;
     this.#dispose();
     this.#owner.release(this);
   }
 
   /** Ends the call and reports `status` to the listener. */
   finish(status: Status): void {
-    if (this.#isEnded) return;
-    this.#isEnded = true;
+    const listener = this.#listener;
+    if (listener === undefined) return;
+    this.#listener = undefined;
     const stream = this.#stream;
     // After a complete exchange, the stream closes without a reset.
     if (!(stream.readableEnded && stream.writableFinished)) this.#dispose();
     this.#owner.release(this);
-    this.#listener.end(status);
+    listener.end(status);
+  }
+
+  get #isEnded(): boolean {
+    return this.#listener === undefined;
   }
 
   #flush(): void {
@@ -124,7 +132,7 @@ export class GrpcCall {
     if (this.#isEnded) return;
     const messages = this.#reader.read(typeof chunk === 'string' ? Buffer.from(chunk, BYTES_AS_TEXT) : chunk);
     if (messages === undefined) return this.finish(this.#status?.code ? this.#status : INVALID_FRAMING);
-    for (const message of messages) if (!this.#isEnded) this.#listener.message(message);
+    for (const message of messages) this.#listener?.message(message);
   }
 
   #onEnd(): void {

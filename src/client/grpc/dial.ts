@@ -21,7 +21,7 @@ const NEXT_ADDRESS_DELAY_MS = 250;
  * The data that a server may send on a stream ahead of its reader. It bounds the memory of a paused stream, and the data
  * per round trip. Go's gRPC client grows its window up to the same size.
  */
-export const STREAM_WINDOW_BYTES = 16 * 1024 * 1024;
+const STREAM_WINDOW_BYTES = 16 * 1024 * 1024;
 /**
  * Node returns connection credit on arrival, so a paused stream does not hold back the others, and this window bounds no
  * memory. Credit is returned only after half a window, so it must be larger than a stream's.
