@@ -11,6 +11,7 @@ import { scrape } from '../support/exposition.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePeer } from '../support/peers.js';
 import { type Dashboard, type Panel, promtool, readDashboards, substituteVariables } from '../support/prometheus.js';
+import { createTempDirectory } from '../support/server-process.js';
 import { findViolations } from './schema.js';
 
 const UNITS = ['none', 's', 'bytes', 'Bps', 'ops', 'reqps', 'percentunit'];
@@ -129,3 +130,8 @@ test('every alert has a rule test', () => {
     .filter(name => !examples.includes(`alertname: ${name}\n`));
   assert.deepEqual(missing, []);
 });
+
+async function temporary(): Promise<{ path: string; [Symbol.asyncDispose](): Promise<void> }> {
+  const { path, remove } = await createTempDirectory('kvorum-dashboards-');
+  return { path, [Symbol.asyncDispose]: remove };
+}
