@@ -34,6 +34,12 @@ export interface ConnectOptions {
   readonly connectTimeoutMs?: number;
 }
 
+/** The options that only kvorum's commands use. */
+export interface InternalConnectOptions extends ConnectOptions {
+  /** Runs before every attempt to connect. A rejection fails the attempt. */
+  readonly checkEndpoint?: (endpoint: string) => Promise<void>;
+}
+
 const ENDPOINTS: Rule = value => {
   if (typeof value === 'string') return undefined;
   if (!Array.isArray(value)) return mustBe('a string or an array of strings', value);
@@ -50,12 +56,13 @@ const PEM: Rule = value => {
   return isPem ? undefined : 'is not PEM; pass the content of the file, not its path';
 };
 
-const CONNECT_OPTIONS = optionRules<ConnectOptions>({
+const CONNECT_OPTIONS = optionRules<InternalConnectOptions>({
   endpoints: ENDPOINTS,
   tls: UNCHECKED,
   username: STRING,
   password: STRING,
   connectTimeoutMs: orNull(DURATION),
+  checkEndpoint: UNCHECKED,
 });
 
 const TLS_OPTIONS = optionRules<TlsOptions & { files: unknown }>({

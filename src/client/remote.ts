@@ -25,7 +25,7 @@ import {
   type StreamListener,
   type StreamOptions,
 } from './channel.js';
-import { type ConnectOptions, checkConnectOptions, endpointsOf } from './connect-options.js';
+import { checkConnectOptions, endpointsOf, type InternalConnectOptions } from './connect-options.js';
 import { ClosedError, errorFromCode, isLearnerRejection, isTimeout } from './errors.js';
 import type { CallHeaders, Connection } from './grpc/connection.js';
 import { Endpoint } from './grpc/endpoint.js';
@@ -55,10 +55,10 @@ export class RemoteChannel implements Channel {
   readonly #abortCallbacks = new Set<(error: EtcdError) => void>();
   #current = 0;
 
-  constructor(options: ConnectOptions) {
+  constructor(options: InternalConnectOptions) {
     checkConnectOptions(options);
     const { tls, username, password = '' } = options;
-    this.#endpoints = endpointsOf(options).map(address => new Endpoint(address, tls));
+    this.#endpoints = endpointsOf(options).map(address => new Endpoint(address, tls, options.checkEndpoint));
     this.#connectTimeoutMs = options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS;
     if (username !== undefined) this.#login = new Login(() => this.#logIn(username, password));
     allowManyListeners(this.#closing.signal);

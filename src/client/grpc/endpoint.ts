@@ -2,7 +2,7 @@
 import { TIMER_MS_MAX } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { realClock } from '../../runtime/real-clock.js';
-import type { TlsOptions } from '../connect-options.js';
+import type { InternalConnectOptions, TlsOptions } from '../connect-options.js';
 import { orAborted, Scope } from '../scope.js';
 import { parseAddress } from './address.js';
 import { Connection } from './connection.js';
@@ -22,6 +22,7 @@ export class Endpoint {
   readonly address: string;
   readonly #route: Route;
   readonly #authority: string;
+  readonly #check: InternalConnectOptions['checkEndpoint'];
   /** Includes the connections that are draining. */
   readonly #connections = new Set<Connection>();
   #latest: Connection | undefined;
@@ -32,10 +33,11 @@ export class Endpoint {
   #pingIntervalMs = PING_INTERVAL_MS;
 
   /** Opens nothing. Throws a TypeError for an invalid address, certificate or key. */
-  constructor(text: string, tls: TlsOptions | undefined) {
+  constructor(text: string, tls: TlsOptions | undefined, check?: InternalConnectOptions['checkEndpoint']) {
     const address = parseAddress(text);
     const isSecure = address.isSecure ?? tls !== undefined;
     this.address = text;
+    this.#check = check;
     this.#route = { address, tls: isSecure ? tlsConnectionOptions(address, tls ?? {}) : undefined };
     this.#authority = tls?.serverName || address.authority;
   }
@@ -75,6 +77,7 @@ export class Endpoint {
   async #dial(scope: Scope): Promise<void> {
     const timer = realClock.setTimeout(() => scope.abort(new Error(NO_RESPONSE)), DIAL_TIMEOUT_MS).unref();
     try {
+      if (this.#check !== undefined) await orAborted(this.#check(this.address), scope.signal);
       const connection = new Connection(await dial(this.#route, scope.signal), {
         authority: this.#authority,
         pingIntervalMs: this.#pingIntervalMs,
