@@ -138,7 +138,7 @@ const scenarios: Record<string, () => Promise<void>> = {
     await client.put('small', 'x');
     assert.match(
       (await errors()).join(),
-      /^no space left on the disk of .* MiB are free, .* MiB are needed; make room/,
+      /^no space left on the disk of .* MiB are free, .* MiB are needed; free some space/,
     );
     assert.deepEqual(lines(), ['rejecting writes: no space left on disk']);
     filler.release();
