@@ -50,7 +50,9 @@ test('a three-member etcd under a Kubernetes load shows only its known watch vio
     const recording = await runAndCheck(t, { endpoints: cluster.endpoints, rules: ETCD34 });
     assert.deepEqual(checkRun(recording, ETCD34).failures, {});
     // 3.4.23 responds to manual progress requests before it has sent the events, and before a future start revision.
-    const found = new Set(checkRun(recording, STRICT).violations.map(({ rule }) => rule));
+    // It skips compacted events only when it lacks CPU time, so that bug is neither required nor rejected.
+    const rules = { ...STRICT, compactedWatchMaySkipEvents: true };
+    const found = new Set(checkRun(recording, rules).violations.map(({ rule }) => rule));
     assert.deepEqual([found.has('W6'), found.has('W12')], [true, true]);
     for (const rule of found) assert.ok(['W6', 'W8', 'W12'].includes(rule), `unexpected violation of ${rule}`);
   } finally {

@@ -292,6 +292,16 @@ test('the etcd 3.4 rules allow its known deviations', () => {
   }
 });
 
+test('the etcd 3.4 rules allow skipped events only after a compaction that reached the watch', () => {
+  const skipping = (compactionRequested: number) => {
+    const { responses, ...rest } = changed(1, () => []);
+    return { ...rest, responses: responses.map(valid => ({ ...valid, compactionRequested })) };
+  };
+  assert.ok(rulesOf(validateWatch(skipping(2), history, STRICT)).includes('W5'));
+  assert.deepEqual(validateWatch(skipping(2), history, ETCD34), []);
+  assert.ok(rulesOf(validateWatch(skipping(1), history, ETCD34)).includes('W5'));
+});
+
 test('every predicate has a test case that violates it', () => {
   assert.deepEqual(Object.keys(INVALID_WATCHES), Object.keys(PREDICATES));
 });

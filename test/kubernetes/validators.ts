@@ -25,15 +25,21 @@ export interface Rules {
    * precede the cancellation.
    */
   readonly prevKvMayBeMissingAtEnds: boolean;
+  /**
+   * etcd 3.4.23 cannot cancel a compacted watch while the stream's buffer is full, and continues it at a later revision
+   * instead (etcd #17529). It also loses a deletion at the compacted revision (etcd #19179).
+   */
+  readonly compactedWatchMaySkipEvents: boolean;
 }
 
 export const STRICT: Rules = {
   manualProgressMayOverrun: false,
   progressMayPrecedeStart: false,
   prevKvMayBeMissingAtEnds: false,
+  compactedWatchMaySkipEvents: false,
 };
 export const ETCD35: Rules = { ...STRICT, progressMayPrecedeStart: true, prevKvMayBeMissingAtEnds: true };
-export const ETCD34: Rules = { ...ETCD35, manualProgressMayOverrun: true };
+export const ETCD34: Rules = { ...ETCD35, manualProgressMayOverrun: true, compactedWatchMaySkipEvents: true };
 
 type Predicate = (watch: WatchRecord, history: History, rules: Rules) => Iterable<string>;
 
@@ -57,15 +63,30 @@ const VIOLATIONS_MAX = 3;
 
 /** Returns the violations of one watch, at most a few per predicate. */
 export function validateWatch(watch: WatchRecord, history: History, rules: Rules): Violation[] {
+  const checked = rules.compactedWatchMaySkipEvents ? truncateAtCompactedGap(watch, history) : watch;
   const violations: Violation[] = [];
   for (const [rule, predicate] of Object.entries(PREDICATES)) {
     let count = 0;
-    for (const text of predicate(watch, history, rules)) {
+    for (const text of predicate(checked, history, rules)) {
       violations.push({ rule, where: watch.name, text });
       if (++count === VIOLATIONS_MAX) break;
     }
   }
   return violations;
+}
+
+/** Drops the responses from the first one that skips events after a compaction had reached the watch. */
+function truncateAtCompactedGap(watch: WatchRecord, history: History): WatchRecord {
+  let next = startOf(watch);
+  for (const [at, response] of watch.responses.entries()) {
+    if (response.created || response.canceled || response.watchId === STREAM_WATCH_ID) continue;
+    const resumesAt = response.events[0]?.kv.modRevision ?? response.revision + 1;
+    const skipsEvents = [...history.between(next, resumesAt - 1)].some(change => isWanted(change, watch.request));
+    if (skipsEvents && next <= response.compactionRequested)
+      return { ...watch, responses: watch.responses.slice(0, at) };
+    next = Math.max(next, (response.events.at(-1)?.kv.modRevision ?? response.revision) + 1);
+  }
+  return watch;
 }
 
 function eventsOf(watch: WatchRecord): WatchEvent[] {
@@ -181,10 +202,11 @@ function* filtered(watch: WatchRecord): Generator<string> {
 }
 
 function* previous(watch: WatchRecord, history: History, rules: Rules): Generator<string> {
-  const firstOfAll = watch.responses.findIndex(({ events }) => events.length > 0);
+  let hasSentPrevKv = false;
   const cancelRequestedAt = watch.cancelRequestedAt ?? Number.POSITIVE_INFINITY;
   for (const [at, { events, compactionRequested }] of watch.responses.entries()) {
-    const isExcused = rules.prevKvMayBeMissingAtEnds && (at === firstOfAll || at >= cancelRequestedAt);
+    const isExcused = rules.prevKvMayBeMissingAtEnds && (!hasSentPrevKv || at >= cancelRequestedAt);
+    hasSentPrevKv ||= events.some(({ prevKv }) => prevKv !== undefined);
     for (const event of events) {
       const { key, modRevision } = event.kv;
       if (event.prevKv === undefined) {
