@@ -9,7 +9,11 @@ const LEASE_IDS_MAX = 100_000;
 
 /** A handler resolves when its action has completed, with an object if there are results to report. */
 type ActionHandlers = {
-  readonly [Name in ActionName]: (context: LabContext, body: ActionBody<Name>) => Promise<unknown>;
+  readonly [Name in ActionName]: (
+    context: LabContext,
+    body: ActionBody<Name>,
+    etcdToken: string | undefined,
+  ) => Promise<unknown>;
 };
 
 export const ACTION_HANDLERS: ActionHandlers = {
@@ -39,6 +43,8 @@ export const ACTION_HANDLERS: ActionHandlers = {
   restore: ({ checkpoints }, { checkpoint }) => checkpoints.restore(checkpoint),
   release: ({ checkpoints }, { checkpoint }) => checkpoints.release(checkpoint),
   revoke: ({ cluster }, { lease }) => cluster.client().leaseRevoke(parseLeaseId(lease)),
+  load: async ({ load }, body, etcdToken) => load.start(body, etcdToken),
+  'stop-load': ({ load }) => load.stop(),
 };
 
 /** Returns the ids as the field `name`, and their number as `nameCount` if the list is truncated. */

@@ -37,6 +37,9 @@ const link = {
 
 const reconnect = defineAction('clear the faults of a link', link, body => formatLinkFaults(body, '{}'));
 
+/** The default and the maximum of the fields of `load`. */
+export const LOAD_LIMITS = { rate: { default: 200, max: 1_000 }, seconds: { default: 60, max: 300 } } as const;
+
 export const ACTIONS = {
   kill: defineAction(
     'kill a member immediately, like kill -9',
@@ -132,6 +135,26 @@ export const ACTIONS = {
     { lease: { kind: 'lease', description: 'lease ID in hexadecimal' } },
     ({ lease }) => `await client.leaseRevoke(0x${lease}n);`,
   ),
+  // The library has no load generator: a TypeScript test brings its own workload.
+  load: defineAction(
+    'write temporary keys in the background',
+    {
+      rate: {
+        kind: 'count',
+        description: `puts per second (default ${LOAD_LIMITS.rate.default}, at most ${LOAD_LIMITS.rate.max})`,
+        isOptional: true,
+        flag: 'rate',
+      },
+      seconds: {
+        kind: 'seconds',
+        description: `duration (default ${LOAD_LIMITS.seconds.default}s, at most ${LOAD_LIMITS.seconds.max}s)`,
+        isOptional: true,
+        flag: 'duration',
+      },
+    },
+    () => '// Start your workload here.',
+  ),
+  'stop-load': defineAction('stop the load and delete its keys', {}, () => '// Stop your workload here.'),
 } as const;
 
 export type ActionName = keyof typeof ACTIONS;

@@ -4,7 +4,7 @@
  *     state    the complete state: on subscription, and after a change at most four times per second
  *     raft     a vote or a role change, immediately
  *     lab      an action from any client: `begun`, then `done` or `failed`
- *     writes   write statistics, once per second while there is a leader
+ *     writes   write statistics, once per second; their absence shows that the process is frozen
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Timer } from '../runtime/clock.js';
@@ -19,7 +19,7 @@ const WRITES_INTERVAL_MS = 1_000;
 
 export class Events {
   readonly #state: () => ClusterState;
-  readonly #writes: () => WriteSample | undefined;
+  readonly #writes: () => WriteSample;
   readonly #listeners = new Set<LabEventListener>();
   #timer: Timer | undefined;
   #lastState: ClusterState | undefined;
@@ -27,7 +27,7 @@ export class Events {
   #lastWritesMs = 0;
   #members = new Map<string, MemberState>();
 
-  constructor(state: () => ClusterState, writes: () => WriteSample | undefined) {
+  constructor(state: () => ClusterState, writes: () => WriteSample) {
     this.#state = state;
     this.#writes = writes;
   }
@@ -68,8 +68,7 @@ export class Events {
     const nowMs = realClock.nowMs();
     if (nowMs - this.#lastWritesMs >= WRITES_INTERVAL_MS) {
       this.#lastWritesMs = nowMs;
-      const writes = this.#writes();
-      if (writes !== undefined) this.emit('writes', writes);
+      this.emit('writes', this.#writes());
     }
     if (!isUrgent && nowMs - this.#lastStateMs < STATE_INTERVAL_MS) return;
     if (isDeepStrictEqual(state, this.#lastState)) return;

@@ -20,6 +20,8 @@ export interface HealthMember {
   /** Whether the member is a learner. Needed only if `role` is null. */
   readonly isLearner?: boolean;
   readonly disk?: { readonly full?: boolean; readonly delayMs?: number; readonly failNextSync?: boolean };
+  /** Whether the loop of a running member is blocked. The member then counts as `unreachable`. */
+  readonly isBlocked?: boolean;
   /** Whether damaged files keep the member down. */
   readonly isDamaged?: boolean;
 }
@@ -42,7 +44,7 @@ export interface HealthInput {
 }
 
 export interface Health {
-  /** `degraded`: writes succeed despite a fault. `unavailable`: writes block or are rejected. */
+  /** `degraded`: the leader and a majority accept writes despite a fault. `unavailable`: they do not. */
   readonly level: 'healthy' | 'degraded' | 'unavailable';
   /** Whether a leader reaches a majority of the voters. With an alarm or a full disk, writes fail nevertheless. */
   readonly hasQuorum: boolean;
@@ -66,7 +68,10 @@ const ALARM_EFFECTS: Readonly<Record<string, string>> = {
 const STATE_PHRASES = { down: 'down', paused: 'paused', unreachable: 'not responding' } as const;
 
 /** Returns the health of a cluster. Any fault, injected or real, lowers the level. */
-export function assessHealth({ members, links = [], alarms = [] }: HealthInput): Health {
+export function assessHealth({ members: given, links = [], alarms = [] }: HealthInput): Health {
+  const members = given.map(
+    (member): HealthMember => (member.isBlocked === true ? { ...member, state: 'unreachable' } : member),
+  );
   const leader = members
     .filter(({ state, role }) => state === 'running' && role === 'leader')
     .toSorted((a, b) => b.term - a.term)[0];
@@ -83,7 +88,7 @@ export function assessHealth({ members, links = [], alarms = [] }: HealthInput):
     ...members.flatMap(describeDiskFaults),
     ...describeLinks(leader, members, links),
   ];
-  // A member with a full disk soon stops acknowledging entries.
+  // A member with a full disk rejects its clients' writes, and can buffer only a limited amount of other entries.
   const spare = voting.filter(({ disk }) => disk?.full !== true).length - quorum;
   const result = (level: Health['level'], title: string, problems: readonly string[]): Health => ({
     level,
@@ -104,7 +109,9 @@ export function assessHealth({ members, links = [], alarms = [] }: HealthInput):
   }
   if (leader.disk?.full === true || spare < 0) {
     const others = faults.filter(fault => !fullDisks.includes(fault));
-    return result('unavailable', `Writes are rejected: ${fullDisks[0]}`, others);
+    const rejecting = following.filter(({ disk }) => disk?.full === true).map(({ name }) => name);
+    const through = rejecting.length === following.length ? '' : ` through ${formatList(rejecting)}`;
+    return result('unavailable', `Writes${through} are rejected: ${fullDisks[0]}`, others);
   }
   const leads = `${leader.name} leads term ${leader.term}`;
   const [first, ...others] = faults;

@@ -27,27 +27,33 @@ export class HistogramWindows {
     const atMs = realClock.nowMs();
     const previous = this.#samples.get(name);
     if (previous !== undefined && atMs - previous.atMs < WINDOW_MS_MIN) return previous.stats;
-    const stats = computeStats(value, previous?.value) ?? previous?.stats;
+    const stats = computeStats([subtractHistogram(value, previous?.value)]) ?? previous?.stats;
     this.#samples.set(name, { value, atMs, stats });
     return stats;
   }
 }
 
-function computeStats(
-  { bounds, counts, sum }: HistogramValue,
-  previous: HistogramValue | undefined,
-): WindowStats | undefined {
+/** Returns the samples that were added since `previous`. */
+export function subtractHistogram(value: HistogramValue, previous: HistogramValue | undefined): HistogramValue {
+  if (previous === undefined) return value;
+  const counts = value.counts.map((count, at) => count - (previous.counts[at] ?? 0));
   // A member restart resets its histograms, which shows as a decreased count.
-  const isContinuous = previous !== undefined && counts.every((count, at) => count >= (previous.counts[at] ?? 0));
-  const deltas = counts.map((count, at) => count - (isContinuous ? (previous.counts[at] ?? 0) : 0));
-  const count = deltas.reduce((all, each) => all + each, 0);
+  return counts.some(count => count < 0) ? value : { bounds: value.bounds, counts, sum: value.sum - previous.sum };
+}
+
+/** Returns the statistics of histograms with the same bounds, or undefined if they have no samples. */
+export function computeStats(histograms: readonly HistogramValue[]): WindowStats | undefined {
+  const total = (values: readonly number[]): number => values.reduce((all, each) => all + each, 0);
+  const { bounds = [], counts: first = [] } = histograms[0] ?? {};
+  const counts = first.map((_, at) => total(histograms.map(histogram => histogram.counts[at] ?? 0)));
+  const count = total(counts);
   if (count === 0) return undefined;
   const ms = (seconds: number): number => Math.round(seconds * 1e6) / 1e3;
   return {
     count,
-    meanMs: ms((sum - (isContinuous ? previous.sum : 0)) / count),
-    p50Ms: ms(quantile(bounds, deltas, count * 0.5)),
-    p99Ms: ms(quantile(bounds, deltas, count * 0.99)),
+    meanMs: ms(total(histograms.map(({ sum }) => sum)) / count),
+    p50Ms: ms(quantile(bounds, counts, count * 0.5)),
+    p99Ms: ms(quantile(bounds, counts, count * 0.99)),
   };
 }
 

@@ -4,6 +4,7 @@
  */
 import type { EtcdClient, Watch } from '../client/client.js';
 import type { Cluster } from '../host/cluster/cluster.js';
+import { sleep } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import { Cell } from '../transport/control.js';
 import { ACTION_HANDLERS } from './action-handlers.js';
@@ -24,6 +25,7 @@ import { type AnyBody, mapMembers, resolveRateAliases, validateBody } from './fi
 import { HistogramWindows } from './histogram-windows.js';
 import { listKeys, readHistory } from './keys.js';
 import { waitForLeader } from './leader.js';
+import { LoadGenerator } from './load.js';
 import { readLog } from './log.js';
 import { buildOpenApi } from './openapi.js';
 import { clampLimit } from './page-budget.js';
@@ -35,6 +37,9 @@ import { WriteSampler } from './writes.js';
 
 /** Values in change events are truncated to this many bytes. */
 const VALUE_BYTES_MAX = 1_000;
+
+/** Without a quorum, the keys of a load cannot be deleted. They must not delay the end of the process. */
+const CLEAN_UP_TIMEOUT_MS = 1_000;
 
 /** The context of one HTTP request. */
 export interface RequestContext {
@@ -76,8 +81,9 @@ export class Lab {
 
   constructor(cluster: Cluster) {
     this.cluster = cluster;
-    this.#context = { cluster, checkpoints: new Checkpoints(cluster), advancedSeconds: 0 };
-    const sampler = new WriteSampler(new HistogramWindows());
+    const load = new LoadGenerator(cluster, () => listMembers(cluster));
+    this.#context = { cluster, checkpoints: new Checkpoints(cluster), load, advancedSeconds: 0 };
+    const sampler = new WriteSampler();
     this.#events = new Events(
       () => this.state(),
       () => sampler.read(cluster),
@@ -101,7 +107,7 @@ export class Lab {
   }
 
   /** Runs an action and resolves when it has completed. Rejects with LabError or EtcdError. */
-  async runAction(name: string, request: AnyBody): Promise<object> {
+  async runAction(name: string, request: AnyBody, { etcdToken }: RequestContext): Promise<object> {
     if (!isAction(name)) {
       const hint = isQuery(name) ? `${name} is a query, use GET` : `available actions: ${LISTED_ACTIONS.join(', ')}`;
       throw new LabError(404, 'verb', `unknown action ${name}; ${hint}`);
@@ -118,7 +124,7 @@ export class Lab {
     this.#events.emit('lab', { ...step, phase: 'begun', ...details });
     const fromMs = realClock.nowMs();
     try {
-      const result = await this.#callAction(name, body);
+      const result = await this.#callAction(name, body, etcdToken);
       const done = { ...step, tookMs: Math.round((realClock.nowMs() - fromMs) * 10) / 10, ...result };
       this.#events.emit('lab', { ...done, phase: 'done' });
       return done;
@@ -145,13 +151,18 @@ export class Lab {
     };
   }
 
-  close(): void {
+  async close(): Promise<void> {
     this.#events.close();
+    await Promise.race([this.#context.load.stop(), sleep(realClock, CLEAN_UP_TIMEOUT_MS, { ref: false })]);
   }
 
-  async #callAction<Name extends ActionName>(name: Name, body: AnyBody): Promise<object> {
+  async #callAction<Name extends ActionName>(
+    name: Name,
+    body: AnyBody,
+    etcdToken: string | undefined,
+  ): Promise<object> {
     // The body has been validated against the action's fields.
-    const result = await ACTION_HANDLERS[name](this.#context, body as unknown as ActionBody<Name>);
+    const result = await ACTION_HANDLERS[name](this.#context, body as unknown as ActionBody<Name>, etcdToken);
     return typeof result === 'object' && result !== null ? result : {};
   }
 

@@ -55,7 +55,9 @@ const member = object({
   appliedIndex: count,
   terms: list(run),
   discarded: list(run),
+  discardedCount: count,
   isLearner: flag,
+  isBlocked: flag,
   isDamaged: flag,
   disk: object({ delayMs: count, failNextSync: flag, full: flag }),
 });
@@ -79,6 +81,8 @@ const RESPONSE_SCHEMAS: Readonly<Record<QueryName, Schema>> = {
     checkpoint: orNull(text),
     clock: object({ advancedSeconds: number }),
     alarms: list(oneOf('NOSPACE', 'CORRUPT')),
+    load: orNull(object({ rate: count, prefix: text, endsAt: count })),
+    loadFailure: orNull(text),
     members: list(member),
     links: list(link),
   }),
@@ -128,7 +132,7 @@ const RESPONSE_SCHEMAS: Readonly<Record<QueryName, Schema>> = {
         ),
       ),
     },
-    { next: count },
+    { next: count, count },
   ),
   leases: object(
     {
@@ -136,7 +140,7 @@ const RESPONSE_SCHEMAS: Readonly<Record<QueryName, Schema>> = {
         object({ id: text, ttl: count, grantedTtl: count, keys: list(text) }, { keyCount: count, nextKeys: count }),
       ),
     },
-    { next: text },
+    { next: text, count },
   ),
   openapi: { type: 'object' },
 };
@@ -145,6 +149,7 @@ const RESPONSE_SCHEMAS: Readonly<Record<QueryName, Schema>> = {
 const RESULT_FIELDS: Readonly<Record<string, Schema>> = {
   member: text,
   checkpoint: text,
+  prefix: text,
   revision: count,
   expired: list(text),
   keptAlive: list(text),

@@ -28,10 +28,13 @@ export interface MemberState {
   readonly appliedIndex: number;
   /** The tail of the log, as the first index of each term. */
   readonly terms: readonly IndexAndTerm[];
-  /** Entries that a new leader has recently overwritten. */
+  /** Entries that a new leader has recently overwritten: at most 200, and their total number. */
   readonly discarded: readonly IndexAndTerm[];
+  readonly discardedCount: number;
   /** Unlike `role`, this is also known while the member is down. */
   readonly isLearner: boolean;
+  /** Whether the member is running, but its loop has not advanced for two election timeouts. */
+  readonly isBlocked: boolean;
   /** Whether damaged files keep the member down. */
   readonly isDamaged: boolean;
   /** The injected disk faults. `full` is also true if the real disk is full. */
@@ -50,6 +53,15 @@ export interface LinkState {
   readonly roundTripMs: number | null;
 }
 
+/** A run of the `load` action. */
+export interface LoadState {
+  /** Puts per second. */
+  readonly rate: number;
+  readonly prefix: string;
+  /** The end of the run, in milliseconds since 1970. */
+  readonly endsAt: number;
+}
+
 export interface ClusterState {
   readonly leader: string | null;
   readonly quorum: number;
@@ -61,6 +73,9 @@ export interface ClusterState {
   readonly clock: { readonly advancedSeconds: number };
   /** etcd's names of the active alarms: `NOSPACE`, `CORRUPT`. */
   readonly alarms: readonly string[];
+  readonly load: LoadState | null;
+  /** Why the last run of `load` ended early. */
+  readonly loadFailure: string | null;
   readonly members: readonly MemberState[];
   readonly links: readonly LinkState[];
 }
@@ -149,6 +164,8 @@ export interface Watcher extends WatchedRange {
 
 export interface WatcherPage {
   readonly watchers: readonly Watcher[];
+  /** Total number of watchers. Present if there is a next page. */
+  readonly count?: number;
   /** The `from` of the next page. */
   readonly next?: number;
 }
@@ -166,6 +183,8 @@ export interface Lease {
 
 export interface LeasePage {
   readonly leases: readonly Lease[];
+  /** Total number of leases. Present if there is a next page. */
+  readonly count?: number;
   /** The `from` of the next page. */
   readonly next?: string;
 }
@@ -180,10 +199,13 @@ export type StageName = 'queue' | 'propose' | 'persist' | 'commit' | 'apply' | '
 
 export interface WriteSample {
   readonly at: number;
-  /** Puts per second. Null in the first sample after a leader change. */
+  /** Puts per second. Null if the leader has started since the previous sample. */
   readonly puts: number | null;
-  readonly failed: number | null;
-  /** Latency from the host's ring to the response. Null if there were no writes. */
+  /** Delete requests per second. */
+  readonly deletes: number | null;
+  /** Number of proposals that have failed on any member since the previous sample. */
+  readonly failed: number;
+  /** Latency of the writes through any member, from arrival to response. Null if there were no writes. */
   readonly p50Ms: number | null;
   readonly p99Ms: number | null;
   /** Mean time per stage in milliseconds. `fsync` is a part of `persist`. */

@@ -67,13 +67,14 @@ export async function openLab(
     if (api === undefined) return await serveStaticFile(url.pathname, response);
     checkCredentials(request.headers, token);
     if (api === 'v3') return serveEtcd(cluster, request, response, url.pathname);
-    if (request.method === 'POST') return send(response, 200, await lab.runAction(name, await readBody(request)));
-    if (request.method !== 'GET')
+    if (request.method !== 'GET' && request.method !== 'POST')
       throw new LabError(405, 'method', 'method not allowed; use GET for queries and POST for actions');
     const disconnected = new AbortController();
     response.once('close', () => disconnected.abort());
     const { 'etcd-token': etcdToken } = request.headers;
     const requester = { etcdToken: etcdToken?.toString(), signal: disconnected.signal };
+    if (request.method === 'POST')
+      return send(response, 200, await lab.runAction(name, await readBody(request), requester));
     if (name === 'events') return await serveEvents(lab, url.searchParams.get('changes'), requester, response);
     send(response, 200, await lab.runQuery(name, url.searchParams, requester));
   }
@@ -82,10 +83,9 @@ export async function openLab(
     url: `http://127.0.0.1:${boundPort}/#${token}`,
     variable: `http://lab:${token}@127.0.0.1:${boundPort}`,
     close: async () => {
-      lab.close();
       const closed = new Promise(resolve => server.close(resolve));
       server.closeAllConnections();
-      await closed;
+      await Promise.all([closed, lab.close()]);
     },
   };
 }

@@ -3,6 +3,7 @@
  */
 import type { Cluster } from '../host/cluster/cluster.js';
 import { MemberSupervisor } from '../host/cluster/supervisor.js';
+import { MemberView } from '../host/metrics/member-view.js';
 import { sleep } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import { alarmBit, Cell, type RemoteMemberControl, Role } from '../transport/control.js';
@@ -12,12 +13,14 @@ import { PeerHistogram, Scalar } from '../transport/metric-cells.js';
 import type { Checkpoints } from './checkpoints.js';
 import { LabError } from './error.js';
 import type { HistogramWindows } from './histogram-windows.js';
+import type { LoadGenerator } from './load.js';
 import type { ClusterState, LinkState, MemberRole, MemberState } from './responses.js';
 
 /** The cluster and the lab state that actions operate on. */
 export interface LabContext {
   readonly cluster: Cluster;
   readonly checkpoints: Checkpoints;
+  readonly load: LoadGenerator;
   /** Total time by which the clock has been advanced. */
   advancedSeconds: number;
 }
@@ -83,7 +86,7 @@ export function queryMember<Result>(
 }
 
 export function readState(
-  { cluster, checkpoints, advancedSeconds }: LabContext,
+  { cluster, checkpoints, load, advancedSeconds }: LabContext,
   windows: HistogramWindows,
 ): ClusterState {
   const supervisors = listMembers(cluster);
@@ -104,6 +107,8 @@ export function readState(
     checkpoint: checkpoints.last,
     clock: { advancedSeconds },
     alarms: Object.entries(ALARM_TYPES).flatMap(([name, type]) => (alarmBits & alarmBit(type) ? [name] : [])),
+    load: load.state,
+    loadFailure: load.failure,
     members,
     links: supervisors.flatMap(member => readLinks(member, supervisors, windows)),
   };
@@ -117,6 +122,7 @@ function isLearner({ handle }: MemberSupervisor): boolean {
 function readMemberState(member: MemberSupervisor, supervisors: readonly MemberSupervisor[]): MemberState {
   const { handle, running, paused } = member;
   const { cells, metrics, diskFaults } = handle;
+  const { responsive, diskFull } = new MemberView(handle);
   const nameAt = (cell: number): string | null => {
     const position = cells.get(cell);
     return supervisors.find(other => other.handle.position === position)?.name ?? null;
@@ -124,14 +130,10 @@ function readMemberState(member: MemberSupervisor, supervisors: readonly MemberS
   const { lastIndex, runs, replaced } = readLogSummary(cells, Cell.logSummary);
   const role = isLearner(member) ? 'learner' : ROLE_NAMES.get(cells.get(Cell.role));
   const since = realClock.wallMs() - DISCARDED_RETENTION_MS;
-  const discarded = replaced
-    .filter(({ atMs }) => atMs > since)
-    .flatMap(({ firstIndex, lastIndex: last, term }) =>
-      Array.from(
-        { length: Math.min(DISCARDED_MAX, last - firstIndex + 1) },
-        (_, at) => [firstIndex + at, term] as const,
-      ),
-    );
+  const recent = replaced.filter(({ atMs }) => atMs > since);
+  const discarded = recent.flatMap(({ firstIndex, lastIndex: last, term }) =>
+    Array.from({ length: Math.min(DISCARDED_MAX, last - firstIndex + 1) }, (_, at) => [firstIndex + at, term] as const),
+  );
   return {
     name: member.name,
     id: member.id,
@@ -147,9 +149,11 @@ function readMemberState(member: MemberSupervisor, supervisors: readonly MemberS
     appliedIndex: metrics.get(Scalar.proposalsApplied),
     terms: runs.map(({ firstIndex, term }) => [firstIndex, term] as const),
     discarded: discarded.slice(-DISCARDED_MAX),
+    discardedCount: recent.reduce((sum, run) => sum + run.lastIndex - run.firstIndex + 1, 0),
     isLearner: isLearner(member),
+    isBlocked: running && !paused && !responsive && metrics.get(Scalar.tickedMs) > 0,
     isDamaged: member.damage !== undefined,
-    disk: { delayMs: diskFaults.delayMs, failNextSync: diskFaults.failsNextSync, full: diskFaults.isFull },
+    disk: { delayMs: diskFaults.delayMs, failNextSync: diskFaults.failsNextSync, full: diskFull },
   };
 }
 

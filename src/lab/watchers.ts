@@ -4,6 +4,7 @@ import type { EtcdClient } from '../client/client.js';
 import { parseRange } from '../client/ranges.js';
 import type { MemberSupervisor } from '../host/cluster/supervisor.js';
 import type { WatcherView } from '../transport/control.js';
+import { Scalar } from '../transport/metric-cells.js';
 import { encodeField, formatLeaseId, parseLeaseId } from './encoding.js';
 import { clampLimit, PageBudget } from './page-budget.js';
 import type { QueryParams } from './queries.js';
@@ -20,10 +21,12 @@ export async function listWatchers(
   const perMember = await Promise.all(
     members.map(async member => {
       const views = (await queryMember(member, control => control.watchers(end + 1))) ?? [];
-      return views.map(view => ({ member, view }));
+      // The gauge is published once per tick, so it is used only for a truncated list.
+      const published = views.length > end ? member.handle.metrics.get(Scalar.watchers) : 0;
+      return { count: Math.max(views.length, published), found: views.map(view => ({ member, view })) };
     }),
   );
-  const all = perMember.flat().sort((left, right) => right.view.behind - left.view.behind);
+  const all = perMember.flatMap(({ found }) => found).sort((left, right) => right.view.behind - left.view.behind);
   const budget = new PageBudget();
   const watchers: Watcher[] = [];
   for (const { member, view } of all.slice(from, end)) {
@@ -32,7 +35,8 @@ export async function listWatchers(
     watchers.push(watcher);
   }
   const next = from + watchers.length;
-  return { watchers, ...(next < all.length ? { next } : {}) };
+  const count = perMember.reduce((sum, each) => sum + each.count, 0);
+  return { watchers, ...(next < all.length ? { count, next } : {}) };
 }
 
 function describeWatcher({ name, handle }: MemberSupervisor, view: WatcherView): Watcher {
@@ -60,10 +64,10 @@ export async function listLeases(client: EtcdClient, params: QueryParams<'leases
   const budget = new PageBudget();
   const leases: Lease[] = [];
   for (const id of ids) {
-    if (leases.length === limit) return { leases, next: formatLeaseId(id) };
+    if (leases.length === limit) return { leases, count: unsigned.length, next: formatLeaseId(id) };
     const lease = await readLease(client, formatLeaseId(id), id === from ? (params.keysFrom ?? 0) : 0, params.keyLimit);
     if (lease === undefined) continue;
-    if (!budget.take(lease)) return { leases, next: formatLeaseId(id) };
+    if (!budget.take(lease)) return { leases, count: unsigned.length, next: formatLeaseId(id) };
     leases.push(lease);
   }
   return { leases };

@@ -1,10 +1,15 @@
-/** Write throughput, latency and time per stage, sampled once per second from the leader's metrics. */
+/**
+ * Write throughput, latency and time per stage, sampled once per second from the members' metrics.
+ *
+ * Every member applies every write, so the rates come from one member. Only the member that a client has called
+ * measures the latency, so the histograms of all members are added.
+ */
 import type { Cluster } from '../host/cluster/cluster.js';
 import { realClock } from '../runtime/real-clock.js';
-import { Histogram, Scalar } from '../transport/metric-cells.js';
-import type { HistogramWindows, WindowStats } from './histogram-windows.js';
+import { Histogram, type HistogramValue, type MetricCells, Scalar } from '../transport/metric-cells.js';
+import { computeStats, subtractHistogram, type WindowStats } from './histogram-windows.js';
 import type { WriteSample } from './responses.js';
-import { findLeader } from './state.js';
+import { findLeader, listMembers } from './state.js';
 
 const STAGES = {
   queue: Histogram.writeQueue,
@@ -16,55 +21,73 @@ const STAGES = {
   /** The part of `persist` that is spent in fsync. */
   fsync: Histogram.walFsyncFine,
 } as const satisfies Record<keyof WriteSample['stages'], unknown>;
+const HISTOGRAMS = { ...STAGES, latency: Histogram.writeLatency };
+type HistogramName = keyof typeof HISTOGRAMS;
 
-interface Counters {
-  /** The member and the incarnation that the counters belong to. */
-  readonly source: string;
-  readonly atMs: number;
+/** The cumulative metrics of one member. */
+interface Totals {
   readonly puts: number;
+  readonly deletes: number;
   readonly failed: number;
+  readonly histograms: Readonly<Record<HistogramName, HistogramValue>>;
 }
 
 export class WriteSampler {
-  readonly #windows: HistogramWindows;
-  #previous: Counters | undefined;
-  #total: WindowStats | undefined;
+  /** By member and incarnation, because a restart resets the metrics. */
+  #previous = new Map<string, Totals>();
+  #previousMs = 0;
+  /** The member whose counters give the rates: the leader, or else the last leader. */
+  #source: string | undefined;
+  readonly #stages = { queue: 0, propose: 0, persist: 0, commit: 0, apply: 0, reply: 0, fsync: 0 };
 
-  constructor(windows: HistogramWindows) {
-    this.#windows = windows;
-  }
+  /** Returns the statistics since the previous call. */
+  read(cluster: Cluster): WriteSample {
+    const leader = findLeader(cluster);
+    const current = new Map<string, Totals>();
+    for (const member of listMembers(cluster)) {
+      const key = `${member.id} ${member.handle.starts}`;
+      current.set(key, readTotals(member.handle.metrics));
+      if (member === leader) this.#source = key;
+    }
+    const previous = this.#previous;
+    const nowMs = realClock.nowMs();
+    const seconds = (nowMs - this.#previousMs) / 1000;
+    this.#previous = current;
+    this.#previousMs = nowMs;
 
-  /** Takes a sample. Returns undefined if there is no leader. */
-  read(cluster: Cluster): WriteSample | undefined {
-    const member = findLeader(cluster);
-    if (member === undefined) return undefined;
-    const { metrics, starts } = member.handle;
-    const source = `${member.name} ${starts}`;
-    const now = {
-      source,
-      atMs: realClock.nowMs(),
-      puts: metrics.get(Scalar.puts),
-      failed: metrics.get(Scalar.proposalsFailed),
+    const [now, before] = [current.get(this.#source ?? ''), previous.get(this.#source ?? '')];
+    const rateOf = (name: 'puts' | 'deletes'): number | null => {
+      if (now === undefined || before === undefined) return leader === undefined ? 0 : null;
+      return Math.max(0, Math.round((now[name] - before[name]) / seconds));
     };
-    const previous = this.#previous?.source === source ? this.#previous : undefined;
-    this.#previous = now;
-    const seconds = previous === undefined ? 0 : (now.atMs - previous.atMs) / 1000;
-    const puts = previous === undefined ? null : Math.round((now.puts - previous.puts) / seconds);
-    const total = this.#windows.since(`${source} total`, metrics.read(Histogram.writeTotal));
-    // The same object as last time means that there are no new samples.
-    const isIdle = puts === 0 || total === undefined || total === this.#total;
-    this.#total = total;
-    const means = Object.entries(STAGES).map(([name, histogram]) => [
-      name,
-      this.#windows.since(`${source} ${name}`, metrics.read(histogram))?.meanMs ?? 0,
-    ]);
+    const statsOf = (name: HistogramName): WindowStats | undefined =>
+      computeStats(
+        [...current].map(([key, { histograms }]) =>
+          subtractHistogram(histograms[name], previous.get(key)?.histograms[name]),
+        ),
+      );
+    for (const name of Object.keys(STAGES) as (keyof typeof STAGES)[]) {
+      this.#stages[name] = statsOf(name)?.meanMs ?? this.#stages[name];
+    }
+    const latency = statsOf('latency');
     return {
       at: realClock.wallMs(),
-      puts,
-      failed: previous === undefined ? null : now.failed - previous.failed,
-      p50Ms: isIdle ? null : total.p50Ms,
-      p99Ms: isIdle ? null : total.p99Ms,
-      stages: Object.fromEntries(means) as WriteSample['stages'],
+      puts: rateOf('puts'),
+      deletes: rateOf('deletes'),
+      failed: [...current].reduce((sum, [key, { failed }]) => sum + failed - (previous.get(key)?.failed ?? 0), 0),
+      p50Ms: latency?.p50Ms ?? null,
+      p99Ms: latency?.p99Ms ?? null,
+      stages: { ...this.#stages },
     };
   }
+}
+
+function readTotals(metrics: MetricCells): Totals {
+  const histograms = Object.entries(HISTOGRAMS).map(([name, layout]) => [name, metrics.read(layout)]);
+  return {
+    puts: metrics.get(Scalar.puts),
+    deletes: metrics.get(Scalar.deletes),
+    failed: metrics.get(Scalar.proposalsFailed),
+    histograms: Object.fromEntries(histograms) as Totals['histograms'],
+  };
 }

@@ -27,8 +27,6 @@ export class WriteProbe {
   /** When the current stage began. */
   #sinceMs = 0;
   #begunMs = 0;
-  /** How long the write waited in the ring; 0 if unknown. */
-  #queuedMs = 0;
   #publishedMs = 0;
 
   constructor(cells: MetricCells, sharedClockOffsetMs: number) {
@@ -44,13 +42,11 @@ export class WriteProbe {
     this.#data = data;
     this.#begunMs = nowMs;
     this.#sinceMs = nowMs;
-    this.#queuedMs = 0;
     const publishedMs = this.#cells.get(Scalar.hostPublishedMs);
     if (publishedMs === this.#publishedMs) return;
     this.#publishedMs = publishedMs;
     const queuedMs = nowMs + this.#sharedClockOffsetMs - publishedMs;
     if (queuedMs < 0) return;
-    this.#queuedMs = queuedMs;
     this.#cells.observe(Histogram.writeQueue, queuedMs / 1_000);
   }
 
@@ -97,7 +93,6 @@ export class WriteProbe {
   /** Records that the response was published. */
   published(nowMs: number): void {
     this.#cells.observe(Histogram.writeReply, this.#lap(nowMs));
-    this.#cells.observe(Histogram.writeTotal, (this.#queuedMs + nowMs - this.#begunMs) / 1_000);
     this.#stage = Stage.Idle;
   }
 

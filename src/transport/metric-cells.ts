@@ -40,7 +40,8 @@ const OTHER_HISTOGRAMS = {
   writeCommit: FINE_SECONDS,
   writeApply: FINE_SECONDS,
   writeReply: FINE_SECONDS,
-  writeTotal: exponential(1e-5, Math.SQRT2, 40),
+  /** For the lab: the writes in etcd_server_request_duration_seconds, with finer buckets. */
+  writeLatency: exponential(5e-5, Math.SQRT2, 36),
 } as const;
 
 const PEER_SCALAR_NAMES = [

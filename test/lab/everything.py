@@ -86,6 +86,10 @@ act('revoke', lease=ids[0])
 assert act('advance', seconds=700)['expired'] == [ids[1]]
 assert [item['key'] for item in read('keys')['items']] == ['kept']
 
+assert act('load', rate=10, seconds=60)['prefix'] == read('state')['load']['prefix']
+act('stop-load')
+assert [item['key'] for item in read('keys')['items']] == ['kept']
+
 indexes = [entry['index'] for entry in read('log', limit=20)['entries']]
 assert len(indexes) == len(set(indexes)), 'no divergence'
 assert read('watchers') == {'watchers': []}

@@ -110,6 +110,8 @@ test('success and error responses of actions match their schemas', async () => {
     checkpoint: {},
     restore: {},
     release: {},
+    load: { rate: 1, seconds: 60 },
+    'stop-load': {},
   };
   for (const [name, body] of Object.entries(bodies)) {
     const status = await check('post', `/lab/${name}`, body);

@@ -481,12 +481,14 @@ export class Cluster {
   }
 
   /**
-   * Returns a client with the permissions of the token's user; without a token, those of an anonymous client.
+   * Returns a client with the permissions of the token's user; without a token, those of an anonymous client. It
+   * sends every call to `member`, if one is given.
    *
    * @internal
    */
-  async clientOf(token: string | undefined): Promise<EtcdClient> {
-    return this.#clientWith({ principal: await principalOf(this.#auth, token) });
+  async clientOf(token: string | undefined, member?: MemberRef): Promise<EtcdClient> {
+    const pinned = member === undefined ? undefined : findMember(this.#supervisors, member).handle.port;
+    return this.#clientWith({ principal: await principalOf(this.#auth, token) }, pinned);
   }
 
   #clientWith(context: CallContext, pinned?: MemberPort): EtcdClient {

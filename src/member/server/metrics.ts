@@ -94,7 +94,9 @@ export class MemberMetrics implements SendTimes {
 
   /** Records the response to the last applied request, which the member received at `startedMs`. */
   responded(field: number, startedMs: number): void {
-    this.#cells.observeResponse(field, true, (this.#appliedMs - startedMs) / 1_000);
+    const seconds = (this.#appliedMs - startedMs) / 1_000;
+    this.#cells.observeResponse(field, true, seconds);
+    this.#cells.observe(Histogram.writeLatency, seconds);
   }
 
   leaderChanged(): void {

@@ -1,0 +1,63 @@
+/** Sample cluster states for the tests of pure functions. */
+import type { ClusterState, LinkState, MemberState } from '../../../src/lab/responses.js';
+
+const NAMES = ['m1', 'm2', 'm3'];
+
+/** Returns the state of three members with leader m1 in term 2, with per-member overrides and cut links. */
+export function sampleState(
+  changes: Readonly<Record<string, Partial<MemberState>>> = {},
+  cut: readonly string[] = [],
+): ClusterState {
+  const members = NAMES.map(
+    (name): MemberState => ({
+      name,
+      id: name,
+      endpoint: 'http://127.0.0.1:2379',
+      state: 'running',
+      role: name === 'm1' ? 'leader' : 'follower',
+      term: 2,
+      leader: 'm1',
+      vote: 'm1',
+      voteTerm: 2,
+      lastIndex: 10,
+      commitIndex: 10,
+      appliedIndex: 10,
+      terms: [[1, 2]],
+      discarded: [],
+      discardedCount: 0,
+      isLearner: false,
+      isBlocked: false,
+      isDamaged: false,
+      disk: { delayMs: 0, failNextSync: false, full: false },
+      ...changes[name],
+    }),
+  );
+  const links = NAMES.flatMap(from =>
+    NAMES.filter(to => to !== from).map(
+      (to): LinkState => ({
+        from,
+        to,
+        delayMs: 0,
+        dropRate: 0,
+        dropPermille: 0,
+        roundTripMs: 1,
+        cut: cut.includes(`${from} ${to}`) || cut.includes(`${to} ${from}`),
+      }),
+    ),
+  );
+  const leader = members.find(({ role, state }) => role === 'leader' && state === 'running')?.name ?? null;
+  return {
+    leader,
+    quorum: 2,
+    revision: 1,
+    compactRevision: 0,
+    keys: 0,
+    checkpoint: null,
+    clock: { advancedSeconds: 0 },
+    alarms: [],
+    load: null,
+    loadFailure: null,
+    members,
+    links,
+  };
+}

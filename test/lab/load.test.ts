@@ -1,0 +1,111 @@
+/** The lab's load generator, and the write statistics. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { listMembers } from '../../src/lab/state.js';
+import { WriteSampler } from '../../src/lab/writes.js';
+import { Histogram } from '../../src/transport/metric-cells.js';
+import { until } from '../support/cluster.js';
+import { startTestLab, type TestLab } from './lab-fixture.js';
+import { requestLab } from './lab-request.js';
+
+/** Runs an action. Returns the status, followed by the error code if there is one. */
+async function act({ lab }: TestLab, action: string, post: object, etcdToken?: string): Promise<string> {
+  const { status, body } = await requestLab(lab.variable, `/lab/${action}`, {
+    post,
+    headers: { 'etcd-token': etcdToken },
+  });
+  return `${status} ${(body as { error?: { code: string } }).error?.code ?? ''}`.trim();
+}
+
+test('load writes through every member, and stop-load deletes only its own keys and lease', async t => {
+  const fixture = await startTestLab(t);
+  const { cluster, readState } = fixture;
+  const client = cluster.client();
+  await client.put('kvorum-load/mine', 'kept');
+  assert.equal(await act(fixture, 'load', { seconds: 300 }), '200');
+  const countWrites = (): number[] =>
+    listMembers(cluster).map(({ handle }) =>
+      handle.metrics.read(Histogram.writeLatency).counts.reduce((a, b) => a + b),
+    );
+  await until(() => countWrites().every(count => count >= 10));
+  assert.equal(await act(fixture, 'load', { rate: 5, seconds: 300 }), '200');
+  const { load } = await readState();
+  assert.equal(load?.rate, 5);
+  const { kvs } = await client.getAll({ prefix: '' });
+  assert.deepEqual(
+    kvs.map(({ key }) => key).filter(key => !key.startsWith(load.prefix)),
+    ['kvorum-load/mine'],
+  );
+
+  assert.equal(await act(fixture, 'stop-load', {}), '200');
+  assert.equal((await readState()).load, null);
+  assert.equal((await client.getAll({ prefix: '' })).count, 1);
+  assert.deepEqual(await client.leases(), []);
+});
+
+test('load ends after its duration, when its lease is gone, and when the lab closes', async t => {
+  const fixture = await startTestLab(t, { members: 1 });
+  const { cluster, lab, readState } = fixture;
+  const client = cluster.client();
+  const countKeys = async (): Promise<number> => (await client.getAll({ prefix: '' })).count;
+  for (const body of [{ rate: 0 }, { rate: 1_001 }, { seconds: 301 }])
+    assert.equal(await act(fixture, 'load', body), '400 value');
+
+  assert.equal(await act(fixture, 'load', { seconds: 0.1 }), '200');
+  await until(async () => (await readState()).load === null);
+  assert.deepEqual([await countKeys(), (await readState()).loadFailure], [0, null]);
+
+  assert.equal(await act(fixture, 'load', { seconds: 300 }), '200');
+  for (const lease of await client.leases()) await client.leaseRevoke(lease);
+  await until(async () => (await readState()).load === null);
+  assert.match((await readState()).loadFailure ?? '', /lease not found/);
+
+  assert.equal(await act(fixture, 'load', { seconds: 300 }), '200');
+  await lab.close();
+  await until(async () => (await countKeys()) === 0);
+});
+
+test('load stops before the store reaches its quota, and does not start in a store that is half full', async t => {
+  const fixture = await startTestLab(t, { members: 1, quotaBackendBytes: 512 << 10 });
+  const { cluster, readState } = fixture;
+  assert.equal(await act(fixture, 'load', { rate: 1_000, seconds: 300 }), '200');
+  await until(async () => (await readState()).load === null);
+  assert.match((await readState()).loadFailure ?? '', /half of its quota/);
+  await cluster.client().put('large', 'x'.repeat(260 << 10));
+  await until(async () => (await act(fixture, 'load', { rate: 1 })) === '409 state');
+  assert.deepEqual((await readState()).alarms, []);
+});
+
+test('with auth enabled, load needs a user who may write its keys', async t => {
+  const fixture = await startTestLab(t, { members: 1, bcryptCost: 4 });
+  const client = fixture.cluster.client();
+  for (const name of ['root', 'ann']) await client.user.add(name, 'word');
+  await client.user.grantRole('root', 'root');
+  await client.auth.enable();
+  const logIn = async (name: string): Promise<string> => {
+    const { body } = await requestLab(fixture.lab.variable, '/v3/auth/authenticate', {
+      post: { name, password: 'word' },
+    });
+    return (body as { token: string }).token;
+  };
+  assert.equal(await act(fixture, 'load', {}), '401 login');
+  assert.equal(await act(fixture, 'load', {}, await logIn('ann')), '403 permission');
+  assert.deepEqual(await client.leases(), []);
+  assert.equal(await act(fixture, 'load', { seconds: 300 }, await logIn('root')), '200');
+  await until(async () => (await client.getAll({ prefix: 'kvorum-load/' })).count > 5);
+});
+
+test('a write sample has the latency of writes through each member, and reports none while idle', async t => {
+  const { cluster } = await startTestLab(t);
+  const sampler = new WriteSampler();
+  sampler.read(cluster);
+  for (const member of cluster.members) {
+    await cluster.client({ member }).put('key', 'value');
+    const { p50Ms, p99Ms } = sampler.read(cluster);
+    assert.ok(p50Ms !== null && p99Ms !== null && p50Ms > 0 && p99Ms >= p50Ms, member.name);
+    assert.equal(sampler.read(cluster).p50Ms, null);
+  }
+  for (const member of cluster.members) await member.kill();
+  sampler.read(cluster);
+  assert.equal(sampler.read(cluster).puts, 0, 'a cluster without a leader has a sample too');
+});
