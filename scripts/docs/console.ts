@@ -37,7 +37,7 @@ try {
 
   const old = cluster.leader()?.name as string;
   await page.getByRole('button', { name: /^Isolate/ }).click();
-  const next = page.getByRole('heading', { level: 1, name: /leads term/ }).filter({ hasNotText: old });
+  const next = page.getByRole('heading', { level: 1, name: /leads term/ }).filter({ hasNotText: `${old} leads` });
   await next.waitFor();
   await page.getByText(/uncommitted entr(y|ies)/).waitFor();
   await go(page, 'log');
@@ -56,8 +56,8 @@ try {
   await go(page, 'keys?prefix=&key=config/flags');
   await page
     .getByRole('button', { name: /version/ })
-    .nth(1)
-    .click();
+    .first()
+    .waitFor();
   await page.mouse.move(0, 0);
   await saveScreenshot(page, 'keys');
   await go(page, 'watches');

@@ -1,117 +1,136 @@
 /**
- * The web console that `kvorum start --lab` serves, built with Preact and signals.
+ * The web console that the lab serves, built with Preact and signals.
  *
  *     lab/          the API client and the state received from the cluster
- *     format/       pure functions: status summary, values, diffs, test generation
+ *     format/       pure functions: status summary, the guided scenario, values, diffs, test generation
  *     components/   components that the views share
  *     cluster/  log/  keys/  watches/  writes/     one folder per view
  *
- * The single accent color marks what a quorum agrees on (style.css). Cluster data is never interpreted as HTML; the
- * page's Content Security Policy enforces this.
+ * All views are in one bundle, because a page that outlives its server could not load another. Cluster data is never
+ * interpreted as HTML; the page's Content Security Policy enforces this.
  */
-import { signal } from '@preact/signals';
+import { effect } from '@preact/signals';
 import { type ComponentType, render } from 'preact';
+import { assessHealth } from '../lab/health.js';
 import type { ClusterState } from '../lab/responses.js';
 import { Cluster } from './cluster/cluster.js';
 import { Recorder } from './cluster/recorder.js';
+import { ScenarioPanel, scenario } from './cluster/scenario.js';
+import { ConfirmDialog } from './components/confirm.js';
+import { Disconnected } from './components/headline.js';
+import { LoadButton } from './components/load-button.js';
 import { linkTo, route } from './components/route.js';
 import { formatCount } from './format/numbers.js';
+import { Keys } from './keys/keys.js';
 import { logOut, user } from './lab/api.js';
-import { connection, errorMessage, state } from './lab/store.js';
+import { connection } from './lab/connection.js';
+import { errorMessage, runAction, state } from './lab/store.js';
+import { Log } from './log/log.js';
+import { Watches } from './watches/watches.js';
+import { Writes } from './writes/writes.js';
 
-interface View {
-  readonly title: string;
-  readonly load: () => Promise<ComponentType<ClusterState>>;
-}
+const VIEWS = {
+  '': { title: 'Cluster', View: Cluster },
+  log: { title: 'Log', View: Log },
+  keys: { title: 'Keys', View: Keys },
+  watches: { title: 'Watches and leases', View: Watches },
+  writes: { title: 'Writes', View: Writes },
+} satisfies Record<string, { readonly title: string; readonly View: ComponentType<ClusterState> }>;
+type ViewName = keyof typeof VIEWS;
 
-/** The first view is in the main bundle; the others are loaded on demand. */
-const VIEWS: Readonly<Record<string, View>> = {
-  '': { title: 'Cluster', load: async () => Cluster },
-  log: { title: 'Log', load: async () => (await import('./log/log.js')).Log },
-  keys: { title: 'Keys', load: async () => (await import('./keys/keys.js')).Keys },
-  watches: { title: 'Watches and leases', load: async () => (await import('./watches/watches.js')).Watches },
-  writes: { title: 'Writes', load: async () => (await import('./writes/writes.js')).Writes },
-};
+const readViewName = (): ViewName => (Object.hasOwn(VIEWS, route.value.view) ? (route.value.view as ViewName) : '');
 
-const currentView = signal<{ readonly name: string; readonly View: ComponentType<ClusterState> }>({
-  name: '',
-  View: Cluster,
-});
-
-route.subscribe(async ({ view }) => {
-  const name = Object.hasOwn(VIEWS, view) ? view : '';
-  const { title, load } = VIEWS[name] as View;
-  const View = await load();
-  document.title = `${title} · kvorum`;
-  if (currentView.value.name !== name) currentView.value = { name, View };
+effect(() => {
+  document.title = `${VIEWS[readViewName()].title} · kvorum`;
 });
 
 function Page() {
-  const { name, View } = currentView.value;
-  const clusterState = state.value;
+  const name = readViewName();
+  const { View } = VIEWS[name];
+  const last = state.value;
+  const status = connection.value;
+  const current = status === 'live' ? last : null;
+  const hasSidebar = current !== null && (name === '' || scenario.value !== null);
   return (
     <>
+      <Header name={name} current={current} />
+      <div class={hasSidebar ? 'layout with-sidebar' : 'layout'}>
+        <main id="main" tabIndex={-1}>
+          {status !== 'live' && <Disconnected connection={status} />}
+          {current !== null && <Notices current={current} showsHealth={name !== ''} />}
+          {/* The view is only hidden, so that an unsaved edit survives a restart of the server. */}
+          <div hidden={current === null}>{last !== null && <View {...last} />}</div>
+          {errorMessage.value !== null && (
+            <p class="problem" role="alert">
+              {errorMessage.value}
+              <button type="button" onClick={() => (errorMessage.value = null)}>
+                Close
+              </button>
+            </p>
+          )}
+        </main>
+        {hasSidebar && (
+          <aside class="sidebar" aria-label="Whole cluster">
+            <ScenarioPanel {...current} />
+            {name === '' && <Recorder {...current} />}
+          </aside>
+        )}
+      </div>
+      <ConfirmDialog />
+    </>
+  );
+}
+
+function Header({ name, current }: { name: ViewName; current: ClusterState | null }) {
+  return (
+    <header class="top">
       <button type="button" class="skip" onClick={() => document.getElementById('main')?.focus()}>
         Skip to main content
       </button>
-      <header class="top">
-        <strong>kvorum</strong>
-        <nav aria-label="Views">
-          {Object.entries(VIEWS).map(([view, { title }]) => (
-            <a key={view} href={linkTo(view)} aria-current={view === name ? 'page' : undefined}>
-              {title}
-            </a>
-          ))}
-        </nav>
-        {user.value !== null && (
-          <button type="button" class="quiet" onClick={logOut}>
-            Log out {user.value}
-          </button>
-        )}
-        <Revision />
-      </header>
-      <div class={name === '' ? 'layout with-recorder' : 'layout'}>
-        <main id="main" tabIndex={-1}>
-          {clusterState === null ? <Waiting /> : <View {...clusterState} />}
-        </main>
-        {name === '' && clusterState !== null && <Recorder {...clusterState} />}
-      </div>
-      {errorMessage.value !== null && (
-        <p class="problem" role="alert">
-          {errorMessage.value}
-          <button type="button" onClick={() => (errorMessage.value = null)}>
-            Close
+      <strong>kvorum</strong>
+      <nav aria-label="Views">
+        {Object.entries(VIEWS).map(([view, { title }]) => (
+          <a key={view} href={linkTo(view)} aria-current={view === name ? 'page' : undefined}>
+            {title}
+          </a>
+        ))}
+      </nav>
+      {user.value !== null && (
+        <button type="button" onClick={logOut}>
+          Log out {user.value}
+        </button>
+      )}
+      {current !== null && (
+        <>
+          <p class="revision">
+            revision <b>{formatCount(current.revision)}</b>
+          </p>
+          <LoadButton load={current.load} />
+        </>
+      )}
+    </header>
+  );
+}
+
+/** Reports a load that has ended early, and faults in the views that have no headline for them. */
+function Notices({ current, showsHealth }: { current: ClusterState; showsHealth: boolean }) {
+  const { level, sentence } = assessHealth(current);
+  return (
+    <div role="status">
+      {showsHealth && level !== 'healthy' && (
+        <p class="notice" data-level={level}>
+          {sentence} <a href={linkTo('')}>Show the cluster</a>
+        </p>
+      )}
+      {current.loadFailure !== null && (
+        <p class="notice" data-level="degraded">
+          The load has ended early: {current.loadFailure}.{' '}
+          <button type="button" onClick={() => void runAction('stop-load')}>
+            Dismiss
           </button>
         </p>
       )}
-    </>
-  );
-}
-
-function Revision() {
-  if (connection.value === 'lost') {
-    return (
-      <p class="revision" role="status">
-        Connection lost. Reconnecting.
-      </p>
-    );
-  }
-  return (
-    <p class="revision">
-      revision <b>{formatCount(state.value?.revision)}</b>
-    </p>
-  );
-}
-
-function Waiting() {
-  if (connection.value !== 'refused') return <p class="empty">Connecting to the cluster.</p>;
-  return (
-    <>
-      <h1>Missing or invalid token</h1>
-      <p class="details">
-        Open the full URL that <code>kvorum start --lab</code> printed, including the part after the #.
-      </p>
-    </>
+    </div>
   );
 }
 

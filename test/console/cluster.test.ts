@@ -26,7 +26,7 @@ test('the Cluster view shows three members, and a new leader after the links of 
     await page.getByRole('button', { name: new RegExp(`^Link between ${from} and ${to}, .*: cut it$`) }).click();
     await page.getByRole('button', { name: `Link between ${from} and ${to}, cut: reconnect it` }).waitFor();
   }
-  const heading = page.getByRole('heading', { level: 1, name: /leads term/ }).filter({ hasNotText: old });
+  const heading = page.getByRole('heading', { level: 1, name: /leads term/ }).filter({ hasNotText: `${old} leads` });
   const [, next] = /^(m\d) leads/.exec((await heading.textContent()) ?? '') ?? [];
   assert.notEqual(next, undefined);
   assert.notEqual(next, old);

@@ -46,6 +46,30 @@ test('the Keys view edits a key, shows its history and does not overwrite a conc
   assert.deepEqual(complaints, []);
 });
 
+test('the Keys view follows puts and deletes, and asks before it deletes a key', async t => {
+  const browser = await openBrowser(t);
+  if (browser === undefined) return;
+  const { page, complaints } = await openPage(browser, lab.url);
+  await page.getByRole('link', { name: 'Keys' }).click();
+  await page.getByRole('searchbox', { name: 'Prefix' }).fill('live/');
+  await page.getByText('No key starts with').waitFor();
+  await client.put('live/a', 'first');
+  await page.getByRole('link', { name: 'a', exact: true }).click();
+  await page.getByText('first', { exact: true }).waitFor();
+  await client.put('live/a', 'second');
+  await page.getByText('+ second').waitFor();
+
+  await page.getByRole('button', { name: 'created' }).click();
+  await client.put('live/a', 'third');
+  await page.getByRole('button', { name: 'Show the latest revision' }).click();
+  await page.getByText('+ third').waitFor();
+
+  await page.getByRole('button', { name: 'Delete' }).click();
+  await page.getByRole('dialog', { name: 'Delete live/a?' }).getByRole('button', { name: 'Delete' }).click();
+  await page.getByText('No key starts with').waitFor();
+  assert.deepEqual(complaints, []);
+});
+
 test('older revisions of a key are loaded on request', async t => {
   const browser = await openBrowser(t);
   if (browser === undefined) return;

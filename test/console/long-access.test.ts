@@ -61,11 +61,26 @@ test('a cross-origin page can neither read nor change the cluster, even with the
   assert.equal(await client.get('foreign'), undefined);
 });
 
-test('the console reports a missing token', async t => {
+test('the console reports a missing token, and accepts a pasted one without a reload', async t => {
   const browser = await openBrowser(t);
   if (browser === undefined) return;
-  const { page } = await openPage(browser, new URL(lab.url).origin);
-  await page.getByRole('heading', { name: 'Missing or invalid token' }).waitFor();
+  const { origin, hash } = new URL(lab.url);
+  const { page } = await openPage(browser, `${origin}/#/keys`);
+  const refused = page.getByRole('heading', { name: 'Missing or invalid token' });
+  const connected = page.getByRole('heading', { name: /leads term/ });
+  await refused.waitFor();
+  await page.evaluate('window.isSamePage = true');
+  await page.goto(lab.url);
+  await connected.waitFor();
+  assert.equal(page.url(), `${origin}/#/`, 'the token is removed from the address');
+  for (const pasted of [lab.url, lab.variable, ` ${hash.slice(1)} `]) {
+    await page.goto(`${origin}/#wrong`);
+    await refused.waitFor();
+    await page.getByRole('textbox', { name: 'URL or token' }).fill(pasted);
+    await page.getByRole('button', { name: 'Connect' }).click();
+    await connected.waitFor();
+  }
+  assert.equal(await page.evaluate('window.isSamePage'), true);
 });
 
 test('with auth enabled, keys and the log require a login and show only what the user may read', async t => {

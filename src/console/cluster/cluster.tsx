@@ -1,17 +1,20 @@
-/** The Cluster view: a status summary, the members and their links, their actions, and their logs side by side. */
+/** The Cluster view: the headline, the members and their links, their actions, and their logs side by side. */
 
 import type { ClusterState } from '../../lab/responses.js';
+import { Headline } from '../components/headline.js';
 import { summarize } from '../format/summary.js';
+import { settledIndex } from '../lab/store.js';
 import { Inspector } from './inspector.js';
 import { Lanes } from './lanes.js';
 import { Ring } from './ring.js';
 
 export function Cluster(state: ClusterState) {
-  const { title, details } = summarize(state);
+  const { level, title, details } = summarize(state, settledIndex.value);
   return (
     <>
-      <h1 aria-live="polite">{title}</h1>
-      <p class="details">{details.join(' ')}</p>
+      <Headline level={level} title={title}>
+        {details.join(' ')}
+      </Headline>
       <div class="stage">
         <Ring {...state} />
         <Inspector {...state} />

@@ -1,9 +1,9 @@
 /** Details and actions for the selected member or link. */
 import { useSignal } from '@preact/signals';
+import { findFollowers } from '../../lab/health.js';
 import type { ClusterState, MemberState } from '../../lab/responses.js';
 import { ActionButton, AmountPicker } from '../components/action.js';
 import { formatCount, formatMs } from '../format/numbers.js';
-import { findFollowers } from '../format/summary.js';
 import { selected } from '../lab/store.js';
 import { pairLinks } from './layout.js';
 
@@ -32,7 +32,7 @@ function MemberInspector({ state: { leader, links, members }, member }: { state:
       <dl>
         <dt>endpoint</dt>
         <dd>
-          <code>{endpoint.replace('http://', '')}</code>
+          <code>{endpoint.replace(/^http:\/\//, '')}</code>
         </dd>
         <dt>committed</dt>
         <dd>
@@ -81,9 +81,9 @@ function MemberInspector({ state: { leader, links, members }, member }: { state:
               Make leader
             </ActionButton>
           )}
-          <DiskActions member={name} />
         </div>
       )}
+      <DiskActions key={name} {...member} />
     </section>
   );
 }
@@ -91,30 +91,38 @@ function MemberInspector({ state: { leader, links, members }, member }: { state:
 const FSYNC_DELAYS = [10, 50, 200].map(ms => [ms, `${ms} ms`] as const);
 
 /** Disk fault actions. Each replaces the member's previous disk faults. */
-function DiskActions({ member }: { member: string }) {
+function DiskActions({ name: member, disk }: MemberState) {
   const delayMs = useSignal(50);
+  const faults = [
+    disk.full && 'full',
+    disk.delayMs > 0 && `+${disk.delayMs} ms`,
+    disk.failNextSync && 'next fsync fails',
+  ];
+  const active = faults.filter(Boolean).join(', ');
   return (
     <details>
-      <summary>Disk faults</summary>
-      <AmountPicker
-        label="Fsync delay"
-        value={delayMs.value}
-        options={FSYNC_DELAYS}
-        onSelect={value => (delayMs.value = value)}
-      >
-        <ActionButton action="disk" body={{ member, delayMs: delayMs.value }}>
-          Delay fsync
+      <summary>Disk faults{active !== '' && `: ${active}`}</summary>
+      <div class="actions">
+        <AmountPicker
+          label="Fsync delay"
+          value={delayMs.value}
+          options={FSYNC_DELAYS}
+          onSelect={value => (delayMs.value = value)}
+        >
+          <ActionButton action="disk" body={{ member, delayMs: delayMs.value }}>
+            Delay fsync
+          </ActionButton>
+        </AmountPicker>
+        <ActionButton action="disk" body={{ member, full: true }}>
+          Fill the disk
         </ActionButton>
-      </AmountPicker>
-      <ActionButton action="disk" body={{ member, full: true }}>
-        Fill the disk
-      </ActionButton>
-      <ActionButton action="disk" body={{ member, failNextSync: true }}>
-        Fail the next fsync
-      </ActionButton>
-      <ActionButton action="disk" body={{ member }}>
-        Clear disk faults
-      </ActionButton>
+        <ActionButton action="disk" body={{ member, failNextSync: true }}>
+          Fail the next fsync
+        </ActionButton>
+        <ActionButton action="disk" body={{ member }} disabled={active === ''}>
+          Clear disk faults
+        </ActionButton>
+      </div>
     </details>
   );
 }
@@ -133,7 +141,9 @@ function LinkInspector({
 }) {
   const ms = useSignal(200);
   const permille = useSignal(200);
-  const pair = pairLinks(links, members, leader).find(other => other.from === from && other.to === to);
+  const pair = pairLinks(links, members, leader).find(
+    other => [from, to].includes(other.from) && [from, to].includes(other.to),
+  );
   if (pair === undefined) return null;
   const { isCut, delayMs, dropRate, roundTripMs } = pair;
   const ends = { from, to };

@@ -7,10 +7,12 @@
 
 import type { ClusterState, MemberState } from '../../lab/responses.js';
 import { formatCount } from '../format/numbers.js';
+import { findLagging } from '../format/summary.js';
+import { settledIndex } from '../lab/store.js';
 import { splitLog } from './segments.js';
 
 /** Possible numbers of visible entries. When the logs reach the right edge, the view scrolls by a quarter. */
-const WINDOW_SIZES = [60, 120, 240, 360] as const;
+const WINDOW_SIZES = [60, 120, 240, 360, 1_200, 4_800] as const;
 
 interface Scale {
   readonly start: number;
@@ -28,11 +30,13 @@ function computeScale(members: readonly MemberState[]): Scale {
   const ends = members.map(({ lastIndex }) => lastIndex);
   const last = Math.max(...ends);
   const lag = last - Math.min(...ends);
-  const size = WINDOW_SIZES.find(width => width * 0.7 > lag + 4) ?? 360;
+  const size = WINDOW_SIZES.find(width => width * 0.7 > lag + 4) ?? 4_800;
   return { start: Math.max(0, Math.ceil((last + 1) / (size / 4)) * (size / 4) - size), size, last };
 }
 
-export function Lanes({ members, leader }: ClusterState) {
+export function Lanes(state: ClusterState) {
+  const { members, leader } = state;
+  const lagging = findLagging(state, settledIndex.value);
   const scale = computeScale(members);
   const { start, size } = scale;
   const leaderState = members.find(({ name }) => name === leader);
@@ -49,6 +53,7 @@ export function Lanes({ members, leader }: ClusterState) {
     <section
       class="lanes"
       aria-label="Logs"
+      data-dense={members.length > 4}
       style={{ '--cell': `${100 / size}%`, '--gap': size > 130 ? '0px' : '1.5px' }}
     >
       <header>
@@ -70,7 +75,13 @@ export function Lanes({ members, leader }: ClusterState) {
         <a href="#/log">View entries</a>
       </header>
       {members.map(member => (
-        <Lane key={member.name} member={member} leaderState={leaderState} scale={scale} />
+        <Lane
+          key={member.name}
+          member={member}
+          isLagging={lagging.includes(member)}
+          leaderState={leaderState}
+          scale={scale}
+        />
       ))}
       <div class="axis" aria-hidden="true">
         {ticks.map(index => (
@@ -90,20 +101,26 @@ export function Lanes({ members, leader }: ClusterState) {
 
 function Lane({
   member,
+  isLagging,
   leaderState,
   scale,
 }: {
   member: MemberState;
+  isLagging: boolean;
   leaderState: MemberState | undefined;
   scale: Scale;
 }) {
-  const { name, lastIndex, commitIndex } = member;
+  const { name, lastIndex, commitIndex, discardedCount } = member;
   const discarded = member.discarded.filter(([index]) => index >= scale.start);
   const uncommitted = lastIndex - commitIndex;
   const behind = scale.last - lastIndex;
   const [first, last] = [discarded[0]?.[0], discarded.at(-1)?.[0]];
   const remark =
-    discarded.length > 0 ? `${discarded.length} discarded` : behind > 3 ? `${formatCount(behind)} behind` : '';
+    discardedCount > 0
+      ? `${formatCount(discardedCount)} discarded`
+      : isLagging && behind > 0
+        ? `${formatCount(behind)} behind`
+        : '';
   const parts = [
     `${formatCount(commitIndex)} committed`,
     uncommitted > 0 && `${uncommitted} uncommitted`,

@@ -9,9 +9,9 @@ export interface Position {
 export type Positions = ReadonlyMap<string, Position>;
 
 export function layOutMembers(members: readonly MemberState[]): Positions {
-  const radius = members.length === 1 ? 0 : 300;
+  const radius = members.length === 1 ? 0 : members.length > 4 ? 325 : 300;
   // The center of a triangle is below the center of its bounding box.
-  const middle = members.length === 3 ? 470 : 400;
+  const middle = members.length === 3 ? 470 : members.length % 2 === 1 && members.length > 1 ? 415 : 400;
   return new Map(
     members.map(({ name }, at) => {
       const angle = (at / members.length) * 2 * Math.PI - Math.PI / 2;
@@ -24,11 +24,14 @@ export const positionOf = (positions: Positions, name: string): Position => posi
 
 export const toPercent = ({ x, y }: Position) => ({ left: `${x / 10}%`, top: `${y / 8}%` });
 
-/** Positions a link's label: at the middle of a side, or on a diagonal before it crosses another diagonal. */
-export function labelPosition(from: string, to: string, positions: Positions): Position {
+/**
+ * Positions a link's label: at the middle of a side, or on a diagonal before it crosses another diagonal. If only the
+ * links of `from` have labels, those of its diagonals are near the other end, where they are far apart.
+ */
+export function labelPosition(from: string, to: string, positions: Positions, isOneMember: boolean): Position {
   const names = [...positions.keys()];
   const apart = Math.abs(names.indexOf(from) - names.indexOf(to));
-  const part = apart === 1 || apart === names.length - 1 ? 0.5 : 0.34;
+  const part = apart === 1 || apart === names.length - 1 ? 0.5 : isOneMember ? 0.66 : 0.34;
   const [a, b] = [positionOf(positions, from), positionOf(positions, to)];
   return { x: a.x + (b.x - a.x) * part, y: a.y + (b.y - a.y) * part };
 }

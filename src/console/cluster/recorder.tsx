@@ -1,7 +1,8 @@
-/** The sidebar: cluster-wide actions, and the recorded actions as a test that can be copied. */
+/** The cluster-wide actions, and the recorded actions as a test that can be copied. */
 import { useSignal } from '@preact/signals';
 import type { ClusterState } from '../../lab/responses.js';
 import { ActionButton, AmountPicker, language, setLanguage } from '../components/action.js';
+import { askFirst } from '../components/confirm.js';
 import { RadioGroup } from '../components/radio-group.js';
 import { formatDuration } from '../format/numbers.js';
 import { describeOutcome, formatEventLine, isOutcome, LANGUAGES } from '../format/recording.js';
@@ -13,7 +14,7 @@ const ADVANCE_OPTIONS = [10, 60, 600, 3600].map(seconds => [seconds, formatDurat
 
 export function Recorder(state: ClusterState) {
   return (
-    <aside class="recorder" aria-label="Whole cluster">
+    <>
       <ClusterActions {...state} />
       <section>
         <div class="head">
@@ -22,7 +23,7 @@ export function Recorder(state: ClusterState) {
         </div>
         <Recording {...state} />
       </section>
-    </aside>
+    </>
   );
 }
 
@@ -51,12 +52,12 @@ function ClusterActions({ links, checkpoint, clock, members }: ClusterState) {
           </ActionButton>
         </AmountPicker>
         <ActionButton action="checkpoint">Take a checkpoint</ActionButton>
-        <ActionButton action="restore" disabled={checkpoint === null}>
-          Restore the checkpoint
-        </ActionButton>
-        <ActionButton action="release" disabled={checkpoint === null}>
-          Release the checkpoint
-        </ActionButton>
+        {checkpoint !== null && (
+          <>
+            <ActionButton action="restore">Restore the checkpoint</ActionButton>
+            <ActionButton action="release">Release the checkpoint</ActionButton>
+          </>
+        )}
         <ActionButton action="add" disabled={members.length >= MEMBERS_MAX}>
           Add a member
         </ActionButton>
@@ -95,9 +96,13 @@ function Recording({ members }: ClusterState) {
     copied.value = true;
     setTimeout(() => (copied.value = false), COPIED_MS);
   };
+  const clear = async (): Promise<void> => {
+    const question = { title: 'Clear the recording', verb: 'Clear', consequence: 'The recorded actions are lost.' };
+    if (await askFirst(question)) recording.value = [];
+  };
   return (
     <>
-      <ol class="script" aria-live="polite">
+      <ol class="script" aria-live="polite" aria-label="Recorded actions" tabindex={0}>
         {events.map(event =>
           isOutcome(event) ? (
             <li key={`${event.kind} ${event.at}`} class="note">
@@ -114,7 +119,7 @@ function Recording({ members }: ClusterState) {
         <button type="button" onClick={() => void copy()}>
           {copied.value ? 'Copied' : 'Copy the test'}
         </button>
-        <button type="button" class="quiet" onClick={() => (recording.value = [])}>
+        <button type="button" onClick={() => void clear()}>
           Clear
         </button>
       </div>

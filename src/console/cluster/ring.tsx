@@ -4,9 +4,9 @@
  */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import { findFollowers } from '../../lab/health.js';
 import type { ClusterState, MemberState } from '../../lab/responses.js';
 import { formatMs } from '../format/numbers.js';
-import { findFollowers } from '../format/summary.js';
 import { runAction, selected, votes } from '../lab/store.js';
 import {
   type LinkPair,
@@ -19,19 +19,38 @@ import {
   toPercent,
 } from './layout.js';
 
+/** With more members, the circles are smaller, and only the links of one member have labels. */
+const SPARSE_MEMBERS_MAX = 4;
+
 export function Ring(state: ClusterState) {
   const { members, links, leader, quorum } = state;
   const positions = layOutMembers(members);
   const pairs = pairLinks(links, members, leader);
   const leaderState = members.find(({ name }) => name === leader);
   const following = leaderState === undefined ? [] : findFollowers(leaderState, members, links);
+  const isDense = members.length > SPARSE_MEMBERS_MAX;
+  // A link is selected with the end from which it was reached first.
+  const wanted = typeof selected.value === 'string' ? selected.value : (selected.value?.[0] ?? leader);
+  const focus = isDense ? (members.find(({ name }) => name === wanted) ?? members[0])?.name : undefined;
+  const isLabeled = ({ from, to }: LinkPair): boolean => focus === undefined || from === focus || to === focus;
   return (
-    <section class="ring" aria-label="Members and links">
+    <section class="ring" aria-label="Members and links" data-dense={isDense}>
       <svg viewBox="0 0 1000 800" aria-hidden="true">
-        {pairs.map(({ from, to, isCut, isLeaderLink, isActive }) => {
+        {pairs.map(pair => {
+          const { from, to, isCut, isLeaderLink, isActive } = pair;
           const [a, b] = [positionOf(positions, from), positionOf(positions, to)];
           const className = isCut ? 'cut' : isLeaderLink ? 'leader' : isActive ? '' : 'idle';
-          return <line key={`${from} ${to}`} x1={a.x} y1={a.y} x2={b.x} y2={b.y} class={className} />;
+          return (
+            <line
+              key={`${from} ${to}`}
+              x1={a.x}
+              y1={a.y}
+              x2={b.x}
+              y2={b.y}
+              class={className}
+              data-labeled={isLabeled(pair)}
+            />
+          );
         })}
       </svg>
       {members.map(member => (
@@ -43,13 +62,11 @@ export function Ring(state: ClusterState) {
           isSelected={selected.value === member.name || (selected.value === null && member.name === leader)}
         />
       ))}
-      {pairs.map(pair => (
-        <LinkButton
-          key={`${pair.from} ${pair.to}`}
-          pair={pair}
-          position={labelPosition(pair.from, pair.to, positions)}
-        />
-      ))}
+      {pairs.filter(isLabeled).map(pair => {
+        const ends = pair.to === focus ? ([pair.to, pair.from] as const) : ([pair.from, pair.to] as const);
+        const position = labelPosition(...ends, positions, isDense);
+        return <LinkButton key={`${pair.from} ${pair.to}`} pair={pair} ends={ends} position={position} />;
+      })}
       {leader !== null && <Heartbeats positions={positions} pairs={pairs} leader={leader} />}
       {votes.value.map(({ id, from, to }) => (
         <Message key={id} from={positionOf(positions, from)} to={positionOf(positions, to)} text="vote" />
@@ -66,8 +83,14 @@ interface MemberButtonProps {
   readonly isSelected: boolean;
 }
 
-function MemberButton({ member: { name, state, role, term }, position, follows, isSelected }: MemberButtonProps) {
-  const status = state === 'running' ? role : state;
+function MemberButton({
+  member: { name, state, role, term, disk, isBlocked },
+  position,
+  follows,
+  isSelected,
+}: MemberButtonProps) {
+  const status = state !== 'running' ? state : isBlocked ? 'blocked' : role;
+  const diskFault = disk.full ? 'disk full' : disk.delayMs > 0 ? 'disk slow' : disk.failNextSync ? 'disk faulty' : '';
   return (
     <button
       type="button"
@@ -75,20 +98,26 @@ function MemberButton({ member: { name, state, role, term }, position, follows, 
       data-role={status === 'leader' && !follows ? 'stale' : status}
       data-follows={follows}
       aria-pressed={isSelected}
-      aria-label={`${name}, ${status}, term ${term}`}
+      aria-label={`${name}, ${status}, term ${term}${diskFault && `, ${diskFault}`}`}
       style={toPercent(position)}
       onClick={() => {
         selected.value = name;
       }}
     >
-      <b>{name}</b>
-      <span>{status}</span>
-      <span class="term">term {term}</span>
+      <b>{name}</b> <span>{status}</span> <span class="term">term {term}</span>{' '}
+      {diskFault !== '' && <span class="fault">{diskFault}</span>}
     </button>
   );
 }
 
-function LinkButton({ pair, position }: { pair: LinkPair; position: Position }) {
+interface LinkButtonProps {
+  readonly pair: LinkPair;
+  /** The value of `selected` for this link. */
+  readonly ends: readonly [string, string];
+  readonly position: Position;
+}
+
+function LinkButton({ pair, ends, position }: LinkButtonProps) {
   const { from, to, isCut, isActive, delayMs, dropRate, roundTripMs } = pair;
   const faults = [delayMs > 0 && `+${delayMs} ms`, dropRate > 0 && `${Math.round(dropRate * 1000) / 10}% dropped`]
     .filter(Boolean)
@@ -103,7 +132,7 @@ function LinkButton({ pair, position }: { pair: LinkPair; position: Position }) 
       aria-label={`Link between ${from} and ${to}, ${text}: ${action} it`}
       style={toPercent(position)}
       onClick={() => {
-        selected.value = [from, to];
+        selected.value = ends;
         void runAction(action, { from, to });
       }}
     >

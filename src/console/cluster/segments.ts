@@ -12,6 +12,13 @@ export interface Segment {
 const termAt = (runs: readonly IndexAndTerm[], index: number): number | undefined =>
   runs.findLast(([first]) => first <= index)?.[1];
 
+function isDivergent(index: number, term: number | undefined, leaderState: MemberState | undefined): boolean {
+  if (leaderState === undefined || term === undefined) return false;
+  // The members are not read at the same instant, so a follower may seem to be ahead of its leader.
+  if (index > leaderState.lastIndex) return term < leaderState.term;
+  return term !== (termAt(leaderState.terms, index) ?? term);
+}
+
 /** Returns the segments from index `start` on. `leaderState` is undefined if there is no leader. */
 export function splitLog(member: MemberState, leaderState: MemberState | undefined, start: number): readonly Segment[] {
   const { terms, lastIndex, commitIndex } = member;
@@ -26,10 +33,8 @@ export function splitLog(member: MemberState, leaderState: MemberState | undefin
     .filter(edge => edge <= lastIndex)
     .sort((a, b) => a - b);
   return inside.map((from, at) => {
-    const isDivergent =
-      leaderState !== undefined &&
-      (from > leaderState.lastIndex || termAt(terms, from) !== termAt(leaderState.terms, from));
-    const kind = from <= commitIndex ? 'committed' : isDivergent ? 'divergent' : 'pending';
+    const kind =
+      from <= commitIndex ? 'committed' : isDivergent(from, termAt(terms, from), leaderState) ? 'divergent' : 'pending';
     return { from, to: inside[at + 1] ?? lastIndex + 1, kind };
   });
 }

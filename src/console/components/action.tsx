@@ -2,8 +2,10 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { type ActionName, type AnyBody, formatCommand } from '../../lab/actions.js';
+import { findQuestion } from '../format/questions.js';
 import { formatActionLine, LANGUAGES, type Language } from '../format/recording.js';
 import { pendingActions, runAction } from '../lab/store.js';
+import { askFirst } from './confirm.js';
 
 const LANGUAGE_STORAGE_KEY = 'kvorum.language';
 
@@ -15,6 +17,12 @@ export const language = signal<Language>(
 export function setLanguage(selected: Language): void {
   language.value = selected;
   localStorage.setItem(LANGUAGE_STORAGE_KEY, selected);
+}
+
+/** Runs an action. A destructive one runs only if the user confirms. */
+export async function confirmAndRun(action: ActionName, body: AnyBody): Promise<void> {
+  const question = findQuestion(action, body);
+  if (question === undefined || (await askFirst(question))) await runAction(action, body);
 }
 
 interface ActionButtonProps {
@@ -30,11 +38,11 @@ export function ActionButton({ action, body = {}, disabled = false, children }: 
   return (
     <button
       type="button"
-      class="action"
+      class={findQuestion(action, body) === undefined ? 'action' : 'action destructive'}
       title={lines}
       disabled={disabled || isBusy}
       aria-busy={isBusy}
-      onClick={() => void runAction(action, body)}
+      onClick={() => void confirmAndRun(action, body)}
     >
       <span class="name">
         {children}

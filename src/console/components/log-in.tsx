@@ -1,9 +1,7 @@
 /** The login form. With etcd auth enabled, the console shows only the data that the user may read. */
 import { useSignal } from '@preact/signals';
-import { ApiError, logIn } from '../lab/api.js';
+import { logIn } from '../lab/api.js';
 import { linkTo } from './route.js';
-
-export const needsLogIn = (error: Error | null): boolean => error instanceof ApiError && error.code === 'login';
 
 /** A link to the login form, for sections that are too small for the form. */
 export function LogInFirst({ what }: LogInProps) {
@@ -46,7 +44,9 @@ export function LogIn({ what }: LogInProps) {
           <input name="password" type="password" autocomplete="current-password" required />
         </label>
         {errorMessage.value !== null && <p role="alert">{errorMessage.value}</p>}
-        <button type="submit">Log in</button>
+        <button type="submit" class="primary">
+          Log in
+        </button>
       </form>
     </>
   );

@@ -1,48 +1,71 @@
 /**
- * Summarizes the cluster state in prose: the leader, any problems, and their effect on writes.
+ * Summarizes the cluster state in prose: its health, the effect on writes, and the remedy.
  *
- *     summarize(state) -> { title: 'm1 leads term 3', details: ['Elected with the votes of m1 and m3.', …] }
+ *     summarize(state, 0) -> { level: 'healthy', title: 'm1 leads term 3', details: ['Elected with the votes of …'] }
  */
-import type { ClusterState, LinkState, MemberState } from '../../lab/responses.js';
+import { assessHealth, findFollowers, type Health } from '../../lab/health.js';
+import type { ClusterState, MemberState } from '../../lab/responses.js';
 import { formatList, plural } from './numbers.js';
 
-export interface Summary {
-  readonly title: string;
+export interface Summary extends Pick<Health, 'level' | 'title'> {
   readonly details: readonly string[];
 }
 
-export function summarize({ leader, quorum, members, links }: ClusterState): Summary {
-  const leaderState = members.find(({ name }) => name === leader);
-  if (leaderState === undefined) return describeNoLeader(members, quorum);
-  const following = findFollowers(leaderState, members, links);
-  const voting = following.filter(({ role }) => role !== 'learner');
-  if (voting.length < quorum) return describeLostQuorum(leaderState, members, following);
-  const voters = members
-    .filter(({ vote, voteTerm }) => vote === leader && voteTerm === leaderState.term)
-    .map(({ name }) => name);
-  const problems = members
-    .map(member => describeProblem(member, leaderState, links))
-    .filter(problem => problem !== undefined);
+const ALARM_REMEDIES: Readonly<Record<string, string>> = {
+  NOSPACE: 'To recover, compact and defragment the store, then disarm the alarm.',
+  CORRUPT: 'To recover, replace the member whose data differ, then disarm the alarm.',
+};
+
+/** `settledIndex` is an index that every healthy member has by now. */
+export function summarize(state: ClusterState, settledIndex: number): Summary {
+  const health = assessHealth(state);
+  const { level, title, problems } = health;
+  const faults = problems.map(problem => `${problem.replace(/^the /, 'The ')}.`);
+  if (level === 'unavailable') return { level, title, details: [...faults, ...describeRecovery(state, health)] };
+  const lagging = findLagging(state, settledIndex);
   const details = [
-    ...(members.length > 1 && voters.length >= quorum ? [`Elected with the votes of ${formatList(voters)}.`] : []),
-    ...problems,
-    describeTolerance(voting.length - quorum, members.length),
+    ...faults,
+    ...state.members.flatMap(({ name, disk }) => (disk.full ? [`Writes through ${name} are rejected.`] : [])),
+    ...describeElection(state),
+    ...state.members.flatMap(member => (lagging.includes(member) ? describeLog(member, state) : [])),
+    describeTolerance(health.toleratedFailures, state.members.length),
   ];
-  return { title: `${leader} leads term ${leaderState.term}`, details };
+  return { level, title, details };
 }
 
-/** Returns the leader and the followers that it can still reach. */
-export function findFollowers(
-  leaderState: MemberState,
-  members: readonly MemberState[],
-  links: readonly LinkState[],
-): readonly MemberState[] {
-  const isCut = (name: string): boolean =>
-    links.some(({ from, to, cut }) => cut && [from, to].includes(leaderState.name) && [from, to].includes(name));
-  return members.filter(
-    ({ name, state, leader }) =>
-      name === leaderState.name || (state === 'running' && leader === leaderState.name && !isCut(name)),
+/**
+ * Returns the members whose logs do not keep up. Under load every follower lacks the latest entries, so a follower
+ * counts only if it lacks the entry at `settledIndex`.
+ */
+export function findLagging({ members, links, leader }: ClusterState, settledIndex: number): readonly MemberState[] {
+  const leaderState = members.find(({ name }) => name === leader);
+  const following = leaderState === undefined ? [] : findFollowers(leaderState, members, links);
+  const committed = Math.max(...members.map(({ commitIndex }) => commitIndex));
+  return members.filter(member =>
+    following.includes(member)
+      ? member.lastIndex < Math.min(settledIndex, committed)
+      : member.commitIndex < Math.max(committed, member.lastIndex),
   );
+}
+
+function describeElection({ leader, quorum, members }: ClusterState): string[] {
+  const term = members.find(({ name }) => name === leader)?.term;
+  const voters = members.filter(({ vote, voteTerm }) => vote === leader && voteTerm === term).map(({ name }) => name);
+  return members.length > 1 && voters.length >= quorum ? [`Elected with the votes of ${formatList(voters)}.`] : [];
+}
+
+function describeLog(member: MemberState, { members }: ClusterState): string[] {
+  const { name, state, role, term, lastIndex, commitIndex } = member;
+  if (state !== 'running') return [];
+  const behind = Math.max(...members.map(other => other.lastIndex)) - lastIndex;
+  const parts = [
+    ...(role === 'leader' ? [`is a stale leader of term ${term}`] : []),
+    ...(lastIndex > commitIndex
+      ? [`has ${plural(lastIndex - commitIndex, 'uncommitted entry', 'uncommitted entries')}`]
+      : []),
+    ...(behind > 0 ? [`is ${plural(behind, 'entry', 'entries')} behind`] : []),
+  ];
+  return parts.length === 0 ? [] : [`${name} ${formatList(parts)}.`];
 }
 
 function describeTolerance(tolerated: number, members: number): string {
@@ -51,51 +74,20 @@ function describeTolerance(tolerated: number, members: number): string {
   return `The cluster tolerates ${plural(tolerated, 'member failure')}.`;
 }
 
-/** Describes a leader that has lost its quorum but has not stepped down yet. */
-function describeLostQuorum(
-  leaderState: MemberState,
-  members: readonly MemberState[],
-  following: readonly MemberState[],
-): Summary {
-  const others = members
-    .filter(member => member.state === 'running' && !following.includes(member))
-    .map(({ name }) => name);
-  const next = `${formatList(others)} will elect a new leader after the election timeout.`;
-  const details = ['It cannot reach a majority, so it cannot commit entries.', ...(others.length > 1 ? [next] : [])];
-  return { title: `${leaderState.name} has lost its quorum`, details };
-}
-
-function describeNoLeader(members: readonly MemberState[], quorum: number): Summary {
-  const up = members.filter(({ state }) => state === 'running');
-  const waiting = `An election needs ${quorum} of ${members.length} members. Writes block until then.`;
-  if (up.length >= quorum) {
-    return { title: 'No leader yet', details: ['The members wait for an election timeout, then vote.', waiting] };
+function describeRecovery({ members, links, alarms, quorum }: ClusterState, { hasQuorum }: Health): string[] {
+  if (hasQuorum) {
+    if (alarms.length > 0) return alarms.flatMap(alarm => ALARM_REMEDIES[alarm] ?? []);
+    return ['To recover, clear the disk faults or free disk space.'];
   }
-  const remedies = members
-    .filter(({ state }) => state !== 'running')
-    .map(({ name, state }) => `${state === 'down' ? 'start' : 'resume'} ${name}`);
-  return { title: 'No leader', details: [waiting, `To recover, ${remedies.join(' or ')}.`] };
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  if (voters.some(({ isBlocked }) => isBlocked)) return ['Writes block until a majority responds.'];
+  const absent = voters.filter(({ state }) => state !== 'running');
+  if (voters.length - absent.length >= quorum) {
+    const hasCuts = links.some(({ cut, dropRate }) => cut || dropRate >= 1);
+    return [`Writes block until a majority elects a leader${hasCuts ? ' or the links are healed' : ''}.`];
+  }
+  const remedies = absent.map(
+    ({ name, state, isDamaged }) => `${isDamaged ? 'replace' : state === 'down' ? 'start' : 'resume'} ${name}`,
+  );
+  return [`Writes block. To recover, ${remedies.join(' or ')}.`];
 }
-
-function describeProblem(
-  member: MemberState,
-  leaderState: MemberState,
-  links: readonly LinkState[],
-): string | undefined {
-  const { name, state, role, term, leader, lastIndex, commitIndex } = member;
-  if (name === leaderState.name) return undefined;
-  if (state === 'down') return `${name} is down.`;
-  if (state === 'paused') return `${name} is paused.`;
-  const uncommittedCount = lastIndex - commitIndex;
-  const uncommitted =
-    uncommittedCount > 0 ? `has ${plural(uncommittedCount, 'uncommitted entry', 'uncommitted entries')}` : undefined;
-  const isCut = links.some(({ from, to, cut }) => cut && from === leaderState.name && to === name);
-  if (role === 'leader') return sentence(`${name} is a stale leader of term ${term}`, uncommitted);
-  if (!isCut) return leader === leaderState.name ? undefined : `${name} has not heard from the leader yet.`;
-  const campaigning = role === 'pre-candidate' ? 'is campaigning without success' : undefined;
-  return sentence(`${name} is disconnected from the leader`, campaigning, uncommitted);
-}
-
-/** Joins clauses into a sentence: `a, b and c.` */
-const sentence = (...parts: readonly (string | undefined)[]): string =>
-  `${formatList(parts.filter(part => part !== undefined))}.`;

@@ -31,8 +31,10 @@ export function CreateKeyForm({ prefix, onSaved }: { prefix: string; onSaved: ()
       </label>
       {errorMessage.value !== null && <p role="alert">{errorMessage.value}</p>}
       <div class="row">
-        <button type="submit">Save</button>
-        <a class="button quiet" href={linkTo('keys', { prefix })}>
+        <button type="submit" class="primary">
+          Save
+        </button>
+        <a class="button" href={linkTo('keys', { prefix })}>
           Cancel
         </a>
       </div>

@@ -18,7 +18,9 @@ interface EditorProps {
 
 const ROWS_MAX = 24;
 
-export function Editor({ name, stored, revision, onCancel, onSaved }: EditorProps) {
+export function Editor({ name, onCancel, onSaved, ...props }: EditorProps) {
+  // The edit is based on the revision at which it began, even if a later one is loaded.
+  const { stored, revision } = useRef(props).current;
   const field = useRef<HTMLTextAreaElement>(null);
   const errorMessage = useSignal<string | null>(null);
   const text = toEditorText(stored);
@@ -43,8 +45,10 @@ export function Editor({ name, stored, revision, onCancel, onSaved }: EditorProp
       />
       {errorMessage.value !== null && <p role="alert">{errorMessage.value}</p>}
       <div class="row">
-        <button type="submit">Save</button>
-        <button type="button" class="quiet" onClick={onCancel}>
+        <button type="submit" class="primary">
+          Save
+        </button>
+        <button type="button" onClick={onCancel}>
           Cancel
         </button>
       </div>

@@ -2,6 +2,7 @@
 import { useSignal } from '@preact/signals';
 import { useCallback, useEffect } from 'preact/hooks';
 import type { HistoryPage, KeyName, Revision } from '../../lab/responses.js';
+import { askFirst } from '../components/confirm.js';
 import { RadioGroup } from '../components/radio-group.js';
 import { decodeBase64 } from '../format/bytes.js';
 import { diffLines } from '../format/diff.js';
@@ -9,6 +10,7 @@ import { formatKey, toKeyQuery } from '../format/names.js';
 import { formatCount } from '../format/numbers.js';
 import { formatValue, type ValueFormat } from '../format/values.js';
 import { request } from '../lab/api.js';
+import { useRefresh } from '../lab/refresh.js';
 import { Editor } from './editor.js';
 import { save } from './save.js';
 
@@ -25,16 +27,34 @@ export function Key({ name, onSaved }: KeyProps) {
   const base = useSignal<number | undefined>(undefined);
   const isEditing = useSignal(false);
   const formatName = useSignal<ValueFormat['name'] | undefined>(undefined);
+  const hasLoadedOlder = useSignal(false);
+  /** Whether the key has changed while the user was editing it or reading older revisions. */
+  const isOutdated = useSignal(false);
   const path = `/lab/history?${new URLSearchParams(toKeyQuery(name))}`;
   const load = useCallback(async () => {
     try {
       history.value = await request<HistoryPage>(path);
       errorMessage.value = null;
+      hasLoadedOlder.value = false;
+      isOutdated.value = false;
     } catch (error) {
       errorMessage.value = (error as Error).message;
     }
-  }, [path, history, errorMessage]);
+  }, [path, history, errorMessage, hasLoadedOlder, isOutdated]);
   useEffect(() => void load(), [load]);
+  useRefresh(async () => {
+    // Most changes concern other keys, and one revision is much cheaper to read than a page.
+    const probe = await request<HistoryPage>(`${path}&limit=1`).catch(() => undefined);
+    const [newest, shown] = [probe?.revisions[0], history.value?.revisions[0]];
+    const isSame = history.value !== null && newest?.revision === shown?.revision && newest?.value === shown?.value;
+    if (probe === undefined || isSame) return;
+    const isOlderSelected = selected.value !== undefined && selected.value !== shown?.revision;
+    if (isEditing.value || isOlderSelected || base.value !== undefined || hasLoadedOlder.value) isOutdated.value = true;
+    else {
+      selected.value = undefined;
+      await load();
+    }
+  });
 
   const loadOlder = async (): Promise<void> => {
     const newer = history.value;
@@ -42,19 +62,25 @@ export function Key({ name, onSaved }: KeyProps) {
       const older = await request<HistoryPage>(`${path}&before=${newer?.next}`);
       if (newer !== null && history.value === newer) {
         history.value = { ...older, revisions: [...newer.revisions, ...older.revisions] };
+        hasLoadedOlder.value = true;
       }
     } catch (error) {
       errorMessage.value = (error as Error).message;
     }
   };
-  const saved = (): void => {
+  const showLatest = (): void => {
     isEditing.value = false;
     selected.value = undefined;
     base.value = undefined;
     void load();
+  };
+  const saved = (): void => {
+    showLatest();
     onSaved();
   };
   const remove = async (revision: number): Promise<void> => {
+    const consequence = 'Its earlier revisions remain readable until the next compaction.';
+    if (!(await askFirst({ title: `Delete ${formatKey(name)}`, verb: 'Delete', consequence }))) return;
     try {
       if (await save(name, revision, undefined)) saved();
       else errorMessage.value = 'Not deleted: the key was modified after you opened it.';
@@ -81,6 +107,14 @@ export function Key({ name, onSaved }: KeyProps) {
         <code>{formatKey(name)}</code>
       </h2>
       {errorMessage.value !== null && <p role="alert">{errorMessage.value}</p>}
+      {isOutdated.value && !isEditing.value && (
+        <p class="row">
+          This key has changed.
+          <button type="button" onClick={showLatest}>
+            Show the latest revision
+          </button>
+        </p>
+      )}
       {history.value !== null && current === undefined && (
         <p class="empty">
           This key does not exist, and has no history after the compaction at revision{' '}
@@ -101,13 +135,7 @@ export function Key({ name, onSaved }: KeyProps) {
           />
           <div class="value">
             {isEditing.value && text !== undefined ? (
-              <Editor
-                name={name}
-                stored={text}
-                revision={current.revision}
-                onCancel={() => (isEditing.value = false)}
-                onSaved={saved}
-              />
+              <Editor name={name} stored={text} revision={current.revision} onCancel={showLatest} onSaved={saved} />
             ) : (
               <>
                 <div class="row">
@@ -126,7 +154,7 @@ export function Key({ name, onSaved }: KeyProps) {
                           Edit
                         </button>
                       )}
-                      <button type="button" class="quiet" onClick={() => void remove(current.revision)}>
+                      <button type="button" class="destructive" onClick={() => void remove(current.revision)}>
                         Delete
                       </button>
                     </span>

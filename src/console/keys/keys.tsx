@@ -1,16 +1,17 @@
 /**
- * The Keys view: a paginated list of keys by prefix, next to the selected key's history.
+ * The Keys view: a live, paginated list of keys by prefix, next to the selected key's history.
  *
  * The input field holds the prefix. Typing, opening a folder and following a link all change that prefix.
  */
 import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { Folder, KeyItem, KeyPage } from '../../lab/responses.js';
-import { LogIn, needsLogIn } from '../components/log-in.js';
+import { LogIn } from '../components/log-in.js';
 import { linkTo, replaceRoute, route } from '../components/route.js';
 import { formatField, formatKey, parseKeyQuery, toKeyQuery } from '../format/names.js';
 import { formatCount, plural } from '../format/numbers.js';
-import { request, user } from '../lab/api.js';
+import { needsLogIn, request, user } from '../lab/api.js';
+import { useRefresh } from '../lab/refresh.js';
 import { CreateKeyForm } from './create-form.js';
 import { Key } from './key.js';
 
@@ -22,15 +23,30 @@ let latestRequest = 0;
 /** Query parameters for a prefix or a page cursor. */
 type Query = Readonly<Record<string, string>>;
 
-/** Loads the first page of a prefix, or appends the page that starts at `from`. */
-async function loadPage(prefix: Query, from?: Query): Promise<void> {
+/** The number of pages to show. A reload fetches all of them, because a change may be on any page. */
+let pageCount = 1;
+
+function findCursor({ next, next64 }: KeyPage): Query | undefined {
+  if (next64 !== undefined) return { from64: next64 };
+  return next === undefined ? undefined : { from: next };
+}
+
+/** Loads the first `count` pages of a prefix. */
+async function loadPages(prefix: Query, count = pageCount): Promise<void> {
+  pageCount = count;
   latestRequest += 1;
   const requestId = latestRequest;
+  const fetchPage = (from?: Query): Promise<KeyPage> =>
+    request(`/lab/keys?${new URLSearchParams({ ...prefix, ...from })}`);
   try {
-    const next = await request<KeyPage>(`/lab/keys?${new URLSearchParams({ ...prefix, ...from })}`);
+    let last = await fetchPage();
+    const items = [...last.items];
+    for (let at = 1; at < count && findCursor(last) !== undefined && requestId === latestRequest; at += 1) {
+      last = await fetchPage(findCursor(last));
+      items.push(...last.items);
+    }
     if (requestId !== latestRequest) return;
-    const before = from === undefined ? [] : (page.value?.items ?? []);
-    page.value = { ...next, items: [...before, ...next.items] };
+    page.value = { ...last, items };
     errorMessage.value = null;
   } catch (error) {
     if (requestId === latestRequest) errorMessage.value = error as Error;
@@ -46,8 +62,9 @@ export function Keys() {
   const prefixQuery = parsePrefixQuery(query);
   const prefix = formatField(prefixQuery.prefix, prefixQuery.prefix64);
   const openKey = parseKeyQuery(query);
-  useEffect(() => void loadPage(prefixQuery), [prefix, user.value]);
-  const refresh = (): void => void loadPage(prefixQuery);
+  useEffect(() => void loadPages(prefixQuery, 1), [prefix, user.value]);
+  useRefresh(() => loadPages(prefixQuery));
+  const refresh = (): void => void loadPages(prefixQuery);
   if (needsLogIn(errorMessage.value)) return <LogIn what="keys" />;
   return (
     <div class="keys">
@@ -102,15 +119,14 @@ function Breadcrumbs({ prefix }: { prefix: string }) {
           </a>
         );
       })}
-      <span role="status">{page.value !== null && plural(page.value.count, 'key')}</span>
+      <span>{page.value !== null && plural(page.value.count, 'key')}</span>
     </nav>
   );
 }
 
 function Items({ prefixQuery, prefix }: { prefixQuery: Query; prefix: string }) {
   if (page.value === null) return null;
-  const { items, next, next64 } = page.value;
-  const more = next64 === undefined ? next !== undefined && { from: next } : { from64: next64 };
+  const { items } = page.value;
   if (items.length === 0) {
     return prefix === '' ? (
       <p class="empty">
@@ -123,11 +139,15 @@ function Items({ prefixQuery, prefix }: { prefixQuery: Query; prefix: string }) 
   return (
     <ul class="items">
       {items.map(item =>
-        'count' in item ? <FolderRow {...item} /> : <KeyRow item={item} prefixQuery={prefixQuery} />,
+        'count' in item ? (
+          <FolderRow key={`${item.prefix ?? item.prefix64}`} {...item} />
+        ) : (
+          <KeyRow key={formatKey(item)} item={item} prefixQuery={prefixQuery} />
+        ),
       )}
-      {more && (
+      {findCursor(page.value) !== undefined && (
         <li>
-          <button type="button" class="more" onClick={() => void loadPage(prefixQuery, more)}>
+          <button type="button" class="more" onClick={() => void loadPages(prefixQuery, pageCount + 1)}>
             Show the next {formatCount(100)}
           </button>
         </li>

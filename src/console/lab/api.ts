@@ -19,13 +19,33 @@ export class ApiError extends Error {
   }
 }
 
-const fragment = location.hash.slice(1);
-if (fragment !== '' && !fragment.startsWith('/')) {
-  sessionStorage.setItem(TOKEN_STORAGE_KEY, fragment);
-  history.replaceState(null, '', `${location.pathname}#/`);
+export const needsLogIn = (error: unknown): boolean => error instanceof ApiError && error.code === 'login';
+
+/** The lab's token. */
+export const token = signal(sessionStorage.getItem(TOKEN_STORAGE_KEY) ?? '');
+const headers: Record<string, string> = {};
+// A header cannot hold every character that may be pasted.
+token.subscribe(value => {
+  headers.authorization = `Bearer ${value.replace(/[^!-~]/g, '?')}`;
+});
+
+/** Sets the token. `text` is the token itself, the URL for a browser, or the value of KVORUM_LAB. */
+export function setToken(text: string): void {
+  const [, found = text.trim()] = /#(\S+)/.exec(text) ?? /\/\/lab:([^@]+)@/.exec(text) ?? [];
+  sessionStorage.setItem(TOKEN_STORAGE_KEY, found);
+  token.value = found;
 }
 
-const headers: Record<string, string> = { authorization: `Bearer ${sessionStorage.getItem(TOKEN_STORAGE_KEY)}` };
+function takeTokenFromUrl(): void {
+  const fragment = location.hash.slice(1);
+  if (fragment === '' || fragment.startsWith('/')) return;
+  history.replaceState(null, '', `${location.pathname}#/`);
+  setToken(fragment);
+}
+
+takeTokenFromUrl();
+// A URL that is pasted into an open tab differs only in its fragment, so the page is not reloaded.
+addEventListener('hashchange', takeTokenFromUrl);
 
 /** Sends a request to the lab, or to etcd's JSON gateway under /v3/. Throws ApiError. */
 export async function request<Result>(path: string, body?: object): Promise<Result> {
@@ -35,6 +55,11 @@ export async function request<Result>(path: string, body?: object): Promise<Resu
   });
   if (!response.ok) throw await parseError(response);
   return (await response.json().catch(() => ({}))) as Result;
+}
+
+/** Sends an action without a body. The request completes even if the page is being closed. */
+export function sendBeforeClose(path: string): void {
+  fetch(path, { method: 'POST', headers, keepalive: true }).catch(() => undefined);
 }
 
 async function parseError(response: Response): Promise<ApiError> {
@@ -48,8 +73,8 @@ export const user = signal<string | null>(null);
 
 /** Logs in to etcd. The token is kept in memory only, until the page is closed or reloaded. */
 export async function logIn(name: string, password: string): Promise<void> {
-  const { token } = await request<{ token: string }>('/v3/auth/authenticate', { name, password });
-  headers['etcd-token'] = token;
+  const login = await request<{ token: string }>('/v3/auth/authenticate', { name, password });
+  headers['etcd-token'] = login.token;
   user.value = name;
 }
 

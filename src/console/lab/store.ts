@@ -1,18 +1,19 @@
-/**
- * The console's state, as signals. A component that reads a signal renders again when it changes.
- *
- *     GET /lab/events ──> state | raft | lab | writes        closed while the page is hidden
- */
-import { signal } from '@preact/signals';
+/** The console's state, as signals. A component that reads a signal renders again when it changes. */
+import { computed, signal } from '@preact/signals';
 import { type ActionName, type AnyBody, formatCommand } from '../../lab/actions.js';
 import type { ActionEvent, ClusterState, LabEvents, WriteSample } from '../../lab/responses.js';
 import { appendEvent, type RecordedEvent } from '../format/recording.js';
-import { ApiError, listen, request } from './api.js';
+import { needsLogIn, request } from './api.js';
+
+/** The number of write samples, one per second, within which a healthy member receives an entry. */
+const SETTLE_SAMPLES = 4;
 
 /** The cluster state. Null until the first event. */
 export const state = signal<ClusterState | null>(null);
-/** `refused` means that the lab rejected the token. */
-export const connection = signal<'connecting' | 'live' | 'lost' | 'refused'>('connecting');
+/** The highest commit index at each of the last write samples, oldest first. */
+const commitIndexes = signal<readonly number[]>([]);
+/** An index that was committed a few seconds ago. Under load, a healthy member may lack later entries. */
+export const settledIndex = computed(() => commitIndexes.value.at(-SETTLE_SAMPLES) ?? 0);
 /** Write statistics for the last minutes, one sample per second. */
 export const writes = signal<readonly WriteSample[]>([]);
 /** Recorded actions and their outcomes, oldest first. */
@@ -44,8 +45,8 @@ const MARKS_MAX = 100;
 /** How long a vote's animation lasts. */
 const VOTE_ANIMATION_MS = 1600;
 
-/** Runs a lab action, as `kvorum lab` does. */
-export async function runAction(action: ActionName, body: AnyBody = {}): Promise<void> {
+/** Runs a lab action, as `kvorum lab` does. Returns false if it has failed, and displays the error. */
+export async function runAction(action: ActionName, body: AnyBody = {}): Promise<boolean> {
   const line = formatCommand(action, body);
   pendingActions.value = new Set([...pendingActions.value, line]);
   errorMessage.value = null;
@@ -55,8 +56,11 @@ export async function runAction(action: ActionName, body: AnyBody = {}): Promise
   if (name !== undefined) selected.value = name;
   try {
     await request(`/lab/${action}`, body);
+    return true;
   } catch (error) {
-    errorMessage.value = `${line}: ${(error as Error).message}`;
+    const remedy = needsLogIn(error) ? 'authentication is enabled; log in on the Keys page' : undefined;
+    errorMessage.value = `${line}: ${remedy ?? (error as Error).message}`;
+    return false;
   } finally {
     pendingActions.value = new Set([...pendingActions.value].filter(other => other !== line));
   }
@@ -97,49 +101,24 @@ const HANDLERS: { readonly [Name in keyof LabEvents]?: (data: LabEvents[Name]) =
       record({ kind: 'action', id, at, action, body, leader, members: members.map(({ name }) => name) });
       mark(formatCommand(action, body).replace('kvorum lab ', ''), at);
     }
+    // IDs start again after a restart of the server.
+    const begun = recording.value.findLast(event => event.kind === 'action' && event.id === id);
     if (phase === 'failed') {
-      recording.value = recording.value.filter(event => event.kind !== 'action' || event.id !== id);
+      recording.value = recording.value.filter(event => event !== begun);
     }
     if (phase === 'done' && action === 'add' && member !== undefined) {
-      recording.value = recording.value.map(event =>
-        event.kind === 'action' && event.id === id ? { ...event, added: member } : event,
-      );
+      recording.value = recording.value.map(event => (event === begun ? { ...event, added: member } : event));
     }
     if (expired !== undefined) record({ kind: 'expired', at, leases: expiredCount ?? expired.length });
   },
   writes(sample) {
     writes.value = [...writes.value.slice(1 - SAMPLES_MAX), sample];
+    const committed = Math.max(0, ...(state.value?.members ?? []).map(({ commitIndex }) => commitIndex));
+    commitIndexes.value = [...commitIndexes.value.slice(1 - SETTLE_SAMPLES), committed];
   },
 };
 
-let stream: AbortController | undefined;
-let isConnecting = false;
-
-/** Keeps the event stream connected while the page is visible, with exponential backoff. */
-async function connect(): Promise<void> {
-  if (isConnecting) return;
-  isConnecting = true;
-  for (let attempt = 0; !document.hidden && connection.value !== 'refused'; attempt += 1) {
-    stream = new AbortController();
-    const onEvent = <Name extends keyof LabEvents>(event: Name, data: LabEvents[Name]): void => {
-      attempt = 0;
-      connection.value = 'live';
-      HANDLERS[event]?.(data);
-    };
-    try {
-      await listen('/lab/events', onEvent, stream.signal);
-    } catch (error) {
-      if (stream.signal.aborted) continue;
-      if (error instanceof ApiError && error.status === 401) connection.value = 'refused';
-    }
-    if (connection.value !== 'refused') connection.value = 'lost';
-    await new Promise(resolve => setTimeout(resolve, Math.min(200 * 2 ** attempt, 3000)));
-  }
-  isConnecting = false;
+/** Updates the signals with an event from the lab. */
+export function handleEvent<Name extends keyof LabEvents>(event: Name, data: LabEvents[Name]): void {
+  HANDLERS[event]?.(data);
 }
-
-document.addEventListener('visibilitychange', () => {
-  if (document.hidden) stream?.abort();
-  else void connect();
-});
-void connect();

@@ -4,18 +4,20 @@
  */
 import { useSignal } from '@preact/signals';
 import type { ClusterState, LogEntryInfo, LogPage } from '../../lab/responses.js';
-import { LogIn, needsLogIn } from '../components/log-in.js';
+import { LogIn } from '../components/log-in.js';
+import { WideTable } from '../components/table.js';
 import { formatCount, formatList, plural } from '../format/numbers.js';
+import { findLagging } from '../format/summary.js';
+import { needsLogIn } from '../lab/api.js';
 import { usePoll } from '../lab/poll.js';
+import { settledIndex } from '../lab/store.js';
 
 const PAGE_SIZE = 40;
 /** Number of entries that the filter searches. */
 const SEARCH_SIZE = 400;
 const POLL_INTERVAL_MS = 500;
-/** Number of newest entries that may still be replicating, and so do not count as missing. */
-const IN_FLIGHT_ENTRIES = 8;
 
-export function Log({ members }: ClusterState) {
+export function Log(state: ClusterState) {
   const isPaused = useSignal(false);
   /** Show the entries before this index. Null follows the tail. */
   const before = useSignal<number | null>(null);
@@ -25,7 +27,7 @@ export function Log({ members }: ClusterState) {
   const path = `/lab/log?limit=${limit}${before.value === null ? '' : `&before=${before.value}`}`;
   const { data, error } = usePoll<LogPage>(isPaused.value ? null : path, POLL_INTERVAL_MS).value;
   const entries = data?.entries ?? [];
-  const names = members.map(({ name }) => name);
+  const names = state.members.map(({ name }) => name);
   if (needsLogIn(error)) return <LogIn what="the log" />;
   /** Entries that have the same index as the row above. */
   const duplicates = new Set(entries.filter(({ index }, at) => entries[at - 1]?.index === index));
@@ -69,10 +71,10 @@ export function Log({ members }: ClusterState) {
       </div>
       <p class="details">
         {before.value !== null && `Entries before ${formatCount(before.value)}. `}
-        {data === null ? (error?.message ?? '') : describeLogs(entries, primary, names)}
+        {data === null ? (error?.message ?? '') : describeLogs(entries, state)}
         {search !== '' && ` ${formatCount(found.length)} of ${plural(entries.length, 'entry', 'entries')} match.`}
       </p>
-      <div class="wide">
+      <WideTable label="Log entries">
         <table class="log">
           <thead>
             <tr>
@@ -107,25 +109,24 @@ export function Log({ members }: ClusterState) {
             ))}
           </tbody>
         </table>
-      </div>
+      </WideTable>
     </>
   );
 }
 
-function describeLogs(
-  entries: readonly LogEntryInfo[],
-  primary: readonly LogEntryInfo[],
-  names: readonly string[],
-): string {
-  if (primary.length < entries.length) {
+function describeLogs(entries: readonly LogEntryInfo[], state: ClusterState): string {
+  const existing = entries.filter(({ members }) => members.length > 0);
+  if (existing.some(({ index }, at) => existing[at - 1]?.index === index)) {
     return (
       'The logs have diverged. Where an index appears twice, only the entry on a majority is kept; ' +
       'the other is discarded when its member reconnects.'
     );
   }
-  const settled = primary[IN_FLIGHT_ENTRIES];
-  const lagging = settled === undefined ? [] : names.filter(name => !settled.members.includes(name));
-  if (lagging.length === 0) return 'All members have the same log.';
+  const committed = Math.max(...state.members.map(({ commitIndex }) => commitIndex));
+  const lagging = findLagging(state, settledIndex.value)
+    .filter(({ commitIndex }) => commitIndex < committed)
+    .map(({ name }) => name);
+  if (lagging.length === 0) return 'The members agree on the log. The newest entries may still be replicating.';
   const auxiliary = lagging.length === 1 ? 'is' : 'are';
   return `${formatList(lagging)} ${auxiliary} missing the latest entries. The leader will send them when it can.`;
 }

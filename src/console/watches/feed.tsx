@@ -2,31 +2,38 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { ChangeEvent, LabEvents } from '../../lab/responses.js';
-import { LogInFirst, needsLogIn } from '../components/log-in.js';
+import { LogInFirst } from '../components/log-in.js';
 import { formatField, formatKey } from '../format/names.js';
 import { formatCount } from '../format/numbers.js';
-import { ApiError, listen, user } from '../lab/api.js';
+import { ApiError, listen, needsLogIn, user } from '../lab/api.js';
 
 const ROWS_MAX = 15;
 /** Debounce delay for the prefix input. */
 const DEBOUNCE_MS = 250;
 /** Delay before a closed stream is reopened. */
 const RECONNECT_MS = 1000;
+/** Above this many changes in a second, the stream is closed for a while. Sending all would slow the server down. */
+const CHANGES_PER_SECOND_MAX = 300;
 
 /**
- * Streams changes until the watch stops, as it does when a checkpoint is restored. Resolves with the error if the
- * request was rejected.
+ * Streams changes until the watch stops, as it does when a checkpoint is restored, or the page is hidden. Resolves with
+ * the error if the request was rejected, and with `too-fast` if changes arrive faster than they can be shown.
  */
 async function follow(
   prefix: string,
   onChange: (change: ChangeEvent) => void,
   disposed: AbortSignal,
-): Promise<ApiError | null> {
+): Promise<ApiError | 'too-fast' | null> {
   const ended = new AbortController();
+  let changesInSecond = 0;
   const onEvent = <Name extends keyof LabEvents>(event: Name, data: LabEvents[Name]): void => {
-    if (event !== 'change') return;
+    if (document.hidden) ended.abort();
+    // This event arrives once per second.
+    if (event === 'writes' && !ended.signal.aborted) changesInSecond = 0;
+    if (event !== 'change' || ended.signal.aborted) return;
+    changesInSecond += 1;
     onChange(data as ChangeEvent);
-    if ((data as ChangeEvent).type === 'end') ended.abort();
+    if ((data as ChangeEvent).type === 'end' || changesInSecond > CHANGES_PER_SECOND_MAX) ended.abort();
   };
   const either = AbortSignal.any([disposed, ended.signal]);
   try {
@@ -34,7 +41,7 @@ async function follow(
   } catch (error) {
     if (error instanceof ApiError) return error;
   }
-  return null;
+  return changesInSecond > CHANGES_PER_SECOND_MAX ? 'too-fast' : null;
 }
 
 export function Feed() {
@@ -42,10 +49,13 @@ export function Feed() {
   const changes = useSignal<readonly ChangeEvent[]>([]);
   /** The error that prevents the feed from updating. */
   const errorMessage = useSignal<Error | null>(null);
+  /** Whether changes were skipped since the prefix was set. */
+  const isSampled = useSignal(false);
   const watchedPrefix = prefix.value;
   useEffect(() => {
     changes.value = [];
     errorMessage.value = null;
+    isSampled.value = false;
     const disposed = new AbortController();
     const onChange = (change: ChangeEvent): void => {
       // Keep only the latest `end` event.
@@ -53,9 +63,10 @@ export function Feed() {
     };
     const timer = setTimeout(async () => {
       for (;;) {
-        const apiError = await follow(watchedPrefix, onChange, disposed.signal);
+        const end = document.hidden ? null : await follow(watchedPrefix, onChange, disposed.signal);
         if (disposed.signal.aborted) return;
-        errorMessage.value = apiError;
+        errorMessage.value = end === 'too-fast' ? null : end;
+        if (end === 'too-fast') isSampled.value = true;
         await new Promise(resolve => setTimeout(resolve, RECONNECT_MS));
       }
     }, DEBOUNCE_MS);
@@ -63,7 +74,7 @@ export function Feed() {
       clearTimeout(timer);
       disposed.abort();
     };
-  }, [watchedPrefix, changes, errorMessage, user.value]);
+  }, [watchedPrefix, changes, errorMessage, isSampled, user.value]);
   return (
     <section aria-label="Changes">
       <div class="title">
@@ -77,6 +88,9 @@ export function Feed() {
           onInput={event => (prefix.value = event.currentTarget.value)}
         />
       </div>
+      {isSampled.value && (
+        <p class="details">Above {CHANGES_PER_SECOND_MAX} changes per second, this list shows a sample.</p>
+      )}
       {needsLogIn(errorMessage.value) ? (
         <LogInFirst what="live changes" />
       ) : errorMessage.value !== null ? (

@@ -1,16 +1,21 @@
 /** The leases, with their remaining TTL and attached keys. */
 
+import { useSignal } from '@preact/signals';
 import { formatCommand } from '../../lab/actions.js';
 import type { Lease, LeasePage } from '../../lab/responses.js';
-import { LogInFirst, needsLogIn } from '../components/log-in.js';
-import { formatDuration, plural } from '../format/numbers.js';
+import { confirmAndRun } from '../components/action.js';
+import { LogInFirst } from '../components/log-in.js';
+import { MoreRows, PAGE_ITEMS, WideTable } from '../components/table.js';
+import { formatCount, formatDuration, plural } from '../format/numbers.js';
+import { needsLogIn } from '../lab/api.js';
 import { usePoll } from '../lab/poll.js';
-import { pendingActions, runAction } from '../lab/store.js';
+import { pendingActions } from '../lab/store.js';
 
 const POLL_INTERVAL_MS = 1000;
 
 export function Leases() {
-  const { data, error } = usePoll<LeasePage>('/lab/leases?keyLimit=1', POLL_INTERVAL_MS).value;
+  const limit = useSignal(PAGE_ITEMS);
+  const { data, error } = usePoll<LeasePage>(`/lab/leases?keyLimit=1&limit=${limit.value}`, POLL_INTERVAL_MS).value;
   if (needsLogIn(error)) {
     return (
       <section aria-label="Leases">
@@ -20,16 +25,17 @@ export function Leases() {
     );
   }
   if (data === null) return error === null ? null : <p role="alert">Leases: {error.message}</p>;
-  const { leases } = data;
+  const { leases, count = leases.length } = data;
   return (
     <section aria-label="Leases">
-      <h2>{leases.length === 0 ? 'No leases' : plural(leases.length, 'lease')}</h2>
+      <h2>{leases.length === 0 ? 'No leases' : plural(count, 'lease')}</h2>
+      {error !== null && <p role="alert">This list is out of date: {error.message}</p>}
       {leases.length === 0 ? (
         <p class="empty">
           Create one with <code>kvorum lease grant 60</code>. Attached keys are deleted when it expires.
         </p>
       ) : (
-        <div class="wide">
+        <WideTable label="List of leases">
           <table>
             <thead>
               <tr>
@@ -47,8 +53,9 @@ export function Leases() {
               ))}
             </tbody>
           </table>
-        </div>
+        </WideTable>
       )}
+      <MoreRows shown={leases.length} count={count} limit={limit.value} onLimit={value => (limit.value = value)} />
     </section>
   );
 }
@@ -60,7 +67,7 @@ function LeaseRow({ lease: { id, ttl, grantedTtl, keys, keyCount = keys.length }
     <tr>
       <td>
         {first === undefined ? 'none' : <code>{first}</code>}
-        {keyCount > 1 && ` and ${keyCount - 1} more`}
+        {keyCount > 1 && ` and ${formatCount(keyCount - 1)} more`}
       </td>
       <td>
         <code>{id}</code>
@@ -74,11 +81,11 @@ function LeaseRow({ lease: { id, ttl, grantedTtl, keys, keyCount = keys.length }
       <td>
         <button
           type="button"
-          class="quiet"
+          class="destructive"
           title={line}
           disabled={pendingActions.value.has(line)}
           aria-label={`Revoke lease ${id}`}
-          onClick={() => void runAction('revoke', { lease: id })}
+          onClick={() => void confirmAndRun('revoke', { lease: id })}
         >
           Revoke
         </button>

@@ -1,6 +1,8 @@
 /** The open watches, with their range, start revision and lag. */
 
+import { useSignal } from '@preact/signals';
 import type { Watcher, WatcherPage } from '../../lab/responses.js';
+import { MoreRows, PAGE_ITEMS, WideTable } from '../components/table.js';
 import { formatField, formatKey } from '../format/names.js';
 import { formatCount, plural } from '../format/numbers.js';
 import { usePoll } from '../lab/poll.js';
@@ -10,19 +12,20 @@ const POLL_INTERVAL_MS = 1000;
 const LAG_SCALE_MIN = 50;
 
 export function Watchers({ revision }: { revision: number }) {
-  const { data } = usePoll<WatcherPage>('/lab/watchers', POLL_INTERVAL_MS).value;
+  const limit = useSignal(PAGE_ITEMS);
+  const { data } = usePoll<WatcherPage>(`/lab/watchers?limit=${limit.value}`, POLL_INTERVAL_MS).value;
   if (data === null) return null;
-  const { watchers } = data;
+  const { watchers, count = watchers.length } = data;
   const lagScale = Math.max(LAG_SCALE_MIN, ...watchers.map(({ behind }) => behind));
   return (
     <section aria-label="Watches">
-      <h2>{watchers.length === 0 ? 'No watches' : plural(watchers.length, 'watch', 'watches')}</h2>
+      <h2>{watchers.length === 0 ? 'No watches' : plural(count, 'watch', 'watches')}</h2>
       {watchers.length === 0 ? (
         <p class="empty">
           Run <code>kvorum watch --prefix users/</code> in a terminal to see a watch and its lag here.
         </p>
       ) : (
-        <div class="wide">
+        <WideTable label="List of watches">
           <table>
             <thead>
               <tr>
@@ -57,7 +60,7 @@ export function Watchers({ revision }: { revision: number }) {
                           class="run divergent"
                           style={{ width: `${Math.max(6, (watcher.behind / lagScale) * 80)}px` }}
                         />
-                        {plural(watcher.behind, 'event')}
+                        {plural(watcher.behind, 'revision')}
                       </>
                     )}
                   </td>
@@ -65,8 +68,9 @@ export function Watchers({ revision }: { revision: number }) {
               ))}
             </tbody>
           </table>
-        </div>
+        </WideTable>
       )}
+      <MoreRows shown={watchers.length} count={count} limit={limit.value} onLimit={value => (limit.value = value)} />
     </section>
   );
 }

@@ -1,8 +1,9 @@
 /** Draws the charts: the page's two colors, a label at the end of each line, and actions as annotations. */
 import uPlot from 'uplot';
+import type { WriteSample } from '../../lab/responses.js';
 import { marks, writes } from '../lab/store.js';
 
-export type Series = readonly [name: 'puts' | 'p50Ms' | 'p99Ms', label: string];
+export type Series = readonly [read: (sample: WriteSample) => number | null, label: string];
 
 const FONT = '13px Atkinson, system-ui, sans-serif';
 const LINE_HEIGHT = 16;

@@ -3,10 +3,12 @@ import { useEffect, useRef } from 'preact/hooks';
 import type uPlot from 'uplot';
 import type { WriteSample } from '../../lab/responses.js';
 import { writes } from '../lab/store.js';
-import type { Series } from './chart.js';
+import { draw, type Series } from './chart.js';
 
 const WINDOW_SECONDS = 120;
 const HEIGHT = 170;
+/** The lines are interrupted where samples are further apart, as while the server was stopped. */
+const GAP_MS = 3_000;
 
 interface PlotProps {
   readonly title: string;
@@ -18,25 +20,16 @@ interface PlotProps {
 export function Plot({ title, series, isLogarithmic = false }: PlotProps) {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot>(undefined);
-  const data = toColumns(writes.value.slice(-WINDOW_SECONDS), series);
-  const latest = useRef(data);
-  latest.current = data;
+  const data = toColumns(writes.value, series);
 
   useEffect(() => {
     const element = box.current as HTMLDivElement;
-    let isDisposed = false;
-    let observer: ResizeObserver | undefined;
-    // uPlot is a third of the console's code, so it is loaded with the first chart.
-    void import('./chart.js').then(({ draw }) => {
-      if (isDisposed) return;
-      const size = () => ({ width: element.clientWidth, height: HEIGHT });
-      plot.current = draw(element, size(), series, isLogarithmic, latest.current);
-      observer = new ResizeObserver(() => plot.current?.setSize(size()));
-      observer.observe(element);
-    });
+    const size = () => ({ width: element.clientWidth, height: HEIGHT });
+    plot.current = draw(element, size(), series, isLogarithmic, data);
+    const observer = new ResizeObserver(() => plot.current?.setSize(size()));
+    observer.observe(element);
     return () => {
-      isDisposed = true;
-      observer?.disconnect();
+      observer.disconnect();
       plot.current?.destroy();
     };
   }, []);
@@ -53,7 +46,15 @@ export function Plot({ title, series, isLogarithmic = false }: PlotProps) {
 }
 
 /** Returns uPlot's columns: seconds relative to the latest sample, followed by one column per series. */
-function toColumns(rows: readonly WriteSample[], series: readonly Series[]): uPlot.AlignedData {
-  const now = rows.at(-1)?.at ?? 0;
-  return [rows.map(({ at }) => (at - now) / 1000), ...series.map(([name]) => rows.map(row => row[name]))];
+function toColumns(samples: readonly WriteSample[], series: readonly Series[]): uPlot.AlignedData {
+  const now = samples.at(-1)?.at ?? 0;
+  const rows = samples
+    .filter(({ at }) => now - at < WINDOW_SECONDS * 1000)
+    .flatMap((sample, index, all) => {
+      const { at } = sample;
+      const hasGap = at - (all[index - 1]?.at ?? at) > GAP_MS;
+      return [...(hasGap ? [{ at: at - 1, sample: undefined }] : []), { at, sample }];
+    });
+  const columns = series.map(([read]) => rows.map(({ sample }) => (sample === undefined ? null : read(sample))));
+  return [rows.map(({ at }) => (at - now) / 1000), ...columns];
 }

@@ -1,14 +1,14 @@
 /** The Writes view: throughput, latency and time per stage, annotated with actions. */
 
-import type { ClusterState, StageName, WriteSample } from '../../lab/responses.js';
+import type { StageName, WriteSample } from '../../lab/responses.js';
 import { formatCount, formatMs } from '../format/numbers.js';
 import { writes } from '../lab/store.js';
 import { Plot } from './plot.js';
 
 const STAGE_DESCRIPTIONS: Readonly<Record<StageName, string>> = {
-  queue: 'wait in the leader’s queue',
-  propose: 'create the log entry',
-  persist: 'write to the leader’s WAL',
+  queue: 'wait in the member’s queue',
+  propose: 'have the leader create the entry',
+  persist: 'write to the member’s WAL',
   commit: 'replicate to a quorum',
   apply: 'apply to the store',
   reply: 'send the response',
@@ -17,7 +17,9 @@ const STAGE_NAMES = Object.keys(STAGE_DESCRIPTIONS) as StageName[];
 /** Stage times are averaged over this many seconds, because single samples are noisy. */
 const MEAN_SECONDS = 10;
 
-export function Writes({ leader }: ClusterState) {
+const readRate = ({ puts, deletes }: WriteSample): number | null => (puts === null ? null : puts + (deletes ?? 0));
+
+export function Writes() {
   const latest = writes.value.at(-1);
   if (latest === undefined) {
     return (
@@ -27,35 +29,38 @@ export function Writes({ leader }: ClusterState) {
       </>
     );
   }
-  const { puts, p50Ms, p99Ms, failed } = latest;
+  const { p50Ms, p99Ms, failed } = latest;
+  const rate = readRate(latest);
   return (
     <>
-      <h1>
-        {leader === null
-          ? 'Writes are waiting for a leader'
-          : `${formatCount(Math.round(puts ?? 0))} writes per second`}
-      </h1>
+      <h1>{formatCount(rate)} writes per second</h1>
       <p class="details">
-        {puts === 0 && 'No writes. Generate load with kvorum bench put, or write one key with kvorum put.'}
-        {p50Ms !== null && p99Ms !== null && `Latency: p50 ${formatMs(p50Ms)}, p99 ${formatMs(p99Ms)}.`}
-        {failed !== null && failed > 0 && ` ${formatCount(failed)} failed in the last second.`}
+        {rate === 0 && p50Ms === null && (
+          <>
+            No writes. Choose “Generate load”, or run <code>kvorum bench --running</code> in the cluster’s folder.
+          </>
+        )}
+        {p50Ms !== null &&
+          p99Ms !== null &&
+          `Latency through any member: p50 ${formatMs(p50Ms)}, p99 ${formatMs(p99Ms)}.`}
+        {failed > 0 && ` ${formatCount(failed)} failed in the last second.`}
       </p>
-      <Stages recent={writes.value.slice(-MEAN_SECONDS)} />
-      <Plot title="Writes per second" series={[['puts', 'writes']]} />
+      <Plot title="Writes per second" series={[[readRate, 'writes']]} />
       <Plot
         title="Write latency (ms)"
         series={[
-          ['p50Ms', 'p50'],
-          ['p99Ms', 'p99'],
+          [sample => sample.p50Ms, 'p50'],
+          [sample => sample.p99Ms, 'p99'],
         ]}
         isLogarithmic
       />
+      <Stages recent={writes.value.slice(-MEAN_SECONDS)} />
     </>
   );
 }
 
 function Stages({ recent }: { recent: readonly WriteSample[] }) {
-  const known = recent.map(({ stages: times }) => times);
+  const known = recent.filter(({ p50Ms }) => p50Ms !== null).map(({ stages: times }) => times);
   if (known.length === 0) return null;
   const mean = (name: StageName | 'fsync'): number => known.reduce((sum, times) => sum + times[name], 0) / known.length;
   const total = STAGE_NAMES.reduce((sum, name) => sum + mean(name), 0);
@@ -74,7 +79,7 @@ function Stages({ recent }: { recent: readonly WriteSample[] }) {
           </li>
         ))}
       </ol>
-      <p class="empty">Of this, fsync on the leader takes {formatMs(mean('fsync'))}.</p>
+      <p class="empty">Of this, an fsync takes {formatMs(mean('fsync'))}.</p>
     </section>
   );
 }

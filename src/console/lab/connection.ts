@@ -1,0 +1,55 @@
+/**
+ * Keeps the lab's event stream connected while the page is visible, and tells whether the displayed state is current.
+ *
+ * The lab sends an event every second. A frozen process keeps its connections open, so only the silence reveals it.
+ */
+import { signal } from '@preact/signals';
+import { ApiError, listen, token } from './api.js';
+import { handleEvent } from './store.js';
+
+/** `stopped`: the connection was closed or refused. `silent`: no event arrives. `refused`: the token is wrong. */
+export type Connection = 'connecting' | 'live' | 'stopped' | 'silent' | 'refused';
+
+export const connection = signal<Connection>('connecting');
+
+const CHECK_INTERVAL_MS = 500;
+/** Silence is counted in checks and not in time, so that a stall of the page itself does not count. */
+const SILENT_CHECKS_MAX = 8;
+const RETRY_MS = { first: 200, last: 2_000 } as const;
+
+let stream: AbortController | undefined;
+let silentChecks = 0;
+
+/** Follows the event stream until `aborted`, and reopens it with exponential backoff. */
+async function follow(aborted: AbortSignal): Promise<void> {
+  let retryMs: number = RETRY_MS.first;
+  const onEvent: typeof handleEvent = (event, data) => {
+    retryMs = RETRY_MS.first;
+    silentChecks = 0;
+    handleEvent(event, data);
+    connection.value = 'live';
+  };
+  while (!aborted.aborted) {
+    const error = await listen('/lab/events', onEvent, aborted).catch((reason: unknown) => reason);
+    if (aborted.aborted) return;
+    silentChecks = 0;
+    connection.value = error instanceof ApiError && error.status === 401 ? 'refused' : 'stopped';
+    await new Promise(resolve => setTimeout(resolve, retryMs));
+    retryMs = Math.min(2 * retryMs, RETRY_MS.last);
+  }
+}
+
+function reconnect(): void {
+  stream?.abort();
+  silentChecks = 0;
+  stream = document.hidden ? undefined : new AbortController();
+  if (stream !== undefined) void follow(stream.signal);
+}
+
+setInterval(() => {
+  if (stream === undefined) return;
+  silentChecks += 1;
+  if (silentChecks >= SILENT_CHECKS_MAX) connection.value = 'silent';
+}, CHECK_INTERVAL_MS);
+document.addEventListener('visibilitychange', reconnect);
+token.subscribe(reconnect);

@@ -1,0 +1,49 @@
+/** Opens the console in a real browser, and reads its headline. */
+import type { TestContext } from 'node:test';
+import type { Health } from '../../src/lab/health.js';
+import { type OpenPage, openBrowser, openPage } from './browser.js';
+
+export interface Headline {
+  readonly level: Health['level'];
+  readonly title: string;
+  /** The sentences below the title. */
+  readonly details: string;
+}
+
+export interface OpenConsole extends OpenPage {
+  /** Returns the headline of the Cluster view, or the one that replaces every view while the server is away. */
+  readHeadline(): Promise<Headline>;
+  /** Waits for a headline of this level whose title and details, joined by a space, match `text`. */
+  waitForHeadline(level: Health['level'], text?: RegExp): Promise<Headline>;
+  /** Switches to the view at a route such as `keys?key=a`. The Cluster view is the empty route. */
+  show(route: string): Promise<void>;
+}
+
+const READ_HEADLINE = `(() => {
+  const element = [...document.querySelectorAll('.headline')].find(each => each.closest('[hidden]') === null);
+  const read = selector => element.querySelector(selector).textContent;
+  return element && { level: element.dataset.level, title: read('h1'), details: read('.details') };
+})()`;
+const POLL_INTERVAL_MS = 50;
+
+/** Opens the console at the lab's URL until the test ends. Returns undefined if the test was skipped. */
+export async function openConsole(t: TestContext, url: string): Promise<OpenConsole | undefined> {
+  const browser = await openBrowser(t);
+  if (browser === undefined) return undefined;
+  const { page, complaints } = await openPage(browser, url);
+  const waitFor = async (isWanted: (headline: Headline) => boolean): Promise<Headline> => {
+    for (;;) {
+      const headline = await page.evaluate<Headline | undefined>(READ_HEADLINE);
+      if (headline !== undefined && isWanted(headline)) return headline;
+      await page.waitForTimeout(POLL_INTERVAL_MS);
+    }
+  };
+  return {
+    page,
+    complaints,
+    readHeadline: () => waitFor(() => true),
+    waitForHeadline: (wanted, text = /./) =>
+      waitFor(({ level, title, details }) => level === wanted && text.test(`${title} ${details}`)),
+    show: async route => void (await page.evaluate(`location.hash = ${JSON.stringify(`#/${route}`)}`)),
+  };
+}
