@@ -4,8 +4,8 @@ ARG BASE=node:22-slim
 FROM ${BASE} AS build
 WORKDIR /opt/kvorum
 COPY . .
-# npm ci also runs the build. Files that the package does not ship are removed.
-RUN npm ci --no-audit --no-fund && npm prune --omit=dev --ignore-scripts \
+# npm ci also runs the build. Files that the package does not ship are removed. .npmrc would keep the devDependencies.
+RUN npm ci --no-audit --no-fund && rm .npmrc && npm prune --omit=dev --ignore-scripts \
   && rm -rf src test bench scripts workers docs image dist/types
 
 FROM ${BASE}

@@ -34,6 +34,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
 // For the simulator's bundle (build.js). `require` keeps it unloaded until then, and only the bundle ever calls it.
 Object.defineProperty(startCluster, Symbol.for('kvorum.internal'), { value: () => require('./internal.js') });
 
+export type { Logger } from 'pino';
 export * from './client/index.js';
 export type {
   AddMemberOptions,

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { LIB, listPackageFolders, ROOT, TYPES, WITH_SOURCE_MAPS } from './project.js';
+import { LIB, listPackageFolders, ROOT, TYPES, toProjectPath, WITH_SOURCE_MAPS } from './project.js';
 
 /** Written last, so that an interrupted build is repeated. It is not published. */
 const RECORD = join(LIB, '.build.json');
@@ -27,8 +27,10 @@ function fingerprint(paths) {
 /** Call it before the build, so that an edit during the build is noticed by the next one. */
 export function fingerprintSources() {
   const files = SOURCE_FOLDERS.flatMap(folder =>
-    readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' }).map(name => join(folder, name)),
-  );
+    readdirSync(join(ROOT, folder), { recursive: true, withFileTypes: true }),
+  )
+    .filter(entry => !entry.isDirectory())
+    .map(entry => toProjectPath(join(entry.parentPath, entry.name)));
   return fingerprint([...SOURCE_FILES, ...files]);
 }
 

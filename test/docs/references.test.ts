@@ -49,6 +49,12 @@ const THIRD_PARTY_FLAGS = new Set([
   'dial-timeout',
   'max-learners',
   'save-dev',
+  // pnpm, Yarn, esbuild
+  'frozen-lockfile',
+  'dev',
+  'immutable',
+  'external',
+  'platform',
   'interrupt-budget',
   'heap-growing-percent',
   'enable-source-maps',

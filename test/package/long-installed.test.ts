@@ -1,13 +1,14 @@
 /**
  * Tests the installed package in user projects: ES modules, CommonJS, strict TypeScript without skipLibCheck, and jest.
+ * Lints the tarball.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { chmod, readdir, readFile, writeFile } from 'node:fs/promises';
-import { dirname, join, normalize } from 'node:path';
+import { chmod, readdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { installPackage } from '../support/installed-package.js';
+import { installPackage, packPackage } from '../support/installed-package.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePackage } from '../support/peers.js';
 import { createTempDirectory } from '../support/server-process.js';
@@ -45,7 +46,10 @@ test('import and require load the same library from a read-only installation', a
   }
 });
 
-test('a strict TypeScript project compiles against the declarations without skipLibCheck', async () => {
+test('a strict TypeScript project compiles without skipLibCheck, with the resolutions nodenext and node10', async t => {
+  // TypeScript 7 has no node10 resolution.
+  const typescript5 = await requirePackage(t, 'typescript@5.9.3', 'bin/tsc');
+  if (typescript5 === undefined) return;
   const { path: directory } = await createTempDirectory('kvorum-typescript-');
   await installPackage(directory, 'module', ['@types/node']);
   const compilerOptions = {
@@ -57,22 +61,33 @@ test('a strict TypeScript project compiles against the declarations without skip
     lib: ['es2022'],
     types: ['node'],
     noEmit: true,
+    // pino's declarations need it.
+    esModuleInterop: true,
     skipLibCheck: false,
   };
   await writeFile(join(directory, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
-  const body = `
+  const program = `
+    import { type ClusterOptions, type KeyValue, startCluster } from 'kvorum';
+    import { connect, type EtcdClient } from 'kvorum/client';
+    import type { World } from 'kvorum/simulator';
+    import type { ClusterFixtures } from 'kvorum/testing';
+    import 'kvorum/testing/jest';
     const options: ClusterOptions = { members: 1 };
-    export async function main(): Promise<string | undefined> {
+    export async function main(world: World, fixtures: ClusterFixtures): Promise<string | undefined> {
       await using cluster = await startCluster(options);
-      const found: KeyValue | undefined = await cluster.client().get('greeting');
+      const all: EtcdClient[] = [connect({ endpoints }), cluster.client(), world.client(), fixtures.client, client];
+      const found: KeyValue | undefined = await all[0]?.get('greeting');
       return found?.value;
     }`;
-  const names = "{ type ClusterOptions, type KeyValue, startCluster } from 'kvorum'";
-  await writeFile(join(directory, 'module.mts'), `import ${names};${body}`);
-  await writeFile(join(directory, 'common.cts'), `import ${names};${body}`);
-  const compiler = join(packageRoot, 'node_modules', 'typescript', 'bin', 'tsc');
-  const { stdout } = await run(process.execPath, [compiler, '-p', directory]).catch(error => error);
-  assert.equal(stdout, '');
+  for (const name of ['module.mts', 'common.cts']) await writeFile(join(directory, name), program);
+  const compilers = [
+    [join(packageRoot, 'node_modules', 'typescript', 'bin', 'tsc')],
+    [typescript5, '--module', 'commonjs', '--moduleResolution', 'node10'],
+  ];
+  for (const compiler of compilers) {
+    const { stdout, stderr } = await run(process.execPath, [...compiler, '-p', directory]).catch(error => error);
+    assert.equal(stdout + stderr, '');
+  }
 });
 
 test('jest runs a cluster in a CommonJS project', async t => {
@@ -97,67 +112,17 @@ test('jest runs a cluster in a CommonJS project', async t => {
   assert.match(stderr, /Tests: +1 passed, 1 total/);
 });
 
-/** A declaration file: the names that it declares, and the origin of the names that it imports. */
-interface Declarations {
-  readonly own: ReadonlyMap<string, string>;
-  readonly imported: ReadonlyMap<string, readonly [module: string, name: string]>;
-}
-
-test('the package exports every type that a public signature refers to', async () => {
-  const modules = new Map<string, Declarations>();
-  const read = async (path: string): Promise<Declarations> => {
-    const known = modules.get(path);
-    if (known !== undefined) return known;
-    const text = await readFile(join(packageRoot, 'dist', 'types', path), 'utf8');
-    const declarations = parseDeclarations(path, text.replace(/\/\*[\s\S]*?\*\/|\/\/.*$/gm, ''));
-    modules.set(path, declarations);
-    return declarations;
-  };
-  const find = async (path: string, name: string): Promise<string | undefined> => {
-    const { own, imported } = await read(path);
-    if (own.has(name)) return `${path} ${name}`;
-    const from = imported.get(name);
-    return from === undefined ? undefined : await find(...from);
-  };
-  const index = await read('index.d.ts');
-  const names = [...index.imported.keys(), ...index.own.keys()];
-  const exported = new Set(await Promise.all(names.map(name => find('index.d.ts', name))));
-  assert.ok(exported.size > 40, 'too few declarations were parsed');
-  const missing: string[] = [];
-  for (const place of exported) {
-    const [path, name] = (place as string).split(' ') as [string, string];
-    const text = (await read(path)).own.get(name) as string;
-    // An exported alias also exposes its target, which this loop visits later.
-    const original = /^export type \w+ = (\w+);/.exec(text)?.[1];
-    if (original !== undefined) exported.add(await find(path, original));
-    const signatures = text.replace(/^.*\n/, '').replace(/^\s*(#|private |protected |static |constructor).*$/gm, '');
-    // The symbol in a computed method name is a value, not a type.
-    for (const word of new Set(signatures.replace(/\[\w+\]\(/g, '(').match(/\b[A-Z]\w+\b/g))) {
-      const target = await find(path, word);
-      if (target !== undefined && !exported.has(target)) missing.push(`${word}, used by ${name}`);
-    }
-  }
-  assert.deepEqual(missing, []);
+test('publint and are-the-types-wrong find no problem in the tarball', async t => {
+  const publint = await requirePackage(t, 'publint@0.3.25', 'src/cli.js');
+  const attw = await requirePackage(t, '@arethetypeswrong/cli@0.18.5', 'dist/index.js');
+  if (publint === undefined || attw === undefined) return;
+  const tarball = await packPackage((await createTempDirectory('kvorum-tarball-')).path);
+  const report = (...args: string[]) =>
+    run(process.execPath, args).catch(error => assert.fail(error.stdout + error.stderr));
+  // publint exits with 0 if it has only suggestions.
+  assert.match((await report(publint, 'run', tarball, '--strict')).stdout, /All good/);
+  await report(attw, tarball, '--profile=strict', '--no-definitely-typed');
 });
-
-function parseDeclarations(path: string, text: string): Declarations {
-  const imported = new Map<string, readonly [string, string]>();
-  for (const [, list, from] of text.matchAll(/(?:import|export)\s+(?:type\s+)?\{([^}]*)\}\s*from\s*'(\.[^']+)'/g)) {
-    const module = normalize(join(dirname(path), from as string)).replace(/\.js$/, '.d.ts');
-    for (const part of (list as string).split(',').filter(item => item.trim() !== '')) {
-      const [name, alias] = part
-        .trim()
-        .replace(/^type\s+/, '')
-        .split(/\s+as\s+/) as [string, string?];
-      imported.set(alias ?? name, [module, name]);
-    }
-  }
-  const starts = [
-    ...text.matchAll(/^(?:export )?(?:declare )?(?:abstract )?(?:interface|type|class|const|function) (\w+)/gm),
-  ];
-  const own = starts.map((start, at) => [start[1] as string, text.slice(start.index, starts[at + 1]?.index)] as const);
-  return { own: new Map(own), imported };
-}
 
 /** Sets the write permission of all directories below `directory`. */
 async function setWritable(directory: string, writable: boolean): Promise<void> {

@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { cp, mkdir, readdir, stat, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { after, before, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { packageRoot } from '../support/package-root.js';
@@ -43,6 +43,8 @@ async function makeClone(): Promise<void> {
   await git('-C', clone, 'commit', '--quiet', '--message', 'All of it');
 }
 
+before(makeClone);
+
 /** Installs `source` into a new project and runs a cluster there, through both import and require. */
 async function tryInProject(name: string, source: string): Promise<void> {
   const project = join(directory, name);
@@ -62,8 +64,15 @@ async function tryInProject(name: string, source: string): Promise<void> {
   }
 }
 
+test('npm pack in a fresh clone says to run npm ci', async () => {
+  await assert.rejects(run('npm', ['pack'], { cwd: clone, env }), ({ stderr }: { stderr: string }) => {
+    assert.match(stderr, /^cannot build kvorum: .*run `npm ci`/m);
+    assert.doesNotMatch(stderr, /^\s+at /m, 'no stack trace');
+    return true;
+  });
+});
+
 test('npm ci in a clone builds only the shipped files, once, and npx runs the command', async () => {
-  await makeClone();
   await run('npm', ['ci', '--prefer-offline', '--no-audit'], { cwd: clone, env });
   assert.deepEqual((await readdir(join(clone, 'dist'))).sort(), ['lib', 'types'], 'no tests, no benchmarks');
   const made = async () => (await stat(join(clone, 'dist', 'lib', 'src', 'cli', 'main.js'))).mtimeMs;
@@ -72,6 +81,25 @@ test('npm ci in a clone builds only the shipped files, once, and npx runs the co
   const { stdout } = await run('npx', ['kvorum', '--version'], { cwd: clone, env });
   assert.match(stdout, /^kvorum \d/);
   assert.equal(await made(), first, 'an unchanged tree must not be rebuilt');
+});
+
+test('the build is outdated by a changed dependency, a changed source and another Node.js version', async () => {
+  const isCurrent = async (preamble = ''): Promise<boolean> => {
+    const program = `${preamble}; console.log((await import('./scripts/build/staleness.js')).isBuildCurrent());`;
+    const { stdout } = await run(process.execPath, ['--input-type=module', '--eval', program], { cwd: clone, env });
+    return JSON.parse(stdout);
+  };
+  assert.equal(await isCurrent("Object.defineProperty(process, 'version', { value: 'v99.0.0' })"), false);
+  const paths = ['node_modules/jose/package.json', 'node_modules/lmdb/read.js', 'package-lock.json', 'src/index.ts'];
+  for (const path of paths) {
+    // Moving the original aside keeps its modification time.
+    const [file, saved] = [join(clone, path), join(directory, 'saved')];
+    await rename(file, saved);
+    await writeFile(file, await readFile(saved));
+    assert.equal(await isCurrent(), false, path);
+    await rename(saved, file);
+  }
+  assert.equal(await isCurrent(), true);
 });
 
 test('the package installs with npm from a tarball and from a git URL', async () => {

@@ -8,7 +8,7 @@ const OPTIONS = `{ members: 1, setup: ${SETUP} }`;
 
 /**
  * Three tests that use both clients, a restart, leases and the reset. `check` is a statement that throws unless the
- * environment under test is active. The tests need `connect`, and `etcd` or the parameter `context`.
+ * environment under test is active. The tests need `connect` and `EtcdError`, and `etcd` or the parameter `context`.
  */
 const clientTests = (check: string, context = ''): string => `${EXPECT_KEYS}
   async function exercise(client) {
@@ -24,6 +24,7 @@ const clientTests = (check: string, context = ''): string => `${EXPECT_KEYS}
     const held = await client.lock('held');
     const timeout = await client.lock('held', { timeoutMs: 50 }).catch(error => error);
     if (timeout.code !== 4) throw new Error('unexpected result ' + timeout);
+    if (!(timeout instanceof EtcdError)) throw new Error('kvorum/client has another copy of EtcdError');
     await held.unlock();
   }
   const valuesOf = ${context === '' ? '() => etcd' : 'values => values'};
@@ -49,7 +50,7 @@ const REQUIRE_DOM = "document.createElement('p')";
 const vitestFile = (check: string, beforeImport = '', afterImport = ''): string => `
   import { vi } from 'vitest';
   ${beforeImport};
-  const { connect } = await import('kvorum');
+  const { connect } = await import('kvorum'), { EtcdError } = await import('kvorum/client');
   const { createTest } = await import('kvorum/testing/vitest');
   ${afterImport};
   const test = createTest(${OPTIONS});
@@ -80,7 +81,8 @@ for (const flag of ['--pool=forks', '--pool=vmThreads', '--no-isolate']) {
 test('jest: fake timers and jsdom as the base environment; no data directory is left', async t => {
   const file = (check: string, beforeImport = '', afterImport = ''): string => `
     ${beforeImport};
-    const { connect } = require('kvorum'), etcd = globalThis;
+    const { connect } = require('kvorum'), { EtcdError } = require('kvorum/client');
+    const etcd = globalThis;
     ${afterImport};
     ${clientTests(check)}`;
   const jsdom = { baseEnvironment: 'jsdom', baseOptions: { url: 'http://localhost:81/' } };
@@ -108,7 +110,7 @@ test("mocha: sinon's fake timers, installed before and after the import", async 
   const file = (beforeImport: string, afterImport: string): string => `
     import sinon from 'sinon';
     ${beforeImport};
-    const { connect } = await import('kvorum');
+    const { connect } = await import('kvorum'), { EtcdError } = await import('kvorum/client');
     const { useCluster } = await import('kvorum/testing');
     ${afterImport};
     const test = it, etcd = useCluster(${OPTIONS});
@@ -147,7 +149,8 @@ test('jest 29: useCluster inside a describe block rejects concurrent tests', asy
 test('jest: useCluster works without the environment, also under fake timers', async t => {
   const project = await projectOf(t, 'commonjs', ['jest@30', 'bin/jest.js'], {
     'a.test.js': `jest.useFakeTimers();
-      const { connect } = require('kvorum'), etcd = require('kvorum/testing').useCluster(${OPTIONS});
+      const { connect } = require('kvorum'), { EtcdError } = require('kvorum/client');
+    const etcd = require('kvorum/testing').useCluster(${OPTIONS});
       ${clientTests(REQUIRE_FAKE_TIMERS)}`,
   });
   await assertPasses(project, ['--ci', '--transform={}', '--testTimeout=120000'], /Tests: +3 passed, 3 total/);

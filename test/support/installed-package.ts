@@ -10,9 +10,18 @@ import { packageRoot } from './package-root.js';
 
 const run = promisify(execFile);
 
+/** Packs the output of the last `npm run build` into `directory`, and returns the path of the tarball. */
+export async function packPackage(directory: string): Promise<string> {
+  const packed = await run('npm', ['pack', '--ignore-scripts', '--json', '--pack-destination', directory], {
+    cwd: packageRoot,
+  });
+  const [{ filename }] = JSON.parse(packed.stdout) as [{ readonly filename: string }];
+  return join(directory, filename);
+}
+
 /**
  * Turns `directory` into a project of the given module `type`, with kvorum and this checkout's `developmentPackages`
- * installed. It packs the output of the last `npm run build`.
+ * installed.
  */
 export async function installPackage(
   directory: string,
@@ -25,11 +34,7 @@ export async function installPackage(
   const store = join(directory, 'node_modules', '.store', 'node_modules');
   await mkdir(store, { recursive: true });
   await writeFile(join(directory, 'package.json'), JSON.stringify({ name: 'app', private: true, type }));
-  const packed = await run('npm', ['pack', '--ignore-scripts', '--json', '--pack-destination', directory], {
-    cwd: packageRoot,
-  });
-  const [{ filename }] = JSON.parse(packed.stdout) as [{ readonly filename: string }];
-  await run('tar', ['-xzf', join(directory, filename), '-C', directory]);
+  await run('tar', ['-xzf', await packPackage(directory), '-C', directory]);
   await rename(join(directory, 'package'), join(store, 'kvorum'));
   for (const name of Object.keys(dependencies)) await link(join(packageRoot, 'node_modules', name), join(store, name));
   await link(join(store, 'kvorum'), join(directory, 'node_modules', 'kvorum'));
@@ -38,7 +43,8 @@ export async function installPackage(
   }
 }
 
-async function link(target: string, path: string): Promise<void> {
+/** Creates a symbolic link, and the folders above it. */
+export async function link(target: string, path: string): Promise<void> {
   await mkdir(dirname(path), { recursive: true });
   await symlink(target, path);
 }

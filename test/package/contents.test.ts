@@ -1,0 +1,95 @@
+/** Checks the output of the build: what is bundled, what the client loads, and which types are published. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+import { createRequire, isBuiltin } from 'node:module';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import { packageRoot } from '../support/package-root.js';
+
+const read = (...path: string[]): string => readFileSync(join(packageRoot, ...path), 'utf8');
+const listFiles = (folder: string, pattern: RegExp): string[] =>
+  readdirSync(join(packageRoot, folder), { recursive: true, encoding: 'utf8' })
+    .filter(name => pattern.test(name))
+    .map(name => join(folder, name));
+
+const manifest: Record<'dependencies' | 'peerDependencies', Record<string, string>> = JSON.parse(read('package.json'));
+const bundles = listFiles('dist/lib', /^(src|workers)\b.*\.m?js$/);
+
+test('a bundled package is not installed with kvorum, or is pinned to the bundled version', () => {
+  const { packages }: { packages: Record<string, { dev?: true }> } = JSON.parse(read('package-lock.json'));
+  const isInstalled = (name: string): boolean =>
+    Object.entries(packages).some(([path, { dev }]) => path.endsWith(`node_modules/${name}`) && !dev);
+  const licenses = read('dist/lib/licences.txt') + read('dist/lib/console/licences.txt');
+  const bundled = [...licenses.matchAll(/^(\S+)@(\d+\.\d+\.\d+\S*)$/gm)];
+  assert.ok(bundled.some(([, name]) => name === 'lmdb'));
+  const unpinned = bundled.filter(
+    ([, name = '', version]) => isInstalled(name) && manifest.dependencies[name] !== version,
+  );
+  assert.deepEqual(
+    unpinned.map(([heading]) => heading),
+    [],
+    'an update would change a copy that does not run; pin these in dependencies',
+  );
+});
+
+test('the bundles load only declared packages, and contain no path of the machine that built them', () => {
+  const declared = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
+  for (const path of bundles) {
+    const code = read(path);
+    const loaded = [...code.matchAll(/^[^'`*\n]*\brequire\("([^."][^"]*)"\)/gm)].map(([, name]) => name as string);
+    assert.deepEqual(
+      loaded.filter(name => !isBuiltin(name) && !declared.includes(name)),
+      [],
+      path,
+    );
+    assert.ok(!code.includes(join(packageRoot, 'src')) && !code.includes(join(packageRoot, 'dist')), path);
+  }
+});
+
+test('kvorum/client is one file without server code, and loads no addon', async () => {
+  const program = `process.dlopen = () => process.exit(9);
+    require('kvorum/client').connect({ endpoints: '127.0.0.1:1' }).close();
+    console.log(Object.keys(require.cache).join());`;
+  const args = ['--input-type=commonjs', '--eval', program];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: packageRoot });
+  assert.equal(stdout.trim(), join(packageRoot, 'dist/lib/src/client/index.js'));
+  const folders = new Set(read('dist/lib/src/client/index.js').match(/(?<=^\/\/ src\/)\w+/gm));
+  assert.deepEqual([...folders].sort(), ['base', 'client', 'runtime', 'wire']);
+});
+
+test('kvorum and kvorum/client export the same values, through import and require', async () => {
+  const require = createRequire(import.meta.url);
+  // The compiler would resolve literal names to the sources.
+  const [library, client] = await Promise.all(['kvorum', 'kvorum/client'].map(name => import(name)));
+  assert.deepEqual(Object.keys(client), Object.keys(require('kvorum/client')).sort());
+  assert.ok('connect' in client && 'EtcdError' in client);
+  for (const other of [library, require('kvorum'), require('kvorum/client')]) {
+    for (const name of Object.keys(client)) assert.equal(other[name], client[name], name);
+  }
+  await using cluster = await library.startCluster({ members: 1, logLevel: 'silent' });
+  await assert.rejects(cluster.client().put('', 'x'), client.EtcdError);
+  await assert.rejects(library.startCluster({ members: 0 }), client.KvorumError);
+});
+
+test('every published type can be imported from an entry', () => {
+  const code = new Map(
+    listFiles('dist/types', /\.d\.m?ts$/).map(path => [path, read(path).replace(/\/\*.*?\*\//gs, '')]),
+  );
+  const entries = read('package.json').match(/dist\/types\/[\w/-]+\.d\.m?ts/g) ?? [];
+  const exports = entries.flatMap(path => code.get(path)?.match(/^export .*/gm) ?? []).join('\n');
+  const importable = new Set(exports.match(/(?<=(?:[{,]|type|interface) )\w+/g));
+  const all = [...code.values()].join('\n');
+  // An exported alias gives its target a name.
+  for (const [, alias = '', target = ''] of all.matchAll(/^export type (\w+) = (\w+);/gm)) {
+    if (importable.has(alias)) importable.add(target);
+  }
+  const declared = all.match(/(?<=^(?:export |declare |abstract )*(?:interface|type|class) )\w+/gm) ?? [];
+  assert.ok(declared.length > 80, 'too few declarations were parsed');
+  assert.deepEqual(
+    declared.filter(name => !importable.has(name)),
+    [],
+    'export these from an entry, or mark the member that refers to them @internal',
+  );
+});

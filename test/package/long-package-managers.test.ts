@@ -1,0 +1,139 @@
+/**
+ * Follows the testing guide with each package manager: installs the tarball, commits the project, and runs the CI job in
+ * a clone. The commands are read from the guide. Downloads the dependencies.
+ */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { cp, lstat, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { after, type TestContext, test } from 'node:test';
+import { promisify } from 'node:util';
+import { type Page, pages } from '../docs/pages.js';
+import { packPackage } from '../support/installed-package.js';
+import { packageRoot } from '../support/package-root.js';
+import { requirePackage } from '../support/peers.js';
+import { createTempDirectory } from '../support/server-process.js';
+
+const PACKAGES_MAX = 55;
+const BYTES_MAX = 45_000_000;
+
+/** Uses each addon and each kind of thread: members, tasks for the certificates, and the lock of a data directory. */
+const PROGRAM = `
+  import { startCluster } from 'kvorum';
+  import { connect } from 'kvorum/client';
+  const cluster = await startCluster({ members: 1, dataDir: 'data', tls: true, logFormat: 'console', logLevel: 'warn' });
+  const client = connect({ endpoints: cluster.endpoints, tls: cluster.tls });
+  await client.put('greeting', 'hello');
+  console.log('read', (await client.get('greeting')).value);
+  client.close();
+  await cluster.close();`;
+
+const guide = pages.find(({ path }) => path === 'docs/testing.md') as Page;
+const { path: directory, remove } = await createTempDirectory('kvorum-managers-');
+after(remove);
+const tarball = await packPackage(directory);
+
+const registry = (await promisify(execFile)('npm', ['config', 'get', 'registry'], { cwd: packageRoot })).stdout.trim();
+// The variables of the npm that runs this test would point the inner npm to this checkout.
+const inherited = Object.entries(process.env).filter(([name]) => !/^(npm_|INIT_CWD$|NODE_ENV$|CI$)/i.test(name));
+const COMMON_VARIABLES = {
+  ...Object.fromEntries(inherited),
+  npm_config_registry: registry,
+  npm_config_update_notifier: 'false',
+  npm_config_audit: 'false',
+  npm_config_prefer_offline: 'true',
+};
+
+interface Manager {
+  /** The row of the guide's table. */
+  readonly name: string;
+  /** The package and the path of its program; npm is on the PATH. */
+  readonly source?: readonly [spec: string, program: string];
+  /** Select the registry, keep caches out of the home directory, and disable update checks and telemetry. */
+  readonly variables?: NodeJS.ProcessEnv;
+  readonly files?: Readonly<Record<string, string>>;
+}
+
+const OTHER_MANAGERS: readonly Manager[] = [
+  {
+    name: 'pnpm',
+    source: ['pnpm@12.30.1', 'bin/pnpm.mjs'],
+    variables: {
+      pnpm_config_registry: registry,
+      pnpm_config_store_dir: join(directory, 'pnpm-store'),
+      pnpm_config_cache_dir: join(directory, 'pnpm-cache'),
+      pnpm_config_update_notifier: 'false',
+    },
+    files: { 'pnpm-workspace.yaml': guide.blocks.find(({ text }) => text.startsWith('allowBuilds'))?.text ?? '' },
+  },
+  {
+    name: 'Yarn 1',
+    source: ['yarn@1.22.22', 'bin/yarn.js'],
+    variables: {
+      YARN_REGISTRY: registry,
+      YARN_CACHE_FOLDER: join(directory, 'yarn-1-cache'),
+      YARN_DISABLE_SELF_UPDATE_CHECK: 'true',
+    },
+  },
+  {
+    name: 'Yarn 4',
+    source: ['@yarnpkg/cli-dist@4.19.0', 'bin/yarn.js'],
+    variables: {
+      YARN_NPM_REGISTRY_SERVER: registry,
+      YARN_GLOBAL_FOLDER: join(directory, 'yarn-4-cache'),
+      YARN_ENABLE_TELEMETRY: 'false',
+    },
+  },
+];
+
+/** Returns the directory of the clone in which the job has passed, or undefined if the test was skipped. */
+async function followGuide(t: TestContext, { name, source, variables, files }: Manager): Promise<string | undefined> {
+  const program = source && (await requirePackage(t, ...source));
+  if (source !== undefined && program === undefined) return undefined;
+  const [, install = '', installInCi = ''] =
+    new RegExp(`^\\| ${name} +\\| \`(.*?)\` +\\| \`(.*?)\``, 'm').exec(guide.text) ?? [];
+  const [command] = install.split(' ');
+  const run = async (cwd: string, line: string, extra = {}): Promise<string> => {
+    const [first = '', ...args] = line.split(' ');
+    const [file = '', ...prefix] = first === command && program !== undefined ? [process.execPath, program] : [first];
+    const options = { cwd, env: { ...COMMON_VARIABLES, ...variables, ...extra } };
+    const { stdout } = await promisify(execFile)(file, [...prefix, ...args], options).catch(error => {
+      throw new Error(`${error.message}\n${error.stdout}`);
+    });
+    return stdout;
+  };
+  const [project, clone] = [join(directory, name, 'project'), join(directory, name, 'clone')];
+  await mkdir(project, { recursive: true });
+  await cp(tarball, join(project, 'vendor', basename(tarball)));
+  const allFiles = {
+    'package.json': JSON.stringify({ name: 'app', private: true, scripts: { test: 'node main.mjs' } }),
+    'main.mjs': PROGRAM,
+    '.gitignore': 'node_modules\n*.tgz\n.yarn\n.pnp.*\n',
+    ...files,
+  };
+  for (const [file, text] of Object.entries(allFiles)) await writeFile(join(project, file), text);
+  await run(project, install);
+  const commit = 'git -c user.name=t -c user.email=t@example.test commit --message=app';
+  for (const line of ['git init', 'git add .', 'git add -f vendor', commit, 'git clone . ../clone'])
+    await run(project, line);
+  await rm(project, { recursive: true });
+  await run(clone, installInCi, { CI: 'true' });
+  assert.match(await run(clone, `${command} test`, { CI: 'true' }), /^read hello$/m);
+  return clone;
+}
+
+test(`npm: the documented steps work, and install at most ${PACKAGES_MAX} packages and ${BYTES_MAX / 1e6} MB`, async t => {
+  const modules = join((await followGuide(t, { name: 'npm' })) as string, 'node_modules');
+  const packages = Object.keys(JSON.parse(await readFile(join(modules, '.package-lock.json'), 'utf8')).packages);
+  const entries = await Promise.all(
+    (await readdir(modules, { recursive: true })).map(name => lstat(join(modules, name))),
+  );
+  const bytes = entries.reduce((sum, { size }) => sum + size, 0);
+  t.diagnostic(`${packages.length} packages, ${(bytes / 1e6).toFixed(1)} MB`);
+  assert.ok(packages.length <= PACKAGES_MAX, packages.join(', '));
+  assert.ok(bytes <= BYTES_MAX, `${bytes} bytes`);
+});
+
+for (const manager of OTHER_MANAGERS) {
+  test(`${manager.name}: the documented steps work`, async t => void (await followGuide(t, manager)));
+}
