@@ -1,6 +1,6 @@
 /**
  * The parts of the library that `kvorum/simulator` uses. The simulator's bundle takes them from the library's bundle
- * (build.js), so that a thread has one copy of each class and of all module state.
+ * (scripts/build), so that a thread has one copy of each class and of all module state.
  */
 export { KvorumError } from './base/errors.js';
 export { didYouMean } from './base/nearest.js';

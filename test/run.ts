@@ -38,6 +38,7 @@ const LONGEST = [
   'docs/long-blocks',
   'docs/long-go',
   'package/long-npm-install',
+  'package/long-bundlers',
   'crash/long-power-cuts',
   'crash/long-defragmentations',
   'interop/random-programs',

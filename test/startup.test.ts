@@ -14,7 +14,7 @@ import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
-/** The expected packages, excluding those that build.js bundles. */
+/** The expected packages, excluding those that are bundled. */
 const expected = { main: ['koffi', 'pino'], member: [] } as const;
 
 /** Only direct dependencies are checked. */

@@ -1,5 +1,5 @@
 /**
- * Loads lmdb's native addon. lmdb's JavaScript is bundled, and build.js makes it call this module instead of searching
+ * Loads lmdb's native addon. lmdb's JavaScript is bundled, and the build makes it call this module instead of searching
  * for the addon. The search takes 10 ms, so only the first thread performs it.
  *
  * Invariant: the addon and the bundled JavaScript have the same version, which package.json pins.

@@ -44,6 +44,15 @@ const clientTests = (check: string, context = ''): string => `${EXPECT_KEYS}
     await member.kill();
   });`;
 
+/** `load` is `require` or `await import`. */
+const entriesFile = (load: string): string => `
+  const library = ${load}('kvorum'), { EtcdError } = ${load}('kvorum/client');
+  const { simulate } = ${load}('kvorum/simulator');
+  test('the entries share their classes', () => simulate({ seed: 1, members: 1 }, async world => {
+    const error = await world.client().put('', 'x').catch(error => error);
+    if (EtcdError !== library.EtcdError || !(error instanceof EtcdError)) throw new Error('there are two copies');
+  }));`;
+
 const REQUIRE_FAKE_TIMERS = "if (setTimeout.clock === undefined) throw new Error('the timers are real')";
 const REQUIRE_DOM = "document.createElement('p')";
 
@@ -62,6 +71,7 @@ const VITEST_FILES = {
   'fake-after.test.js': vitestFile(REQUIRE_FAKE_TIMERS, '', 'vi.useFakeTimers()'),
   'jsdom.test.js': `// @vitest-environment jsdom${vitestFile(REQUIRE_DOM)}`,
   'happy-dom.test.js': `// @vitest-environment happy-dom${vitestFile(REQUIRE_DOM)}`,
+  'entries.test.js': `import { test } from 'vitest';${entriesFile('await import')}`,
   'concurrent.test.js': `import { test } from 'vitest'; import { useCluster } from 'kvorum/testing'; ${EXPECT_KEYS}
     const etcd = useCluster(${OPTIONS}), waiting = [];
     for (const name of ['x', 'y']) test.concurrent(name, async () => {
@@ -74,7 +84,7 @@ const VITEST_FILES = {
 for (const flag of ['--pool=forks', '--pool=vmThreads', '--no-isolate']) {
   test(`vitest ${flag}: fake timers, jsdom, happy-dom and concurrent tests with useCluster`, async t => {
     const project = await projectOf(t, 'module', VITEST, VITEST_FILES);
-    await assertPasses(project, ['run', flag, '--maxWorkers=1', '--testTimeout=120000'], /Tests +14 passed/);
+    await assertPasses(project, ['run', flag, '--maxWorkers=1', '--testTimeout=120000'], /Tests +15 passed/);
   });
 }
 
@@ -92,6 +102,7 @@ test('jest: fake timers and jsdom as the base environment; no data directory is 
       testEnvironmentOptions: { members: 1, setup: './seed.js' },
       transform: {},
     }),
+    'entries.test.js': entriesFile('require'),
     'seed.js': `module.exports = ${SETUP};`,
     'fake-before.test.js': file(REQUIRE_FAKE_TIMERS, 'jest.useFakeTimers()'),
     'fake-after.test.js': file(REQUIRE_FAKE_TIMERS, '', 'jest.useFakeTimers()'),
@@ -100,7 +111,7 @@ test('jest: fake timers and jsdom as the base environment; no data directory is 
   if (project === undefined) return;
   for (const flag of ['--runInBand', '--maxWorkers=2']) {
     // With cached durations below a second, jest would not start workers.
-    await assertPasses(project, ['--ci', '--no-cache', flag, '--testTimeout=120000'], /Tests: +9 passed, 9 total/);
+    await assertPasses(project, ['--ci', '--no-cache', flag, '--testTimeout=120000'], /Tests: +10 passed, 10 total/);
     const left: string[] = (await readdir(project.temporary)).filter(name => name.startsWith('kvorum'));
     assert.deepEqual(left, [], flag);
   }
@@ -148,10 +159,11 @@ test('jest 29: useCluster inside a describe block rejects concurrent tests', asy
 
 test('jest: useCluster works without the environment, also under fake timers', async t => {
   const project = await projectOf(t, 'commonjs', ['jest@30', 'bin/jest.js'], {
+    'entries.test.js': entriesFile('require'),
     'a.test.js': `jest.useFakeTimers();
       const { connect } = require('kvorum'), { EtcdError } = require('kvorum/client');
     const etcd = require('kvorum/testing').useCluster(${OPTIONS});
       ${clientTests(REQUIRE_FAKE_TIMERS)}`,
   });
-  await assertPasses(project, ['--ci', '--transform={}', '--testTimeout=120000'], /Tests: +3 passed, 3 total/);
+  await assertPasses(project, ['--ci', '--transform={}', '--testTimeout=120000'], /Tests: +4 passed, 4 total/);
 });
