@@ -92,7 +92,7 @@ const ESBUILD = { absWorkingDir: project, bundle: true, platform: 'node', logLev
 
 for (const format of ['esm', 'cjs'] as const) {
   for (const minify of [false, true]) {
-    test(`esbuild, ${format}${minify ? ', minified' : ''}: the client runs, and startCluster names the setting`, async () => {
+    test(`esbuild, ${format}${minify ? ', minified' : ''}: the client runs, and startCluster fails`, async () => {
       const outfile = join(deployment, `main.${format === 'esm' ? 'mjs' : 'cjs'}`);
       const { warnings } = await build({ ...ESBUILD, entryPoints: ['main.js'], outfile, format, minify });
       assert.deepEqual(warnings, []);
@@ -134,7 +134,9 @@ test('webpack: the client runs in a bundle, and startCluster works with the sett
       require(${JSON.stringify(webpack)})([
         { ...common, output: ${outputs[0]} },
         { ...common, output: ${outputs[1]}, optimization: { minimize: false }, ${EXTERNAL_SETTINGS.webpack} },
-      ], (error, stats) => process.stdout.write(error?.stack ?? (stats.hasErrors() || stats.hasWarnings() ? stats.toString() : '')));`,
+      ], (error, stats) => {
+        if (error || stats.hasErrors() || stats.hasWarnings()) console.log(error ?? stats.toString());
+      });`,
   });
   assert.equal(await runNode('run-webpack.cjs'), '');
   assertBundled(await runNode(join(deployment, 'webpack.cjs')), EXTERNAL_SETTINGS.webpack);
