@@ -4,15 +4,12 @@
 #
 # Anonymous users can view. To edit a dashboard, sign in as admin with the password admin.
 #
-# Both containers use the host's network, because the members listen on loopback only. That works on Linux, and in
-# Docker Desktop with "Enable host networking" (Settings, Resources, Network). Without host networking:
-#
-#   - in prometheus/targets.json, replace 127.0.0.1 with host.docker.internal
-#   - in grafana/provisioning/datasources/prometheus.yml, set `url: http://prometheus:9090`
-#   - below, replace each network_mode with `ports: ['9090:9090']` or `ports: ['3000:3000']`, and 127.0.0.1 with 0.0.0.0
+# Both containers use the host's network, because the members listen on loopback only. That works with Docker Engine on
+# Linux, and in Docker Desktop with "Enable host networking" (Settings, Resources, Network). `kvorum dashboards --up`
+# runs the same images and settings without that requirement.
 services:
   prometheus:
-    image: prom/prometheus:v3.5.0
+    image: prom/prometheus:v3.17.0
     network_mode: host
     command:
       - --config.file=/etc/prometheus/prometheus.yml
@@ -20,13 +17,25 @@ services:
     volumes:
       - ./prometheus:/etc/prometheus:ro
   grafana:
-    image: grafana/grafana:12.0.0
+    image: grafana/grafana:13.3.3
     network_mode: host
     environment:
       GF_SERVER_HTTP_ADDR: 127.0.0.1
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/kvorum/dashboards/cluster.json
+      GF_DASHBOARDS_MIN_REFRESH_INTERVAL: 1s
+      # No telemetry, update checks or downloads. Prometheus has none to turn off.
+      GF_ANALYTICS_REPORTING_ENABLED: "false"
+      GF_ANALYTICS_CHECK_FOR_UPDATES: "false"
+      GF_ANALYTICS_CHECK_FOR_PLUGIN_UPDATES: "false"
+      GF_ANALYTICS_FEEDBACK_LINKS_ENABLED: "false"
+      GF_NEWS_NEWS_FEED_ENABLED: "false"
+      GF_PLUGINS_PREINSTALL_DISABLED: "true"
+      GF_PLUGINS_PREINSTALL_AUTO_UPDATE: "false"
+      GF_PLUGINS_PUBLIC_KEY_RETRIEVAL_DISABLED: "true"
+      GF_SECURITY_DISABLE_GRAVATAR: "true"
+      GF_SNAPSHOTS_EXTERNAL_ENABLED: "false"
     volumes:
       - ./grafana/provisioning:/etc/grafana/provisioning:ro
       - ./grafana/dashboards:/etc/kvorum/dashboards:ro

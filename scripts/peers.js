@@ -8,6 +8,7 @@
  * | etcd 3.4, h2load, Prometheus, Chromium, … | apt, as root or via sudo | the system                   |
  * | etcd 3.5                                  | a newer Debian suite     | node_modules/.cache/etcd-3.5 |
  * | Node.js 24, if this one is older than 22  | micromamba (conda-forge) | node_modules/.cache/node24   |
+ * | Docker Compose, without an engine         | micromamba (conda-forge) | node_modules/.cache/compose  |
  *
  * Skips what is already installed. Attempts every step, and exits with code 1 if any of them failed. `npm ci` deletes
  * node_modules/.cache, so run this script after it.
@@ -103,10 +104,18 @@ function fetchRecentNode() {
   run(['micromamba', 'create', '-q', '-y', '-p', target, '-c', 'conda-forge', 'nodejs=24']);
 }
 
+function fetchCompose() {
+  const target = join(CACHE, 'compose');
+  if (existsSync(join(target, 'bin', 'docker-compose'))) return;
+  if (!succeeds('micromamba --version')) throw new Error('micromamba is not installed');
+  run(['micromamba', 'create', '-q', '-y', '-p', target, '-c', 'conda-forge', 'docker-compose']);
+}
+
 const STEPS = {
   'Debian packages': installDebianPackages,
   'etcd 3.5': fetchEtcd35,
   'Node.js 22 or later': fetchRecentNode,
+  'Docker Compose': fetchCompose,
 };
 
 for (const [name, step] of Object.entries(STEPS)) {

@@ -1,152 +1,167 @@
 /**
- * `kvorum dashboards --out DIR`: writes the Prometheus and Grafana configuration for a running cluster.
- *
- *     package's dashboards/  ──copy──>  DIR/compose.yml, DIR/prometheus/…, DIR/grafana/…
- *     members' client URLs   ──write──> DIR/prometheus/targets.json, the only file that names a port
- *
- * The targets are the members of the cluster at --endpoints, or the endpoints themselves if no server listens there.
- * The command waits for a slow cluster, because a partial member list would give incomplete targets.
- *
- * Only unchanged files of an earlier run are replaced. Prometheus watches targets.json, so running the command again
- * after adding a member is enough for its series to appear.
+ * `kvorum dashboards`: monitors a cluster with Prometheus and Grafana. `--up` runs both; `--out DIR` writes their
+ * configuration for the user to run or to merge into an existing setup.
  */
-import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
-import { EtcdError, GrpcCode, type Member } from '../client/client.js';
-import { makeDirectories } from '../host/data/files.js';
-import { writeOutputFiles } from '../host/output/files.js';
+import { readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { shellQuote } from '../host/data/files.js';
 import { invalidOption, StartError } from '../host/start-error.js';
-import { DEFAULT_ENDPOINTS, type Printer, readArgs } from './arguments.js';
-import { dashboardFiles, type Target } from './dashboard-files.js';
+import { DEFAULT_ENDPOINTS, type Printer, readArgs, readVariable } from './arguments.js';
+import { GUARD_ARGUMENT, runGuard } from './dashboards/cleanup.js';
+import {
+  askForMembers,
+  assumeMembers,
+  followMemberList,
+  followRecord,
+  instanceOf,
+  type ScrapedCluster,
+} from './dashboards/discovery.js';
+import { type TlsFiles, writeDashboardFiles } from './dashboards/files.js';
+import { COMPOSE, listFiles, readTemplates, type Texts } from './dashboards/templates.js';
+import { checkTls, chooseRuntime, runServers } from './dashboards/up.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';
-import { accessFlags, connectTo, endpointsFlag, readServer, type Server } from './server.js';
+import { type ConnectionValues, findRunningCluster, findTarget, targetFlags } from './running-cluster.js';
+import { accessFlags, readServer } from './server.js';
+import { tlsVariable } from './tls.js';
 
 const flags = {
-  out: { type: 'string', placeholder: 'DIR', help: 'output directory' },
+  up: { type: 'boolean', help: 'run Prometheus and Grafana until Ctrl-C' },
+  runtime: {
+    type: 'string',
+    placeholder: 'NAME',
+    help: 'for --up: docker, or binaries on the PATH (default: the first that is available)',
+  },
+  out: { type: 'string', placeholder: 'DIR', help: 'write the configuration, rules and dashboards to DIR' },
   overwrite: { type: 'boolean', help: 'also replace edited files and those of other programs' },
-  ...endpointsFlag,
+  ...targetFlags,
   ...helpFlags,
 } as const satisfies FlagTable;
 
 const help = {
-  usage: ['dashboards --out DIR [flags]'],
-  about: 'Writes Prometheus and Grafana files that monitor the cluster at --endpoints.',
+  usage: ['dashboards --up [flags]', 'dashboards --out DIR [flags]'],
+  about: 'Shows the running cluster in Grafana, or writes the files for your own Prometheus and Grafana.',
   examples: [
+    'kvorum dashboards --up',
+    'kvorum dashboards --up --endpoints 127.0.0.1:2379',
     'kvorum dashboards --out monitoring',
-    'kvorum dashboards --out monitoring --endpoints 127.0.0.1:2379',
-    'docker compose -f monitoring/compose.yml up',
   ],
   groups: { Flags: flags },
   rest: { 'TLS and authentication': accessFlags },
 };
 
-/** How long to try to connect before concluding that no server listens at an endpoint. */
-const connectTimeoutMs = 2_000;
-/** How long to wait for the complete member list. */
-const MEMBER_LIST_TIMEOUT_MS = 30_000;
-const POLL_INTERVAL_MS = 200;
+type Values = ConnectionValues & { readonly out?: string; readonly overwrite?: boolean; readonly runtime?: string };
 
-/** Runs the command and returns its exit code. Rejects with StartError for invalid arguments or a failed write. */
+/** Runs the command and returns its exit code. Rejects with StartError. */
 export async function dashboardsCommand(args: readonly string[], print: Printer): Promise<number> {
+  if (args[0] === GUARD_ARGUMENT) return await runGuard();
   const { values, positionals } = readArgs(args, { ...flags, ...accessFlags });
   const helpText = askedHelp(values, help);
   if (helpText !== undefined) {
     print.out(helpText);
     return 0;
   }
-  if (values.out === undefined)
-    throw invalidOption('dashboards requires an output directory: kvorum dashboards --out DIR');
   if (positionals.length > 0) throw invalidOption(`dashboards takes only flags, got ${positionals[0]}`);
-  const server = await readServer(values, process.env, DEFAULT_ENDPOINTS);
-  const targets = await discoverTargets(server, print);
-  try {
-    makeDirectories(values.out);
-    await writeOutputFiles(values.out, dashboardFiles(values.out, targets), {
-      remedy: 'choose another --out, move the file away, or replace it with --overwrite',
-      overwrite: values.overwrite === true,
-    });
-  } catch (error) {
-    if (error instanceof StartError) throw error;
-    throw new StartError(
-      'KVORUM_FILE_ACCESS',
-      `cannot write ${values.out}: ${(error as Error).message}; choose another with --out`,
-    );
+  if (values.out === '') throw invalidOption('--out must not be empty');
+  if (values.overwrite && values.out === undefined) throw invalidOption('--overwrite requires --out');
+  if (values.up) return await runUp(values, print);
+  if (values.runtime !== undefined) throw invalidOption('--runtime requires --up');
+  if (values.out === undefined) {
+    throw invalidOption('dashboards requires --up or --out: kvorum dashboards --up, or kvorum dashboards --out DIR');
   }
-  print.out(summary(values.out, targets));
+  await writeFiles(values.out, await findClusterOrAssume(values, print), values, print);
+  print.out(
+    [
+      '',
+      `  docker compose -f ${shellQuote(join(values.out, COMPOSE))} up`,
+      '',
+      'starts Prometheus on http://127.0.0.1:9090 and Grafana on http://127.0.0.1:3000',
+      'if Docker has host networking. kvorum dashboards --up works without it.',
+      '',
+    ].join('\n'),
+  );
   return 0;
 }
 
-/** Returns `host:port` of each member, or of the endpoints themselves if no server listens at any of them. */
-async function discoverTargets(server: Server, print: Printer): Promise<Target[]> {
-  const own = server.endpoints.map(toTarget);
-  const requests = server.endpoints.map(endpoint =>
-    listMembers({ ...server, endpoints: [endpoint], connectTimeoutMs }),
-  );
-  const results = await Promise.allSettled(requests);
-  const members = results.find(result => result.status === 'fulfilled' && result.value !== undefined);
-  if (members?.status === 'fulfilled' && members.value !== undefined) return toTargets(members.value, print);
-  const failed = results.find(result => result.status === 'rejected');
-  if (failed !== undefined) {
-    throw new StartError(
-      'KVORUM_COMMAND_FAILED',
-      `cannot list the members (${(failed.reason as Error).message}); try again later`,
-    );
+async function runUp(values: Values, print: Printer): Promise<number> {
+  const runtime = await chooseRuntime(values.runtime, print);
+  // The default endpoints may belong to the cluster of another project.
+  const { server, cluster: running } = await findTarget(values, process.env, { requiresCluster: true });
+  const finished = new AbortController();
+  const listed = running === undefined ? await askForMembers(server, print) : undefined;
+  const discover = running
+    ? followRecord(running, values)
+    : listed && followMemberList(listed, server, finished.signal);
+  if (discover === undefined) {
+    const cause = `no server is listening at ${server.endpoints.join(',')}`;
+    throw new StartError('KVORUM_CLUSTER_NOT_RUNNING', `${cause}; start the cluster, or correct the endpoints`);
   }
-  print.error(`cannot list the members (no server is listening); using ${own.join(', ')}\n`);
-  return own.map((address, index) => ({ member: `m${index + 1}`, address }));
-}
-
-/**
- * Returns the members once all have published their client URLs, or undefined if no server listens. Rejects with
- * EtcdError.
- */
-async function listMembers(server: Server): Promise<Member[] | undefined> {
-  const client = connectTo(server);
-  const untilMs = performance.now() + MEMBER_LIST_TIMEOUT_MS;
-  const isTimedOut = (): boolean => performance.now() >= untilMs;
   try {
-    for (;;) {
-      try {
-        // A serializable request works without a leader.
-        const members = await client.memberList({ serializable: true, timeoutMs: MEMBER_LIST_TIMEOUT_MS });
-        if (isTimedOut() || members.every(({ clientUrls }) => clientUrls.length > 0)) return members;
-      } catch (error) {
-        if (!(error instanceof EtcdError)) throw new StartError('KVORUM_COMMAND_FAILED', (error as Error).message);
-        if (/ECONNREFUSED|ENOTFOUND|EAI_AGAIN/.test(error.message)) return undefined;
-        if (isTimedOut() || error.code !== GrpcCode.Unavailable) throw error;
-      }
-      await delay(POLL_INTERVAL_MS);
-    }
+    const cluster = await discover();
+    await checkTls(cluster);
+    if (values.out !== undefined) await writeFiles(values.out, cluster, values, print);
+    return await runServers(runtime, readFilesToRun(values.out), discover, print);
   } finally {
-    client.close();
+    finished.abort();
   }
 }
 
-function toTargets(members: readonly Member[], print: Printer): Target[] {
-  const unstarted = members.filter(({ clientUrls }) => clientUrls.length === 0);
-  if (unstarted.length > 0) {
-    const ids = unstarted.map(({ id }) => id.toString(16)).join(', ');
-    print.error(`skipping unstarted members: ${ids}; run this command again when they have started\n`);
+/** Files can be written before the cluster starts. Its members are then assumed to be at the endpoints. */
+async function findClusterOrAssume(values: Values, print: Printer): Promise<ScrapedCluster> {
+  const target = await findTarget(values, process.env).catch((error: unknown) => {
+    const isStopped = error instanceof StartError && error.code === 'KVORUM_CLUSTER_NOT_RUNNING';
+    if (!isStopped || values['data-dir'] !== undefined) throw error;
+    return undefined;
+  });
+  if (target?.cluster !== undefined) return await followRecord(target.cluster, values)();
+  const listed = target && (await askForMembers(target.server, print));
+  if (listed !== undefined) return listed;
+  // No request is made, so no password is asked for a second time.
+  const assumed = assumeMembers(
+    target?.server ?? (await readServer({ ...values, user: '', password: undefined }, process.env, DEFAULT_ENDPOINTS)),
+  );
+  print.error(`cannot list the members (no server is listening); using ${listInstances(assumed)}\n`);
+  return assumed;
+}
+
+async function writeFiles(directory: string, cluster: ScrapedCluster, values: Values, print: Printer): Promise<void> {
+  await writeDashboardFiles(directory, cluster, await findTlsFiles(cluster, values), values.overwrite === true);
+  const sockets = cluster.targets.filter(({ address }) => address.path !== undefined).map(({ member }) => member);
+  if (sockets.length > 0) {
+    print.error(`the files omit ${sockets.join(', ')}: only kvorum dashboards --up can scrape a unix socket\n`);
   }
-  return members
-    .flatMap(({ name, clientUrls }) => clientUrls.slice(0, 1).map(url => ({ member: name, address: toTarget(url) })))
-    .sort((a, b) => a.member.localeCompare(b.member, 'en', { numeric: true }));
+  print.out(`written to ${directory} for ${listInstances(cluster)}\n`);
 }
 
-/** Converts an endpoint, with or without a scheme, to a Prometheus target. Throws StartError if it is invalid. */
-function toTarget(endpoint: string): string {
-  const host = endpoint.replace(/^https?:\/\//, '').replace(/\/$/, '');
-  if (!/^[^/\s]+:\d+$/.test(host)) throw invalidOption(`invalid endpoint ${endpoint}: expected HOST:PORT`);
-  return host;
+/** Returns the paths from which the cluster's TLS settings were read: a flag, a variable or the cluster's record. */
+async function findTlsFiles({ tls }: ScrapedCluster, values: Values): Promise<TlsFiles> {
+  const running = await findRunningCluster(values['data-dir']?.toString()).catch(() => undefined);
+  const files: TlsFiles = {};
+  for (const [name, flag] of [
+    ['ca', 'cacert'],
+    ['cert', 'cert'],
+    ['key', 'key'],
+  ] as const) {
+    const path = values[flag] ?? readVariable(process.env, tlsVariable(flag)) ?? running?.tls?.[name];
+    if (tls?.[name] !== undefined && path !== undefined) files[name] = resolve(String(path));
+  }
+  return files;
 }
 
-function summary(directory: string, targets: readonly Target[]): string {
-  return [
-    `written to ${directory} for ${targets.map(({ address }) => address).join(', ')}`,
-    '',
-    `  docker compose -f ${join(directory, 'compose.yml')} up`,
-    '',
-    'starts Prometheus on http://127.0.0.1:9090 and Grafana on http://127.0.0.1:3000',
-    '',
-  ].join('\n');
+/** Returns the package's files, with the dashboards and rules that the user has added to `directory`. */
+function readFilesToRun(directory: string | undefined): Texts {
+  const texts = readTemplates();
+  if (directory === undefined) return texts;
+  try {
+    const names = [...listFiles(directory, 'grafana/dashboards'), ...listFiles(directory, 'prometheus/rules')];
+    for (const name of names.filter(each => /\.(json|yml)$/.test(each))) {
+      texts.set(name, readFileSync(join(directory, name), 'utf8'));
+    }
+  } catch (error) {
+    throw new StartError('KVORUM_FILE_ACCESS', `cannot read ${directory}: ${(error as Error).message}`);
+  }
+  return texts;
+}
+
+function listInstances({ targets }: ScrapedCluster): string {
+  return targets.map(instanceOf).join(', ');
 }

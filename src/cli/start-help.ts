@@ -12,7 +12,7 @@ const COMMANDS: readonly Row[] = [
   ['lab', 'inject faults into a cluster started with --lab'],
   ['migrate', 'migrate to a multi-machine etcd cluster'],
   ['bench', 'benchmark a cluster, or compare two'],
-  ['dashboards', 'write files for Prometheus and Grafana'],
+  ['dashboards', 'show the cluster in Grafana'],
 ];
 
 export function startHelp(showAll: boolean): string {

@@ -24,6 +24,7 @@ export const NOT_RUN_REASONS: Readonly<Record<string, string>> = {
   damage: 'needs damaged members; test/cli/member-rebuild.test.ts runs these commands',
   docker: 'needs a Docker daemon',
   file: 'a file, which another test reads',
+  foreground: 'runs until it is interrupted; test/cli/dashboards/up.test.ts runs this command',
   long: 'a benchmark that takes minutes',
   machines: 'needs etcd on separate machines',
   packing: 'changes the checkout and a project next to it',

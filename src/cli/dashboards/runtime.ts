@@ -1,0 +1,64 @@
+/** What the two ways to run Prometheus and Grafana have in common. */
+import { accessSync, constants, statSync } from 'node:fs';
+import { delimiter, resolve } from 'node:path';
+import type { Command } from './cleanup.js';
+import { DATA_SOURCE, editYaml, PROMETHEUS_CONFIG, SCRAPE_JOB, TARGETS, type Texts } from './templates.js';
+import type { Program } from './workspace.js';
+
+export interface RunSettings {
+  /** The temporary directory, in which the programs run. */
+  readonly directory: string;
+  /** Free ports of 127.0.0.1. */
+  readonly ports: Readonly<Record<'relay' | 'prometheus' | 'grafana', number>>;
+  /** The password of Grafana's user `admin`. */
+  readonly password: string;
+}
+
+export interface RunPlan {
+  /** The files to write to the directory. */
+  readonly files: Texts;
+  /** The port or unix socket on which the relay must listen. */
+  readonly relay: number | string;
+  /** Runs to its end before the servers start. It may download images, so it has no timeout. */
+  readonly preparation?: Program;
+  readonly servers: readonly Program[];
+  /** Removes the containers. */
+  readonly removal?: Command;
+}
+
+export interface Runtime {
+  /** Completes "starting …". */
+  readonly description: string;
+  readonly hasGrafana: boolean;
+  /** May change `templates`. */
+  plan(templates: Texts, settings: RunSettings): RunPlan;
+}
+
+/** Limits the size of the temporary directory or volume. */
+export const RETENTION_FLAG = '--storage.tsdb.retention.time=12h';
+
+/** Points Prometheus at the relay, and Grafana at Prometheus. Each `host:port` is as its client sees it. */
+export function connectServers(texts: Texts, relay: string, prometheus: string): void {
+  texts.delete(TARGETS);
+  editYaml(texts, PROMETHEUS_CONFIG, config => {
+    config.deleteIn([...SCRAPE_JOB, 'file_sd_configs']);
+    config.setIn([...SCRAPE_JOB, 'http_sd_configs'], [{ url: `http://${relay}/targets`, refresh_interval: '1s' }]);
+  });
+  editYaml(texts, DATA_SOURCE, provisioning => provisioning.setIn(['datasources', 0, 'url'], `http://${prometheus}`));
+}
+
+/** Returns the absolute path of a program on the PATH or, failing that, in one of `otherFolders`. */
+export function findProgram(name: string, otherFolders: readonly string[] = []): string | undefined {
+  const folders = [...(process.env.PATH ?? '').split(delimiter), ...otherFolders].filter(folder => folder !== '');
+  const file = process.platform === 'win32' ? `${name}.exe` : name;
+  return folders.map(folder => resolve(folder.replace(/^"(.*)"$/, '$1'), file)).find(isExecutable);
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}

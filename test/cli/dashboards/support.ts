@@ -1,0 +1,183 @@
+/** Runs `kvorum dashboards --up` on a machine whose PATH has only the programs that a test installs. */
+import assert from 'node:assert/strict';
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import type { TestContext } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { isDeepStrictEqual } from 'node:util';
+import { shellQuote } from '../../../src/host/data/files.js';
+import { temporaryDirectory, until } from '../../support/cluster.js';
+import { packageRoot } from '../../support/package-root.js';
+
+/** A line that fake-programs.ts has logged. */
+export interface LogEntry {
+  readonly program: string;
+  readonly pid?: number;
+  readonly args?: readonly string[];
+  /** Grafana's variables. */
+  readonly settings?: Readonly<Record<string, string>>;
+  /** The files that Grafana has found. */
+  readonly dashboards?: readonly string[];
+  /** The Compose file. */
+  readonly text?: string;
+}
+
+interface ComposeService {
+  readonly image: string;
+  readonly command: readonly string[];
+  readonly volumes: readonly string[];
+  readonly network_mode?: string;
+  readonly ports?: readonly string[];
+  readonly environment: Readonly<Record<string, string>>;
+  readonly configs?: readonly { source: string; target: string }[];
+}
+
+export interface ComposeFile {
+  readonly services: { prometheus: ComposeService; grafana: ComposeService; relay?: ComposeService };
+  readonly configs: Readonly<Record<string, { content: string }>>;
+}
+
+const MAIN = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
+const FAKE_PROGRAMS = fileURLToPath(new URL('fake-programs.js', import.meta.url));
+
+export class Machine {
+  /** Its name has characters that shells, Compose, Grafana and Prometheus interpret. */
+  readonly root: string;
+  readonly env: NodeJS.ProcessEnv;
+  readonly #runs: Run[] = [];
+
+  constructor(t: TestContext) {
+    t.after(() => Promise.all(this.#runs.map(run => run.stop('SIGTERM'))));
+    this.root = join(temporaryDirectory(t), "up $HOME [it's]");
+    this.env = { PATH: this.at('bin'), TMPDIR: this.at('tmp'), FAKE_LOG: this.at('log') };
+    this.write('log', '');
+    for (const folder of ['bin', 'tmp']) mkdirSync(this.at(folder));
+  }
+
+  at(...names: string[]): string {
+    return join(this.root, ...names);
+  }
+
+  write(name: string, text: string): void {
+    mkdirSync(dirname(this.at(name)), { recursive: true });
+    writeFileSync(this.at(name), text, { mode: 0o755 });
+  }
+
+  /** Installs the real Prometheus behind a script that logs its process id. */
+  installPrometheus(path: string): void {
+    const log = `echo "{\\"program\\": \\"prometheus\\", \\"pid\\": $$}" >>"$FAKE_LOG"`;
+    this.write('bin/prometheus', `#!/bin/sh\n${log}\nexec ${shellQuote(path)} "$@"\n`);
+  }
+
+  /** Installs the fake at `program`, its home at `home`, and a link on the PATH. */
+  installGrafana(program = 'grafana/bin/grafana', home = 'grafana', plugins = 'data/plugins-bundled'): void {
+    this.#installFake(program, 'grafana');
+    this.write(`${home}/conf/defaults.ini`, '');
+    this.write(`${home}/${plugins}/prometheus/plugin.json`, '{}');
+    symlinkSync(this.at(program), this.at('bin', program.split('/').at(-1) as string));
+  }
+
+  /** `info` is the output of `docker info`. */
+  installDocker(info: object, prometheus = ''): void {
+    this.#installFake('bin/docker', 'docker');
+    Object.assign(this.env, { FAKE_DOCKER_INFO: JSON.stringify(info), FAKE_PROMETHEUS: prometheus });
+  }
+
+  up(...flags: string[]): Run {
+    const options = { cwd: this.root, env: this.env, detached: true };
+    const run = new Run(spawn(process.execPath, [MAIN, 'dashboards', '--up', ...flags], options));
+    this.#runs.push(run);
+    return run;
+  }
+
+  readLog(): LogEntry[] {
+    const lines = readFileSync(this.at('log'), 'utf8').split('\n').slice(0, -1);
+    return lines.map(line => JSON.parse(line) as LogEntry);
+  }
+
+  /** Waits for the first entry of a program. */
+  async logged(program: string): Promise<LogEntry> {
+    const find = () => this.readLog().find(entry => entry.program === program);
+    await until(() => find() !== undefined);
+    return find() as LogEntry;
+  }
+
+  /** Returns the programs that still run, and the temporary files. */
+  leftovers(): string[] {
+    const running = this.readLog().filter(({ pid }) => pid !== undefined && isRunning(pid));
+    return [...running.map(({ program }) => program), ...readdirSync(this.at('tmp'))];
+  }
+
+  #installFake(name: string, program: string): void {
+    this.write(name, `#!/bin/sh\nexec ${[process.execPath, FAKE_PROGRAMS, program].map(shellQuote).join(' ')} "$@"\n`);
+  }
+}
+
+export class Run {
+  out = '';
+  error = '';
+  /** Resolves with the exit code. */
+  readonly ended: Promise<number | null>;
+  readonly #child: ChildProcess;
+  #hasEnded = false;
+
+  constructor(child: ChildProcess) {
+    this.#child = child;
+    child.stdout?.on('data', text => (this.out += text));
+    child.stderr?.on('data', text => (this.error += text));
+    this.ended = once(child, 'close').then(([code]) => {
+      this.#hasEnded = true;
+      return code as number | null;
+    });
+  }
+
+  /** Waits until the URLs are printed. */
+  async ready(): Promise<this> {
+    await until(() => this.out.includes('Ctrl-C') || this.#hasEnded);
+    assert.ok(!this.#hasEnded, this.error);
+    return this;
+  }
+
+  urlOf(server: 'Grafana' | 'Prometheus'): string {
+    return new RegExp(`^${server} +(http://127\\.0\\.0\\.1:\\d+)`, 'm').exec(this.out)?.[1] ?? assert.fail(this.out);
+  }
+
+  /** Signals the command's process group, as a terminal does. */
+  stop(signal: NodeJS.Signals): Promise<number | null> {
+    if (this.#child.exitCode === null && this.#child.signalCode === null)
+      process.kill(-(this.#child.pid as number), signal);
+    return this.ended;
+  }
+
+  async query(expression: string): Promise<{ metric: Record<string, string>; value: [number, string] }[]> {
+    const response = await fetch(`${this.urlOf('Prometheus')}/api/v1/query?query=${encodeURIComponent(expression)}`);
+    return ((await response.json()) as { data: { result: [] } }).data.result;
+  }
+
+  /** Waits until Prometheus has exactly these targets, each as `MEMBER INSTANCE UP`. */
+  async untilTargets(expected: readonly string[]): Promise<void> {
+    for (;;) {
+      const samples = await this.query('up{job="etcd"}');
+      const found = samples.map(({ metric, value }) => `${metric.member} ${metric.instance} ${value[1]}`);
+      if (isDeepStrictEqual(found.sort(), [...expected].sort())) return;
+      await delay(250);
+    }
+  }
+}
+
+/** Returns the targets of members that are all up or all down, for {@link Run.untilTargets}. */
+export function targetsOf(members: readonly { name: string; endpoint: string }[], up: 0 | 1 = 1): string[] {
+  return members.map(({ name, endpoint }) => `${name} ${endpoint.replace(/^\w+:\/\//, '')} ${up}`);
+}
+
+/** A zombie has exited, even if the machine has no init process that reaps it. */
+function isRunning(pid: number): boolean {
+  try {
+    return !/\) [ZX] /.test(readFileSync(`/proc/${pid}/stat`, 'latin1'));
+  } catch {
+    return false;
+  }
+}
