@@ -57,7 +57,7 @@ export { GrpcCode } from '../wire/errors.js';
 export type { Auth, AuthStatus, Permission, PermissionType, Roles, Users } from './auth.js';
 export { type CallOptions, type Channel, EtcdError } from './channel.js';
 export type { CampaignOptions, Election, Leadership } from './election.js';
-export { ClosedError, CompactedError, LeaseLostError } from './errors.js';
+export { ClosedError, ClusterChangedError, CompactedError, LeaseLostError } from './errors.js';
 export type { DeleteOptions, GetOptions, LeaseRef, PutOptions, RangeOptions } from './kv-requests.js';
 export type { Lease, LeaseGrant, LeaseOptions, LeaseTimeToLive, TimeToLiveOptions } from './lease.js';
 export type { Lock, LockOptions } from './lock.js';

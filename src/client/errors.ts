@@ -4,19 +4,42 @@ import { ProtoError } from '../wire/proto.js';
 import { EtcdError } from './channel.js';
 
 /**
- * The revisions that a watch needs have been compacted, so the missed events cannot be delivered. Read the current
- * state again, and start a new watch after the revision of that read.
+ * The revisions that a watch needs have been compacted, or the store was restored to an earlier revision, so the missed
+ * events cannot be delivered. Read the current state again, and start a new watch after the revision of that read.
  */
 export class CompactedError extends EtcdError {
   override readonly name = 'CompactedError';
   /** The oldest revision at which a watch can still start. */
   readonly compactRevision: number;
 
-  /** @param compactRevision - The oldest revision at which a watch can still start. */
-  constructor(compactRevision: number) {
-    const { grpcCode, message } = etcdError(EtcdErrorCode.Compacted);
-    super(grpcCode, message);
+  /**
+   * @param compactRevision - The oldest revision at which a watch can still start.
+   * @param message - The error message. By default, etcd's message for a compacted revision.
+   */
+  constructor(compactRevision: number, message?: string) {
+    const compacted = etcdError(EtcdErrorCode.Compacted);
+    super(compacted.grpcCode, message ?? compacted.message);
     this.compactRevision = compactRevision;
+  }
+}
+
+/**
+ * A watch has reconnected to a different cluster, in which its revision has no meaning. Either the endpoints belong to
+ * several clusters, or the cluster was replaced. Its code is `GrpcCode.FailedPrecondition`.
+ */
+export class ClusterChangedError extends EtcdError {
+  override readonly name = 'ClusterChangedError';
+
+  /**
+   * @param expected - The id of the cluster in which the watch started.
+   * @param actual - The id of the cluster that has responded.
+   */
+  constructor(expected: bigint, actual: bigint) {
+    super(
+      GrpcCode.FailedPrecondition,
+      `the watch cannot resume: it started in cluster ${expected.toString(16)} and reconnected to cluster ` +
+        `${actual.toString(16)}; check the endpoints, read the keys again and start a new watch`,
+    );
   }
 }
 

@@ -17,6 +17,7 @@ export {
   type CallOptions,
   type CampaignOptions,
   ClosedError,
+  ClusterChangedError,
   CompactedError,
   type CompactOptions,
   type Comparison,

@@ -81,6 +81,23 @@ export function encodeWatchCreate(range: Range, settings: WatchSettings, startRe
   return writer.finish();
 }
 
+/** Encodes the request for a watcher that receives no events. */
+export function encodeMutedWatchCreate(range: Range): Uint8Array {
+  const { key, rangeEnd } = parseRange(range);
+  const filters = [FILTERS.noPut, FILTERS.noDelete];
+  return encode('etcdserverpb.WatchRequest', { create_request: { key, range_end: rangeEnd, filters } });
+}
+
+/** Encodes the request for a watcher of an empty range. The server refuses it, with its revision in the header. */
+export function encodeRevisionProbe(): Uint8Array {
+  const key = Uint8Array.of(1);
+  return encode('etcdserverpb.WatchRequest', { create_request: { key, range_end: key } });
+}
+
+export function encodeWatchCancel(watchId: number): Uint8Array {
+  return encode('etcdserverpb.WatchRequest', { cancel_request: { watch_id: watchId } });
+}
+
 export function encodeProgressRequest(): Uint8Array {
   return encode('etcdserverpb.WatchRequest', { progress_request: {} });
 }

@@ -6,32 +6,25 @@
  *   server -> stream -> queue -> reader        #nextRevision = 1 + the latest revision that is queued or complete
  *
  * A batch contains all events of one or more revisions. Revisions are never split, so resuming skips no event. When the
- * queue reaches QUEUE_BYTES_MAX, the stream is paused, and the unread events remain in the server's store. A watch ends
+ * queue reaches QUEUE_BYTES_MAX, the watch is paused, and the unread events remain in the server's store. A watch ends
  * when the caller cancels or aborts it, or with an error: CompactedError if `#nextRevision` is compacted.
  */
 
 import type { Timer } from '../runtime/clock.js';
 import { GrpcCode } from '../wire/errors.js';
-import { Method } from '../wire/methods.js';
 import { CALL_RULES, checkOptions, optionRules } from './arguments.js';
 import { setCallerStack } from './call.js';
-import { type CallOptions, type Channel, type ClientStream, clockOf, EtcdError } from './channel.js';
+import { type CallOptions, type Channel, clockOf, EtcdError } from './channel.js';
 import { withJson } from './display.js';
-import { ClosedError, CompactedError, fromDecodeError } from './errors.js';
-import { encodeRange, FLAG, REVISION } from './kv-requests.js';
+import { ClosedError, isLearnerRejection } from './errors.js';
+import { FLAG, REVISION } from './kv-requests.js';
 import { parseRange, type Range } from './ranges.js';
-import { decodeRangeResult, type ResponseHeader } from './results.js';
+import type { ResponseHeader } from './results.js';
 import { BOOLEAN, oneOf } from './rules.js';
 import { backoffMs, Scope } from './scope.js';
-import {
-  decodeWatchResponse,
-  encodeProgressRequest,
-  encodeWatchCreate,
-  toCancelError,
-  type WatchEvent,
-  type WatchResponse,
-  type WatchSettings,
-} from './watch-messages.js';
+import { WatchContinuity } from './watch-continuity.js';
+import { toCancelError, type WatchEvent, type WatchResponse, type WatchSettings } from './watch-messages.js';
+import { WatchStream, type WatchSubscriber } from './watch-stream.js';
 
 /** The options of `client.watch()`. `signal` and `timeoutMs` apply to the entire watch. */
 export interface WatchOptions extends WatchSettings, CallOptions {
@@ -70,7 +63,7 @@ interface QueuedBatch {
   readonly sizeBytes: number;
 }
 
-/** The queue size at which the stream is paused. It resumes at half of this size. */
+/** The queue size at which the watch is paused. It resumes at half of this size. */
 const QUEUE_BYTES_MAX = 1024 * 1024;
 /** The estimated memory of a batch in addition to its message. */
 const BATCH_OVERHEAD_BYTES = 512;
@@ -92,21 +85,28 @@ const TRANSIENT_CODES: ReadonlySet<number> = new Set([GrpcCode.Unavailable, Grpc
  */
 export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   readonly #channel: Channel;
-  readonly #range: Range;
+  readonly #subscriber: WatchSubscriber;
+  readonly #continuity: WatchContinuity;
   readonly #options: WatchOptions;
   readonly #scope: Scope;
   readonly #created: Promise<number>;
   #resolveCreated: (revision: number) => void = () => {};
   #rejectCreated: (error: Error) => void = () => {};
   #nextRevision: number;
-  /** The highest revision that a server has reported to this watch. */
-  #seenRevision = 0;
-  #stream: ClientStream | undefined;
+  /** The revision of the last event or progress notification that was queued. */
+  #deliveredRevision = 0;
+  /** The number of progress requests without a response. */
+  #progressRequests = 0;
+  #stream: WatchStream | undefined;
+  /** True until the first watcher on `#stream` is created. */
+  #isOpening = false;
   #retry: Timer | undefined;
   #attempt = 0;
   #fragments: WatchEvent[] = [];
   #fragmentsBytes = 0;
   #queue: QueuedBatch[] = [];
+  /** The batches that wait for the result of the continuity check. They count toward `#queueBytes`. */
+  #unverified: QueuedBatch[] = [];
   #queueBytes = 0;
   #isPaused = false;
   #isEnded = false;
@@ -119,7 +119,24 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     // Validate the range before a stream is opened.
     parseRange(range);
     this.#channel = channel;
-    this.#range = range;
+    this.#subscriber = {
+      range,
+      settings: options,
+      requireLeader: options.requireLeader ?? true,
+      nextRevision: () => this.#nextRevision,
+      isPaused: () => this.#isPaused,
+      response: (response, sizeBytes) => this.#onResponse(response, sizeBytes),
+      progress: header => this.#onRequestedProgress(header),
+      move: () => this.#move(),
+      end: error => this.#onEnd(error),
+      fail: error => this.#finish(error),
+    };
+    this.#continuity = new WatchContinuity(channel, range, {
+      pass: () => {
+        for (const queued of this.#unverified.splice(0)) this.#enqueue(queued);
+      },
+      fail: error => this.#finish(error),
+    });
     this.#options = options;
     this.#nextRevision = options.startRevision ?? 0;
     this.#created = new Promise((resolve, reject) => {
@@ -158,7 +175,9 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
    * Iterates over batches of complete revisions and progress notifications. Exiting the loop cancels the watch.
    *
    * @returns The batches in order of arrival.
-   * @throws {@link CompactedError} if the revisions that the watch needs have been compacted.
+   * @throws {@link CompactedError} if the revisions that the watch needs have been compacted, or the store was
+   * restored.
+   * @throws {@link ClusterChangedError} if the watch has reconnected to a different cluster.
    * @throws {@link EtcdError} for any other permanent failure, or the signal's reason.
    */
   async *batches(): AsyncGenerator<WatchBatch, void, undefined> {
@@ -177,11 +196,12 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
 
   /**
    * Requests a progress notification: a batch with `isProgress`, which means that all events up to its revision have
-   * been delivered. The server does not respond while the watch is catching up. etcd before 3.5.8 responds even then,
-   * so rely only on `progressNotify` there.
+   * been delivered. Only this watch receives it, once it has caught up. etcd before 3.4.25 and 3.5.8 responds even
+   * earlier, so rely only on `progressNotify` there.
    */
   requestProgress(): void {
-    this.#stream?.send(encodeProgressRequest());
+    this.#progressRequests += 1;
+    this.#stream?.requestProgress(this.#subscriber);
   }
 
   /**
@@ -205,54 +225,45 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     this.cancel();
   }
 
-  #open(): void {
+  #open(except?: WatchStream): void {
     this.#retry = undefined;
+    this.#isOpening = true;
+    this.#stream = WatchStream.subscribe(this.#channel, this.#subscriber, except);
+  }
+
+  #leaveStream(): void {
+    this.#stream?.unsubscribe(this.#subscriber);
+    this.#stream = undefined;
+  }
+
+  #move(): void {
+    const previous = this.#stream;
+    this.#leaveStream();
+    if (!this.#isPaused) this.#open(previous);
+  }
+
+  #onResponse(response: WatchResponse, sizeBytes: number): void {
+    const { header, isCreated, isCanceled } = response;
+    this.#continuity.observe(header, this.#isOpening && isCreated && !isCanceled);
+    if (this.#isEnded) return;
+    if (isCanceled) this.#onCanceled(toCancelError(response));
+    else if (isCreated) this.#onCreated(header);
+    else if (response.events.length > 0) this.#onEvents(response, sizeBytes);
+    else {
+      this.#nextRevision = Math.max(this.#nextRevision, header.revision + 1);
+      this.#pushProgress(header);
+    }
+  }
+
+  /** Handles the creation of the first watcher, and of each one that replaces it. */
+  #onCreated(header: ResponseHeader): void {
+    this.#isOpening = false;
+    this.#attempt = 0;
     this.#fragments = [];
     this.#fragmentsBytes = 0;
-    const listener = {
-      message: (bytes: Uint8Array): void => this.#onMessage(bytes),
-      end: (error: EtcdError | undefined): void => this.#onEnd(error),
-    };
-    const { requireLeader = true } = this.#options;
-    this.#stream = this.#channel.stream(Method.Watch, listener, { requireLeader });
-    this.#stream.send(encodeWatchCreate(this.#range, this.#options, this.#nextRevision));
-  }
-
-  #onMessage(bytes: Uint8Array): void {
-    if (this.#isEnded) return;
-    let response: WatchResponse;
-    try {
-      response = decodeWatchResponse(bytes);
-    } catch (error) {
-      return this.#finish(fromDecodeError(error) as Error);
-    }
-    const { header } = response;
-    if (response.isCanceled) return this.#onCanceled(toCancelError(response));
-    if (response.isCreated) {
-      this.#attempt = 0;
-      if (this.#nextRevision === 0) this.#nextRevision = header.revision + 1;
-      this.#resolveCreated(this.#nextRevision - 1);
-      if (header.revision < this.#seenRevision) void this.#failIfRestored();
-    }
-    this.#seenRevision = Math.max(this.#seenRevision, header.revision);
-    if (response.events.length > 0) this.#onEvents(response, bytes.length);
-    else if (!response.isCreated) this.#onProgress(response);
-  }
-
-  /**
-   * The watch has resumed at a server whose revision is lower than one seen before. Either that member lags, or the
-   * store was restored while the watch was disconnected, and the watch would miss events. A linearizable read tells which.
-   */
-  async #failIfRestored(): Promise<void> {
-    const seenRevision = this.#seenRevision;
-    const { signal } = this.#scope;
-    try {
-      const request = encodeRange(this.#range, { countOnly: true });
-      const { revision } = decodeRangeResult(await this.#channel.unary(Method.KvRange, request, { signal }));
-      if (revision < seenRevision) this.#finish(new CompactedError(revision + 1));
-    } catch {
-      // The server has no quorum or is gone. The stream then ends, and the next one is checked again.
-    }
+    if (this.#nextRevision === 0) this.#nextRevision = header.revision + 1;
+    this.#resolveCreated(this.#nextRevision - 1);
+    for (let i = 0; i < this.#progressRequests; i++) this.#stream?.requestProgress(this.#subscriber);
   }
 
   #onEvents(response: WatchResponse, sizeBytes: number): void {
@@ -268,24 +279,38 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     this.#fragmentsBytes = 0;
     if (last === undefined) return;
     this.#nextRevision = last.revision + 1;
+    this.#deliveredRevision = last.revision;
     this.#push({ revision: header.revision, events: assembled, isProgress: false, header }, assembledBytes);
   }
 
-  #onProgress({ header, watchId }: WatchResponse): void {
-    // Old servers respond to a progress request (id -1) while events are pending, so it is not safe to resume there.
-    if (watchId >= 0) this.#nextRevision = Math.max(this.#nextRevision, header.revision + 1);
+  /** Old servers respond to a progress request while events are pending, so it is not safe to resume there. */
+  #onRequestedProgress(header: ResponseHeader): void {
+    this.#progressRequests -= 1;
+    // A lagging member must not make the reported revision decrease.
+    this.#pushProgress({ ...header, revision: Math.max(header.revision, this.#deliveredRevision) });
+  }
+
+  #pushProgress(header: ResponseHeader): void {
+    this.#deliveredRevision = Math.max(this.#deliveredRevision, header.revision);
     this.#push({ revision: header.revision, events: [], isProgress: true, header }, 0);
   }
 
   #push(batch: WatchBatch, messageBytes: number): void {
     withJson(batch.header);
     const sizeBytes = messageBytes + BATCH_OVERHEAD_BYTES;
-    this.#queue.push({ batch, sizeBytes });
+    const mustWait = this.#continuity.isChecking && (!batch.isProgress || this.#unverified.length > 0);
+    if (mustWait) this.#unverified.push({ batch, sizeBytes });
+    else this.#enqueue({ batch, sizeBytes });
     this.#queueBytes += sizeBytes;
     if (!this.#isPaused && this.#queueBytes >= QUEUE_BYTES_MAX) {
       this.#isPaused = true;
-      this.#stream?.pause();
+      this.#stream?.updateFlow(this.#subscriber);
     }
+  }
+
+  #enqueue(queued: QueuedBatch): void {
+    this.#continuity.delivered(queued.batch.events);
+    this.#queue.push(queued);
     this.#wakeReaders();
   }
 
@@ -310,31 +335,35 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   #resume(): void {
     this.#isPaused = false;
     if (this.#isEnded) return;
-    if (this.#stream !== undefined) this.#stream.resume();
+    if (this.#stream !== undefined) this.#stream.updateFlow(this.#subscriber);
     else if (this.#retry === undefined) this.#open();
   }
 
   /** Handles the server canceling the watcher while the stream stays open. */
   #onCanceled(error: EtcdError): void {
     if (!this.#canRetryLogin(error)) return this.#finish(error);
-    this.#stream?.cancel();
     this.#scheduleReopen();
   }
 
   #onEnd(error: EtcdError | undefined): void {
     if (this.#isEnded) return;
-    const isTransient = TRANSIENT_CODES.has(error?.code ?? GrpcCode.Unavailable) && !(error instanceof ClosedError);
-    if (error !== undefined && !isTransient && !this.#canRetryLogin(error)) return this.#finish(error);
+    if (error !== undefined && !this.#isTransient(error) && !this.#canRetryLogin(error)) return this.#finish(error);
     this.#scheduleReopen();
+  }
+
+  #isTransient(error: EtcdError): boolean {
+    // The watch has had a voting member, which may return.
+    if (isLearnerRejection(error) && this.#continuity.hasStarted) return true;
+    return TRANSIENT_CODES.has(error.code) && !(error instanceof ClosedError);
   }
 
   /** Returns true if a new token may fix `error`. The number of attempts is limited. */
   #canRetryLogin(error: EtcdError): boolean {
-    return this.#attempt < LOGIN_RETRIES_MAX && this.#channel.isLoginRefusal?.(error, this.#stream) === true;
+    return this.#attempt < LOGIN_RETRIES_MAX && this.#stream?.isLoginRefusal(error) === true;
   }
 
   #scheduleReopen(): void {
-    this.#stream = undefined;
+    this.#leaveStream();
     const clock = clockOf(this.#channel);
     const delayMs = backoffMs(clock, this.#attempt);
     this.#attempt += 1;
@@ -354,8 +383,9 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     if (failure === undefined || this.#scope.signal.aborted) this.#queue = [];
     this.#retry?.close();
     this.#scope.end();
-    this.#stream?.cancel();
-    this.#stream = undefined;
+    this.#unverified = [];
+    this.#continuity.end();
+    this.#leaveStream();
     this.#rejectCreated(failure ?? new EtcdError(GrpcCode.Canceled, 'the watch was canceled before it was created'));
     this.#wakeReaders();
   }

@@ -50,6 +50,7 @@ test('a watch resumes after its last event, or after its creation revision if th
   second.listener.end(new EtcdError(GrpcCode.Internal, 'reset'));
   const third = await channel.opened(2);
   assert.equal(startRevisionOf(third), 12n);
+  respond(third, { header: { revision: 13 }, created: true });
   // A server that starts too early sends duplicates.
   respond(third, events(13, 11, 12, 13));
   const seen = (await take(batches, 2)).flatMap(batch => batch.events.map(event => event.revision));
@@ -61,10 +62,13 @@ test('a watch resumes after its last event, or after its creation revision if th
 test('a watch resumes after a progress notification, but not after the response to a progress request', async () => {
   const { channel, watch, stream, batches } = await open({ startRevision: 5 });
   respond(stream, { header: { revision: 9 }, created: true });
+  watch.requestProgress();
+  respond(stream, { header: { revision: 20 }, created: true, canceled: true, watch_id: -1 });
   respond(stream, { header: { revision: 20 }, watch_id: -1 });
   stream.listener.end(undefined);
   const second = await channel.opened(1);
   assert.equal(startRevisionOf(second), 5n);
+  respond(second, { header: { revision: 20 }, created: true });
   respond(second, { header: { revision: 20 } });
   second.listener.end(UNAVAILABLE);
   assert.equal(startRevisionOf(await channel.opened(2)), 21n);
@@ -85,6 +89,7 @@ test('a watch joins fragments into one batch, and requests an incomplete batch a
   stream.listener.end(UNAVAILABLE);
   const second = await channel.opened(1);
   assert.equal(startRevisionOf(second), 2n);
+  respond(second, { header: { revision: 2 }, created: true });
   respond(second, { ...events(2, 2, 2), fragment: true });
   respond(second, events(2, 2));
   const [batch] = await take(batches, 1);
@@ -133,9 +138,7 @@ test('a watch fails permanently on compaction, rejection, a closed client or a m
     [
       stream =>
         respond(stream, {
-          created: true,
           canceled: true,
-          watch_id: -1,
           cancel_reason: 'rpc error: code = PermissionDenied desc = etcdserver: permission denied',
         }),
       error =>
