@@ -109,6 +109,15 @@ test('LeaseKeeper fails over when a renewal gets no response, and reports the le
   assert.deepEqual(lost, ['1 it could not be renewed in time']);
 });
 
+test('LeaseKeeper does not fail over a second time if calls have already left its endpoint', context => {
+  const { channel, keep, advance } = start(context);
+  keep(1n, 9);
+  Object.assign(channel, { isCurrent: () => false });
+  advance(6_000);
+  assert.equal(channel.streams[0]?.canceled, true);
+  assert.equal(channel.streams[1]?.options.failover, false);
+});
+
 test('LeaseKeeper reopens an ended stream after a backoff', context => {
   const { channel, lost, keep, advance } = start(context);
   keep(1n, 9);

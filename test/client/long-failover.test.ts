@@ -1,0 +1,123 @@
+/** Failover with the default timeouts of client and server, which take many seconds. The cases run concurrently. */
+import assert from 'node:assert/strict';
+import { describe, type TestContext, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
+import { connect, GrpcCode } from 'kvorum';
+import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../support/cluster.js';
+import { freePorts } from '../support/etcd.js';
+import { startEtcdCommand } from '../support/kvorum-etcd.js';
+import { startRelay } from './relay.js';
+import { connectTestClient, nextEvent, startTestEtcd } from './servers.js';
+
+/** A server closes the connection at the third ping that is too early, and never counts the first one. */
+const FOUR_PINGS_MS = 45_000;
+
+interface ServerProcess {
+  readonly endpoint: string;
+  readonly pid: number;
+}
+
+const SERVERS: Readonly<Record<string, (t: TestContext) => Promise<ServerProcess | undefined>>> = {
+  kvorum: async t => {
+    const endpoint = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+    const urls = [`--listen-client-urls=${endpoint}`, `--advertise-client-urls=${endpoint}`];
+    urls.push('--listen-peer-urls=http://127.0.0.1:0');
+    const { child, line } = startEtcdCommand(t, urls, temporaryDirectory(t));
+    await line('serving client traffic');
+    return { endpoint, pid: child.pid! };
+  },
+  'etcd 3.5': async t => (await startTestEtcd(t, { version: '3.5', members: 1 }))?.members[0],
+};
+
+const succeeds = (call: Promise<unknown>): Promise<boolean> => call.then(Boolean, () => false);
+
+describe('failover with default timeouts', { concurrency: true }, () => {
+  for (const [name, start] of Object.entries(SERVERS)) {
+    test(`${name}: keepalive detects a frozen server, and calls without a timeout end or continue`, async t => {
+      const server = await start(t);
+      if (server === undefined) return;
+      const other = await startTestCluster(t, { members: 1, token: 'other' });
+      await other.client().put('k', 'other');
+      const alone = connectTestClient(t, server.endpoint);
+      const relay = await startRelay(t, other.endpoints[0]!);
+      relay.switchTo(undefined);
+      using client = connect({ endpoints: [server.endpoint, relay.endpoint] });
+      const watch = alone.watch('k');
+      await watch.created;
+      await until(() => succeeds(client.status()));
+      relay.switchTo(other.endpoints[0]);
+      process.kill(server.pid, 'SIGSTOP');
+      const lost = { code: GrpcCode.Unavailable };
+      const [read] = await Promise.all([
+        client.get('k'),
+        assert.rejects(client.put('unknown', ''), lost),
+        assert.rejects(alone.put('unknown', ''), lost),
+      ]);
+      assert.equal(read?.value, 'other');
+      assert.equal(await other.client().get('unknown'), undefined);
+      process.kill(server.pid, 'SIGCONT');
+      await alone.put('k', 'thawed');
+      assert.equal((await nextEvent(watch))?.kv.value, 'thawed');
+    });
+
+    test(`${name}: the ping policy accepts the pings of an idle watch and of an idle connection`, async t => {
+      const server = await start(t);
+      if (server === undefined) return;
+      const relay = await startRelay(t, server.endpoint);
+      const [watching, idle] = [connectTestClient(t, relay.endpoint), connectTestClient(t, relay.endpoint)];
+      const watch = watching.watch('k');
+      await Promise.all([watch.created, idle.get('k')]);
+      await delay(FOUR_PINGS_MS);
+      await idle.put('k', '1');
+      assert.equal((await nextEvent(watch))?.kv.value, '1');
+      assert.equal(relay.connections, 2);
+    });
+  }
+
+  test('etcd 3.5: calls, a watch and a lock waiter leave a frozen member', async t => {
+    const etcd = await startTestEtcd(t, { version: '3.5', members: 3 });
+    if (etcd === undefined) return;
+    const others = connectTestClient(t, etcd.endpoints.slice(1));
+    const client = connectTestClient(t, etcd.endpoints);
+    const held = await others.lock('job', { ttlSeconds: 600 });
+    const waiting = client.lock('job', { ttlSeconds: 600 });
+    const watch = client.watch('k');
+    await watch.created;
+    await until(async () => (await others.getAll({ prefix: 'job/' })).count === 2);
+    process.kill(etcd.members[0]!.pid, 'SIGSTOP');
+    await assert.rejects(client.get('k', { timeoutMs: 200 }), { code: GrpcCode.DeadlineExceeded });
+    // The frozen member may have been the leader.
+    await until(() => succeeds(others.put('k', '1')));
+    await held.unlock();
+    assert.equal((await client.get('k'))?.value, '1');
+    assert.equal((await nextEvent(watch))?.kv.value, '1');
+    assert.equal((await waiting).lost.aborted, false);
+  });
+
+  test('kvorum: a read, a watch, a lease, a lock waiter and an observer leave a partitioned member', async t => {
+    const cluster = await startTestCluster(t);
+    const cut = followerOf(cluster);
+    const endpoints = [cut.endpoint, leaderOf(cluster).endpoint];
+    const [client, reader] = [connectTestClient(t, endpoints), connectTestClient(t, endpoints)];
+    const others = cluster.client();
+    const held = await others.lock('job', { ttlSeconds: 600 });
+    const lease = await client.lease({ ttlSeconds: 30 });
+    const waiting = client.lock('job', { lease });
+    const observed = client.election('election').observe().next();
+    const watch = client.watch('k');
+    await Promise.all([watch.created, reader.status()]);
+    await until(async () => (await others.getAll({ prefix: 'job/' })).count === 2);
+    cluster.partition([cut]);
+    await others.put('k', '1');
+    const read = reader.get('k');
+    await others.election('election').campaign('me', { ttlSeconds: 600 });
+    await held.unlock();
+    assert.equal((await read)?.value, '1');
+    assert.equal((await nextEvent(watch))?.kv.value, '1');
+    assert.equal((await observed).value?.value, 'me');
+    const lock = await waiting;
+    await delay(lease.ttlSeconds * 1000);
+    assert.equal(lock.lost.aborted, false);
+    assert.notEqual(await others.get(lock.key), undefined);
+  });
+});

@@ -1,0 +1,29 @@
+/** Servers and remote clients that end with their test, for cases that need more control than targets.ts gives. */
+import type { TestContext } from 'node:test';
+import { type ConnectOptions, connect, type EtcdClient, type Watch, type WatchEvent } from 'kvorum';
+import { type EtcdCluster, requireEtcd, type StartEtcdOptions, startEtcd } from '../support/etcd.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+
+/** Starts etcd until the test ends. Resolves with undefined if it has marked the test as skipped. */
+export async function startTestEtcd(t: TestContext, options: StartEtcdOptions): Promise<EtcdCluster | undefined> {
+  if ((await requireEtcd(t, options.version)) === undefined) return undefined;
+  const etcd = await startEtcd(options);
+  t.after(() => etcd.stop());
+  return etcd;
+}
+
+/** Returns a client that is closed when the test ends. A slow machine does not make it give up or skip an endpoint. */
+export function connectTestClient(
+  t: TestContext,
+  endpoints: ConnectOptions['endpoints'],
+  options: Partial<ConnectOptions> = {},
+): EtcdClient {
+  const client = connect({ endpoints, connectTimeoutMs: HANG_TIMEOUT_MS, ...options });
+  t.after(() => client.close());
+  return client;
+}
+
+/** Returns the next event of a watch and leaves the watch open. The rest of the event's batch is discarded. */
+export async function nextEvent(watch: Watch): Promise<WatchEvent | undefined> {
+  return (await watch[Symbol.asyncIterator]().next()).value ?? undefined;
+}
