@@ -8,6 +8,8 @@ import type { FlagTable } from './help.js';
 
 /** Standard output and standard error. */
 export interface Printer {
+  /** Whether standard output is a terminal. */
+  readonly isTerminal?: boolean;
   out(text: string): void;
   /** Writes binary data to standard output. If absent, the caller does not need such output. */
   outBytes?(bytes: Uint8Array): void;

@@ -16,7 +16,7 @@ import { MEMBERS_MAX } from '../host/resolve-options.js';
 import { invalidOption } from '../host/start-error.js';
 import type { LabServer } from '../lab/server.js';
 import type { Printer } from './arguments.js';
-import { clusterOptions, readBooleanFlag, readFlags } from './flags.js';
+import { clusterOptions, readBooleanFlag, readFlags, readLabFlags } from './flags.js';
 import { withServer } from './from.js';
 import { askedHelp, type FlagTable, type HelpText } from './help.js';
 import { startFlags } from './start-help.js';
@@ -89,11 +89,12 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
   if (command === undefined) throw invalidOption('no command to run; add it after --: kvorum exec -- COMMAND');
   if (!values.has('data-dir')) values.set('ephemeral', 'true');
   if (!values.has('log-level')) values.set('log-level', 'warn');
+  const wantsLab = readLabFlags(values);
   const guard = startGuard();
   try {
     const options = clusterOptions(values, new Array<number>(MEMBERS_MAX).fill(0));
     await using cluster = await Cluster.start({ ...(await withServer(options)), tuneV8: true });
-    const lab = readBooleanFlag(values, 'lab') ? await (await import('../lab/server.js')).openLab(cluster) : undefined;
+    const lab = wantsLab === true ? await (await import('./serve-lab.js')).serveLab(cluster) : undefined;
     return await run(command, rest, environmentFor(cluster, lab), guard, print);
   } finally {
     guard?.stdin?.end('done\n');

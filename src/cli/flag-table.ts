@@ -28,6 +28,13 @@ const COMMAND_FLAGS: Readonly<Record<string, readonly StartFlag[]>> = {
       noVariable: true,
       help: 'serve the fault injection API and web console',
     },
+    {
+      kind: 'boolean',
+      flag: 'no-lab',
+      common: true,
+      noVariable: true,
+      help: 'do not serve them, as start does on a terminal',
+    },
   ],
   Help: [
     { kind: 'boolean', flag: 'help', common: true, noVariable: true, help: 'show the common flags' },

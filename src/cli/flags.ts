@@ -121,6 +121,14 @@ export function readBooleanFlag(values: FlagValues, flag: string): boolean {
   return parseBoolean(values.get(flag) ?? 'false', flag);
 }
 
+/** Returns whether --lab or --no-lab asks for the lab; undefined if neither is given. Throws StartError. */
+export function readLabFlags(values: FlagValues): boolean | undefined {
+  const wantsLab = values.has('lab') ? readBooleanFlag(values, 'lab') : undefined;
+  if (!readBooleanFlag(values, 'no-lab')) return wantsLab;
+  if (wantsLab === true) throw invalidOption('--lab and --no-lab are mutually exclusive; remove one of them');
+  return false;
+}
+
 /** Returns the options of `specs` that a flag or a feature gate sets. */
 function parseOptions(values: FlagValues, specs: OptionSpecs): Record<string, unknown> {
   const gates = parseFeatureGates(values.get('feature-gates') ?? '');

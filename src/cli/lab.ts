@@ -1,5 +1,5 @@
 /**
- * `kvorum lab COMMAND …`: injects faults into and inspects a cluster that was started with --lab.
+ * `kvorum lab COMMAND …`: injects faults into and inspects a cluster through its lab.
  *
  *     kvorum lab kill m2        POST /lab/kill {"member":"m2"}
  *     kvorum lab history KEY    GET /lab/history?key=KEY
@@ -8,11 +8,16 @@
  */
 import { didYouMean } from '../base/nearest.js';
 import { invalidOption, StartError } from '../host/start-error.js';
-import { ACTIONS, isAction, LISTED_ACTIONS } from '../lab/actions.js';
+import { ACTIONS, type ActionName, isAction, LISTED_ACTIONS } from '../lab/actions.js';
 import { type AnyBody, FIELD_KINDS, type Fields } from '../lab/fields.js';
-import { QUERIES } from '../lab/queries.js';
+import { QUERIES, type QueryName } from '../lab/queries.js';
 import { type Printer, readArgs, readVariable } from './arguments.js';
 import { askedHelp, type FlagTable, type HelpText, helpFlags, type Row, sections } from './help.js';
+import { type LabAddress, parseLabUrl, requestLab } from './lab-client.js';
+import { dataDirFlag, requireRunningCluster } from './running-cluster.js';
+import { escapeOnTerminal } from './terminal/escape.js';
+import { formatActionResult, formatQueryResult } from './terminal/lab-output.js';
+import { createPaint, type Paint } from './terminal/style.js';
 
 /** Placeholder in the help text for each kind of value. */
 const PLACEHOLDERS = {
@@ -56,16 +61,22 @@ function collectFlags(): FlagTable {
   return flags;
 }
 
+const commonFlags: FlagTable = {
+  ...dataDirFlag,
+  lab: { type: 'string', placeholder: 'URL', help: 'use the lab at this URL (or set KVORUM_LAB)' },
+  json: { type: 'boolean', help: 'print JSON on a terminal too' },
+};
+
 const flags: FlagTable = {
-  lab: { type: 'string', placeholder: 'URL', help: 'the URL that kvorum start --lab printed (default $KVORUM_LAB)' },
+  ...commonFlags,
   ...collectFlags(),
   ...helpFlags,
 };
 
 const help: HelpText = {
   usage: ['lab COMMAND [ARGUMENT…] [flags]'],
-  about: 'Injects faults into and inspects a cluster started with kvorum start --lab.',
-  examples: ['kvorum lab kill m2', 'kvorum lab partition m1', 'kvorum lab delay m1 m2 200ms'],
+  about: 'Injects faults into and inspects a running cluster that has a lab. MEMBER is a name, an ID or leader.',
+  examples: ['kvorum lab kill leader', 'kvorum lab partition m1', 'kvorum lab delay m1 m2 200ms'],
   groups: { Flags: flags },
 };
 
@@ -90,9 +101,11 @@ export async function labCommand(args: readonly string[], print: Printer): Promi
       (name !== '' && didYouMean(name, names)) || `; expected one of ${names.join(', ')}; see kvorum lab --help`;
     throw invalidOption(problem + hint);
   }
-  const lab = parseLabUrl(typeof values.lab === 'string' ? values.lab : readVariable(process.env, 'KVORUM_LAB'));
   const body = parseBody(name, command, words, values);
-  print.out(`${isAction(name) ? await runAction(lab, name, body) : await runQuery(lab, name, body)}\n`);
+  const lab = await findLab(values);
+  const paint = print.isTerminal === true && values.json !== true ? createPaint(true) : undefined;
+  const text = isAction(name) ? runAction(lab, name, body, paint) : runQuery(lab, name as QueryName, body, paint);
+  (paint === undefined ? escapeOnTerminal(print) : print).out(`${await text}\n`);
   return 0;
 }
 
@@ -119,7 +132,7 @@ function parseBody(
 ): AnyBody {
   const body: Record<string, unknown> = {};
   const usage = invalidOption(`usage: kvorum lab ${formatUsage(name, command)}`);
-  const known = ['lab', ...Object.values(command.fields).map(({ flag }) => flag)];
+  const known = [...Object.keys(commonFlags), ...Object.values(command.fields).map(({ flag }) => flag)];
   const unknown = Object.keys(values).find(flag => !known.includes(flag));
   if (unknown !== undefined) throw invalidOption(`kvorum lab ${name} has no flag --${unknown}; see kvorum lab --help`);
   const rest = [...words];
@@ -138,50 +151,31 @@ function parseBody(
   return body;
 }
 
-interface LabAddress {
-  readonly url: string;
-  readonly token: string;
-}
-
-/** Extracts the origin and token from either form of the lab URL. Throws StartError if it is missing or invalid. */
-function parseLabUrl(text: string | undefined): LabAddress {
-  if (text === undefined) {
-    throw invalidOption('no lab URL given; run kvorum start --lab and set KVORUM_LAB to the printed value');
+/** Returns the lab that --lab, --data-dir, KVORUM_LAB or the folder selects, in that order. Rejects with StartError. */
+async function findLab({ lab, 'data-dir': dataDir }: Readonly<Record<string, unknown>>): Promise<LabAddress> {
+  if (typeof lab === 'string') {
+    if (dataDir !== undefined) throw invalidOption('--lab and --data-dir are mutually exclusive; remove one of them');
+    return parseLabUrl(lab);
   }
-  const url = URL.canParse(text) ? new URL(text) : undefined;
-  const token = url?.password || url?.hash.slice(1) || '';
-  if (url?.protocol === 'http:' && token !== '') return { url: url.origin, token };
-  throw invalidOption('invalid lab URL: expected http://127.0.0.1:PORT/#TOKEN');
+  const variable = readVariable(process.env, 'KVORUM_LAB');
+  if (dataDir === undefined && variable !== undefined) return parseLabUrl(variable);
+  const cluster = await requireRunningCluster(typeof dataDir === 'string' ? dataDir : undefined, 0, '--lab URL');
+  if (cluster.labUrl !== undefined) return parseLabUrl(cluster.labUrl);
+  throw new StartError('KVORUM_COMMAND_FAILED', `the cluster in ${cluster.dataDir} has no lab; restart it with --lab`);
 }
 
-/** Runs an action and returns the response as one line of JSON. */
-async function runAction(lab: LabAddress, name: string, body: AnyBody): Promise<string> {
-  return JSON.stringify(await sendRequest(lab, name, { method: 'POST', body: JSON.stringify(body) }));
+/** Runs an action. Returns a sentence if there is `paint`, and otherwise the response as one line of JSON. */
+async function runAction(lab: LabAddress, name: ActionName, body: AnyBody, paint: Paint | undefined): Promise<string> {
+  const response = await requestLab(lab, name, { method: 'POST', body: JSON.stringify(body) });
+  return paint === undefined ? JSON.stringify(response) : formatActionResult(name, response, paint);
 }
 
-/** Runs a query and returns the response as indented JSON. */
-async function runQuery(lab: LabAddress, name: string, query: AnyBody): Promise<string> {
+/** Runs a query. Returns a table if there is `paint`, and otherwise the response as indented JSON. */
+async function runQuery(lab: LabAddress, name: QueryName, query: AnyBody, paint: Paint | undefined): Promise<string> {
   const search = new URLSearchParams(
     Object.entries(query).map(([field, value]): [string, string] => [field, String(value)]),
   );
-  return JSON.stringify(await sendRequest(lab, `${name}?${search}`, {}), undefined, 2);
-}
-
-/** Sends a request. Rejects with StartError if the lab is unreachable or returns an error. */
-async function sendRequest({ url, token }: LabAddress, path: string, request: RequestInit): Promise<unknown> {
-  const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
-  const response = await fetch(`${url}/lab/${path}`, { ...request, headers }).catch((error: Error) => {
-    throw new StartError(
-      'KVORUM_COMMAND_FAILED',
-      `cannot connect to the lab at ${url}: ${(error.cause as Error | undefined)?.message ?? error.message}`,
-    );
-  });
-  const result = (await response.json().catch(() => {
-    throw new StartError(
-      'KVORUM_COMMAND_FAILED',
-      `the server at ${url} is not a lab; set KVORUM_LAB to the value that kvorum start --lab printed`,
-    );
-  })) as { readonly error?: { readonly message: string } };
-  if (result.error !== undefined) throw new StartError('KVORUM_COMMAND_FAILED', result.error.message);
-  return result;
+  const response = await requestLab(lab, `${name}?${search}`, {});
+  if (paint === undefined || name === 'openapi') return JSON.stringify(response, undefined, 2);
+  return formatQueryResult(name, response, paint);
 }

@@ -1,12 +1,13 @@
 #!/usr/bin/env node
 /**
- * The `kvorum` command: `kvorum [start] [flags]`, `kvorum exec [flags] -- COMMAND`,
+ * The `kvorum` command: `kvorum [start] [flags]`, `kvorum status`, `kvorum exec [flags] -- COMMAND`,
  * `kvorum member add|remove|replace|…`, `kvorum snapshot save|status|check|restore FILE`,
  * `kvorum lab ACTION`, `kvorum bench OPERATION`, `kvorum dashboards --out DIR`, `kvorum migrate`, and etcdctl's
  * key-value commands: get, put, del, txn, watch, lease, lock.
  *
  * A startup error prints one line with its remedy to stderr and exits with code 1.
  */
+import { isatty } from 'node:tty';
 import { didYouMean } from '../base/nearest.js';
 import { ETCD_VERSION, KVORUM_VERSION } from '../base/version.js';
 import { enableFlagNames } from '../host/config/option-names.js';
@@ -15,12 +16,14 @@ import { DEFAULT_CLIENT_PORTS, MEMBERS_MAX } from '../host/resolve-options.js';
 import { invalidOption, StartError } from '../host/start-error.js';
 import type { Printer } from './arguments.js';
 import { argumentsForEtcd, etcdCommand } from './etcd/command.js';
-import { clusterOptions, readBooleanFlag, readFlags } from './flags.js';
+import { clusterOptions, readBooleanFlag, readFlags, readLabFlags } from './flags.js';
+import { escapeText } from './terminal/escape.js';
 
 type Command = (args: readonly string[], print: Printer) => Promise<number>;
 
 /** The commands other than `start`. They are loaded on demand to keep startup fast. */
 const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
+  status: async () => (await import('./status/command.js')).statusCommand,
   exec: async () => (await import('./exec.js')).execCommand,
   member: async () => (await import('./member.js')).memberCommand,
   snapshot: async () => (await import('./snapshot.js')).snapshotCommand,
@@ -56,7 +59,12 @@ async function main(args: string[]): Promise<void> {
   if (subcommand === 'help') return await main([...rest.slice(0, 1), '--help']);
   const command = Object.hasOwn(ALL_COMMANDS, subcommand) ? await ALL_COMMANDS[subcommand]?.() : undefined;
   if (command !== undefined) {
-    const printer: Printer = { out: print, outBytes: print, error: text => void process.stderr.write(text) };
+    const printer: Printer = {
+      isTerminal: isatty(1),
+      out: print,
+      outBytes: print,
+      error: text => void process.stderr.write(text),
+    };
     process.exitCode = await command(rest, printer);
     return;
   }
@@ -74,11 +82,12 @@ async function main(args: string[]): Promise<void> {
   }
   if (readBooleanFlag(values, 'version')) return print(`kvorum ${KVORUM_VERSION}\netcd API ${ETCD_VERSION}\n`);
   const options = clusterOptions(values, DEFAULT_CLIENT_PORTS);
+  const wantsLab = readLabFlags(values);
   // Start the member threads before loading the rest of the host, so that both load concurrently.
   const members = Math.min(options.members ?? 1, MEMBERS_MAX);
   const threads = new MemberThreads(options).load(members);
   const { start } = await import('./start.js');
-  await start(values, options, threads);
+  await start(wantsLab, values, options, threads);
 }
 
 function print(text: string | Uint8Array): void {
@@ -87,6 +96,6 @@ function print(text: string | Uint8Array): void {
 
 main(process.argv.slice(2)).catch((error: unknown) => {
   if (!(error instanceof StartError)) throw error;
-  process.stderr.write(`kvorum: ${error.message}\n`);
+  process.stderr.write(`kvorum: ${isatty(2) ? escapeText(error.message) : error.message}\n`);
   process.exitCode = 1;
 });

@@ -12,12 +12,12 @@ import { existsSync } from 'node:fs';
 import { type EtcdClient, EtcdError, type Member } from '../client/client.js';
 import { freePeerUrl } from '../host/resolve-options.js';
 import { invalidOption, StartError } from '../host/start-error.js';
-import { DEFAULT_ENDPOINTS, oneOf, type Printer, readArgs, readVariable } from './arguments.js';
+import { oneOf, type Printer, readArgs, readVariable } from './arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';
 import { recover, replaceAtServer, replaceInDirectory } from './member-rebuild.js';
-import { accessFlags, connectTo, endpointsFlag, readServer } from './server.js';
-
-const DEFAULT_DATA_DIR = 'kvorum.data';
+import { DEFAULT_DATA_DIR, defaultDataDir, findTarget, guardServer } from './running-cluster.js';
+import { accessFlags, connectTo, endpointsFlag } from './server.js';
+import { escapeOnTerminal } from './terminal/escape.js';
 
 const flags = {
   learner: { type: 'boolean', default: false, help: 'add: add a non-voting member, to be promoted later' },
@@ -26,7 +26,7 @@ const flags = {
     type: 'string',
     multiple: true,
     placeholder: 'DIR',
-    help: `replace, recover: default ${DEFAULT_DATA_DIR}`,
+    help: `the cluster's data directory (default ${DEFAULT_DATA_DIR})`,
   },
   ...endpointsFlag,
   ...helpFlags,
@@ -56,7 +56,8 @@ const START_TIMEOUT_MS = 30_000;
 const POLL_INTERVAL_MS = 100;
 
 /** Runs a subcommand and returns its exit code. Rejects with StartError for invalid arguments or a failed request. */
-export async function memberCommand(args: readonly string[], print: Printer): Promise<number> {
+export async function memberCommand(args: readonly string[], printer: Printer): Promise<number> {
+  const print = escapeOnTerminal(printer);
   const { values, positionals } = readArgs(args, { ...flags, ...accessFlags });
   const [name, ...ids] = positionals;
   const helpText = askedHelp(values, help);
@@ -80,7 +81,7 @@ export async function memberCommand(args: readonly string[], print: Printer): Pr
       : replaceInDirectory(dataDirs, ids[0] as string, print));
     return 0;
   }
-  const server = await readServer(values, process.env, DEFAULT_ENDPOINTS);
+  const server = guardServer(await findTarget({ ...values, 'data-dir': values['data-dir']?.[0] }, process.env));
   const client = connectTo(server);
   try {
     if (subcommand === 'add') await add(client, values['peer-urls']?.split(','), values.learner, print);
@@ -105,16 +106,15 @@ function resolveDataDirs(
   endpoints: string | undefined,
 ): readonly string[] | undefined {
   if (subcommand !== 'replace' && subcommand !== 'recover') {
-    if (given !== undefined)
-      throw invalidOption(`member ${subcommand} calls a running cluster; use --endpoints, not --data-dir`);
+    if ((given?.length ?? 0) > 1) throw invalidOption(`member ${subcommand} takes one --data-dir`);
     return undefined;
   }
   if (endpoints !== undefined && (subcommand === 'recover' || given !== undefined)) {
     throw invalidOption(`member ${subcommand} cannot use --endpoints for a data directory; keep only --data-dir`);
   }
-  if (given !== undefined || subcommand === 'recover') return given ?? [DEFAULT_DATA_DIR];
+  if (given !== undefined || subcommand === 'recover') return given ?? [defaultDataDir()];
   const hasEndpoints = (endpoints ?? readVariable(process.env, 'ETCDCTL_ENDPOINTS')) !== undefined;
-  return !hasEndpoints && existsSync(DEFAULT_DATA_DIR) ? [DEFAULT_DATA_DIR] : undefined;
+  return !hasEndpoints && existsSync(defaultDataDir()) ? [defaultDataDir()] : undefined;
 }
 
 async function add(

@@ -6,13 +6,14 @@
  *
  * If the directory's cluster is not running, that is an error: the default endpoints may belong to another cluster.
  */
-import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { InternalConnectOptions } from '../client/connect-options.js';
 import { OPTIONS } from '../host/config/schema.js';
 import { readDescriptionFile } from '../host/data/description-file.js';
 import { describeFileError, shellQuote } from '../host/data/files.js';
 import { DirectoryLock } from '../host/data/lock.js';
+import { isSuspended } from '../host/data/process-identity.js';
 import {
   RECORD_FILE,
   type RecordedMember,
@@ -87,16 +88,25 @@ export async function findRunningCluster(dataDir = defaultDataDir()): Promise<Ru
   return { dataDir: resolve(dataDir), pid, clusterId, members, labUrl, tls };
 }
 
-/** Like {@link findRunningCluster}, but waits for a starting cluster, and rejects with StartError if there is none. */
+/**
+ * Like {@link findRunningCluster}, but waits for a starting cluster. Rejects with StartError if there is none, or if
+ * its process is suspended. The message names `addressFlag` as the way to choose another cluster.
+ */
 export async function requireRunningCluster(
   dataDir = defaultDataDir(),
   waitMs = START_WAIT_MS,
+  addressFlag = '--endpoints',
 ): Promise<RunningCluster> {
   if (dataDir === '') throw invalidOption('--data-dir must not be empty');
   for (const untilMs = performance.now() + waitMs; ; await sleep(POLL_INTERVAL_MS)) {
     const cluster = await findRunningCluster(dataDir);
-    if (cluster !== undefined) return cluster;
-    if (performance.now() >= untilMs) throw notRunningError(dataDir);
+    if (cluster !== undefined && !isSuspended(cluster.pid)) return cluster;
+    if (performance.now() < untilMs) continue;
+    const message =
+      cluster === undefined
+        ? describeMissingCluster(dataDir, addressFlag)
+        : `the process of the cluster in ${dataDir} is stopped; resume it with fg or kill -CONT ${cluster.pid}`;
+    throw new StartError('KVORUM_CLUSTER_NOT_RUNNING', message);
   }
 }
 
@@ -132,6 +142,20 @@ export async function findTarget(
   return { server: withRecordedTls({ ...server, endpoints: listEndpoints(cluster) }, cluster.tls), cluster };
 }
 
+/**
+ * Returns the connection options for a command that may reconnect. Its cluster may have stopped by then, and another one
+ * may have the ports, so the record is checked before every connection.
+ */
+export function guardServer({ server, cluster }: Target): Server & InternalConnectOptions {
+  if (cluster === undefined) return server;
+  const checkEndpoint = async (endpoint: string): Promise<void> => {
+    const members = (await findRunningCluster(cluster.dataDir))?.members ?? [];
+    if (members.some(({ clientUrls, isListening }) => isListening && clientUrls.includes(endpoint))) return;
+    throw new Error(`the cluster in ${cluster.dataDir} no longer listens there`);
+  };
+  return { ...server, checkEndpoint };
+}
+
 /** Returns an endpoint of each member that is up. Throws StartError if there is none. */
 export function listEndpoints({ members, dataDir }: RunningCluster): string[] {
   const endpoints = members.flatMap(({ clientUrls, isListening }) => (isListening ? clientUrls.slice(0, 1) : []));
@@ -162,14 +186,13 @@ function hasCluster(dataDir: string): boolean {
   return !('isMissing' in file && file.isMissing) || DirectoryLock.findOwner(dataDir) !== undefined;
 }
 
-function notRunningError(dataDir: string): StartError {
+function describeMissingCluster(dataDir: string, addressFlag: string): string {
   const owner = DirectoryLock.findOwner(dataDir);
-  const start = `kvorum start${dataDir === defaultDataDir() ? '' : ` --data-dir ${shellQuote(dataDir)}`}`;
-  let message = `no cluster is running in ${dataDir}; start one with ${start}, or use --data-dir or --endpoints`;
   if (owner !== undefined) {
-    message = `${dataDir} is locked by ${owner}, which has recorded no endpoints there; try again, or use --endpoints`;
-  } else if (existsSync(join(dataDir, 'cluster.json'))) {
-    message = `the cluster in ${dataDir} is not running; start it with ${start}, or name another with --endpoints`;
+    return `the directory ${dataDir} is locked by ${owner}, which has recorded no addresses; retry, or use ${addressFlag}`;
   }
-  return new StartError('KVORUM_CLUSTER_NOT_RUNNING', message);
+  const start = `kvorum start${dataDir === defaultDataDir() ? '' : ` --data-dir ${shellQuote(dataDir)}`}`;
+  return hasCluster(dataDir)
+    ? `the cluster in ${dataDir} is not running; start it with ${start}, or use ${addressFlag}`
+    : `no cluster is running in ${dataDir}; start one with ${start}, or use --data-dir or ${addressFlag}`;
 }

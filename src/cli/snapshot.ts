@@ -13,7 +13,8 @@ import { SnapshotFile } from '../snapshot/file.js';
 import { formatStatus, STATUS_FORMATS, type StatusFormat, snapshotStatus } from '../snapshot/snapshot-status.js';
 import { oneOf, type Printer, readArgs, requireOneFile } from './arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';
-import { accessFlags, endpointsFlag } from './server.js';
+import { targetFlags } from './running-cluster.js';
+import { accessFlags } from './server.js';
 import { checkFile } from './snapshot-check.js';
 import { restoreArguments, restoreCommand, restoreFlags } from './snapshot-restore.js';
 import { saveCommand } from './snapshot-save.js';
@@ -38,7 +39,7 @@ const help = {
     'kvorum snapshot status backup.db -w table',
     'kvorum snapshot restore backup.db --data-dir restored',
   ],
-  groups: { 'Flags of save': endpointsFlag, 'Flags of restore': restoreFlags, 'Flags of status': flags },
+  groups: { 'Flags of save': targetFlags, 'Flags of restore': restoreFlags, 'Flags of status': flags },
   rest: { 'TLS and authentication, for save': accessFlags },
 };
 

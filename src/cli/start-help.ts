@@ -4,12 +4,13 @@ import { type FlagTable, type Row, sections, wrapped } from './help.js';
 
 const COMMANDS: readonly Row[] = [
   ['start', 'run a cluster until Ctrl-C; the default'],
+  ['status', 'show the members and the health of a cluster'],
   ['exec', 'run a command against a temporary cluster'],
   ['get, put, del, txn', 'read and write keys, as etcdctl does'],
   ['watch, lease, lock', 'watch keys, manage leases and acquire locks'],
   ['member', 'list, add, remove, promote, replace and recover members'],
   ['snapshot', 'save, check and restore snapshots of kvorum or etcd'],
-  ['lab', 'inject faults into a cluster started with --lab'],
+  ['lab', 'inject faults into a running cluster'],
   ['migrate', 'migrate to a multi-machine etcd cluster'],
   ['bench', 'benchmark a cluster, or compare two'],
   ['dashboards', 'show the cluster in Grafana'],

@@ -1,20 +1,23 @@
 /**
  * `kvorum start`: runs a cluster until it receives SIGINT or SIGTERM.
  *
- * On a terminal it prints a short summary. Otherwise it logs JSON lines on stderr, and the last line of the startup is
- * etcd's `ready to serve client requests`.
+ * On a terminal it opens the lab, prints a summary and reports changes (terminal/session.ts). Otherwise it logs JSON
+ * lines on stderr, and the last line of the startup is etcd's `ready to serve client requests`.
  */
-import { Cluster, type ClusterMember } from '../host/cluster/cluster.js';
+import { Cluster } from '../host/cluster/cluster.js';
 import type { ClusterOptions } from '../host/config/options.js';
 import type { MemberThreads } from '../host/member/thread.js';
-import type { LabServer } from '../lab/server.js';
-import { evenSizeWarning, type FlagValues, readBooleanFlag, unknownVariables } from './flags.js';
+import { evenSizeWarning, type FlagValues, unknownVariables } from './flags.js';
 import { withServer } from './from.js';
-import { wrapped } from './help.js';
 import { watchNpm } from './npm-parent.js';
 
 /** Starts the cluster and reports that it is ready. `threads` are the initial members' threads, already loading. */
-export async function start(values: FlagValues, options: ClusterOptions, threads: MemberThreads): Promise<void> {
+export async function start(
+  wantsLab: boolean | undefined,
+  values: FlagValues,
+  options: ClusterOptions,
+  threads: MemberThreads,
+): Promise<void> {
   const isTerminal = process.stdout.isTTY === true;
   const startedMs = performance.now();
   const stopWatchingNpm = watchNpm(() => process.kill(process.pid, 'SIGTERM'));
@@ -23,21 +26,20 @@ export async function start(values: FlagValues, options: ClusterOptions, threads
     ...(await withServer(options)),
     ...(quiet ? { logLevel: 'warn' as const } : {}),
     keepProcessAlive: true,
-    tuneV8: true,
   };
   const cluster = await Cluster.start(settings, threads);
   const voters = (await cluster.client().memberList({ serializable: true })).filter(({ isLearner }) => !isLearner);
   stopOnSignals(cluster, stopWatchingNpm);
-  const lab = readBooleanFlag(values, 'lab') ? await (await import('../lab/server.js')).openLab(cluster) : undefined;
   const warnings = [evenSizeWarning(voters.length)].filter(text => text !== undefined);
   for (const name of unknownVariables(process.env)) warnings.push(`unrecognized environment variable ${name}`);
-  const tookMs = Math.round(performance.now() - startedMs);
-  if (isTerminal) process.stdout.write(formatSummary(cluster, warnings, options.ephemeral === true, tookMs, lab));
-  else {
-    // The token must not appear in the log.
-    if (lab !== undefined) process.stdout.write(`${lab.url}\nKVORUM_LAB=${lab.variable}\n`);
-    logReady(cluster, warnings, tookMs);
+  // An ephemeral cluster has no record yet.
+  await cluster.record();
+  if (isTerminal) {
+    const { runOnTerminal } = await import('./terminal/session.js');
+    return await runOnTerminal(cluster, { wantsLab, startedMs, isEphemeral: options.ephemeral === true, warnings });
   }
+  if (wantsLab === true) await (await import('./serve-lab.js')).serveLabForPrograms(cluster);
+  logReady(cluster, warnings, Math.round(performance.now() - startedMs));
 }
 
 function logReady(cluster: Cluster, warnings: readonly string[], tookMs: number): void {
@@ -54,42 +56,6 @@ function logReady(cluster: Cluster, warnings: readonly string[], tookMs: number)
     },
     'ready to serve client requests',
   );
-}
-
-function formatSummary(
-  cluster: Cluster,
-  warnings: readonly string[],
-  ephemeral: boolean,
-  tookMs: number,
-  lab: LabServer | undefined,
-): string {
-  const leader = cluster.leader();
-  const intact = cluster.members.filter(({ damage }) => damage === undefined);
-  const addresses = intact.map(({ endpoint }) => endpoint.replace('http://', ''));
-  const stateOf = (member: ClusterMember): string => {
-    if (!intact.includes(member)) return '  down (damaged)';
-    return member === leader ? '  leader' : '';
-  };
-  const degraded = intact.length < cluster.members.length;
-  const files = cluster.tls?.files;
-  const credentials = files === undefined ? '' : ` --cacert=${files.ca} --cert=${files.cert} --key=${files.key}`;
-  return [
-    `kvorum is ready after ${tookMs} ms${degraded ? `, with ${intact.length} of ${cluster.members.length} members` : ''}`,
-    '',
-    ...cluster.members.map(
-      member => `  ${member.name}  ${member.id.padStart(16)}  ${member.endpoint}${stateOf(member)}`,
-    ),
-    '',
-    `  data      ${cluster.dataDir}${ephemeral ? ' (removed on exit)' : ''}`,
-    `  connect   etcdctl --endpoints=${addresses.join(',')}${credentials} put greeting hello`,
-    ...(lab === undefined ? [] : [`  lab       ${lab.url}`, `  tests     export KVORUM_LAB=${lab.variable}`]),
-    '  stop      Ctrl-C',
-    ...warnings.flatMap(warning =>
-      wrapped(warning, 68).map((line, at) => `  ${at === 0 ? 'warning' : '       '}   ${line}`),
-    ),
-    '',
-    '',
-  ].join('\n');
 }
 
 /** Shuts down gracefully on the first signal (each step has its own timeout), and exits immediately on the second. */

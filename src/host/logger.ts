@@ -15,6 +15,7 @@ import pino, { type Logger } from 'pino';
 import { EMPTY_BYTES } from '../base/bytes.js';
 import type { Timer } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
+import { usesColor } from './color.js';
 import { nameOf } from './config/option-names.js';
 import type { LogFormat, LogLevel } from './config/options.js';
 import { invalidOption, StartError } from './start-error.js';
@@ -75,6 +76,13 @@ export function openLog({ level, format, outputs }: LogSettings): Log {
   return log;
 }
 
+/** Returns a function that writes text to stdout as the log does: a stalled terminal does not block the cluster. */
+export function openStandardOutput(): (text: string) => void {
+  // The format `json` passes text through unchanged.
+  const target = new Target('stdout', 'json');
+  return text => target.write(text);
+}
+
 /** Writes a record that a member has sent through its ring. */
 export function logMemberRecord(logger: Logger, payload: Uint8Array): void {
   const { level, msg, ...fields } = JSON.parse(Buffer.from(payload).toString('utf8')) as MemberRecord;
@@ -121,7 +129,7 @@ class Target {
     this.#format =
       (format ?? (isTerminal ? 'console' : 'json')) === 'json'
         ? identity
-        : consoleFormat(isTerminal && !process.env.NO_COLOR);
+        : consoleFormat(usesColor(isTerminal, process.env));
     if (openTargets.size === 0) process.once('exit', flushAll);
     openTargets.add(this);
   }

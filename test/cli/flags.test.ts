@@ -81,7 +81,7 @@ test("durations use Go's syntax, and feature gates use etcd's names", () => {
 test('every flag except those of the command itself sets an option', () => {
   const known = new Set(Object.values({ ...OPTIONS, ...TLS_OPTIONS } as OptionSpecs).map(({ flag }) => flag));
   const others = START_FLAGS.map(({ flag }) => flag).filter(name => !known.has(name));
-  assert.deepEqual(others, ['feature-gates', 'lab', 'help', 'help-all', 'version']);
+  assert.deepEqual(others, ['feature-gates', 'lab', 'no-lab', 'help', 'help-all', 'version']);
   const names = START_FLAGS.map(({ flag }) => flag);
   assert.deepEqual(
     [...known].filter(name => name !== undefined && !names.includes(name)),

@@ -16,12 +16,14 @@ import { labCommand } from '../../src/cli/lab.js';
 import { memberCommand } from '../../src/cli/member.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
 import { startHelp } from '../../src/cli/start-help.js';
+import { statusCommand } from '../../src/cli/status/command.js';
 import { runSubcommand } from '../support/subcommand.js';
 
 type Command = (args: readonly string[], print: Printer) => Promise<number>;
 
 const controls = ['get', 'put', 'del', 'txn', 'watch', 'lease', 'lock'] as const;
 const commands: Readonly<Record<string, Command>> = {
+  status: statusCommand,
   exec: execCommand,
   member: memberCommand,
   snapshot: snapshotCommand,

@@ -116,7 +116,8 @@ test('replace and recover reject wrong directories, members and flags, and chang
     ['KVORUM_UNKNOWN_MEMBER', 'replace', 'm9', '--data-dir', dataDir],
     ['KVORUM_DATA_DIR_CORRUPT', 'recover', 'm2', '--data-dir', dataDir],
     ['KVORUM_INVALID_OPTION', 'replace', '--data-dir', dataDir],
-    ['KVORUM_INVALID_OPTION', 'list', '--data-dir', dataDir],
+    ['KVORUM_CLUSTER_NOT_RUNNING', 'list', '--data-dir', dataDir],
+    ['KVORUM_INVALID_OPTION', 'list', '--data-dir', dataDir, '--data-dir', missing],
     ['KVORUM_INVALID_OPTION', 'recover', '--endpoints', '127.0.0.1:1'],
   ];
   for (const [code, ...args] of cases) await assert.rejects(member(...args), { code }, args.join(' '));

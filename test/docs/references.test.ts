@@ -109,6 +109,7 @@ async function readCliFlags(): Promise<Set<string>> {
   const help = (...subcommand: string[]) => helpOf(bin.kvorum, [...subcommand, '--help-all']);
   const texts = await Promise.all([
     help(),
+    help('status'),
     help('exec'),
     ...['get', 'put', 'del', 'txn', 'watch', 'lease', 'lock'].map(subcommand => help(subcommand)),
     help('member'),

@@ -64,7 +64,7 @@ test('--help names exactly the flags whose environment variable is ignored', () 
   const environment = Object.fromEntries(START_FLAGS.map(({ flag }) => [variableOf(flag), 'value']));
   const values = readFlags([], environment);
   const ignored = START_FLAGS.filter(({ flag }) => !values.has(flag)).map(({ flag }) => `--${flag}`);
-  assert.deepEqual(ignored, ['--port', '--lab', '--help', '--help-all', '--version']);
+  assert.deepEqual(ignored, ['--port', '--lab', '--no-lab', '--help', '--help-all', '--version']);
   assert.deepEqual(
     startHelp(false)
       .split('except')[1]

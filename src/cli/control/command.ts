@@ -11,7 +11,9 @@ import { parseDurationMs } from '../../host/config/duration.js';
 import { StartError } from '../../host/start-error.js';
 import { type Printer, readVariable } from '../arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from '../help.js';
-import { accessFlags, connectTo, endpointsFlag, readServer } from '../server.js';
+import { findTarget, guardServer, targetFlags } from '../running-cluster.js';
+import { accessFlags, connectTo } from '../server.js';
+import { escapeOnTerminal } from '../terminal/escape.js';
 import { ControlError, ExitCode } from './errors.js';
 import { OUTPUT_FORMATS, Output, type OutputFormat } from './output.js';
 
@@ -54,7 +56,7 @@ const commonFlags = {
     placeholder: 'FORMAT',
     help: 'simple (default), fields, json or protobuf',
   },
-  ...endpointsFlag,
+  ...targetFlags,
   ...helpFlags,
 } as const satisfies FlagTable;
 
@@ -70,7 +72,12 @@ const extraFlags = {
 } as const satisfies FlagTable;
 
 /** Runs a subcommand and returns its exit code. */
-export async function runSubcommand(subcommand: Subcommand, args: readonly string[], print: Printer): Promise<number> {
+export async function runSubcommand(
+  subcommand: Subcommand,
+  args: readonly string[],
+  printer: Printer,
+): Promise<number> {
+  const print = escapeOnTerminal(printer);
   try {
     const dashes = subcommand.runsCommand === true ? args.indexOf('--') : -1;
     const own = dashes === -1 ? args : args.slice(0, dashes);
@@ -96,8 +103,12 @@ export async function runSubcommand(subcommand: Subcommand, args: readonly strin
       isHex: readSetting(values, 'hex') === 'true',
       isValueOnly: values['print-value-only'] === true,
     });
-    const server = await readServer(values, process.env, DEFAULT_ENDPOINT);
-    const client = connectTo({ ...server, connectTimeoutMs: parseTimeout(values, 'dial-timeout', '2s') });
+    const connectTimeoutMs = parseTimeout(values, 'dial-timeout', '2s');
+    const target = await findTarget(values, process.env, {
+      defaultEndpoints: DEFAULT_ENDPOINT,
+      waitMs: connectTimeoutMs,
+    });
+    const client = connectTo({ ...guardServer(target), connectTimeoutMs });
     const callOptions = { timeoutMs: parseTimeout(values, 'command-timeout', '5s') };
     try {
       return (await subcommand.run({ values, words, command, client, output, print, callOptions })) ?? 0;

@@ -33,8 +33,11 @@ const HELP_FLAGS: readonly EtcdFlag[] = ['help', 'h'].map(name => ({
   help: '',
 }));
 
-/** Container images set ETCD_VERSION, and platforms set ETCD_PORT to the address of a linked service named `etcd`. */
-const FLAGS_WITHOUT_VARIABLE = ['version', 'port', 'help', 'h'];
+/**
+ * Container images set ETCD_VERSION, and platforms set ETCD_PORT to the address of a linked service named `etcd`.
+ * The lab can break the cluster, so an inherited environment must not enable it.
+ */
+const FLAGS_WITHOUT_VARIABLE = ['version', 'port', 'help', 'h', 'lab', 'no-lab'];
 
 /** Reads the arguments; throws UsageError or StartError. */
 export function readArguments(args: readonly string[]): FlagValues {

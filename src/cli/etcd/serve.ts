@@ -15,7 +15,7 @@ import { stopOnSignals } from '../start.js';
 import type { Settings } from './settings.js';
 
 /** Runs until it receives a signal. On failure, sets the exit code. `threads` are already loading. */
-export async function serve({ options, warnings }: Settings, threads: MemberThreads): Promise<void> {
+export async function serve({ options, warnings, servesLab }: Settings, threads: MemberThreads): Promise<void> {
   const stopWatchingNpm = watchNpm(() => process.kill(process.pid, 'SIGTERM'));
   let cluster: Cluster;
   try {
@@ -26,6 +26,7 @@ export async function serve({ options, warnings }: Settings, threads: MemberThre
     return logFatal('failed to start etcd', error, options);
   }
   stopOnSignals(cluster, stopWatchingNpm, exitWithSignal);
+  if (servesLab) await (await import('../serve-lab.js')).serveLabForPrograms(cluster);
   const { logger } = cluster;
   for (const warning of warnings) logger.warn(warning);
   for (const { name, id, endpoint } of cluster.members.filter(({ damage }) => damage === undefined)) {

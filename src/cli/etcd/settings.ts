@@ -11,7 +11,7 @@ import { DEFAULT_CLIENT_PORTS } from '../../host/resolve-options.js';
 import { invalidOption } from '../../host/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { findStartFlag } from '../flag-table.js';
-import { clusterOptions, type FlagValues } from '../flags.js';
+import { clusterOptions, type FlagValues, readLabFlags } from '../flags.js';
 import { isTrue } from './command-line.js';
 import { CURRENT_FLAGS, findFlag } from './flags.js';
 
@@ -19,6 +19,8 @@ export interface Settings {
   readonly options: ClusterOptions;
   /** To be logged when the member starts. */
   readonly warnings: readonly string[];
+  /** Present if --lab is given. */
+  readonly servesLab?: true;
   /** All members of the initial cluster, if the others run in separate processes. */
   readonly initialCluster?: readonly NamedMember[];
   /** The cluster that etcd's restore has written to the data directory, which must be imported before the start. */
@@ -47,7 +49,8 @@ export function resolveSettings(values: FlagValues): Settings {
   if (!own.has('members')) own.set('members', String(known === undefined || isSingleMember ? 1 : known.members.length));
   const options = clusterOptions(own, DEFAULT_CLIENT_PORTS);
   const token = known?.token ?? options.token ?? OPTIONS.token.default;
-  const common = { warnings, ...(restored && { restored }) };
+  const servesLab = readLabFlags(own) === true;
+  const common = { warnings, ...(restored && { restored }), ...(servesLab && { servesLab }) };
   if (options.members !== 1) return { options: { ...options, token }, ...common };
   const { members, ports, nextFreePorts, listenClientUrls, advertiseClientUrls, listenMetricsUrls, ...others } =
     options;
@@ -67,7 +70,13 @@ export function resolveSettings(values: FlagValues): Settings {
   };
   member.listenClientUrls.push(...splitUrls(get('listen-client-http-urls')));
   const single = { options: { ...others, token, initialMembers: [member] }, ...common };
-  return initialCluster.length === 1 ? single : { ...single, initialCluster };
+  if (initialCluster.length === 1) return single;
+  if (servesLab) {
+    throw invalidOption(
+      '--lab needs all members in one process; remove it, or use --members instead of --initial-cluster',
+    );
+  }
+  return { ...single, initialCluster };
 }
 
 /** Returns the cluster of a restore that awaits its import. As in etcd, `--name` names an unnamed member. */

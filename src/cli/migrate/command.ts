@@ -7,10 +7,12 @@
 import { randomBytes } from 'node:crypto';
 import { ETCD_VERSION } from '../../base/version.js';
 import { invalidOption } from '../../host/start-error.js';
-import { DEFAULT_ENDPOINTS, type Printer, readArgs } from '../arguments.js';
+import { type Printer, readArgs } from '../arguments.js';
 import { evenSizeWarning } from '../flags.js';
 import { askedHelp, type FlagTable, helpFlags } from '../help.js';
+import { findTarget, guardServer, type Target } from '../running-cluster.js';
 import { accessFlags, endpointsFlag, parseEndpoints, readServer, type Server } from '../server.js';
+import { tlsOptionsOf } from '../tls.js';
 import { sourceAccess } from './commands.js';
 import { type CertificateFiles, checkPath, createPlan } from './plan.js';
 import { writeDirectory } from './write.js';
@@ -56,10 +58,19 @@ const certificateFlags = {
   'peer-client-cert-auth': { type: 'boolean', help: 'require a certificate from every peer' },
 } as const satisfies FlagTable;
 
+const sourceFlags = {
+  'from-data-dir': {
+    type: 'string',
+    placeholder: 'DIR',
+    help: 'migrate the cluster that runs in DIR (default kvorum.data)',
+  },
+  ...endpointsFlag,
+} as const satisfies FlagTable;
+
 const flags = {
   ...fileFlags,
   ...liveFlags,
-  ...endpointsFlag,
+  ...sourceFlags,
   ...etcdSettings,
   ...certificateFlags,
   ...accessFlags,
@@ -75,7 +86,7 @@ const help = {
     'kvorum migrate --live --to http://10.0.0.1:2379,http://10.0.0.2:2379',
   ],
   groups: {
-    Flags: { ...fileFlags, ...liveFlags, ...endpointsFlag, ...helpFlags },
+    Flags: { ...fileFlags, ...liveFlags, ...sourceFlags, ...helpFlags },
     'New etcd cluster': etcdSettings,
     'Certificates (paths on the new hosts)': certificateFlags,
   },
@@ -121,8 +132,8 @@ async function run(subcommand: string, args: readonly string[], print: Printer):
   });
   const warning = evenSizeWarning(plan.members.length);
   if (warning !== undefined) print.error(`warning: ${warning}\n`);
-  const server = await readServer(values, process.env, DEFAULT_ENDPOINTS);
-  const source = { ...sourceAccess(server, values, process.env), subcommand };
+  const { server, cluster } = await findSource(values);
+  const source = { ...sourceAccess(server, values, process.env), subcommand, dataDir: cluster?.dataDir };
   const image = parseImage(values.image);
   const revision = await writeDirectory(
     { folder: out, plan, server, source, image, mayOverwrite: values.overwrite === true },
@@ -140,11 +151,19 @@ async function runLive(values: Values, print: Printer): Promise<number> {
     throw invalidOption('--live cannot be combined with --hosts or --out; generate the files first, then run --live');
   }
   const snapshotRevision = parseRevision(values['snapshot-revision']);
-  const from = await readServer(values, process.env, DEFAULT_ENDPOINTS);
-  const to = await targetServer(values.to, values, from);
+  const from = await findSource(values);
+  // The certificates of a data directory are for its cluster only.
+  const { tls, ...login } = from.server;
+  const givenTls = tlsOptionsOf(values, process.env);
+  const to = await targetServer(values.to, values, { ...login, ...(givenTls && { tls: givenTls }) });
   const { keepUpToDate } = await import('./live/live.js');
-  await keepUpToDate(from, to, { mayOverwrite: values.overwrite === true, snapshotRevision }, print);
+  await keepUpToDate(guardServer(from), to, { mayOverwrite: values.overwrite === true, snapshotRevision }, print);
   return 0;
+}
+
+/** Here --data-dir is a setting of the new cluster, so the source's directory has a flag of its own. */
+function findSource(values: Values): Promise<Target> {
+  return findTarget({ ...values, 'data-dir': values['from-data-dir'] }, process.env);
 }
 
 async function targetServer(endpoints: string, values: Values, from: Server): Promise<Server> {

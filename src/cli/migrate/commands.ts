@@ -10,6 +10,8 @@ import { formatFlag } from './shell.js';
 /** How `migrate` has connected to the source, as words for a shell. */
 export interface SourceAccess {
   readonly endpoints: readonly string[];
+  /** The source's data directory, if its record has supplied the endpoints and certificates. */
+  readonly dataDir?: string | undefined;
   readonly username: string | undefined;
   /** Assignments for the settings that came from the environment. A flag would conflict with its variable. */
   readonly variables: readonly string[];
@@ -52,7 +54,9 @@ export function liveCommand(plan: Plan, source: SourceAccess, revision: number):
   return [
     ...source.variables,
     `kvorum ${source.subcommand ?? 'migrate'} --live`,
-    formatFlag('endpoints', source.endpoints.join(',')),
+    source.dataDir === undefined
+      ? formatFlag('endpoints', source.endpoints.join(','))
+      : formatFlag('from-data-dir', source.dataDir),
     formatFlag('to', clientUrls(plan)),
     ...source.flags,
     ...Object.entries(target).flatMap(([name, value]) =>

@@ -1,4 +1,5 @@
 /** Identifies a process in a file, so that a reader can tell whether it still runs. */
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 
 export interface ProcessIdentity {
@@ -20,13 +21,17 @@ export function isAlive({ pid, startTime }: ProcessIdentity): boolean {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ESRCH') return false;
   }
+  // A process that has exited is a zombie until its parent collects it.
+  if (readStat(pid)?.[0] === 'Z') return false;
   const now = readStartTime(pid);
   return now === undefined || startTime === '' || now === startTime;
 }
 
-/** Whether a signal such as SIGSTOP or Ctrl-Z has suspended a process. False without /proc. */
+/** Whether a signal such as SIGSTOP or Ctrl-Z has suspended a process. */
 export function isSuspended(pid: number): boolean {
-  return readStat(pid)?.[0]?.toUpperCase() === 'T';
+  if (process.platform === 'win32') return false;
+  const state = readStat(pid)?.[0] ?? spawnSync('ps', ['-o', 'state=', '-p', String(pid)], { encoding: 'utf8' }).stdout;
+  return /^\s*T/.test(state ?? '');
 }
 
 function readStartTime(pid: number): string | undefined {

@@ -1,0 +1,119 @@
+/** Collects the status of a cluster: from its lab if it has one, and otherwise from its members. */
+import type { Member } from '../../client/client.js';
+import { invalidOption, StartError } from '../../host/start-error.js';
+import type { ClusterState } from '../../lab/responses.js';
+import { parseLabUrl, requestLab } from '../lab-client.js';
+import type { RunningCluster } from '../running-cluster.js';
+import type { Server } from '../server.js';
+import { shortenEndpoint } from '../terminal/members.js';
+import { isUnanswered, type Probe, probeEndpoint, requiresLogin } from './probe.js';
+import { type ProbedMember, reportFromLab, reportFromProbes, reportUnavailable, type StatusReport } from './report.js';
+
+/** The lab responds at once unless its process is blocked, so this timeout can be generous. */
+const LAB_TIMEOUT_MS = 10_000;
+
+/** Returns the status of a cluster on this machine. Rejects with StartError. */
+export async function collectLocal(cluster: RunningCluster, server: Server, timeoutMs: number): Promise<StatusReport> {
+  if (cluster.labUrl !== undefined) {
+    const state = await readLabState(cluster.labUrl);
+    if (state === undefined) return reportUnavailable(`The cluster's process ${cluster.pid} does not respond.`);
+    const urls = cluster.members
+      .filter(({ id }) => isRunning(state, id))
+      .map(({ clientUrls }) => clientUrls[0] as string);
+    return reportFromLab(state, await probeAll(urls, server, timeoutMs, false));
+  }
+  const urls = cluster.members.flatMap(({ clientUrls, isListening }) => (isListening ? clientUrls.slice(0, 1) : []));
+  const probes = await probeAll(urls, server, timeoutMs, true);
+  checkAccess(probes);
+  const listed = findMemberList(probes) ?? [];
+  const recorded = cluster.members.map(({ name, id, clientUrls: [endpoint], isListening }): ProbedMember => {
+    const probe = isListening ? probes.find(each => each.endpoint === endpoint) : undefined;
+    const isLearner = listed.some(member => member.id.toString(16) === id && member.isLearner);
+    return { name, id, endpoint, isLearner, isDown: !isListening, probe };
+  });
+  const unstarted = listed.filter(({ name }) => name === '').map(member => toProbedMember(member, []));
+  return reportFromProbes([...recorded, ...unstarted.filter(({ id }) => !recorded.some(each => each.id === id))]);
+}
+
+/** Returns the status of the cluster at the endpoints of `server`. `labUrl` may be its lab. Rejects with StartError. */
+export async function collectRemote(
+  server: Server,
+  labUrl: string | undefined,
+  timeoutMs: number,
+): Promise<StatusReport> {
+  const state = labUrl === undefined ? undefined : await readLabState(labUrl);
+  if (
+    state !== undefined &&
+    server.endpoints.every(url => state.members.some(({ endpoint }) => isSame(endpoint, url)))
+  ) {
+    const urls = state.members.filter(({ id }) => isRunning(state, id)).map(({ endpoint }) => endpoint);
+    return reportFromLab(state, await probeAll(urls, server, timeoutMs, false));
+  }
+  const given = await probeAll(server.endpoints, server, timeoutMs, true);
+  checkAccess(given);
+  if (new Set(given.flatMap(({ status }) => status?.clusterId ?? [])).size > 1) {
+    throw invalidOption(`the endpoints ${server.endpoints.join(',')} belong to different clusters; name those of one`);
+  }
+  const listed = findMemberList(given);
+  if (listed === undefined) return reportUnavailable(describeFailure(given));
+  const isAsked = ({ id, clientUrls }: Member): boolean =>
+    given.some(({ status, endpoint }) => status?.memberId === id || clientUrls.some(url => isSame(url, endpoint)));
+  const others = listed.filter(member => !isAsked(member)).flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  const probes = [...given, ...(await probeAll(others, server, timeoutMs, true))];
+  const members = listed.map(member => toProbedMember(member, probes));
+  return reportFromProbes(members.toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })));
+}
+
+async function readLabState(url: string): Promise<ClusterState | undefined> {
+  const request = requestLab(parseLabUrl(url), 'state', { signal: AbortSignal.timeout(LAB_TIMEOUT_MS) });
+  return (await request.catch(() => undefined)) as ClusterState | undefined;
+}
+
+function probeAll(urls: readonly string[], server: Server, timeoutMs: number, isThorough: boolean): Promise<Probe[]> {
+  return Promise.all(urls.map(url => probeEndpoint(url, { server, timeoutMs, isThorough })));
+}
+
+/** Throws StartError if the members reject the command, which says nothing about their health. */
+function checkAccess(probes: readonly Probe[]): void {
+  if (probes.some(({ status }) => status !== undefined)) return;
+  const failure = probes.find(each => each.failure !== undefined && !isUnanswered(each.failure))?.failure;
+  if (failure === undefined) return;
+  const remedy = requiresLogin(failure) ? '; the cluster requires a login, so add --user NAME' : '';
+  throw new StartError('KVORUM_COMMAND_FAILED', `${failure.message}${remedy}`);
+}
+
+/** Returns the list of the member that has applied the most entries. */
+function findMemberList(probes: readonly Probe[]): readonly Member[] | undefined {
+  const applied = ({ status }: Probe): number => status?.raftAppliedIndex ?? 0;
+  return probes.toSorted((a, b) => applied(b) - applied(a)).find(({ members }) => members !== undefined)?.members;
+}
+
+function toProbedMember({ id, name, clientUrls, isLearner }: Member, probes: readonly Probe[]): ProbedMember {
+  const probe =
+    probes.find(({ status }) => status?.memberId === id) ??
+    probes.find(({ status, endpoint }) => status === undefined && clientUrls.some(url => isSame(url, endpoint)));
+  const hex = id.toString(16);
+  return {
+    name: name || hex,
+    id: hex,
+    endpoint: probe?.endpoint ?? clientUrls[0],
+    isLearner,
+    isDown: name === '',
+    probe,
+  };
+}
+
+function describeFailure(probes: readonly Probe[]): string {
+  const { endpoint, status, failure } = probes.find(({ hasResponded }) => hasResponded) ?? (probes[0] as Probe);
+  if (status !== undefined) return `${endpoint} does not list the members; name a voting member with --endpoints.`;
+  if (probes.some(({ hasResponded }) => hasResponded)) return `No quorum: ${endpoint} cannot complete a login.`;
+  return `No member responds at ${probes.map(each => each.endpoint).join(', ')} (${failure?.message}).`;
+}
+
+function isRunning({ members }: ClusterState, id: string): boolean {
+  return members.some(member => member.id === id && member.state === 'running');
+}
+
+function isSame(url: string, endpoint: string): boolean {
+  return shortenEndpoint(url) === shortenEndpoint(endpoint) || url === `https://${endpoint}`;
+}

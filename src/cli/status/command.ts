@@ -1,0 +1,86 @@
+/** `kvorum status`: prints the members of a kvorum or etcd cluster and one sentence on its health. */
+import { parseDurationMs } from '../../host/config/duration.js';
+import { invalidOption, StartError } from '../../host/start-error.js';
+import { megabytes, type Printer, readArgs, readVariable } from '../arguments.js';
+import { askedHelp, type FlagTable, type HelpText, helpFlags } from '../help.js';
+import {
+  type ConnectionValues,
+  connectionFlags,
+  findTarget,
+  requireRunningCluster,
+  selectDataDir,
+  targetFlags,
+} from '../running-cluster.js';
+import { accessFlags, readServer } from '../server.js';
+import { roleCell, shortenEndpoint } from '../terminal/members.js';
+import { type Cell, createPaint, formatHealth, formatTable, type Paint } from '../terminal/style.js';
+import { withRecordedTls } from '../tls.js';
+import { collectLocal, collectRemote } from './collect.js';
+import { reportUnavailable, type StatusReport } from './report.js';
+
+const flags = {
+  json: { type: 'boolean', help: 'print JSON, for programs' },
+  'command-timeout': { type: 'string', placeholder: 'TIME', help: 'how long to wait for a member (default 2s)' },
+  ...targetFlags,
+  ...helpFlags,
+} as const satisfies FlagTable;
+
+const help: HelpText = {
+  usage: ['status [flags]'],
+  about: 'Prints the members of a kvorum or etcd cluster and its health. Exits with code 1 if it has no quorum.',
+  examples: ['kvorum status', 'kvorum status --data-dir my.data --json', 'kvorum status --endpoints 10.0.0.1:2379'],
+  groups: { Flags: flags },
+  rest: { 'TLS and authentication': accessFlags },
+};
+
+const TITLES = ['member', 'endpoint', 'role', 'term', 'index', 'size', 'faults', 'alarms'];
+
+/** Runs the command and returns its exit code. Rejects with StartError for invalid arguments or denied access. */
+export async function statusCommand(args: readonly string[], print: Printer): Promise<number> {
+  const { values, positionals } = readArgs(args, { ...flags, ...connectionFlags });
+  const helpText = askedHelp(values, help);
+  if (helpText !== undefined) {
+    print.out(helpText);
+    return 0;
+  }
+  if (positionals.length > 0) throw invalidOption(`status takes only flags, got ${positionals[0]}`);
+  const timeout = values['command-timeout'] ?? readVariable(process.env, 'ETCDCTL_COMMAND_TIMEOUT') ?? '2s';
+  const timeoutMs = parseDurationMs(timeout) ?? 0;
+  if (timeoutMs <= 0) throw invalidOption(`--command-timeout must be a positive duration such as 2s, got ${timeout}`);
+  const report = await collect(values, timeoutMs);
+  const paint = createPaint(print.isTerminal === true);
+  print.out(`${values.json === true ? JSON.stringify(report, undefined, 2) : formatReport(report, paint)}\n`);
+  return report.hasQuorum ? 0 : 1;
+}
+
+async function collect(values: ConnectionValues, timeoutMs: number): Promise<StatusReport> {
+  const dataDir = selectDataDir(values, process.env);
+  if (dataDir === undefined) {
+    const { server } = await findTarget(values, process.env);
+    return await collectRemote(server, readVariable(process.env, 'KVORUM_LAB'), timeoutMs);
+  }
+  // Unlike other commands, this one has a result if the cluster is not running or all of its members are down.
+  const server = await readServer(values, process.env, '');
+  try {
+    const cluster = await requireRunningCluster(dataDir, 0);
+    return await collectLocal(cluster, withRecordedTls(server, cluster.tls), timeoutMs);
+  } catch (error) {
+    if (!(error instanceof StartError && error.code === 'KVORUM_CLUSTER_NOT_RUNNING')) throw error;
+    return reportUnavailable(`${error.message.charAt(0).toUpperCase()}${error.message.slice(1)}.`);
+  }
+}
+
+function formatReport(report: StatusReport, paint: Paint): string {
+  const rows = report.members.map((member): Cell[] => [
+    member.name,
+    shortenEndpoint(member.endpoint ?? ''),
+    roleCell(member),
+    member.term ?? '',
+    member.index ?? '',
+    member.sizeBytes === null ? '' : megabytes(member.sizeBytes),
+    { text: member.faults.join('; '), color: 'yellow' },
+    { text: member.alarms.join(','), color: 'red' },
+  ]);
+  const table = rows.length === 0 ? [] : [...formatTable(TITLES, rows, paint), ''];
+  return [...table, formatHealth(report, paint)].join('\n');
+}

@@ -1,0 +1,77 @@
+/** Reports on the terminal of `kvorum start` what happens to its cluster: elections, members going down, and health. */
+import type { Cluster } from '../../host/cluster/cluster.js';
+import { openStandardOutput } from '../../host/logger.js';
+import { assessHealth, type HealthInput, type HealthMember } from '../../lab/health.js';
+import { Lab } from '../../lab/lab.js';
+import { formatHealth, type Paint } from './style.js';
+
+const POLL_INTERVAL_MS = 100;
+/** A new health sentence is reported after this many polls, so that the steps of an election are not. */
+const STABLE_POLLS = 10;
+
+/** Turns successive states of a cluster into lines. */
+export class ChangeReporter {
+  readonly #paint: Paint;
+  #members: readonly HealthMember[];
+  #leaderTerm: number;
+  #reported: string;
+  #pending = { sentence: '', polls: 0 };
+
+  constructor(initial: HealthInput, paint: Paint) {
+    const { leader, sentence } = assessHealth(initial);
+    this.#paint = paint;
+    this.#members = initial.members;
+    this.#leaderTerm = initial.members.find(({ name }) => name === leader)?.term ?? 0;
+    this.#reported = sentence;
+  }
+
+  /** Returns the lines for the changes since the previous state. */
+  report(state: HealthInput): string[] {
+    const lines = this.#reportMembers(state.members);
+    const health = assessHealth(state);
+    const leader = state.members.find(({ name }) => name === health.leader);
+    if (leader !== undefined && leader.term > this.#leaderTerm) {
+      this.#leaderTerm = leader.term;
+      lines.push(this.#paint('green', `${leader.name} was elected leader for term ${leader.term}`));
+    }
+    const { sentence } = health;
+    this.#pending = { sentence, polls: sentence === this.#pending.sentence ? this.#pending.polls + 1 : 1 };
+    if (sentence !== this.#reported && this.#pending.polls >= STABLE_POLLS) {
+      this.#reported = sentence;
+      lines.push(formatHealth(health, this.#paint));
+    }
+    return lines;
+  }
+
+  #reportMembers(members: readonly HealthMember[]): string[] {
+    const previous = this.#members;
+    this.#members = members;
+    const removed = previous.filter(({ name }) => !members.some(member => member.name === name));
+    const lines = removed.map(({ name }) => this.#paint(undefined, `${name} was removed`));
+    for (const { name, state, isDamaged } of members) {
+      const before = previous.find(member => member.name === name);
+      if (before === undefined) lines.push(this.#paint(undefined, `${name} was added`));
+      else if (before.state === state) continue;
+      else if (state === 'running') lines.push(this.#paint('green', `${name} is running`));
+      else {
+        const subject = before.role === 'leader' && before.state === 'running' ? `${name}, the leader,` : name;
+        lines.push(this.#paint('red', `${subject} is ${state}${isDamaged === true ? ' with damaged files' : ''}`));
+      }
+    }
+    return lines;
+  }
+}
+
+/** Prints the changes of `cluster` until it is closed. */
+export function printChanges(cluster: Cluster, paint: Paint): void {
+  // A lab without a server only reads the members' shared memory.
+  const lab = new Lab(cluster);
+  const reporter = new ChangeReporter(lab.state(), paint);
+  const write = openStandardOutput();
+  const timer = setInterval(() => {
+    if (cluster.closed) return clearInterval(timer);
+    for (const line of reporter.report(lab.state())) {
+      write(`${paint('dim', new Date().toTimeString().slice(0, 8))}  ${line}\n`);
+    }
+  }, POLL_INTERVAL_MS).unref();
+}

@@ -1,0 +1,47 @@
+/** Colors and tables. Both escape the text that they are given. */
+import { styleText } from 'node:util';
+import { usesColor } from '../../host/color.js';
+import type { Health } from '../../lab/health.js';
+import { escapeLine } from './escape.js';
+
+export type Color = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan';
+
+/** Returns one line of text, escaped, and colored if the output has colors. */
+export type Paint = (color: Color | undefined, text: string) => string;
+
+export type Cell = string | number | { readonly text: string; readonly color: Color | undefined };
+
+const HEALTH_COLORS = { healthy: 'green', degraded: 'yellow', unavailable: 'red' } as const;
+
+export function createPaint(isTerminal: boolean, environment: NodeJS.ProcessEnv = process.env): Paint {
+  const hasColors = usesColor(isTerminal, environment);
+  return (color, text) =>
+    hasColors && color !== undefined ? styleText(color, escapeLine(text), { validateStream: false }) : escapeLine(text);
+}
+
+/** Formats the level and the sentence: `degraded: m1 leads term 3, but m2 is down.` */
+export function formatHealth({ level, sentence }: Pick<Health, 'level' | 'sentence'>, paint: Paint): string {
+  return `${paint(HEALTH_COLORS[level], `${level}:`)} ${paint(undefined, sentence)}`;
+}
+
+/** Returns the lines of a table. A column that has numbers is aligned to the right, and an empty cell shows a dash. */
+export function formatTable(titles: readonly string[], rows: readonly (readonly Cell[])[], paint: Paint): string[] {
+  const header = titles.map((title): Cell => ({ text: title.toUpperCase(), color: 'bold' }));
+  const cells = [header, ...rows].map(row => row.map(normalizeCell));
+  const widths = titles.map((_, at) => Math.max(...cells.map(row => row[at]?.text.length ?? 0)));
+  const isNumeric = titles.map((_, at) => rows.some(row => typeof row[at] === 'number'));
+  return cells.map(row =>
+    row
+      .map(({ text, color }, at) => {
+        const padding = ' '.repeat((widths[at] as number) - text.length);
+        if (isNumeric[at]) return padding + paint(color, text);
+        return paint(color, text) + (at === row.length - 1 ? '' : padding);
+      })
+      .join('  '),
+  );
+}
+
+function normalizeCell(cell: Cell): Exclude<Cell, string | number> {
+  const { text, color } = typeof cell === 'object' ? cell : { text: String(cell), color: undefined };
+  return text === '' ? { text: '-', color: 'dim' } : { text: escapeLine(text), color };
+}
