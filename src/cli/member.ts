@@ -15,7 +15,8 @@ import { invalidOption, StartError } from '../host/start-error.js';
 import { oneOf, type Printer, readArgs, readVariable } from './arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from './help.js';
 import { recover, replaceAtServer, replaceInDirectory } from './member-rebuild.js';
-import { DEFAULT_DATA_DIR, defaultDataDir, findTarget, guardServer } from './running-cluster.js';
+import { prepareServer } from './prepare-server.js';
+import { DEFAULT_DATA_DIR, defaultDataDir, findTarget } from './running-cluster.js';
 import { accessFlags, connectTo, endpointsFlag } from './server.js';
 import { escapeOnTerminal } from './terminal/escape.js';
 
@@ -81,7 +82,7 @@ export async function memberCommand(args: readonly string[], printer: Printer): 
       : replaceInDirectory(dataDirs, ids[0] as string, print));
     return 0;
   }
-  const server = guardServer(await findTarget({ ...values, 'data-dir': values['data-dir']?.[0] }, process.env));
+  const server = await prepareServer(await findTarget({ ...values, 'data-dir': values['data-dir']?.[0] }, process.env));
   const client = connectTo(server);
   try {
     if (subcommand === 'add') await add(client, values['peer-urls']?.split(','), values.learner, print);

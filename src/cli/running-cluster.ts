@@ -8,7 +8,6 @@
  */
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { InternalConnectOptions } from '../client/connect-options.js';
 import { OPTIONS } from '../host/config/schema.js';
 import { readDescriptionFile } from '../host/data/description-file.js';
 import { describeFileError, shellQuote } from '../host/data/files.js';
@@ -140,20 +139,6 @@ export async function findTarget(
   if (!requiresCluster && selectDataDir(given, environment) === undefined) return { server, cluster: undefined };
   const cluster = await requireRunningCluster(dataDir, waitMs);
   return { server: withRecordedTls({ ...server, endpoints: listEndpoints(cluster) }, cluster.tls), cluster };
-}
-
-/**
- * Returns the connection options for a command that may reconnect. Its cluster may have stopped by then, and another one
- * may have the ports, so the record is checked before every connection.
- */
-export function guardServer({ server, cluster }: Target): Server & InternalConnectOptions {
-  if (cluster === undefined) return server;
-  const checkEndpoint = async (endpoint: string): Promise<void> => {
-    const members = (await findRunningCluster(cluster.dataDir))?.members ?? [];
-    if (members.some(({ clientUrls, isListening }) => isListening && clientUrls.includes(endpoint))) return;
-    throw new Error(`the cluster in ${cluster.dataDir} no longer listens there`);
-  };
-  return { ...server, checkEndpoint };
 }
 
 /** Returns an endpoint of each member that is up. Throws StartError if there is none. */

@@ -8,7 +8,8 @@ import { invalidOption, StartError } from '../host/start-error.js';
 import { SnapshotError } from '../snapshot/buckets.js';
 import { AtomicFile, SnapshotFile } from '../snapshot/file.js';
 import { megabytes, type Printer, ProgressLine, readArgs, requireOneFile } from './arguments.js';
-import { connectionFlags, findTarget, guardServer } from './running-cluster.js';
+import { prepareServer } from './prepare-server.js';
+import { connectionFlags, findTarget } from './running-cluster.js';
 
 const DEFAULT_ENDPOINT = '127.0.0.1:2379';
 
@@ -16,7 +17,7 @@ const DEFAULT_ENDPOINT = '127.0.0.1:2379';
 export async function saveCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, positionals } = readArgs(args, connectionFlags);
   const path = requireOneFile('save', positionals);
-  const server = guardServer(await findTarget(values, process.env, { defaultEndpoints: DEFAULT_ENDPOINT }));
+  const server = await prepareServer(await findTarget(values, process.env, { defaultEndpoints: DEFAULT_ENDPOINT }));
   // ETCDCTL_ENDPOINTS is shared by all commands and may list a whole cluster; the first member that responds is used.
   if (values.endpoints !== undefined && server.endpoints.length !== 1) {
     const named = server.endpoints.join(' ');

@@ -11,7 +11,8 @@ import { parseDurationMs } from '../../host/config/duration.js';
 import { StartError } from '../../host/start-error.js';
 import { type Printer, readVariable } from '../arguments.js';
 import { askedHelp, type FlagTable, helpFlags } from '../help.js';
-import { findTarget, guardServer, targetFlags } from '../running-cluster.js';
+import { prepareServer } from '../prepare-server.js';
+import { findTarget, targetFlags } from '../running-cluster.js';
 import { accessFlags, connectTo } from '../server.js';
 import { escapeOnTerminal } from '../terminal/escape.js';
 import { ControlError, ExitCode } from './errors.js';
@@ -108,7 +109,7 @@ export async function runSubcommand(
       defaultEndpoints: DEFAULT_ENDPOINT,
       waitMs: connectTimeoutMs,
     });
-    const client = connectTo({ ...guardServer(target), connectTimeoutMs });
+    const client = connectTo({ ...(await prepareServer(target, connectTimeoutMs)), connectTimeoutMs });
     const callOptions = { timeoutMs: parseTimeout(values, 'command-timeout', '5s') };
     try {
       return (await subcommand.run({ values, words, command, client, output, print, callOptions })) ?? 0;

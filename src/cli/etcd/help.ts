@@ -22,7 +22,8 @@ export function helpText(): string {
   const groups = [...Object.entries(ETCD_FLAG_GROUPS), ['kvorum', KVORUM_ONLY_FLAGS] as const];
   const texts = groups.map(([title, flags]) => `${title}:\n${flags.map(flagText).join('')}`);
   return `${USAGE}\n${texts.join('\n')}
-Flags can be set by environment variables (--data-dir is ETCD_DATA_DIR), except --port, --lab, --no-lab, --help and --version.\n`;
+Flags can be set by environment variables (--data-dir is ETCD_DATA_DIR), except --port, --lab, --no-lab,
+--help and --version.\n`;
 }
 
 function flagText({ name, defaultValue, help }: EtcdFlag): string {

@@ -10,7 +10,8 @@ import { invalidOption } from '../../host/start-error.js';
 import { type Printer, readArgs } from '../arguments.js';
 import { evenSizeWarning } from '../flags.js';
 import { askedHelp, type FlagTable, helpFlags } from '../help.js';
-import { findTarget, guardServer, type Target } from '../running-cluster.js';
+import { prepareServer } from '../prepare-server.js';
+import { findTarget, type Target } from '../running-cluster.js';
 import { accessFlags, endpointsFlag, parseEndpoints, readServer, type Server } from '../server.js';
 import { tlsOptionsOf } from '../tls.js';
 import { sourceAccess } from './commands.js';
@@ -132,8 +133,9 @@ async function run(subcommand: string, args: readonly string[], print: Printer):
   });
   const warning = evenSizeWarning(plan.members.length);
   if (warning !== undefined) print.error(`warning: ${warning}\n`);
-  const { server, cluster } = await findSource(values);
-  const source = { ...sourceAccess(server, values, process.env), subcommand, dataDir: cluster?.dataDir };
+  const from = await findSource(values);
+  const server = await prepareServer(from);
+  const source = { ...sourceAccess(server, values, process.env), subcommand, dataDir: from.cluster?.dataDir };
   const image = parseImage(values.image);
   const revision = await writeDirectory(
     { folder: out, plan, server, source, image, mayOverwrite: values.overwrite === true },
@@ -157,7 +159,12 @@ async function runLive(values: Values, print: Printer): Promise<number> {
   const givenTls = tlsOptionsOf(values, process.env);
   const to = await targetServer(values.to, values, { ...login, ...(givenTls && { tls: givenTls }) });
   const { keepUpToDate } = await import('./live/live.js');
-  await keepUpToDate(guardServer(from), to, { mayOverwrite: values.overwrite === true, snapshotRevision }, print);
+  await keepUpToDate(
+    await prepareServer(from),
+    to,
+    { mayOverwrite: values.overwrite === true, snapshotRevision },
+    print,
+  );
   return 0;
 }
 

@@ -1,5 +1,6 @@
 /** Asks one member of kvorum or etcd for its status. Every request has a timeout, so a paused member only costs that. */
 import { type EtcdClient, EtcdError, GrpcCode, type Member, type MemberStatus } from '../../client/client.js';
+import { isLearnerRejection } from '../../client/errors.js';
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import { connectTo, type Server } from '../server.js';
 
@@ -48,12 +49,11 @@ async function probeAs(server: Server, { timeoutMs, isThorough }: ProbeOptions):
   const client = connectTo({ ...server, connectTimeoutMs: timeoutMs });
   try {
     const status = await client.status({ timeoutMs });
-    if (!isThorough) return { endpoint, hasResponded: true, status };
-    // A learner serves neither request.
-    if (status.isLearner) return { endpoint, hasResponded: true, status };
+    // A learner serves neither of the other requests.
+    if (!isThorough || status.isLearner) return { endpoint, hasResponded: true, status };
     const [members, canRead] = await Promise.all([
       client.memberList({ serializable: true, timeoutMs }).catch(() => undefined),
-      status.leader !== 0n && tryRead(client, timeoutMs),
+      status.leader !== 0n && canReadLinearizably(client, timeoutMs),
     ]);
     // An election may have ended during a read that failed.
     const latest = canRead ? status : await client.status({ timeoutMs });
@@ -68,12 +68,12 @@ async function probeAs(server: Server, { timeoutMs, isThorough }: ProbeOptions):
 }
 
 /** Reads the key that `etcdctl endpoint health` reads. As there, a denied permission counts as success. */
-async function tryRead(client: EtcdClient, timeoutMs: number): Promise<boolean> {
+export async function canReadLinearizably(client: EtcdClient, timeoutMs: number): Promise<boolean> {
   try {
     await client.get('health', { timeoutMs });
     return true;
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
-    return !isUnanswered(error);
+    return !isUnanswered(error) && !isLearnerRejection(error);
   }
 }

@@ -129,7 +129,7 @@ function formatState(state: ClusterState, paint: Paint): string[] {
 }
 
 function formatLog({ entries, next }: LogPage, paint: Paint): string[] {
-  const rows = entries.map(({ index, term, members, committed, discarded, text }): Cell[] => {
+  const rows = entries.map(({ index, term, members, committed, discarded, type, text }): Cell[] => {
     const isDiscarded = members.length === 0 && discarded.length > 0;
     const pending = isDiscarded
       ? ({ text: 'discarded', color: 'red' } as const)
@@ -139,12 +139,13 @@ function formatLog({ entries, next }: LogPage, paint: Paint): string[] {
       term,
       committed.length > 0 ? 'committed' : pending,
       (isDiscarded ? discarded : members).join(','),
+      type,
       text,
     ];
   });
   return formatPage(
     'log entries',
-    ['index', 'term', 'state', 'members', 'entry'],
+    ['index', 'term', 'state', 'members', 'type', 'entry'],
     rows,
     nextFlag('before', next),
     paint,

@@ -1,0 +1,142 @@
+/** The record of a running cluster, and how commands choose their cluster with it. */
+import assert from 'node:assert/strict';
+import { cpSync, existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import type { ClusterOptions } from 'kvorum';
+import { controlCommand } from '../../src/cli/control/subcommands.js';
+import { memberCommand } from '../../src/cli/member.js';
+import { migrateCommand } from '../../src/cli/migrate/command.js';
+import { prepareServer } from '../../src/cli/prepare-server.js';
+import { findRunningCluster, findTarget, listEndpoints } from '../../src/cli/running-cluster.js';
+import { connectTo } from '../../src/cli/server.js';
+import { snapshotCommand } from '../../src/cli/snapshot.js';
+import { RECORD_FILE } from '../../src/host/data/running-record.js';
+import { certificates } from '../support/certificates.js';
+import { startTestCluster, temporaryDirectory } from '../support/cluster.js';
+import { runSubcommand } from '../support/subcommand.js';
+import { ETCDCTL_TIMEOUT_FLAGS, HANG_TIMEOUT_MS } from '../support/timeouts.js';
+
+const NOT_RUNNING = { code: 'KVORUM_CLUSTER_NOT_RUNNING' };
+
+async function startInDirectory(t: TestContext, options: ClusterOptions = { members: 1 }) {
+  const dataDir = join(temporaryDirectory(t), 'data');
+  return { dataDir, record: join(dataDir, RECORD_FILE), cluster: await startTestCluster(t, { dataDir, ...options }) };
+}
+
+async function put(dataDir: string, value: string, ...flags: string[]): Promise<void> {
+  const args = ['key', value, '--data-dir', dataDir, ...ETCDCTL_TIMEOUT_FLAGS, ...flags];
+  const { code, error } = await runSubcommand(controlCommand('put'), ...args);
+  assert.deepEqual([code, error], [0, '']);
+}
+
+const portOf = (url: string | undefined): number => Number(new URL(url ?? '').port);
+
+test('the record is private, follows the members, and is removed when the cluster closes', async t => {
+  const { dataDir, record, cluster } = await startInDirectory(t);
+  const endpoints = async () => listEndpoints((await findRunningCluster(dataDir)) ?? assert.fail('no record'));
+  assert.equal(statSync(record).mode & 0o777, 0o600);
+  const [first] = cluster.endpoints;
+  const added = await cluster.addMember({ learner: true });
+  assert.deepEqual(await endpoints(), [first, added.endpoint]);
+  await added.kill();
+  assert.deepEqual(await endpoints(), [first]);
+  await added.start();
+  assert.deepEqual(await endpoints(), [first, added.endpoint]);
+  await cluster.removeMember(added);
+  assert.deepEqual(
+    (await findRunningCluster(dataDir))?.members.map(({ name }) => name),
+    ['m1'],
+  );
+  await cluster.member('m1').stop();
+  await assert.rejects(endpoints(), { code: 'KVORUM_MEMBER_NOT_RUNNING' });
+  await cluster.close();
+  assert.equal(existsSync(record), false);
+});
+
+test('a stale, copied or damaged record is rejected, although another cluster has its ports', async t => {
+  const { dataDir, record, cluster } = await startInDirectory(t);
+  const find = (directory: string) => findTarget({}, { ETCD_DATA_DIR: directory }, { waitMs: 0 });
+  const copy = `${dataDir}-copy`;
+  cpSync(dataDir, copy, { recursive: true, filter: path => !path.endsWith('m1') });
+  await assert.rejects(find(copy), NOT_RUNNING);
+
+  const text = readFileSync(record, 'utf8');
+  for (const damaged of ['', 'null', text.slice(0, 40), JSON.stringify({ ...JSON.parse(text), members: [{}] })]) {
+    writeFileSync(record, damaged);
+    await assert.rejects(find(dataDir), NOT_RUNNING);
+  }
+  writeFileSync(record, text);
+  const { server } = await find(dataDir);
+  await cluster.close();
+  await startTestCluster(t, { members: 1, ports: [portOf(server.endpoints[0])] });
+  await assert.rejects(find(dataDir), NOT_RUNNING);
+  // The process of this record is alive, as after the reuse of its id.
+  writeFileSync(record, text);
+  await assert.rejects(find(dataDir), NOT_RUNNING);
+  await startTestCluster(t, { dataDir, members: 1 });
+  assert.notDeepEqual((await find(dataDir)).server.endpoints, server.endpoints);
+});
+
+test('a command does not reconnect to another cluster on the ports of its own, but to its own', async t => {
+  const { dataDir, cluster } = await startInDirectory(t);
+  const ports = [portOf(cluster.endpoints[0])];
+  const server = await prepareServer(await findTarget({ 'data-dir': dataDir }, {}));
+  await cluster.close();
+  const other = await startTestCluster(t, { members: 1, ports });
+  using refused = connectTo({ ...server, connectTimeoutMs: 200 });
+  await assert.rejects(refused.put('key', 'wrong'));
+  assert.equal(await other.client().get('key'), undefined);
+  await other.close();
+  await startTestCluster(t, { dataDir, members: 1, ports });
+  using client = connectTo({ ...server, connectTimeoutMs: HANG_TIMEOUT_MS });
+  await client.put('key', 'right');
+});
+
+test('endpoints win over the data directory, and a folder without a cluster uses the default endpoints', async t => {
+  const { dataDir, cluster } = await startInDirectory(t);
+  const choose = async (...args: Parameters<typeof findTarget>) => (await findTarget(...args)).server.endpoints;
+  const environment = { ETCD_DATA_DIR: dataDir, ETCDCTL_ENDPOINTS: '127.0.0.1:2' };
+  assert.deepEqual(await choose({ endpoints: '127.0.0.1:1' }, environment), ['127.0.0.1:1']);
+  assert.deepEqual(await choose({}, environment), ['127.0.0.1:2']);
+  assert.deepEqual(await choose({}, { ETCD_DATA_DIR: dataDir }), cluster.endpoints);
+  const missing = `${dataDir}-missing`;
+  assert.deepEqual(await choose({}, { ETCD_DATA_DIR: missing }, { defaultEndpoints: '127.0.0.1:3' }), ['127.0.0.1:3']);
+  await assert.rejects(choose({ 'data-dir': missing }, {}, { waitMs: 0 }), NOT_RUNNING);
+});
+
+test('put succeeds with users while the first member is partitioned, paused or killed', async t => {
+  const { dataDir, cluster } = await startInDirectory(t, { members: 3, bcryptCost: 4 });
+  const client = cluster.client();
+  await client.user.add('root', 'secret');
+  await client.user.grantRole('root', 'root');
+  await client.auth.enable();
+  const m1 = cluster.member('m1');
+  const faults = { partitioned: () => cluster.partition([m1]), paused: () => m1.pause(), killed: () => m1.kill() };
+  for (const [name, inject] of Object.entries(faults)) {
+    await inject();
+    await cluster.waitForLeader({ not: m1, timeoutMs: HANG_TIMEOUT_MS });
+    await put(dataDir, name, '--user', 'root:secret');
+    assert.equal((await client.get('key'))?.value, name);
+  }
+});
+
+test('commands reach a cluster with generated certificates without TLS flags', async t => {
+  const { dataDir, cluster } = await startInDirectory(t, { members: 1, tls: { autoTls: true, clientCertAuth: true } });
+  await put(dataDir, 'found');
+  await put(dataDir, 'named', '--endpoints', cluster.endpoints[0] as string);
+  assert.match((await runSubcommand(memberCommand, 'list', '--data-dir', dataDir)).out, /m1 {2}https:/);
+  await runSubcommand(snapshotCommand, 'save', `${dataDir}.db`, '--data-dir', dataDir);
+  assert.ok(existsSync(`${dataDir}.db`));
+  const out = `${dataDir}-out`;
+  await runSubcommand(migrateCommand, '--hosts', 'm1=127.0.0.1', '--out', out, '--from-data-dir', dataDir);
+  assert.ok(readFileSync(join(out, 'README.md'), 'utf8').includes(`--live --from-data-dir ${dataDir} `));
+});
+
+test("commands reach a cluster with the user's certificate without the CA", async t => {
+  const { certFile, keyFile } = (await certificates()).of.server;
+  const options = { members: 1, listenClientUrls: ['https://127.0.0.1:0'], tls: { certFile, keyFile } };
+  const { dataDir, cluster } = await startInDirectory(t, options);
+  await put(dataDir, 'found');
+  assert.equal((await cluster.client().get('key'))?.value, 'found');
+});
