@@ -9,6 +9,7 @@ import { type TestContext, test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
 import { findRunningCluster } from '../../src/cli/running-cluster.js';
 import { isSuspended } from '../../src/host/data/process-identity.js';
+import { reservePort } from '../../src/host/endpoint/ports.js';
 import { temporaryDirectory, until } from '../support/cluster.js';
 import { kvorumEtcd, runToEnd, startEtcdCommand } from '../support/kvorum-etcd.js';
 import { packageRoot } from '../support/package-root.js';
@@ -65,6 +66,10 @@ test("start prints a banner whose commands work, reports a failover, and keeps t
   const { cwd, shell, start } = createFolder(t);
   const dataDir = "the team's cluster with a name that is long";
   const first = await start(dataDir);
+  const { port, hash } = new URL(first.labUrl ?? '');
+  // Other tests must not take the port between the starts.
+  const reservation = await reservePort(Number(port));
+  t.after(() => reservation?.release());
   assert.notEqual(first.raw, stripVTControlCharacters(first.raw));
   assert.deepEqual(
     first
@@ -98,13 +103,12 @@ test("start prints a banner whose commands work, reports a failover, and keeps t
 
   cpSync(join(cwd, dataDir), join(cwd, 'copy'), { recursive: true });
   const copy = await start('copy');
-  assert.notEqual(new URL(copy.labUrl ?? '').hash, new URL(first.labUrl ?? '').hash);
+  assert.notEqual(new URL(copy.labUrl ?? '').hash, hash);
   await copy.end('SIGTERM');
   const second = await start(dataDir);
   assert.equal(second.labUrl, first.labUrl);
   await second.end('SIGTERM');
 
-  const { port, hash } = new URL(first.labUrl ?? '');
   const occupant = createServer().listen(Number(port), '127.0.0.1');
   t.after(() => occupant.close());
   await once(occupant, 'listening');
@@ -145,7 +149,7 @@ test('kvorum-etcd opens the lab with --lab only, and rejects it for several proc
   }
   const cluster = ['--name', 'a', '--initial-cluster', 'a=http://localhost:2380,b=http://localhost:2381'];
   assert.match(
-    (await runToEnd(kvorumEtcd, ['--lab', '--port', '0', ...cluster], cwd)).stderr,
+    runToEnd(process.execPath, [kvorumEtcd, '--lab', '--port', '0', ...cluster], cwd).stderr,
     /--lab needs all members/,
   );
 });

@@ -12,6 +12,7 @@ import { findRunningCluster, findTarget, listEndpoints } from '../../src/cli/run
 import { connectTo } from '../../src/cli/server.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
 import { RECORD_FILE } from '../../src/host/data/running-record.js';
+import { reservePort } from '../../src/host/endpoint/ports.js';
 import { certificates } from '../support/certificates.js';
 import { startTestCluster, temporaryDirectory } from '../support/cluster.js';
 import { runSubcommand } from '../support/subcommand.js';
@@ -30,7 +31,13 @@ async function put(dataDir: string, value: string, ...flags: string[]): Promise<
   assert.deepEqual([code, error], [0, '']);
 }
 
-const portOf = (url: string | undefined): number => Number(new URL(url ?? '').port);
+/** Returns the port of a URL, and keeps other tests from taking it while it is closed. */
+async function reservePortOf(t: TestContext, url = ''): Promise<number> {
+  const port = Number(new URL(url).port);
+  const reservation = await reservePort(port);
+  t.after(() => reservation?.release());
+  return port;
+}
 
 test('the record is private, follows the members, and is removed when the cluster closes', async t => {
   const { dataDir, record, cluster } = await startInDirectory(t);
@@ -68,11 +75,13 @@ test('a stale, copied or damaged record is rejected, although another cluster ha
   }
   writeFileSync(record, text);
   const { server } = await find(dataDir);
+  const ports = [await reservePortOf(t, server.endpoints[0])];
   await cluster.close();
-  await startTestCluster(t, { members: 1, ports: [portOf(server.endpoints[0])] });
+  await startTestCluster(t, { members: 1, ports });
   await assert.rejects(find(dataDir), NOT_RUNNING);
   // The process of this record is alive, as after the reuse of its id.
-  writeFileSync(record, text);
+  // Its reserved port is replaced with one that no parallel test can reserve.
+  writeFileSync(record, JSON.stringify({ ...JSON.parse(text), reservedPort: 10_239 }));
   await assert.rejects(find(dataDir), NOT_RUNNING);
   await startTestCluster(t, { dataDir, members: 1 });
   assert.notDeepEqual((await find(dataDir)).server.endpoints, server.endpoints);
@@ -80,7 +89,7 @@ test('a stale, copied or damaged record is rejected, although another cluster ha
 
 test('a command does not reconnect to another cluster on the ports of its own, but to its own', async t => {
   const { dataDir, cluster } = await startInDirectory(t);
-  const ports = [portOf(cluster.endpoints[0])];
+  const ports = [await reservePortOf(t, cluster.endpoints[0])];
   const server = await prepareServer(await findTarget({ 'data-dir': dataDir }, {}));
   await cluster.close();
   const other = await startTestCluster(t, { members: 1, ports });

@@ -47,6 +47,14 @@ for (const hasLab of [true, false]) {
     assert.match(out, /^MEMBER +ENDPOINT +ROLE +TERM +INDEX +SIZE +FAULTS +ALARMS\nm1 +127\.0\.0\.1:\d+ .* MB/);
 
     m3.disk({ full: true });
+    // The member itself notices a full disk only when it writes.
+    const pinned = cluster.client({ member: m3 });
+    await until(() =>
+      pinned.put('key', 'value').then(
+        () => false,
+        ({ message }) => /space exceeded/.test(message),
+      ),
+    );
     const full = await untilStatus(args, ({ members }) => members[2]?.faults.includes('disk full') === true);
     assert.notEqual(full.level, 'healthy');
     m3.disk({});

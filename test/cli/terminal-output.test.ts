@@ -51,7 +51,7 @@ test("lab and get print readable, escaped text on a terminal, and a pipe gets JS
   const key = 'key\x1b]0;title\x07\x9b';
   const client = cluster.client();
   await client.put(key, 'plain text');
-  await client.put(key, Uint8Array.of(0xff, 0x1b), { lease: await client.leaseGrant(600) });
+  await client.put(key, Uint8Array.of(0xff, 0x1b), { lease: await client.leaseGrant({ ttlSeconds: 600 }) });
   await client.watch({ prefix: key }).created;
   const run = async (command: Command, ...args: string[]) =>
     (await runSubcommand(command, ...args, '--lab', lab.url)).out;

@@ -1,7 +1,7 @@
 /** The responses of the lab as sentences and tables, for `kvorum lab` on a terminal. */
 
 import { shellQuote } from '../../host/data/files.js';
-import type { ActionName } from '../../lab/actions.js';
+import { type ActionName, LOAD_LIMITS } from '../../lab/actions.js';
 import { assessHealth } from '../../lab/health.js';
 import { formatList, plural } from '../../lab/prose.js';
 import type { QueryName } from '../../lab/queries.js';
@@ -73,6 +73,9 @@ const ACTION_SENTENCES: { readonly [Name in ActionName]: (result: ActionResult) 
   restore: ({ body }) => `restored ${describeCheckpoint(body.checkpoint)}`,
   release: ({ body }) => `released ${describeCheckpoint(body.checkpoint)}`,
   revoke: ({ body }) => `revoked lease ${body.lease}`,
+  load: ({ body: { rate = LOAD_LIMITS.rate.default, seconds = LOAD_LIMITS.seconds.default } }) =>
+    `writing ${rate} keys per second for ${seconds} s`,
+  'stop-load': () => 'stopped the load',
 };
 
 /** Each formatter takes the response of its query. The OpenAPI document stays JSON. */
@@ -117,6 +120,7 @@ function formatState(state: ClusterState, paint: Paint): string[] {
     plural(state.keys, 'key'),
     `revision ${state.revision}`,
     ...(state.compactRevision > 0 ? [`compacted to ${state.compactRevision}`] : []),
+    ...(state.load === null ? [] : [`load of ${state.load.rate} puts per second`]),
     ...(state.checkpoint === null ? [] : [`checkpoint ${state.checkpoint}`]),
     ...(state.clock.advancedSeconds > 0 ? [`clock advanced by ${state.clock.advancedSeconds} s`] : []),
   ];
