@@ -110,7 +110,7 @@ export const SCALAR_METRICS = {
     'kvorum_raft_voters',
   ),
   leaderReachable: gauge(
-    'Whether or not this member is the leader, or the leader has responded to it within 5 s.',
+    'Whether or not this member is the leader, or exchanges messages with it in both directions.',
     'kvorum_leader_reachable',
   ),
   logEntries: gauge('The number of entries in the raft log.', 'kvorum_raft_log_entries'),

@@ -20,8 +20,8 @@ const VERSION_LENGTH_MAX = 64;
 
 /** The upper bounds of etcd's grpc_server_handling_seconds. */
 export const HANDLING_SECONDS: readonly number[] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
-/** Exponential buckets that start at 10 µs. */
-export const fineHandlingSeconds: readonly number[] = Array.from({ length: 20 }, (_, at) => 1e-5 * 2 ** at);
+/** Exponential buckets that start at 10 µs and cover the request timeout. */
+export const fineHandlingSeconds: readonly number[] = Array.from({ length: 21 }, (_, at) => 1e-5 * 2 ** at);
 
 /** The number of calls in each bucket, the last one for calls above all bounds, and the sum of the durations. */
 export interface Durations {

@@ -77,6 +77,11 @@ export class Raft {
     return this.#core.leader;
   }
 
+  /** Whether the known leader has been silent for two election timeouts. A voter would have campaigned by then. */
+  get isLeaderSilent(): boolean {
+    return this.#core.electionElapsedTicks >= 2 * this.#core.options.electionTicks;
+  }
+
   /** The member that this one voted for in the current term; 0n for none. */
   get vote(): MemberId {
     return this.#core.vote;

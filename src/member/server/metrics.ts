@@ -155,7 +155,9 @@ export class MemberMetrics implements SendTimes {
     const { store, applier } = open.state;
     const { mvcc } = applier;
     const { raft } = open;
-    cells.set(Scalar.leaderReachable, raft.isLeader || peers.isReachable(raft.leader) ? 1 : 0);
+    // A learner never campaigns, so it keeps a leader that has stepped down.
+    const follows = !raft.isLeaderSilent && peers.isReachable(raft.leader);
+    cells.set(Scalar.leaderReachable, raft.isLeader || follows ? 1 : 0);
     cells.set(Scalar.raftVoters, raft.confState.voters.length);
     cells.set(Scalar.isOutOfSpace, store.noSpaceReason === undefined ? 0 : 1);
     cells.set(Scalar.dbSizeBytes, store.sizeBytes());
