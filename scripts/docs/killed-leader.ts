@@ -12,7 +12,6 @@ import { type Cluster, EtcdError, startCluster } from '../../src/index.js';
 import { keyOf } from '../../src/load/request-templates.js';
 import { delay } from '../../src/load/waiting.js';
 import { createTempDirectory } from '../../test/support/server-process.js';
-import { escapeXml } from './chart.js';
 
 const OUTSTANDING = 100;
 const KEYS = 10_000;
@@ -147,7 +146,8 @@ function line(x1: number, y1: number, x2: number, y2: number, color: string): st
 }
 
 function text(x: number, y: number, label: string, anchor: string, color = '#24292e'): string {
-  return `<text x="${x}" y="${y}" text-anchor="${anchor}" fill="${color}">${escapeXml(label)}</text>`;
+  const escaped = label.replaceAll('&', '&amp;').replaceAll('<', '&lt;');
+  return `<text x="${x}" y="${y}" text-anchor="${anchor}" fill="${color}">${escaped}</text>`;
 }
 
 await main();

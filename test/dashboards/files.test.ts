@@ -6,29 +6,34 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { startCluster } from 'kvorum';
+import { DASHBOARDS } from '../../scripts/dashboards/all.js';
+import { temporaryDirectory } from '../support/cluster.js';
+import {
+  type Dashboard,
+  displayValue,
+  type Panel,
+  readDashboards,
+  substituteVariables,
+} from '../support/dashboards.js';
 import { scrape } from '../support/exposition.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePeer } from '../support/peers.js';
-import { type Dashboard, type Panel, promtool, readDashboards, substituteVariables } from '../support/prometheus.js';
-import { createTempDirectory } from '../support/server-process.js';
-import { findViolations } from './schema.js';
+import { promtool } from '../support/prometheus.js';
 
-const UNITS = ['none', 's', 'bytes', 'Bps', 'ops', 'reqps', 'percentunit'];
-const PANEL_TYPES = ['stat', 'timeseries', 'state-timeline'];
 const rules = ['alerts.yml', 'recording.yml'].map(name => join(packageRoot, 'dashboards', 'prometheus', 'rules', name));
 
-test('every panel has a title, description, unit and thresholds, and none overlap', () => {
+test('every panel has a description and queries for the selected cluster, and none overlap', () => {
   const dashboards = readDashboards();
   assert.deepEqual(
     [...dashboards.keys()],
     ['client-api.json', 'cluster.json', 'member.json', 'rings-and-threads.json'],
   );
-  assert.equal(new Set([...dashboards.values()].map(({ uid }) => uid)).size, dashboards.size);
   for (const [name, dashboard] of dashboards) {
     assert.deepEqual(
-      dashboard.templating.list.map(variable => variable.name),
-      ['datasource', 'job', 'instance'],
+      dashboard.templating.list?.map(variable => variable.name),
+      ['datasource', 'job', 'cluster', 'instance'],
     );
     assert.equal(new Set(dashboard.panels.map(({ id }) => id)).size, dashboard.panels.length, `${name}: ids`);
     assert.deepEqual(overlaps(dashboard), [], name);
@@ -38,21 +43,15 @@ test('every panel has a title, description, unit and thresholds, and none overla
   }
 });
 
-function findOmissions(panel: Panel): string[] {
+function findOmissions({ description = '', gridPos, targets = [] }: Panel): string[] {
   const found: string[] = [];
-  const { unit, thresholds } = panel.fieldConfig?.defaults ?? {};
-  const steps = thresholds?.steps ?? [];
-  const limits = steps.slice(1).map(({ value }) => value ?? Number.NaN);
-  const targets = panel.targets ?? [];
-  if (!PANEL_TYPES.includes(panel.type)) found.push(`type ${panel.type}`);
-  if (panel.title === '' || !/\.$/.test(panel.description ?? '')) found.push('title or description');
-  if (unit === undefined || !UNITS.includes(unit)) found.push(`unit ${unit}`);
-  if (steps[0]?.value !== null || limits.some((limit, at) => !(limit > (limits[at - 1] ?? -1))))
-    found.push('thresholds');
-  if (targets.length === 0 || new Set(targets.map(({ refId }) => refId)).size < targets.length) found.push('refIds');
-  if (targets.length > 1 && targets.some(({ legendFormat }) => legendFormat === '')) found.push('legend');
-  for (const { expr } of targets) {
-    if (!expr.includes('job="$job"') || !expr.includes('instance=~"$instance"')) found.push(`variables in ${expr}`);
+  if (!description.endsWith('.')) found.push('description');
+  if (!Number.isInteger(gridPos.w)) found.push(`width ${gridPos.w}`);
+  if (targets.length === 0) found.push('queries');
+  for (const { expr, legendFormat = '' } of targets) {
+    const selectors = expr.match(/\w\{[^}]*\}/g) ?? [];
+    found.push(...selectors.filter(selector => !selector.includes('job="$job", cluster="$cluster"')));
+    if (legendFormat.includes('{{instance}}')) found.push('an address in the legend');
   }
   return found;
 }
@@ -70,27 +69,36 @@ function overlaps({ panels }: Dashboard): string[] {
   return found;
 }
 
-test("the dashboards match Grafana's schema", () => {
-  for (const [name, dashboard] of readDashboards()) {
-    assert.deepEqual(findViolations(dashboard), [], name);
-    const [, second] = dashboard.panels as unknown as [unknown, { options: Record<string, unknown> }];
-    second.options.colourMode = 'value';
-    delete second.options.colorMode;
-    assert.deepEqual(findViolations(dashboard), [
-      'panels 1 options colorMode: missing',
-      'panels 1 options colourMode: not in the schema',
-    ]);
+test('the committed JSON is what scripts/dashboards/ generates', () => {
+  const generated = new Map([...DASHBOARDS].map(([name, json]) => [name, JSON.parse(json)]));
+  assert.ok(isDeepStrictEqual(readDashboards(), generated), 'the dashboards are outdated: run `npm run dashboards`');
+});
+
+test('the dashboards keep their uids, which are part of their URLs', () => {
+  assert.deepEqual(
+    [...readDashboards().values()].map(({ uid }) => uid),
+    ['kvorum-client-api', 'kvorum-cluster', 'kvorum-member', 'kvorum-rings'],
+  );
+});
+
+test('every tile has an instant query, and is gray without a value', () => {
+  for (const panel of [...readDashboards().values()].flatMap(({ panels }) => panels)) {
+    if (panel.type !== 'stat') continue;
+    assert.deepEqual(
+      [panel.targets?.[0]?.instant, displayValue(panel, undefined).color, displayValue(panel, Number.NaN).color],
+      [true, 'gray', 'gray'],
+      panel.title,
+    );
   }
 });
 
 test('promtool accepts the configuration, rules and panel expressions, and the rule tests pass', async t => {
   if (requirePeer(t, 'promtool') === undefined) return;
-  await using directory = await temporary();
   const expressions = [...readDashboards().values()].flatMap(({ panels }) =>
-    panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => substituteVariables(expr, '.*'))),
+    panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => substituteVariables(expr))),
   );
   const asRules = expressions.map((expr, at) => ({ record: `panel:expression:${at}`, expr }));
-  const file = join(directory.path, 'panels.json');
+  const file = join(temporaryDirectory(t), 'panels.json');
   writeFileSync(file, JSON.stringify({ groups: [{ name: 'panels', rules: asRules }] }));
   const checks = [
     ['check', 'config', '--lint=all', '--lint-fatal', join(packageRoot, 'dashboards', 'prometheus', 'prometheus.yml')],
@@ -104,8 +112,8 @@ test('promtool accepts the configuration, rules and panel expressions, and the r
   assert.ok(expressions.length > 100, `${expressions.length} expressions`);
 });
 
-test('every query uses only exposed or recorded metrics', async () => {
-  await using cluster = await startCluster({ members: 1, metrics: 'extensive', logLevel: 'silent' });
+test('every query uses only recorded metrics and those exposed with default options', async () => {
+  await using cluster = await startCluster({ members: 1, logLevel: 'silent' });
   const { families } = await scrape(cluster.endpoints[0] as string);
   const texts = rules.map(file => readFileSync(file, 'utf8'));
   const recorded = texts.flatMap(text => [...text.matchAll(/- record: (\S+)/g)].map(match => match[1]));
@@ -130,8 +138,3 @@ test('every alert has a rule test', () => {
     .filter(name => !examples.includes(`alertname: ${name}\n`));
   assert.deepEqual(missing, []);
 });
-
-async function temporary(): Promise<{ path: string; [Symbol.asyncDispose](): Promise<void> }> {
-  const { path, remove } = await createTempDirectory('kvorum-dashboards-');
-  return { path, [Symbol.asyncDispose]: remove };
-}

@@ -1,162 +1,186 @@
-/**
- * A real Prometheus scrapes a running cluster under load, on the files that `kvorum dashboards` wrote.
- *
- *     every query of every panel, and every series of etcd's own dashboard and alerts, finds data
- *     no alert fires on a healthy cluster; the right ones fire with one member down, then two
- */
+/** A real Prometheus with the shipped rules scrapes clusters that run with default options. */
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { test } from 'node:test';
-import { isDeepStrictEqual } from 'node:util';
-import { startCluster } from 'kvorum';
-import { dashboardsCommand } from '../../src/cli/dashboards.js';
+import { describe, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { ClusterMember } from 'kvorum';
+import { startTestCluster } from '../support/cluster.js';
+import { type Panel, readDashboards, substituteVariables } from '../support/dashboards.js';
+import { type HealthView, SPEED_ALERTS, startMonitoring } from '../support/monitoring.js';
 import { requirePeer } from '../support/peers.js';
-import { Prometheus, readDashboards, substituteVariables } from '../support/prometheus.js';
-import { createTempDirectory } from '../support/server-process.js';
+import type { Prometheus } from '../support/prometheus.js';
+import { startSubject } from '../support/subject.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { startWorkload } from '../support/workload.js';
 import { OFFICIAL_ALERTS, OFFICIAL_PANELS, officialRules, seriesOf } from './official.js';
 
-const POLL_INTERVAL_MS = 500;
+const POLL_INTERVAL_MS = 1_000;
 
-/**
- * Alerts that only a broken cluster raises. The others report a slow or full machine, or extrapolate database growth
- * over four hours, and may fire on a test machine.
- */
-const FAILURE_ALERTS = [
-  'etcdMembersDown',
-  'etcdInsufficientMembers',
-  'etcdNoLeader',
-  'etcdHighNumberOfLeaderChanges',
-  'etcdHighNumberOfFailedGRPCRequestsCritical',
-  'etcdHighNumberOfFailedProposals',
-  'etcdDatabaseQuotaLowSpace',
-  'etcdDatabaseHighFragmentationRatio',
-  'KvorumMemberDown',
-  'KvorumNoQuorum',
-  'KvorumNoLeader',
-  'KvorumManyLeaderChanges',
-  'KvorumMemberRestarts',
-  'KvorumMemberPaused',
-  'KvorumAlarm',
-  'KvorumBackupFailed',
-  'KvorumDatabaseNearQuota',
-];
+const allPanels = (): Panel[] => [...readDashboards().values()].flatMap(({ panels }) => panels);
 
-test('with a real Prometheus, every panel has data and alerts fire when they should', async t => {
-  if (requirePeer(t, 'prometheus') === undefined) return;
-  const directory = await createTempDirectory('kvorum-prometheus-');
-  const cluster = await startCluster({ members: 3, logLevel: 'silent', metrics: 'extensive' });
-  const [out, endpoints] = [directory.path, cluster.endpoints.join(',')];
-  await dashboardsCommand(['--out', out, '--endpoints', endpoints], { out: () => undefined, error: assert.fail });
-  writeFileSync(join(out, 'prometheus', 'rules', 'etcd.yml'), officialRules());
-  const prometheus = await Prometheus.start(out);
-  try {
-    const workload = await startWorkload(cluster.endpoints, 20);
-    await t.test('every query of every panel returns data', () => allHaveData(prometheus, queriesOfPanels()));
-    await t.test("every series of etcd's dashboard and alerts has data", () =>
-      allHaveData(prometheus, officialQueries()),
-    );
-    assert.deepEqual(await workload.stop(), []);
-    await t.test('no alert fires on a healthy cluster', async () => {
-      // On a busy machine a scrape may time out, and the member counts as down until the next one.
-      let firing: string[] = [];
-      await until(
-        async () => {
-          firing = (await prometheus.alerts()).map(({ name }) => name).filter(name => FAILURE_ALERTS.includes(name));
-          return firing.length === 0;
-        },
-        () => `still active: ${firing.join(', ')}`,
-      );
-    });
-    await t.test('one stopped member raises the member-down alerts', async () => {
-      await cluster.members[2]?.stop();
-      await waitForAlerts(prometheus, ['etcdMembersDown', 'KvorumMemberDown']);
-      await waitForPanel(prometheus, 'Member roles', ['0', '1', '2']);
-      await waitForPanel(prometheus, 'Members down', ['1']);
-      await waitForPanel(prometheus, 'Failure tolerance', ['0']);
-    });
-    await t.test('two stopped members raise the quorum and leader alerts', async () => {
-      await cluster.members[1]?.stop();
-      await waitForAlerts(prometheus, ['etcdInsufficientMembers', 'etcdNoLeader', 'KvorumNoQuorum', 'KvorumNoLeader']);
-      await waitForPanel(prometheus, 'Failure tolerance', ['-1']);
-    });
-  } finally {
-    await prometheus.end();
-    await cluster.close();
-    await directory.remove();
-  }
-});
+const hostOf = ({ endpoint }: ClusterMember): string => new URL(endpoint).host;
 
-/** Queries by a name that identifies their panel or alert. */
-type Queries = ReadonlyMap<string, string>;
-
-function queriesOfPanels(): Queries {
-  const queries = new Map<string, string>();
-  for (const [name, { panels }] of readDashboards()) {
-    for (const { title, targets = [] } of panels) {
-      for (const { refId, expr } of targets) queries.set(`${name}: ${title} ${refId}`, substituteVariables(expr, '.*'));
-    }
-  }
-  return queries;
+/** Whether all tiles are green and no alert reports a fault. Alerts that count past failures take minutes to end. */
+function isHealthy({ tiles, alerts }: HealthView): boolean {
+  const ignored = [...SPEED_ALERTS, 'KvorumCallsFail', 'KvorumProposalsFail', 'KvorumMemberRestarts'];
+  const faults = Object.keys(alerts).filter(name => name.startsWith('Kvorum') && !ignored.includes(name));
+  return faults.length === 0 && Object.values(tiles).every(({ color }) => color === 'green');
 }
 
-function officialQueries(): Queries {
-  const queries = new Map<string, string>();
-  for (const [panel, expression] of OFFICIAL_PANELS) queries.set(panel, substituteVariables(expression, '.*'));
-  for (const [alert, , condition] of OFFICIAL_ALERTS) {
-    for (const series of seriesOf(condition)) queries.set(`${alert}: ${series}`, series);
-  }
-  return queries;
+/** Returns a condition: the Status tile has this text, and these alerts fire. */
+function shows(status: string, ...firing: string[]): (view: HealthView) => boolean {
+  return ({ tiles, alerts }) => tiles.Status?.text === status && firing.every(name => alerts[name] === 'firing');
 }
 
-/** Resolves when each query has returned a number at least once; rejects with those that have not at the deadline. */
-async function allHaveData(prometheus: Prometheus, queries: Queries): Promise<void> {
-  const missing = new Map(queries);
-  await until(
-    async () => {
-      const queried = [...missing].map(async ([name, query]) => {
-        if ((await prometheus.query(query)).some(({ value }) => Number.isFinite(value))) missing.delete(name);
-      });
-      await Promise.all(queried);
-      return missing.size === 0;
-    },
-    () => `no data for ${[...missing].map(([name, query]) => `${name}\n    ${query}`).join('\n')}`,
-  );
+function lacksQuorum(view: HealthView): boolean {
+  const titles = ['Status', 'Leader', 'Failure tolerance', 'Unavailable'];
+  return view.alerts.KvorumNoQuorum === 'firing' && titles.every(title => view.tiles[title]?.color === 'red');
 }
 
-/** Resolves when all of these alerts are pending or firing. */
-async function waitForAlerts(prometheus: Prometheus, names: readonly string[]): Promise<void> {
-  let active: string[] = [];
-  await until(
-    async () => {
-      active = (await prometheus.alerts()).map(({ name }) => name);
-      return names.every(name => active.includes(name));
-    },
-    () => `${names.join(', ')} expected, active are ${active.join(', ')}`,
-  );
-}
-
-/** Resolves when the overview's panel has these values, in ascending order. */
-async function waitForPanel(prometheus: Prometheus, title: string, expected: readonly string[]): Promise<void> {
-  const panel = readDashboards()
-    .get('cluster.json')
-    ?.panels.find(candidate => candidate.title === title);
-  const query = substituteVariables(panel?.targets?.[0]?.expr ?? '', '.*');
-  let values: string[] = [];
-  await until(
-    async () => {
-      values = (await prometheus.query(query)).map(({ value }) => String(value)).sort();
-      return isDeepStrictEqual(values, expected);
-    },
-    () => `${title} shows ${values.join(', ')}, not ${expected.join(', ')}`,
-  );
-}
-
-async function until(done: () => Promise<boolean>, describe: () => string): Promise<void> {
-  for (const untilMs = performance.now() + HANG_TIMEOUT_MS; !(await done()); ) {
+/** Polls once per scrape. After a hang, rejects with the text of `describe`. */
+async function until(condition: () => Promise<boolean>, describe = () => String(condition)): Promise<void> {
+  for (const untilMs = performance.now() + HANG_TIMEOUT_MS; !(await condition()); await delay(POLL_INTERVAL_MS)) {
     assert.ok(performance.now() < untilMs, describe());
-    await new Promise(resolve => setTimeout(resolve, POLL_INTERVAL_MS));
   }
 }
+
+/** Resolves when each query has returned a number at least once. */
+async function allHaveData(prometheus: Prometheus, queries: readonly string[]): Promise<void> {
+  const missing = new Set(queries);
+  const check = async (query: string): Promise<void> => {
+    if ((await prometheus.query(query)).some(({ value }) => Number.isFinite(value))) missing.delete(query);
+  };
+  await until(
+    () => Promise.all([...missing].map(check)).then(() => missing.size === 0),
+    () => `no data for ${[...missing].join('\n')}`,
+  );
+}
+
+// Concurrent, because the tests mostly wait for scrapes and for alerts to fire.
+describe('with a real Prometheus', { concurrency: true }, () => {
+  test('every panel has data under load, no tile is red, and elections are annotated', async t => {
+    if (requirePeer(t, 'prometheus') === undefined) return;
+    const cluster = await startTestCluster(t, { members: 3 });
+    const monitoring = await startMonitoring(t, { dev: cluster.members });
+    const { prometheus } = monitoring;
+    await monitoring.waitFor(isHealthy);
+    const instance = hostOf(cluster.members[0] as ClusterMember);
+    const queries = allPanels().flatMap(({ targets = [] }) =>
+      targets.map(({ expr }) => substituteVariables(expr, { instance })),
+    );
+    const workload = await startWorkload(cluster.endpoints, 200);
+    await allHaveData(prometheus, queries);
+    const tiles = allPanels().filter(({ type }) => type === 'stat');
+    await until(async () => {
+      const shown = Object.values(await monitoring.readTiles(tiles, { instance }));
+      return shown.every(({ color }) => color !== 'red' && color !== 'gray');
+    });
+    await workload.stop();
+
+    const peerTraffic = queries.find(query => query.includes('peer_sent_bytes')) as string;
+    await until(
+      async () =>
+        (await prometheus.query(peerTraffic))
+          .map(({ metric }) => metric.peer)
+          .sort()
+          .join() === 'm2,m3',
+    );
+
+    // The annotation compares two scrapes, so an election is repeated if a scrape next to it has timed out.
+    const annotation = substituteVariables(readDashboards().get('cluster.json')?.annotations?.list?.[0]?.expr ?? '');
+    await until(async () => {
+      await monitoring.waitFor(isHealthy);
+      const previous = await cluster.waitForLeader();
+      await previous.stop();
+      const next = await cluster.waitForLeader({ not: previous });
+      await monitoring.waitFor(view => view.tiles.Leader?.text !== previous.name && shows('Degraded')(view));
+      await previous.start();
+      const marks = await prometheus.query(`count_over_time((${annotation})[5m:1s])`);
+      return marks.some(({ metric }) => metric.member === next.name);
+    });
+  });
+
+  test('the tiles and alerts report each fault of one cluster, and not for the other', async t => {
+    if (requirePeer(t, 'prometheus') === undefined) return;
+    const cluster = await startTestCluster(t, { members: 3 });
+    const other = await startTestCluster(t, { members: 1, quotaBackendBytes: 1024 * 1024 });
+    await until(() => cluster.addMember({ learner: true }).then(Boolean, () => false));
+    const [m1, m2, m3, learner] = cluster.members as [ClusterMember, ClusterMember, ClusterMember, ClusterMember];
+    const monitoring = await startMonitoring(t, { dev: cluster.members, other: other.members });
+    const tolerates = (count: number) => (view: HealthView) => view.tiles['Failure tolerance']?.text === String(count);
+    await monitoring.waitFor(view => isHealthy(view) && tolerates(1)(view));
+
+    await learner.kill();
+    await monitoring.waitFor(view => shows('Degraded')(view) && tolerates(1)(view));
+    await m3.kill();
+    await monitoring.waitFor(
+      view => shows('Degraded', 'KvorumMemberDown')(view) && tolerates(0)(view) && !view.alerts.KvorumNoQuorum,
+    );
+    await Promise.all([m3.start(), learner.start()]);
+    await monitoring.waitFor(isHealthy);
+
+    await Promise.all([m1.pause(), m2.pause()]);
+    for (const member of cluster.members) await monitoring.waitFor(lacksQuorum, { instance: hostOf(member) });
+    await monitoring.waitFor(view => shows('Healthy')(view) && !view.alerts.KvorumNoQuorum, { cluster: 'other' });
+    m1.resume();
+    m2.resume();
+    await monitoring.waitFor(isHealthy);
+
+    cluster.partition([m1, learner], [m2, m3]);
+    await monitoring.waitFor(view => shows('Degraded', 'KvorumNoLeader')(view) && view.tiles.Unavailable?.text === '2');
+    cluster.partition([m1, learner], [m2], [m3]);
+    await monitoring.waitFor(lacksQuorum);
+    cluster.heal();
+    await monitoring.waitFor(isHealthy);
+
+    m2.disk({ full: true });
+    await monitoring.waitFor(
+      view => shows('Disk full', 'KvorumDiskFull')(view) && view.tiles['Full disks']?.color === 'red',
+    );
+    m2.disk({});
+    await monitoring.waitFor(isHealthy);
+
+    await until(async () => {
+      await Promise.allSettled([other.client().put('k', 'v'.repeat(400_000))]);
+      return shows('Alarm', 'KvorumAlarm')(await monitoring.read({ cluster: 'other' }));
+    });
+    await monitoring.waitFor(isHealthy);
+  });
+
+  test('a suspended or exited process is red, and its other tiles have no value', async t => {
+    if (requirePeer(t, 'prometheus') === undefined) return;
+    const subject = await startSubject('kvorum', { members: 3 });
+    t.after(subject.stop);
+    const members = subject.endpoints.map((endpoint, at) => ({ name: `m${at + 1}`, endpoint }));
+    const monitoring = await startMonitoring(t, { dev: members });
+    const isDown = (view: HealthView) => lacksQuorum(view) && shows('Down')(view);
+    await monitoring.waitFor(isHealthy);
+    process.kill(subject.pids[0] as number, 'SIGSTOP');
+    await monitoring.waitFor(isDown);
+    process.kill(subject.pids[0] as number, 'SIGCONT');
+    await monitoring.waitFor(isHealthy);
+    await subject.stop();
+    await monitoring.waitFor(isDown);
+    const tiles = allPanels().filter(({ type }) => type === 'stat');
+    await until(async () => {
+      const shown = Object.values(await monitoring.readTiles(tiles, { instance: subject.endpoints[0] as string }));
+      return shown.every(({ color }) => color === 'red' || color === 'gray');
+    });
+  });
+
+  test("etcd's own dashboard and alerts work with --metrics extensive", async t => {
+    if (requirePeer(t, 'prometheus') === undefined) return;
+    const cluster = await startTestCluster(t, { members: 3, metrics: 'extensive' });
+    const monitoring = await startMonitoring(t, { dev: cluster.members }, officialRules());
+    const workload = await startWorkload(cluster.endpoints, 200);
+    await allHaveData(monitoring.prometheus, [
+      ...OFFICIAL_PANELS.map(([, expression]) => substituteVariables(expression)),
+      ...OFFICIAL_ALERTS.flatMap(([, , condition]) => seriesOf(condition)),
+    ]);
+    await workload.stop();
+    const names = ['etcdMembersDown', 'etcdInsufficientMembers', 'etcdNoLeader'];
+    await monitoring.waitFor(({ alerts }) => names.every(name => !(name in alerts)));
+    await cluster.members[2]?.stop();
+    await cluster.members[1]?.stop();
+    await monitoring.waitFor(({ alerts }) => names.every(name => name in alerts));
+  });
+});

@@ -1,4 +1,5 @@
-# Unit tests of the rules: input series with a value every 5 s, and the alerts expected at each time.
+# Unit tests of the rules: input series with a value every 5 s, and the alerts expected at each time. health.test.ts has
+# the scenarios in which the alerts must agree with the health tiles.
 rule_files:
   - ../../dashboards/prometheus/rules/recording.yml
   - ../../dashboards/prometheus/rules/alerts.yml
@@ -24,49 +25,61 @@ tests:
           - exp_labels: { severity: warning, job: etcd, cluster: dev, instance: c }
             exp_annotations:
               summary: "Member c is down"
-              description: "Its thread was stopped, killed or crashed. The process logs the reason and restarts a crashed member automatically."
-      - eval_time: 1m
-        alertname: KvorumNoQuorum
-        exp_alerts: []
-  - name: two of three are down, and come back
+              description: "It was stopped, killed or paused, has crashed or is blocked, or its process does not respond. See the process log."
+  - name: two of three members are paused for a minute
     interval: 5s
     input_series:
-      - series: 'up{job="etcd", cluster="dev", instance="a"}'
+      - series: 'up{job="etcd", cluster="dev", instance="a", member="m1"}'
         values: 1x40
-      - series: 'up{job="etcd", cluster="dev", instance="b"}'
-        values: 1 0x10 1x30
-      - series: 'up{job="etcd", cluster="dev", instance="c"}'
-        values: 0x11 1x30
+      - series: 'up{job="etcd", cluster="dev", instance="b", member="m2"}'
+        values: 1x40
+      - series: 'up{job="etcd", cluster="dev", instance="c", member="m3"}'
+        values: 1x40
+      - series: 'etcd_server_has_leader{job="etcd", cluster="dev", instance="a", member="m1"}'
+        values: 1x40
+      - series: 'etcd_server_has_leader{job="etcd", cluster="dev", instance="b", member="m2"}'
+        values: 1x40
+      - series: 'etcd_server_has_leader{job="etcd", cluster="dev", instance="c", member="m3"}'
+        values: 1x40
+      - series: 'kvorum_member_responsive{job="etcd", cluster="dev", instance="b", member="m2"}'
+        values: 1 0x11 1x30
+      - series: 'kvorum_member_responsive{job="etcd", cluster="dev", instance="c", member="m3"}'
+        values: 1 0x11 1x30
     alert_rule_test:
       - eval_time: 15s
         alertname: KvorumNoQuorum
         exp_alerts:
           - exp_labels: { severity: critical, job: etcd, cluster: dev }
             exp_annotations:
-              summary: "Only 1 members of etcd are up, which is not a quorum"
-              description: "Writes and linearizable reads fail until more members are up."
+              summary: "Cluster dev has no quorum"
+              description: "Writes and linearizable reads fail until a majority of the voters runs and is connected."
       - eval_time: 1m30s
         alertname: KvorumNoQuorum
         exp_alerts: []
-  - name: two of four members are not a quorum
+  - name: a disk is full, and the alert has the name of the member
     interval: 5s
     input_series:
-      - series: 'up{job="etcd", cluster="dev", instance="a"}'
-        values: 1x20
-      - series: 'up{job="etcd", cluster="dev", instance="b"}'
-        values: 1x20
-      - series: 'up{job="etcd", cluster="dev", instance="c"}'
-        values: 0x20
-      - series: 'up{job="etcd", cluster="dev", instance="d"}'
-        values: 0x20
+      - series: 'kvorum_member_disk_full{job="etcd", cluster="dev", instance="a", member="m1"}'
+        values: 0 1x10
     alert_rule_test:
-      - eval_time: 30s
-        alertname: KvorumNoQuorum
+      - eval_time: 10s
+        alertname: KvorumDiskFull
         exp_alerts:
-          - exp_labels: { severity: critical, job: etcd, cluster: dev }
+          - exp_labels: { severity: critical, job: etcd, cluster: dev, instance: a, member: m1 }
             exp_annotations:
-              summary: "Only 2 members of etcd are up, which is not a quorum"
-              description: "Writes and linearizable reads fail until more members are up."
+              summary: "The disk of m1 is full"
+              description: "The member rejects writes until space is freed."
+  - name: a new cluster at the same address is not behind the old one
+    interval: 5s
+    input_series:
+      - series: 'etcd_server_proposals_committed_total{job="etcd", cluster="dev", instance="a"}'
+        values: 9000x11 5x20
+      - series: 'etcd_server_proposals_applied_total{job="etcd", cluster="dev", instance="a"}'
+        values: 9000x11 5x20
+    alert_rule_test:
+      - eval_time: 1m20s
+        alertname: KvorumMemberBehind
+        exp_alerts: []
   - name: a member loses its leader; a one-second election raises no alert
     interval: 5s
     input_series:
@@ -156,7 +169,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: etcd, cluster: dev, instance: b }
             exp_annotations:
-              summary: "Member b is more than 15 seconds behind"
+              summary: "Member b is more than 30 seconds behind"
               description: "It was down or is slow. Its serializable reads return stale data until it has caught up."
   - name: an alarm is raised
     interval: 5s
@@ -260,7 +273,7 @@ tests:
           - exp_labels: { severity: warning, job: etcd, cluster: dev, instance: a }
             exp_annotations:
               summary: "Writes at member a fail"
-              description: "There is no leader, it changes, or a majority is down in time."
+              description: "There is no leader, the leader has changed, or a majority does not respond in time."
   - name: the disk is slow at one member
     interval: 5s
     input_series:
@@ -287,13 +300,17 @@ tests:
             exp_annotations:
               summary: "WAL fsyncs of member a take 199ms (p99)"
               description: "Every write waits for the fsync of a majority. Use a faster disk, or --ephemeral if data loss is acceptable."
-  - name: a thread is always busy
+  - name: two threads are always busy, and the timers of one are late
     interval: 5s
     input_series:
+      - series: 'kvorum_event_loop_lag_seconds_bucket{job="etcd", cluster="dev", instance="a", le="0.2", thread="main"}'
+        values: 0+10x60
+      - series: 'kvorum_event_loop_lag_seconds_bucket{job="etcd", cluster="dev", instance="a", le="+Inf", thread="main"}'
+        values: 0+10x60
       - series: 'kvorum_thread_busy_seconds_total{job="etcd", cluster="dev", instance="a", thread="main"}'
         values: 0+4.95x60
       - series: 'kvorum_thread_busy_seconds_total{job="etcd", cluster="dev", instance="a", thread="member"}'
-        values: 0+1x60
+        values: 0+4.9x60
     alert_rule_test:
       - eval_time: 30s
         alertname: KvorumThreadBusy
@@ -312,7 +329,7 @@ tests:
           - labels: '{job="etcd", cluster="dev", instance="a", thread="main"}'
             value: 0.99
           - labels: '{job="etcd", cluster="dev", instance="a", thread="member"}'
-            value: 0.2
+            value: 0.98
   - name: timers are late
     interval: 5s
     input_series:
@@ -358,6 +375,11 @@ tests:
         values: 80+5x20
       - series: 'etcd_server_quota_backend_bytes{job="etcd", cluster="dev", instance="a"}'
         values: 100x20
+      # The quota of b is disabled.
+      - series: 'etcd_mvcc_db_total_size_in_bytes{job="etcd", cluster="dev", instance="b"}'
+        values: 80x20
+      - series: 'etcd_server_quota_backend_bytes{job="etcd", cluster="dev", instance="b"}'
+        values: 0x20
     alert_rule_test:
       - eval_time: 10s
         alertname: KvorumDatabaseNearQuota

@@ -1,15 +1,8 @@
-/**
- * Runs a real Prometheus for tests and charts, and evaluates a dashboard's queries as Grafana would.
- *
- *     dashboards/grafana/dashboards/*.json ──panelsOf──> title, unit, queries ──filled──> PromQL ──HTTP API──> samples
- *
- * It scrapes every second and keeps its data in a temporary directory.
- */
+/** Runs a real Prometheus, which scrapes every second and keeps its data in a temporary directory. */
 import { execFile } from 'node:child_process';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from './etcd.js';
-import { packageRoot } from './package-root.js';
 import { type ServerProcess, startServer } from './server-process.js';
 
 export interface Sample {
@@ -27,59 +20,6 @@ export interface Alert {
   readonly name: string;
   readonly state: 'pending' | 'firing';
   readonly labels: Readonly<Record<string, string>>;
-}
-
-/** The fields of a dashboard panel that the tests and charts use. */
-export interface Panel {
-  readonly id: number;
-  readonly type: string;
-  readonly title: string;
-  readonly description?: string;
-  readonly gridPos: { readonly x: number; readonly y: number; readonly w: number; readonly h: number };
-  readonly fieldConfig?: { readonly defaults: FieldDefaults };
-  readonly options?: { readonly textMode?: string };
-  readonly targets?: readonly { readonly refId: string; readonly expr: string; readonly legendFormat: string }[];
-}
-
-export interface FieldDefaults {
-  readonly unit: string;
-  readonly min?: number;
-  readonly max?: number;
-  readonly decimals?: number;
-  readonly noValue?: string;
-  readonly mappings?: readonly {
-    readonly options: Readonly<Record<string, { readonly text: string; readonly color: string }>>;
-  }[];
-  readonly thresholds: { readonly steps: readonly { readonly color: string; readonly value: number | null }[] };
-  readonly custom?: {
-    readonly stacking?: { readonly mode: string };
-    readonly thresholdsStyle?: { readonly mode: string };
-  };
-}
-
-export interface Dashboard {
-  readonly uid: string;
-  readonly title: string;
-  readonly description: string;
-  readonly templating: { readonly list: readonly { readonly name: string }[] };
-  readonly panels: readonly Panel[];
-}
-
-const dashboardFolder = join(packageRoot, 'dashboards', 'grafana', 'dashboards');
-
-/** The dashboards of the package by file name. */
-export function readDashboards(): Map<string, Dashboard> {
-  const names = readdirSync(dashboardFolder).sort();
-  return new Map(names.map(name => [name, JSON.parse(readFileSync(join(dashboardFolder, name), 'utf8')) as Dashboard]));
-}
-
-/** Substitutes Grafana's variables. The windows are short, so that they fill soon after the start. */
-export function substituteVariables(expression: string, instance: string): string {
-  return expression
-    .replaceAll('$job', 'etcd')
-    .replaceAll('$instance', instance)
-    .replaceAll('$__rate_interval', '5s')
-    .replaceAll('$__range', '1m');
 }
 
 /** Runs promtool and resolves with its exit code and everything it printed. */
@@ -116,10 +56,11 @@ export class Prometheus {
     return new Prometheus(`http://127.0.0.1:${port}`, server);
   }
 
-  /** Runs an instant query. Rejects with Prometheus' error message if the expression is invalid. */
-  async query(expression: string): Promise<Sample[]> {
+  /** Runs an instant query, by default for now. Rejects with Prometheus' error message if the expression is invalid. */
+  async query(expression: string, unixSeconds?: number): Promise<Sample[]> {
     const data = await this.#get<{ result: { metric: Sample['metric']; value: [number, string] }[] }>('query', {
       query: expression,
+      ...(unixSeconds !== undefined && { time: String(unixSeconds) }),
     });
     return data.result.map(({ metric, value }) => ({ metric, value: Number(value[1]) }));
   }

@@ -1,0 +1,112 @@
+/**
+ * Monitors clusters with a real Prometheus and the shipped rules, and reports what the tiles and alerts show.
+ *
+ *     const monitoring = await startMonitoring(t, { dev: cluster.members });
+ *     await monitoring.waitFor(({ tiles, alerts }) => tiles.Status?.color === 'red' && alerts.KvorumNoQuorum === 'firing');
+ */
+import assert from 'node:assert/strict';
+import { cpSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { TestContext } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
+import {
+  displayValue,
+  type Panel,
+  readHealthTiles,
+  substituteVariables,
+  type Tile,
+  type Variables,
+} from './dashboards.js';
+import { packageRoot } from './package-root.js';
+import { type Alert, Prometheus } from './prometheus.js';
+import { createTempDirectory } from './server-process.js';
+import { HANG_TIMEOUT_MS } from './timeouts.js';
+
+/** The scrape interval. */
+const POLL_INTERVAL_MS = 1_000;
+
+/** The alerts that report a slow machine. They may be active for a healthy cluster on a busy test machine. */
+export const SPEED_ALERTS = ['KvorumSlowDisk', 'KvorumThreadBusy', 'KvorumLoopLag', 'KvorumManyLeaderChanges'];
+
+export interface HealthView {
+  /** The health tiles by title: Status, Leader, Failure tolerance, Unavailable, Alarms and Full disks. */
+  readonly tiles: Readonly<Record<string, Tile>>;
+  /** The state of the cluster's active alerts by name; `firing` if the alert fires for any member. */
+  readonly alerts: Readonly<Record<string, Alert['state']>>;
+}
+
+export class Monitoring {
+  readonly prometheus: Prometheus;
+  readonly #healthTiles = readHealthTiles();
+
+  constructor(prometheus: Prometheus) {
+    this.prometheus = prometheus;
+  }
+
+  /** Returns what each of the tiles shows now. */
+  async readTiles(panels: readonly Panel[], variables: Variables = {}): Promise<Record<string, Tile>> {
+    const entries = panels.map(async panel => {
+      const samples = await this.prometheus.query(substituteVariables(panel.targets?.[0]?.expr ?? '', variables));
+      const tile = displayValue(panel, samples[0]?.value);
+      const showsName = panel.options.textMode === 'name' && samples.length > 0;
+      return [panel.title, showsName ? { ...tile, text: samples.map(({ metric }) => metric.member).join(' ') } : tile];
+    });
+    return Object.fromEntries(await Promise.all(entries));
+  }
+
+  /** Returns the health tiles and the alerts of a cluster, by default `dev`. */
+  async read(variables: Variables = {}): Promise<HealthView> {
+    const { cluster = 'dev' } = variables;
+    const alerts: Record<string, Alert['state']> = {};
+    for (const { name, state, labels } of await this.prometheus.alerts()) {
+      if ((labels.cluster ?? '') === cluster && alerts[name] !== 'firing') alerts[name] = state;
+    }
+    return { tiles: await this.readTiles(this.#healthTiles, variables), alerts };
+  }
+
+  /** Resolves with the first view that satisfies `condition`. After a hang, rejects with the last view. */
+  async waitFor(condition: (view: HealthView) => boolean, variables: Variables = {}): Promise<HealthView> {
+    for (const untilMs = performance.now() + HANG_TIMEOUT_MS; ; await delay(POLL_INTERVAL_MS)) {
+      const view = await this.read(variables);
+      if (condition(view)) return view;
+      assert.ok(performance.now() < untilMs, `${condition} does not hold for ${JSON.stringify(view)}`);
+    }
+  }
+}
+
+/** The members for each value of the label `cluster`. */
+type Clusters = Readonly<Record<string, readonly { readonly name: string; readonly endpoint: string }[]>>;
+
+/** Starts Prometheus in `directory` with the shipped configuration and rules. */
+export async function startPrometheus(
+  directory: string,
+  clusters: Clusters,
+  additionalRules?: string,
+): Promise<Prometheus> {
+  const folder = join(directory, 'prometheus');
+  cpSync(join(packageRoot, 'dashboards', 'prometheus'), folder, { recursive: true });
+  const targets = Object.entries(clusters).flatMap(([cluster, members]) =>
+    members.map(({ name, endpoint }) => ({
+      targets: [endpoint.replace('http://', '')],
+      labels: { cluster, member: name },
+    })),
+  );
+  writeFileSync(join(folder, 'targets.json'), JSON.stringify(targets));
+  if (additionalRules !== undefined) writeFileSync(join(folder, 'rules', 'additional.yml'), additionalRules);
+  return await Prometheus.start(directory);
+}
+
+/** Monitors the clusters until the test ends. The caller checks `requirePeer(t, 'prometheus')`. */
+export async function startMonitoring(
+  t: TestContext,
+  clusters: Clusters,
+  additionalRules?: string,
+): Promise<Monitoring> {
+  const directory = await createTempDirectory('kvorum-prometheus-');
+  const prometheus = await startPrometheus(directory.path, clusters, additionalRules);
+  t.after(async () => {
+    await prometheus.end();
+    await directory.remove();
+  });
+  return new Monitoring(prometheus);
+}
