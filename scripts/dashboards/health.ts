@@ -76,7 +76,7 @@ const tiles = () => [
     { colors: ['red', [1, 'green']], showsMember: true, isFilled: true },
   ),
   tile(
-    'Failure tolerance',
+    'Failures it can take',
     'Number of additional voters that can fail before writes stop. Below zero, they have stopped. Learners, unavailable members and members with a full disk do not count.',
     countSpareVoters(`${AVAILABLE} unless ${DISK_FULL}`),
     { colors: ['red', [0, 'orange'], [1, 'green']], isFilled: true },

@@ -128,7 +128,7 @@ function checksOf(scenario: Scenario, cluster: string, tiles: readonly Panel[], 
   return [
     shows('Status', [0, 1, 2, 3, 4, 5].find(value => displayValue(find('Status'), value).text === status) ?? -1),
     check(`sum by (member) (${queryOf('Leader')})`, [{ labels: `{member="${leader}"}`, value: Number(hasQuorum) }]),
-    shows('Failure tolerance', tolerance),
+    shows('Failures it can take', tolerance),
     shows('Unavailable', unavailable),
     shows('Alarms', status === 'Down' ? undefined : Number(status === 'Alarm')),
     shows('Full disks', status === 'Down' ? undefined : Number(status === 'Disk full')),

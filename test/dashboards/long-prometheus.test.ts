@@ -32,7 +32,7 @@ function shows(status: string, ...firing: string[]): (view: HealthView) => boole
 }
 
 function lacksQuorum(view: HealthView): boolean {
-  const titles = ['Status', 'Leader', 'Failure tolerance', 'Unavailable'];
+  const titles = ['Status', 'Leader', 'Failures it can take', 'Unavailable'];
   return view.alerts.KvorumNoQuorum === 'firing' && titles.every(title => view.tiles[title]?.color === 'red');
 }
 
@@ -106,7 +106,8 @@ describe('with a real Prometheus', { concurrency: true }, () => {
     await until(() => cluster.addMember({ learner: true }).then(Boolean, () => false));
     const [m1, m2, m3, learner] = cluster.members as [ClusterMember, ClusterMember, ClusterMember, ClusterMember];
     const monitoring = await startMonitoring(t, { dev: cluster.members, other: other.members });
-    const tolerates = (count: number) => (view: HealthView) => view.tiles['Failure tolerance']?.text === String(count);
+    const tolerates = (count: number) => (view: HealthView) =>
+      view.tiles['Failures it can take']?.text === String(count);
     await monitoring.waitFor(view => isHealthy(view) && tolerates(1)(view));
 
     await learner.kill();

@@ -29,7 +29,7 @@ const POLL_INTERVAL_MS = 1_000;
 export const SPEED_ALERTS = ['KvorumSlowDisk', 'KvorumThreadBusy', 'KvorumLoopLag', 'KvorumManyLeaderChanges'];
 
 export interface HealthView {
-  /** The health tiles by title: Status, Leader, Failure tolerance, Unavailable, Alarms and Full disks. */
+  /** The health tiles by title: Status, Leader, Failures it can take, Unavailable, Alarms and Full disks. */
   readonly tiles: Readonly<Record<string, Tile>>;
   /** The state of the cluster's active alerts by name; `firing` if the alert fires for any member. */
   readonly alerts: Readonly<Record<string, Alert['state']>>;

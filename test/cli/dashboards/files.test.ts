@@ -8,8 +8,9 @@ import { listFiles } from '../../../src/cli/dashboards/templates.js';
 import { dashboardsCommand } from '../../../src/cli/dashboards.js';
 import { freePorts } from '../../../src/host/endpoint/ports.js';
 import { startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
+import { readDashboards } from '../../support/dashboards.js';
 import { requirePeer } from '../../support/peers.js';
-import { Prometheus, readDashboards } from '../../support/prometheus.js';
+import { Prometheus } from '../../support/prometheus.js';
 import { runSubcommand } from '../../support/subcommand.js';
 
 const read = (...path: string[]) => parse(readFileSync(join(...path), 'utf8'));

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { test } from 'node:test';
 import { startTestCluster } from '../../support/cluster.js';
+import { readDashboards } from '../../support/dashboards.js';
 import { requirePeer } from '../../support/peers.js';
-import { readDashboards } from '../../support/prometheus.js';
 import { Machine, targetsOf } from './support.js';
 
 test('dashboards --up scrapes the cluster of its folder, prints the URLs, and leaves nothing after Ctrl-C', async t => {
