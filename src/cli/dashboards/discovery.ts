@@ -148,9 +148,9 @@ function nameCluster(dataDir: string): string {
   return [...words, createHash('sha256').update(path).digest('hex').slice(0, 6)].join('-');
 }
 
-/** A cluster without a known directory is named after the address of its first member. */
-function toCluster(targets: readonly ScrapeTarget[], { endpoints, tls }: Server): ScrapedCluster {
-  return { name: targets[0] === undefined ? endpoints.join(',') : instanceOf(targets[0]), targets, tls };
+/** A cluster without a known directory has the label of earlier releases, on which users' queries may depend. */
+function toCluster(targets: readonly ScrapeTarget[], { tls }: Server): ScrapedCluster {
+  return { name: 'dev', targets, tls };
 }
 
 /** Returns the members once all have published their client URLs, or undefined if no server listens. */

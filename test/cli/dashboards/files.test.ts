@@ -22,7 +22,7 @@ test('dashboards --out writes all files, with a labeled target for each member o
   const result = await runSubcommand(dashboardsCommand, '--out', out, '--endpoints', cluster.endpoints[1] as string);
   assert.deepEqual(
     read(out, 'prometheus/targets.json'),
-    hosts.map((host, index) => ({ targets: [host], labels: { cluster: hosts[0], member: `m${index + 1}` } })),
+    hosts.map((host, index) => ({ targets: [host], labels: { cluster: 'dev', member: `m${index + 1}` } })),
   );
   assert.equal(result.out.split('\n')[0], `written to ${out} for ${hosts.join(', ')}`);
   const mounted = [...readFileSync(join(out, 'compose.yml'), 'utf8').matchAll(/^ +- \.\/([\w/]+):/gm)];
@@ -55,8 +55,8 @@ test('dashboards --out falls back to the given endpoints if no server listens', 
   const result = await runSubcommand(dashboardsCommand, '--out', out, `--endpoints=http://${first},${second}/`);
   assert.equal(result.error, `cannot list the members (no server is listening); using ${first}, ${second}\n`);
   assert.deepEqual(read(out, 'prometheus/targets.json'), [
-    { targets: [first], labels: { cluster: first, member: 'm1' } },
-    { targets: [second], labels: { cluster: first, member: 'm2' } },
+    { targets: [first], labels: { cluster: 'dev', member: 'm1' } },
+    { targets: [second], labels: { cluster: 'dev', member: 'm2' } },
   ]);
   const unwritable = runSubcommand(dashboardsCommand, '--out=/proc/nowhere', `--endpoints=${first}`);
   await assert.rejects(unwritable, { code: 'KVORUM_FILE_ACCESS' });
