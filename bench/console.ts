@@ -2,8 +2,9 @@
  * Measures the server-side cost of an open console, and the page's load time.
  *
  *     node dist/bench/console.js [pairs, default 100] [seconds per phase, 2] [keys, 100000] [loads, 7]
+ *                                [puts per second, 10000] [view, such as keys; default: the Cluster view]
  *
- * Cost: under a constant 1,000 puts/s, phases in which a real browser shows the console alternate with phases in which
+ * Cost: under a constant rate of puts, phases in which a real browser shows the console alternate with phases in which
  * the page is hidden and has closed its stream. The result is the median per-pair ratio of the server's CPU time per
  * put, which excludes the browser. Phases are short, so that drift in the machine's speed affects both alike.
  *
@@ -20,8 +21,8 @@ import { runUnaryLoad } from '../src/load/unary-load.js';
 import { launchBrowser } from '../test/support/browser.js';
 import { median } from './samples.js';
 
-const [pairs = 100, seconds = 2, keys = 100_000, loads = 7] = process.argv.slice(2, 6).map(Number);
-const PUTS_PER_SECOND = 1_000;
+const [pairs = 100, seconds = 2, keys = 100_000, loads = 7, rate = 10_000] = process.argv.slice(2, 7).map(Number);
+const view = process.argv[7] ?? '';
 
 const command = fileURLToPath(new URL('../lib/src/cli/main.js', import.meta.url));
 const server = spawn(process.execPath, [command, 'start', '--ephemeral', '--lab', '--log-level', 'error'], {
@@ -42,12 +43,13 @@ try {
   console.log(
     `first view with ${keys} keys: median ${Math.round(median(times))} ms of ${times.map(Math.round).join(', ')}`,
   );
+  await page.evaluate(`location.hash = ${JSON.stringify(`#/${view}`)}`);
   const load = runUnaryLoad({
     endpoints: endpoints.map(endpoint => new URL(endpoint).host),
     templates: [requestTemplate('put', { valueBytes: 256 })],
     nextKey: () => Math.floor(Math.random() * keys),
     outstanding: 64,
-    rate: PUTS_PER_SECOND,
+    rate,
     seconds: (pairs * 2 + 2) * (seconds + 1),
     warmup: 2,
   });

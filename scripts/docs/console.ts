@@ -3,7 +3,7 @@
  *
  *     npm run build && node dist/scripts/docs/console.js [--out docs/console]
  *
- * A shop workload (shop.ts) runs on three members. The script isolates the leader through the UI, and another member is
+ * A shop workload (shop.ts) runs on three members. The script follows the guided scenario, in which another member is
  * elected. The old leader's uncommitted entries are discarded when it rejoins.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -35,24 +35,21 @@ try {
   await page.goto(lab.url);
   await page.waitForTimeout(20_000);
 
-  const old = cluster.leader()?.name as string;
-  await page.getByRole('button', { name: /^Isolate/ }).click();
-  const next = page.getByRole('heading', { level: 1, name: /leads term/ }).filter({ hasNotText: `${old} leads` });
-  await next.waitFor();
-  await page.getByText(/uncommitted entr(y|ies)/).waitFor();
-  await go(page, 'log');
-  await page.getByText('The logs have diverged').waitFor();
-  await saveScreenshot(page, 'log');
-  await go(page, '');
+  const click = (name: string | RegExp): Promise<void> => page.getByRole('button', { name }).click();
+  await click('Start the guided scenario');
+  await click(/^Isolate m\d$/);
+  await page.getByRole('button', { name: 'Heal the partition' }).waitFor();
+  // Until the animation of the votes has ended.
+  await page.waitForTimeout(1_000);
   await page.mouse.move(0, 0);
   await saveScreenshot(page, 'cluster');
+  await go(page, 'log');
+  await click('Show the divergence');
+  await page.waitForTimeout(1_000);
+  await saveScreenshot(page, 'log');
 
-  await go(page, '');
-  await page
-    .getByRole('button', { name: /^Heal all links/ })
-    .first()
-    .click();
-  await page.getByText(/The cluster tolerates 1 member failure/).waitFor();
+  await click('Heal the partition');
+  await click('Close');
   await go(page, 'keys?prefix=&key=config/flags');
   await page
     .getByRole('button', { name: /version/ })

@@ -26,6 +26,14 @@ test('the guided scenario runs to its end, and leaves no fault when it is abando
 
   await diverge();
   await show('log');
+  // On a slow machine, no write may have reached the isolated leader in time.
+  if (await panel.getByText('The logs have diverged').isVisible()) {
+    await page.getByRole('button', { name: 'Show the divergence' }).click();
+    await page
+      .getByRole('img', { name: /has this entry, uncommitted$/ })
+      .first()
+      .waitFor();
+  }
   await click('Heal the partition');
   await panel.getByText(/logs agree again/).waitFor();
   await waitUntilClean();

@@ -44,16 +44,18 @@ export function Key({ name, onSaved }: KeyProps) {
   useEffect(() => void load(), [load]);
   useRefresh(async () => {
     // Most changes concern other keys, and one revision is much cheaper to read than a page.
-    const probe = await request<HistoryPage>(`${path}&limit=1`).catch(() => undefined);
-    const [newest, shown] = [probe?.revisions[0], history.value?.revisions[0]];
+    const probe = await request<HistoryPage>(`${path}&limit=1`).catch((error: Error) => error);
+    if (probe instanceof Error) return probe;
+    const [newest, shown] = [probe.revisions[0], history.value?.revisions[0]];
     const isSame = history.value !== null && newest?.revision === shown?.revision && newest?.value === shown?.value;
-    if (probe === undefined || isSame) return;
+    if (isSame) return undefined;
     const isOlderSelected = selected.value !== undefined && selected.value !== shown?.revision;
     if (isEditing.value || isOlderSelected || base.value !== undefined || hasLoadedOlder.value) isOutdated.value = true;
     else {
       selected.value = undefined;
       await load();
     }
+    return undefined;
   });
 
   const loadOlder = async (): Promise<void> => {

@@ -63,7 +63,7 @@ export function Keys() {
   const prefix = formatField(prefixQuery.prefix, prefixQuery.prefix64);
   const openKey = parseKeyQuery(query);
   useEffect(() => void loadPages(prefixQuery, 1), [prefix, user.value]);
-  useRefresh(() => loadPages(prefixQuery));
+  useRefresh(() => loadPages(prefixQuery).then(() => errorMessage.value));
   const refresh = (): void => void loadPages(prefixQuery);
   if (needsLogIn(errorMessage.value)) return <LogIn what="keys" />;
   return (

@@ -32,7 +32,6 @@ async function follow(aborted: AbortSignal): Promise<void> {
   while (!aborted.aborted) {
     const error = await listen('/lab/events', onEvent, aborted).catch((reason: unknown) => reason);
     if (aborted.aborted) return;
-    silentChecks = 0;
     connection.value = error instanceof ApiError && error.status === 401 ? 'refused' : 'stopped';
     await new Promise(resolve => setTimeout(resolve, retryMs));
     retryMs = Math.min(2 * retryMs, RETRY_MS.last);
@@ -47,7 +46,7 @@ function reconnect(): void {
 }
 
 setInterval(() => {
-  if (stream === undefined) return;
+  if (stream === undefined || connection.value === 'stopped' || connection.value === 'refused') return;
   silentChecks += 1;
   if (silentChecks >= SILENT_CHECKS_MAX) connection.value = 'silent';
 }, CHECK_INTERVAL_MS);

@@ -1,5 +1,6 @@
 /** Reloads data when the store has changed. */
 import { useEffect, useRef } from 'preact/hooks';
+import { ApiError } from './api.js';
 import { connection } from './connection.js';
 import { state } from './store.js';
 
@@ -7,8 +8,11 @@ const PAUSE_MS = { min: 500, max: 3_000 } as const;
 /** The pause after a reload is this multiple of its duration, which bounds the load on the server. */
 const PAUSE_FACTOR = 10;
 
-/** Calls `reload` after a change of the revision or a reconnect. Changes in quick succession share one call. */
-export function useRefresh(reload: () => Promise<void>): void {
+/**
+ * Calls `reload` after a change of the revision or a reconnect. Changes in quick succession share one call. `reload`
+ * resolves with its error, if any, and is repeated unless the request was invalid or not permitted.
+ */
+export function useRefresh(reload: () => Promise<unknown>): void {
   const latest = useRef(reload);
   latest.current = reload;
   useEffect(() => {
@@ -20,7 +24,8 @@ export function useRefresh(reload: () => Promise<void>): void {
       if (connection.peek() !== 'live') loaded = undefined;
       else if (loaded !== state.peek()?.revision) {
         loaded = state.peek()?.revision;
-        await latest.current();
+        const error = await latest.current();
+        if (error instanceof ApiError && (error.status === 0 || error.status >= 500)) loaded = undefined;
       }
       const pauseMs = Math.max(PAUSE_MS.min, PAUSE_FACTOR * (performance.now() - startedMs));
       if (!isDisposed) timer = setTimeout(check, Math.min(pauseMs, PAUSE_MS.max));

@@ -4,6 +4,7 @@
  */
 import { useSignal } from '@preact/signals';
 import type { ClusterState, LogEntryInfo, LogPage } from '../../lab/responses.js';
+import { splitLog } from '../cluster/segments.js';
 import { LogIn } from '../components/log-in.js';
 import { WideTable } from '../components/table.js';
 import { formatCount, formatList, plural } from '../format/numbers.js';
@@ -16,6 +17,8 @@ const PAGE_SIZE = 40;
 /** Number of entries that the filter searches. */
 const SEARCH_SIZE = 400;
 const POLL_INTERVAL_MS = 500;
+/** Number of entries that are shown from the first divergent one on. */
+const DIVERGENCE_ENTRIES = 8;
 
 export function Log(state: ClusterState) {
   const isPaused = useSignal(false);
@@ -36,6 +39,7 @@ export function Log(state: ClusterState) {
   const termStarts = new Set(
     primary.filter(({ term }, at) => primary[at + 1] !== undefined && primary[at + 1]?.term !== term),
   );
+  const divergence = findDivergence(state);
   const found = entries.filter(({ type, text }) => `${type} ${text}`.toLowerCase().includes(search));
   return (
     <>
@@ -51,6 +55,11 @@ export function Log(state: ClusterState) {
             value={filter.value}
             onInput={event => (filter.value = event.currentTarget.value)}
           />
+          {divergence !== undefined && (
+            <button type="button" class="primary" onClick={() => (before.value = divergence + DIVERGENCE_ENTRIES)}>
+              Show the divergence
+            </button>
+          )}
           <button
             type="button"
             disabled={(entries.at(-1)?.index ?? 0) <= 1}
@@ -71,7 +80,7 @@ export function Log(state: ClusterState) {
       </div>
       <p class="details">
         {before.value !== null && `Entries before ${formatCount(before.value)}. `}
-        {data === null ? (error?.message ?? '') : describeLogs(entries, state)}
+        {data === null ? (error?.message ?? '') : describeLogs(state)}
         {search !== '' && ` ${formatCount(found.length)} of ${plural(entries.length, 'entry', 'entries')} match.`}
       </p>
       <WideTable label="Log entries">
@@ -114,9 +123,16 @@ export function Log(state: ClusterState) {
   );
 }
 
-function describeLogs(entries: readonly LogEntryInfo[], state: ClusterState): string {
-  const existing = entries.filter(({ members }) => members.length > 0);
-  if (existing.some(({ index }, at) => existing[at - 1]?.index === index)) {
+/** Returns the first index at which a member's log differs from the leader's. */
+function findDivergence({ members, leader }: ClusterState): number | undefined {
+  const leaderState = members.find(({ name }) => name === leader);
+  const segments = members.flatMap(member => splitLog(member, leaderState, 0));
+  const starts = segments.filter(({ kind }) => kind === 'divergent').map(({ from }) => from);
+  return starts.length === 0 ? undefined : Math.min(...starts);
+}
+
+function describeLogs(state: ClusterState): string {
+  if (findDivergence(state) !== undefined) {
     return (
       'The logs have diverged. Where an index appears twice, only the entry on a majority is kept; ' +
       'the other is discarded when its member reconnects.'
