@@ -2,7 +2,7 @@
  * Measures the server-side cost of an open console, and the page's load time.
  *
  *     node dist/bench/console.js [pairs, default 100] [seconds per phase, 2] [keys, 100000] [loads, 7]
- *                                [puts per second, 10000] [view, such as keys; default: the Cluster view]
+ *                                [puts per second, 1000] [view, such as keys; default: the Cluster view]
  *
  * Cost: under a constant rate of puts, phases in which a real browser shows the console alternate with phases in which
  * the page is hidden and has closed its stream. The result is the median per-pair ratio of the server's CPU time per
@@ -21,7 +21,7 @@ import { runUnaryLoad } from '../src/load/unary-load.js';
 import { launchBrowser } from '../test/support/browser.js';
 import { median } from './samples.js';
 
-const [pairs = 100, seconds = 2, keys = 100_000, loads = 7, rate = 10_000] = process.argv.slice(2, 7).map(Number);
+const [pairs = 100, seconds = 2, keys = 100_000, loads = 7, rate = 1_000] = process.argv.slice(2, 7).map(Number);
 const view = process.argv[7] ?? '';
 
 const command = fileURLToPath(new URL('../lib/src/cli/main.js', import.meta.url));

@@ -1,4 +1,4 @@
-/** Builds the console as ES modules, one per view. */
+/** Builds the console as one ES module and one style sheet. */
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
@@ -25,9 +25,7 @@ export async function bundleConsole() {
     absWorkingDir: ROOT,
     entryPoints: ['src/console/main.tsx', 'src/console/style.css'],
     outdir: folder,
-    chunkNames: '[name]-[hash]',
     bundle: true,
-    splitting: true,
     minify: true,
     format: 'esm',
     target: 'es2022',

@@ -26,7 +26,7 @@ test('the console ships the licenses of its bundled packages', () => {
     'diff',
     '@fontsource-variable/atkinson-hyperlegible-next',
   ]) {
-    assert.match(licenses, new RegExp(`^${name}$`, 'm'));
+    assert.match(licenses, new RegExp(`^${name}@\\d`, 'm'));
   }
 });
 
