@@ -50,8 +50,6 @@ async function callsOf(requests: number): Promise<Map<string, Calls>> {
         templates,
         nextKey: createKeyGenerator('random', KEY_SPACE),
         outstanding: 1,
-        seconds: 0,
-        warmup: 0,
       };
       await runUnaryLoad({ ...load, endpoints: target?.endpoints ?? [], requests });
     });

@@ -50,8 +50,7 @@ try {
     nextKey: () => Math.floor(Math.random() * keys),
     outstanding: 64,
     rate,
-    seconds: (pairs * 2 + 2) * (seconds + 1),
-    warmup: 2,
+    seconds: (pairs * 2 + 2) * (seconds + 1) + 2,
   });
   load.catch(() => {});
   const [ratios, opened, hidden]: [number[], number[], number[]] = [[], [], []];

@@ -8,16 +8,17 @@
  * HTTP/2 stage runs the real listener in a child process under the load generator, and divides its CPU time by the
  * calls served.
  */
-import { execFile, fork } from 'node:child_process';
+import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { Prng } from '../src/base/prng.js';
 import { createGrpcListener } from '../src/host/grpc/server.js';
 import { PendingTable } from '../src/host/member/pending.js';
+import { requestTemplate } from '../src/load/request-templates.js';
+import { createKeyGenerator, runUnaryLoad } from '../src/load/unary-load.js';
 import { Applier } from '../src/member/apply/applier.js';
 import { RaftLog } from '../src/member/log/raft-log.js';
 import { bootstrapLog } from '../src/member/membership/bootstrap.js';
@@ -252,17 +253,9 @@ async function httpCost(): Promise<number> {
     child.send('usage');
     return ((await once(child, 'message')) as [{ cpuMicros: number; calls: number }])[0];
   };
-  const generator = fileURLToPath(new URL('./load/main.js', import.meta.url));
+  const puts = { templates: [requestTemplate('put', {})], nextKey: createKeyGenerator('random', 100_000) };
   const load = (seconds: number) =>
-    promisify(execFile)(process.execPath, [
-      generator,
-      '--endpoints',
-      `127.0.0.1:${port}`,
-      '--outstanding',
-      String(batch),
-      '--seconds',
-      String(seconds),
-    ]);
+    runUnaryLoad({ ...puts, endpoints: [`127.0.0.1:${port}`], outstanding: batch, seconds });
   await load(1);
   const before = await readUsage();
   await load(3);

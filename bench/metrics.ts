@@ -9,10 +9,10 @@
  */
 
 import { cpuMicros } from '../src/load/processes.js';
+import { requestTemplate } from '../src/load/request-templates.js';
+import { createKeyGenerator, runUnaryLoad } from '../src/load/unary-load.js';
 import { type Subject, startSubject } from '../test/support/subject.js';
-import type { LoadResult } from './load/main.js';
 import { median } from './samples.js';
-import { runGenerator } from './scenarios.js';
 
 const [pairs = 6, seconds = 4, outstanding = 100] = process.argv.slice(2, 5).map(Number);
 const SCRAPE_EVERY_MS = 1_000;
@@ -24,24 +24,13 @@ interface Phase {
 
 async function phase(subject: Subject): Promise<Phase> {
   const before = cpuMicros(subject.pids) ?? 0;
-  const { requests, perSecond } = await runGenerator<LoadResult>('main', [
-    '--endpoints',
-    subject.endpoints.join(','),
-    '--operation',
-    'put',
-    '--keys',
-    'random',
-    '--key-space',
-    '100000',
-    '--outstanding',
-    String(outstanding),
-    '--value-bytes',
-    '256',
-    '--seconds',
-    String(seconds),
-    '--warmup',
-    '0',
-  ]);
+  const { requests, perSecond } = await runUnaryLoad({
+    endpoints: subject.endpoints,
+    templates: [requestTemplate('put', {})],
+    nextKey: createKeyGenerator('random', 100_000),
+    outstanding,
+    seconds,
+  });
   return { perSecond, microsPerPut: ((cpuMicros(subject.pids) ?? 0) - before) / requests };
 }
 

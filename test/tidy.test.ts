@@ -55,7 +55,7 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
   'src/client': ['src/client', 'src/wire', 'src/runtime', 'src/base'],
   'src/snapshot/bbolt': ['src/snapshot/bbolt', 'src/base'],
   'src/snapshot': ['src/snapshot', 'src/wire', 'src/base'],
-  'src/load': ['src/load', 'src/http2', 'src/wire', 'src/base'],
+  'src/load': ['src/load', 'src/client', 'src/http2', 'src/wire', 'src/base'],
   'src/lab': ['src/lab', 'src/host', 'src/client', 'src/transport', 'src/wire', 'src/runtime', 'src/base'],
   // The console shares the tables and types that define the lab's API.
   'src/console': [

@@ -1,189 +1,150 @@
 /**
- * An HTTP/2 connection that keeps a fixed number of unary gRPC calls in flight at minimal CPU cost.
+ * An HTTP/2 connection that sends unary gRPC calls at minimal CPU cost.
  *
- *   #fill        copies prepared requests into one buffer for a single write; `Uploads` sends those larger than a frame
- *   onHeaders    reads grpc-status from the header blocks; response bodies are ignored
+ *   send         copies prepared requests into one buffer for a single write; `Uploads` sends those larger than a frame
+ *   onEnd        reports the status of a call; response bodies are ignored
  *
- * It validates only what determines whether a call succeeded.
- *
- * Start times are stored in a ring indexed by stream id. Two calls would share a slot if one were overtaken by
- * RING_SIZE later ones. A slot is cleared when its call ends, so such a collision is detected and fails the run.
+ * It validates only what determines whether a call succeeded. Every call that it starts is reported exactly once.
  */
 import { FRAME_BYTES_DEFAULT, WINDOW_BYTES_DEFAULT, writeUint32 } from '../http2/frames.js';
-import { authorityOf, type FrameHandler, FrameSocket, READ_BUFFER_BYTES } from './frame-socket.js';
-import { firstRequest, type PreparedRequest, type RequestHead, subsequentRequest } from './frames.js';
+import { GrpcCode } from '../wire/errors.js';
+import { type FrameHandler, FrameSocket, READ_BUFFER_BYTES } from './frame-socket.js';
+import { type PreparedRequest, RequestHead } from './frames.js';
+import type { ConnectionContext } from './pool.js';
 import type { RequestTemplate } from './request-templates.js';
+import type { TokenSource } from './route.js';
+import type { Sender } from './senders.js';
 import { Uploads } from './uploads.js';
 
-const RING_SIZE = 2 ** 20;
 const STREAM_WINDOW_BYTES = 2 ** 24;
 
-export interface LoadConnectionOptions {
-  /** `host:port`, or `https://host:port` for TLS. */
-  readonly endpoint: string;
+/** The source of a connection's calls. It identifies each call by a tag, such as its start time. */
+export interface Calls {
   /** The requests to send. All must have the same path. */
   readonly templates: readonly RequestTemplate[];
   /** Returns the index of the next template, if there are several. */
   readonly chooseTemplate?: (() => number) | undefined;
-  /** Maximum number of calls, including the one that opens the connection. `allow` raises it. */
-  readonly calls?: number;
-  /** Returns the number that the template writes into the next request, usually a key index. */
-  readonly nextKey: () => number;
-  /** Called for every finished call. `call` is its zero-based index on this connection, in start order. */
-  readonly finished: (grpcStatus: number, latencyMs: number, call: number) => void;
-  /** Called once when the connection breaks. */
-  readonly failed: (error: Error) => void;
+  /** Starts a call and returns its tag. */
+  readonly start: (nowMs: number) => number;
+  /** Returns the number that the template writes into the call's request, usually a key index. */
+  readonly nextKey: (tag: number) => number;
+  readonly end: (tag: number, status: number, message: string, nowMs: number) => void;
+  readonly tokens?: TokenSource | undefined;
 }
 
-export class LoadConnection implements FrameHandler {
-  readonly #options: LoadConnectionOptions;
+export class LoadConnection implements FrameHandler, Sender {
+  readonly #context: ConnectionContext;
+  readonly #calls: Calls;
+  readonly #refill: (nowMs: number) => void;
   readonly #socket: FrameSocket;
-  readonly #startedMs = new Float64Array(RING_SIZE).fill(Number.NaN);
-  readonly #requests: readonly PreparedRequest[];
-  readonly #maxRequestBytes: number;
+  /** The tags of the calls in flight, by stream. */
+  readonly #tags = new Map<number, number>();
+  readonly #head: RequestHead;
+  /** The prepared requests by template, for stream 1 and for all others. */
+  readonly #requests: { readonly first: PreparedRequest[]; readonly later: PreparedRequest[] } | undefined;
   /** Undefined if every request fits into one frame. */
   readonly #uploads: Uploads | undefined;
-  /** The index of the template for the next call. */
-  #templateIndex = 0;
   readonly #freeBuffers: Buffer[] = [];
-  #nextStream = 3;
-  #outstanding = 0;
-  #target = 0;
-  #callsLeft: number;
+  /** The index of the template for the next call. */
+  #templateIndex: number | undefined;
+  #nextStream = 1;
   #sendWindow = WINDOW_BYTES_DEFAULT;
-  #onIdle: (() => void) | undefined;
 
-  private constructor(options: LoadConnectionOptions) {
-    this.#options = options;
-    this.#requests = options.templates.map(subsequentRequest);
-    this.#maxRequestBytes = Math.max(...this.#requests.map(({ bytes }) => bytes.length));
-    this.#callsLeft = (options.calls ?? Number.POSITIVE_INFINITY) - 1;
-    this.#socket = new FrameSocket(options.endpoint, STREAM_WINDOW_BYTES, this);
-    if (options.templates.some(({ body }) => body.length > FRAME_BYTES_DEFAULT)) {
-      this.#uploads = new Uploads(this.#socket, requestHead(options));
+  constructor(context: ConnectionContext, calls: Calls, refill: (nowMs: number) => void) {
+    const { templates } = calls;
+    this.#context = context;
+    this.#calls = calls;
+    this.#refill = refill;
+    this.#head = new RequestHead(templates[0]!.path, context.route, context.token);
+    this.#socket = new FrameSocket(context.route, STREAM_WINDOW_BYTES, this);
+    if (templates.some(({ body }) => body.length > FRAME_BYTES_DEFAULT)) {
+      this.#uploads = new Uploads(this.#socket, this.#head);
+    } else {
+      const prepare = (stream: number) => templates.map(template => this.#head.prepare(stream, template));
+      this.#requests = { first: prepare(1), later: prepare(3) };
     }
   }
 
-  /** Connects, exchanges settings and makes one call, which adds the header fields to the server's HPACK table. */
-  static async open(options: LoadConnectionOptions): Promise<LoadConnection> {
-    const connection = new LoadConnection(options);
-    await connection.#socket.ready();
-    connection.#outstanding = 1;
-    connection.#startedMs[0] = performance.now();
-    connection.#sendFirst();
-    await connection.drain();
-    return connection;
+  get inFlight(): number {
+    return this.#tags.size;
   }
 
-  /** The server's limit on concurrent calls. */
   get callsMax(): number {
     return this.#socket.streamsMax;
   }
 
-  /** Keeps `outstanding` calls in flight from now on, up to the server's limit. */
-  run(outstanding: number): void {
-    this.#target = Math.min(outstanding, this.callsMax);
-    this.#fill(performance.now());
+  ready(): Promise<void> {
+    return this.#socket.ready();
   }
 
-  /** Raises the limit on the total number of calls. */
-  allow(calls: number): void {
-    this.#callsLeft += calls;
-    this.#fill(performance.now());
+  send(count: number, nowMs: number): void {
+    if (this.#uploads !== undefined) return this.#upload(this.#uploads, count, nowMs);
+    let left = count;
+    while (left > 0 && this.#nextRequest().dataBytes <= this.#sendWindow) {
+      const buffer = this.#freeBuffers.pop() ?? Buffer.allocUnsafeSlow(READ_BUFFER_BYTES);
+      let end = 0;
+      for (; left > 0; left--) {
+        const { bytes, bodyAt, dataStreamIdAt, dataBytes } = this.#nextRequest();
+        if (dataBytes > this.#sendWindow || end + bytes.length > buffer.length) break;
+        buffer.set(bytes, end);
+        writeUint32(buffer, end + 5, this.#nextStream);
+        writeUint32(buffer, end + dataStreamIdAt, this.#nextStream);
+        this.#calls.templates[this.#nextTemplate()]!.write(buffer, end + bodyAt, this.#startCall(nowMs));
+        end += bytes.length;
+        this.#sendWindow -= dataBytes;
+      }
+      this.#socket.write(buffer.subarray(0, end), () => this.#freeBuffers.push(buffer));
+    }
   }
 
-  /** Stops starting calls, and resolves when the last one has ended. */
-  async drain(): Promise<void> {
-    this.#target = 0;
-    if (this.#outstanding === 0) return;
-    await new Promise<void>(resolve => {
-      this.#onIdle = resolve;
-    });
+  fail(status: number, reason: string): void {
+    this.#socket.fail(reason, status);
   }
 
   close(): void {
     this.#socket.close();
   }
 
-  #sendFirst(): void {
-    const template = this.#options.templates[0]!;
-    const number = this.#options.nextKey();
-    if (this.#uploads !== undefined) {
-      this.#uploads.begin(1, template, number);
-      this.#uploads.send();
-      return;
-    }
-    const { bytes, bodyAt, dataBytes } = firstRequest(requestHead(this.#options), template);
-    template.write(bytes, bodyAt, number);
-    this.#sendWindow -= dataBytes;
-    this.#socket.write(bytes);
-  }
-
-  /** Starts calls up to the target, and sends as much of their bodies as flow control allows. */
-  #upload(uploads: Uploads, nowMs: number): void {
-    const { templates, chooseTemplate, nextKey } = this.#options;
-    const target = Math.min(this.#target, this.#outstanding + this.#callsLeft);
+  #upload(uploads: Uploads, count: number, nowMs: number): void {
     this.#socket.cork();
-    while (this.#outstanding < target) {
-      uploads.begin(this.#nextStream, templates[this.#templateIndex]!, nextKey());
-      this.#startedMs[slotOf(this.#nextStream)] = nowMs;
-      this.#nextStream += 2;
-      this.#outstanding++;
-      this.#callsLeft--;
-      if (chooseTemplate !== undefined) this.#templateIndex = chooseTemplate();
+    for (let call = 0; call < count; call++) {
+      uploads.begin(this.#nextStream, this.#calls.templates[this.#nextTemplate()]!, this.#startCall(nowMs));
     }
     uploads.send();
     this.#socket.uncork();
   }
 
-  /** Starts calls until the target or the connection's send window is reached; all of them start at `nowMs`. */
-  #fill(nowMs: number): void {
-    if (this.#uploads !== undefined) return this.#upload(this.#uploads, nowMs);
-    const { templates, chooseTemplate, nextKey } = this.#options;
-    const target = Math.min(this.#target, this.#outstanding + this.#callsLeft);
-    while (this.#outstanding < target && this.#sendWindow >= this.#requests[this.#templateIndex]!.dataBytes) {
-      const buffer = this.#freeBuffers.pop() ?? Buffer.allocUnsafeSlow(READ_BUFFER_BYTES);
-      let end = 0;
-      const lastOffset = READ_BUFFER_BYTES - this.#maxRequestBytes;
-      while (this.#outstanding < target && end <= lastOffset) {
-        const { bytes, bodyAt, dataStreamIdAt, dataBytes } = this.#requests[this.#templateIndex]!;
-        if (this.#sendWindow < dataBytes) break;
-        buffer.set(bytes, end);
-        writeUint32(buffer, end + 5, this.#nextStream);
-        writeUint32(buffer, end + dataStreamIdAt, this.#nextStream);
-        templates[this.#templateIndex]!.write(buffer, end + bodyAt, nextKey());
-        end += bytes.length;
-        this.#startedMs[slotOf(this.#nextStream)] = nowMs;
-        this.#nextStream += 2;
-        this.#outstanding++;
-        this.#callsLeft--;
-        this.#sendWindow -= dataBytes;
-        if (chooseTemplate !== undefined) this.#templateIndex = chooseTemplate();
-      }
-      this.#socket.write(buffer.subarray(0, end), () => this.#freeBuffers.push(buffer));
-    }
+  #nextTemplate(): number {
+    this.#templateIndex ??= this.#calls.chooseTemplate?.() ?? 0;
+    return this.#templateIndex;
+  }
+
+  #nextRequest(): PreparedRequest {
+    const { first, later } = this.#requests!;
+    return (this.#nextStream === 1 ? first : later)[this.#nextTemplate()]!;
+  }
+
+  /** Registers a call on the next stream, and returns the number for its request. */
+  #startCall(nowMs: number): number {
+    const tag = this.#calls.start(nowMs);
+    this.#tags.set(this.#nextStream, tag);
+    this.#nextStream += 2;
+    this.#templateIndex = undefined;
+    return this.#calls.nextKey(tag);
   }
 
   onData(): void {}
 
-  onHeaders(stream: number, grpcStatus: number | undefined, ends: boolean): void {
-    if (!ends) return;
-    const slot = slotOf(stream);
-    const startedMs = this.#startedMs[slot]!;
-    if (grpcStatus === undefined || Number.isNaN(startedMs)) {
-      this.#socket.fail('a call ended without status, or twice');
-      return;
-    }
-    this.#startedMs[slot] = Number.NaN;
-    this.#outstanding--;
+  onEnd(stream: number, status: number, message: string): void {
+    const tag = this.#tags.get(stream);
+    // A server may reset a stream after responding if it has not seen its end yet (RFC 9113 §8.1).
+    if (tag === undefined) return;
+    this.#tags.delete(stream);
     this.#uploads?.end(stream);
-    this.#options.finished(grpcStatus, this.#socket.nowMs - startedMs, stream >>> 1);
-  }
-
-  onReset(stream: number, code: number): void {
-    // A server may reset a stream after responding if it has not seen its end yet (RFC 9113 §8.1). That is harmless.
-    const ended = Number.isNaN(this.#startedMs[slotOf(stream)]!);
-    if (!ended) this.#socket.fail(`stream ${stream} was reset with code ${code}`);
+    this.#calls.end(tag, status, message, this.#socket.nowMs);
+    if (status === GrpcCode.Ok) return;
+    // The token is a part of the prepared requests, so a new one needs a new connection.
+    if (this.#calls.tokens?.isExpired(status, message, this.#context.token)) this.#socket.fail(message, status, true);
   }
 
   /** A single-frame request is smaller than the minimum stream window, so only the connection window matters for it. */
@@ -197,23 +158,14 @@ export class LoadConnection implements FrameHandler {
   }
 
   onReadEnd(): void {
-    this.#fill(this.#socket.nowMs);
-    if (this.#outstanding === 0 && this.#target === 0) {
-      this.#onIdle?.();
-      this.#onIdle = undefined;
-    }
+    if (this.#uploads !== undefined) this.#upload(this.#uploads, 0, this.#socket.nowMs);
+    this.#refill(this.#socket.nowMs);
   }
 
-  onFailure(error: Error): void {
-    this.#options.failed(error);
+  onFailure(status: number, message: string): void {
+    this.#context.failed(status, message);
+    const nowMs = performance.now();
+    for (const tag of this.#tags.values()) this.#calls.end(tag, status, message, nowMs);
+    this.#tags.clear();
   }
-}
-
-function requestHead({ templates, endpoint }: LoadConnectionOptions): RequestHead {
-  return { path: templates[0]!.path, authority: authorityOf(endpoint) };
-}
-
-/** Returns the ring slot of a stream. Client stream ids are odd. */
-function slotOf(stream: number): number {
-  return (stream >>> 1) & (RING_SIZE - 1);
 }

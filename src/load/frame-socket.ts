@@ -3,29 +3,30 @@
  *
  * It handles SETTINGS, PING and the connection's receive window. Other frames go to a handler as offsets into the read
  * buffer, which are valid only during the call. It accepts everything that a server may send, except header blocks that
- * need CONTINUATION. The only header that it reads is grpc-status.
+ * need CONTINUATION. The only headers that it reads are grpc-status and grpc-message.
  *
  * `nowMs` is the time of the current socket read. The clock is read once for all frames in it.
- * `nowMs` is the time at which the bytes at hand were read: the clock is looked at once for all of them.
  */
-import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
+import { connect, type NetConnectOpts, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { Flag, FRAME_HEADER_BYTES, FrameType, readUint24, Setting, WINDOW_BYTES_DEFAULT } from '../http2/frames.js';
+import { GrpcCode } from '../wire/errors.js';
 import { frame, preface } from './frames.js';
-import { GrpcStatusReader } from './grpc-status.js';
+import { GrpcStatusReader, toPrintable } from './grpc-status.js';
+import type { Route } from './route.js';
 import { createDeferred } from './waiting.js';
 
 /** The receive window starts at its maximum, and is replenished whenever this many bytes have been consumed. */
 const WINDOW_UPDATE_BYTES = 2 ** 29;
 export const READ_BUFFER_BYTES = 2 ** 18;
+const CONNECT_TIMEOUT_MS = 10_000;
 
 /** Receives the frames that FrameSocket does not handle itself. */
 export interface FrameHandler {
   /** Called with the payload bytes[start, end) of a DATA frame. */
   onData(stream: number, bytes: Buffer, start: number, end: number): void;
-  /** Called for a header block, with its grpc-status, if any, and its END_STREAM flag. */
-  onHeaders(stream: number, grpcStatus: number | undefined, ends: boolean): void;
-  onReset(stream: number, code: number): void;
+  /** Called when the server ends or resets a stream. */
+  onEnd(stream: number, status: number, message: string): void;
   /** Called when the send window of a stream (0: the connection) grows by `bytes`. */
   onWindow(stream: number, bytes: number): void;
   /** Called when the send window of every stream changes by `bytes`, which may be negative. */
@@ -33,11 +34,11 @@ export interface FrameHandler {
   /** Called after the last frame of a socket read. */
   onReadEnd(): void;
   /** Called once if the connection fails. */
-  onFailure(error: Error): void;
+  onFailure(status: number, message: string): void;
 }
 
 export class FrameSocket {
-  readonly #endpoint: string;
+  readonly #route: Route;
   readonly #handler: FrameHandler;
   readonly #socket: Socket;
   readonly #statuses = new GrpcStatusReader();
@@ -46,14 +47,15 @@ export class FrameSocket {
   #carried = 0;
   #received = 0;
   readonly #settingsReceived = createDeferred();
+  readonly #connectTimer = setTimeout(() => this.fail('connection timed out'), CONNECT_TIMEOUT_MS);
   #closed = false;
   #nowMs = 0;
   #streamSendWindow = WINDOW_BYTES_DEFAULT;
   #streamsMax = Number.POSITIVE_INFINITY;
 
-  /** Connects to `host:port`, or to `https://host:port` with TLS. `streamWindowBytes` is a stream's receive window. */
-  constructor(endpoint: string, streamWindowBytes: number, handler: FrameHandler) {
-    this.#endpoint = endpoint;
+  /** Starts to connect. `streamWindowBytes` is a stream's receive window. */
+  constructor(route: Route, streamWindowBytes: number, handler: FrameHandler) {
+    this.#route = route;
     this.#handler = handler;
     this.#socket = this.#open();
     this.#socket.write(preface(streamWindowBytes));
@@ -91,24 +93,26 @@ export class FrameSocket {
     this.#socket.uncork();
   }
 
-  fail(reason: string): void {
+  /** Closes the socket and reports the failure. The server's own messages are reported without the endpoint. */
+  fail(reason: string, status: number = GrpcCode.Unavailable, isFromServer = false): void {
     if (this.#closed) return;
+    const message = isFromServer ? reason : `${this.#route.endpoint}: ${toPrintable(reason)}`;
+    this.#settingsReceived.reject(new Error(message));
     this.close();
-    const error = new Error(`${this.#endpoint}: ${reason}`);
-    this.#settingsReceived.reject(error);
-    this.#handler.onFailure(error);
+    this.#handler.onFailure(status, message);
   }
 
   close(): void {
     this.#closed = true;
+    clearTimeout(this.#connectTimer);
+    this.#settingsReceived.reject(new Error('the connection was closed'));
     this.#socket.destroy();
   }
 
   #open(): Socket {
-    const [host = '', port = ''] = authorityOf(this.#endpoint).split(':');
-    const options: TcpNetConnectOpts = {
-      host,
-      port: Number(port),
+    const { address, tls } = this.#route;
+    const options: NetConnectOpts = {
+      ...address.target,
       noDelay: true,
       onread: {
         buffer: Buffer.alloc(READ_BUFFER_BYTES),
@@ -118,11 +122,9 @@ export class FrameSocket {
         },
       },
     };
-    const isSecure = this.#endpoint.startsWith('https:');
-    // The load generator only measures throughput, so it does not verify the server's certificate.
-    const secure = { rejectUnauthorized: false, ALPNProtocols: ['h2'] };
-    const socket = isSecure ? connectTls({ ...options, ...secure }) : connect(options);
-    socket.on('error', error => this.fail(error.message));
+    const socket = tls === undefined ? connect(options) : connectTls({ ...tls, ...options });
+    // The error of a name with several addresses has only a code.
+    socket.on('error', (error: NodeJS.ErrnoException) => this.fail(error.message || String(error.code)));
     socket.on('close', () => this.fail('connection closed by the server'));
     return socket;
   }
@@ -137,13 +139,15 @@ export class FrameSocket {
       end = this.#carried + count;
     }
     let position = 0;
-    while (end - position >= FRAME_HEADER_BYTES) {
+    while (end - position >= FRAME_HEADER_BYTES && !this.#closed) {
       const length = readUint24(bytes, position);
       const next = position + FRAME_HEADER_BYTES + length;
+      if (length > READ_BUFFER_BYTES) return this.fail('the response is not HTTP/2');
       if (next > end) break;
       this.#onFrame(bytes, position, next);
       position = next;
     }
+    if (this.#closed) return;
     bytes.copy(this.#carry, 0, position, end);
     this.#carried = end - position;
     if (this.#received > WINDOW_UPDATE_BYTES) this.#replenishWindow();
@@ -165,7 +169,9 @@ export class FrameSocket {
       if ((flags & Flag.Priority) !== 0) from += 5;
       const status = this.#statuses.read(bytes, from, to);
       if (typeof status === 'string') this.fail(`header block: ${status}`);
-      else this.#handler.onHeaders(stream, status, (flags & Flag.EndStream) !== 0);
+      else if ((flags & Flag.EndStream) === 0) return;
+      else if (status === undefined) this.#handler.onEnd(stream, GrpcCode.Unknown, 'the response has no gRPC status');
+      else this.#handler.onEnd(stream, status, this.#statuses.message);
     } else if (type === FrameType.WindowUpdate) {
       this.#handler.onWindow(stream, bytes.readUInt32BE(payload));
     } else if (type === FrameType.Settings) {
@@ -173,9 +179,11 @@ export class FrameSocket {
     } else if (type === FrameType.Ping) {
       if ((flags & Flag.Ack) === 0) this.write(frame(FrameType.Ping, Flag.Ack, 0, bytes.subarray(payload, end)));
     } else if (type === FrameType.RstStream) {
-      this.#handler.onReset(stream, bytes.readUInt32BE(payload));
-    } else if (type === FrameType.Goaway || type === FrameType.Continuation) {
-      this.fail(`unexpected frame of type ${type}: ${bytes.subarray(start, end).toString('hex')}`);
+      this.#handler.onEnd(stream, GrpcCode.Internal, `stream reset with HTTP/2 code ${bytes.readUInt32BE(payload)}`);
+    } else if (type === FrameType.Goaway) {
+      this.fail(`the server is closing the connection (HTTP/2 code ${bytes.readUInt32BE(payload + 4)})`);
+    } else if (type === FrameType.Continuation) {
+      this.fail('a header block exceeds one frame');
     }
   }
 
@@ -194,6 +202,7 @@ export class FrameSocket {
     if (this.#streamSendWindow < WINDOW_BYTES_DEFAULT)
       this.fail("the server's initial stream window is below the HTTP/2 default");
     this.write(frame(FrameType.Settings, Flag.Ack, 0, Buffer.alloc(0)));
+    clearTimeout(this.#connectTimer);
     this.#settingsReceived.resolve();
   }
 
@@ -201,11 +210,6 @@ export class FrameSocket {
     this.write(windowUpdate(0, this.#received));
     this.#received = 0;
   }
-}
-
-/** Returns the `host:port` of an endpoint. */
-export function authorityOf(endpoint: string): string {
-  return endpoint.replace('https://', '');
 }
 
 /** Returns a WINDOW_UPDATE frame for a stream (0: the connection). */

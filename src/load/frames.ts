@@ -18,6 +18,7 @@ import {
 } from '../http2/frames.js';
 import { Encoder, HeaderSet } from '../http2/hpack/encoder.js';
 import type { RequestTemplate } from './request-templates.js';
+import type { Route } from './route.js';
 
 export interface PreparedRequest {
   readonly bytes: Buffer;
@@ -27,12 +28,6 @@ export interface PreparedRequest {
   readonly bodyAt: number;
   /** The number of bytes that count against the flow-control window. */
   readonly dataBytes: number;
-}
-
-/** The header fields that are not in HPACK's static table, in the order in which the first request adds them. */
-export interface RequestHead {
-  readonly path: string;
-  readonly authority: string;
 }
 
 /** Returns the connection preface, the settings, and an update that maximizes the connection's receive window. */
@@ -49,55 +44,47 @@ export function preface(streamWindowBytes: number): Buffer {
   ]);
 }
 
-/** Prepares the request on stream 1, whose header fields are literals that are added to the table. */
-export function firstRequest(head: RequestHead, template: RequestTemplate): PreparedRequest {
-  return prepare(1, headerBlocks(head).first, template);
-}
+/** The header fields of all requests on one connection. */
+export class RequestHead {
+  /** The block of stream 1, which fills the server's table. */
+  readonly #first: Uint8Array;
+  readonly #later: Uint8Array;
 
-/** Prepares a request for any later stream. */
-export function subsequentRequest(template: RequestTemplate): PreparedRequest {
-  return prepare(0, INDEXED_HEADER_BLOCK, template);
-}
+  /** `token` is empty without authentication. */
+  constructor(path: string, { address, tls }: Route, token: string) {
+    const encoder = new Encoder();
+    const fields = new HeaderSet(
+      [
+        [':method', 'POST'],
+        [':scheme', tls === undefined ? 'http' : 'https'],
+        [':path', path],
+        [':authority', address.authority],
+        ['content-type', 'application/grpc'],
+        ['te', 'trailers'],
+        ...(token === '' ? [] : [['token', token] as const]),
+      ],
+      [':path', ':authority', 'content-type', 'te', 'token'],
+    );
+    this.#first = encoder.block(fields).slice();
+    this.#later = encoder.block(fields).slice();
+  }
 
-/** Returns the HEADERS frame that opens a stream. Stream 1 fills the HPACK table, and the others refer to it. */
-export function streamHeaders(stream: number, head: RequestHead): Buffer {
-  return frame(
-    FrameType.Headers,
-    Flag.EndHeaders,
-    stream,
-    stream === 1 ? headerBlocks(head).first : INDEXED_HEADER_BLOCK,
-  );
-}
+  /** Returns the HEADERS frame that opens a stream. */
+  open(stream: number): Buffer {
+    return frame(FrameType.Headers, Flag.EndHeaders, stream, stream === 1 ? this.#first : this.#later);
+  }
 
-/** Returns the header block that fills the server's table, and the block for all later requests on the connection. */
-function headerBlocks({ path, authority }: RequestHead): { readonly first: Uint8Array; readonly later: Uint8Array } {
-  const encoder = new Encoder();
-  const fields = new HeaderSet(
-    [
-      [':method', 'POST'],
-      [':scheme', 'http'],
-      [':path', path],
-      [':authority', authority],
-      ['content-type', 'application/grpc'],
-      ['te', 'trailers'],
-    ],
-    [':path', ':authority', 'content-type', 'te'],
-  );
-  return { first: encoder.block(fields).slice(), later: encoder.block(fields).slice() };
-}
-
-/** Contains only table references, so it is the same for any path and authority. */
-const INDEXED_HEADER_BLOCK = headerBlocks({ path: '/any', authority: 'any' }).later;
-
-function prepare(stream: number, block: Uint8Array, template: RequestTemplate): PreparedRequest {
-  const headers = frame(FrameType.Headers, Flag.EndHeaders, stream, block);
-  const data = frame(FrameType.Data, Flag.EndStream, stream, template.body);
-  return {
-    bytes: Buffer.concat([headers, data]),
-    dataStreamIdAt: headers.length + 5,
-    bodyAt: headers.length + data.length - template.body.length,
-    dataBytes: template.body.length,
-  };
+  /** Prepares a whole request. The result for a stream other than 1 serves for any such stream. */
+  prepare(stream: number, template: RequestTemplate): PreparedRequest {
+    const headers = this.open(stream);
+    const data = frame(FrameType.Data, Flag.EndStream, stream, template.body);
+    return {
+      bytes: Buffer.concat([headers, data]),
+      dataStreamIdAt: headers.length + 5,
+      bodyAt: headers.length + data.length - template.body.length,
+      dataBytes: template.body.length,
+    };
+  }
 }
 
 /** Encodes one frame. */

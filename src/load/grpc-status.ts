@@ -1,5 +1,5 @@
 /**
- * Extracts grpc-status from header blocks. The load generator must notice every failed call, and needs no other header.
+ * Extracts grpc-status and grpc-message from header blocks. The load generator needs no other header.
  */
 import { Decoder, type FieldSink } from '../http2/hpack/decoder.js';
 import { HEADER_TABLE_BYTES_DEFAULT } from '../http2/hpack/encoder.js';
@@ -8,6 +8,14 @@ import type { HeaderField } from '../http2/hpack/field.js';
 export class GrpcStatusReader implements FieldSink {
   readonly #decoder = new Decoder(HEADER_TABLE_BYTES_DEFAULT);
   #status: number | undefined;
+  #message = '';
+
+  /** The grpc-message of the last block, as one line without control characters. */
+  get message(): string {
+    if (this.#message === '') return '';
+    const octets = this.#message.replace(/%([0-9a-f]{2})/gi, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
+    return toPrintable(Buffer.from(octets, 'latin1').toString('utf8'));
+  }
 
   /**
    * Decodes a complete header block. Blocks must be passed in connection order. Returns the value of grpc-status,
@@ -15,10 +23,17 @@ export class GrpcStatusReader implements FieldSink {
    */
   read(bytes: Uint8Array, start: number, end: number): number | string | undefined {
     this.#status = undefined;
+    this.#message = '';
     return this.#decoder.decode(bytes, start, end, this) ?? this.#status;
   }
 
   field({ name, value }: HeaderField): void {
     if (name === 'grpc-status') this.#status = Number(value);
+    else if (name === 'grpc-message') this.#message = value;
   }
+}
+
+/** Replaces control characters, so that a server's text cannot control the terminal. */
+export function toPrintable(text: string): string {
+  return text.replace(/\p{Cc}+/gu, ' ').trim();
 }

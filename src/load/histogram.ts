@@ -5,19 +5,20 @@
 const LINEAR_BITS = 6;
 const LINEAR_BUCKETS = 1 << LINEAR_BITS;
 const BUCKET_COUNT = LINEAR_BUCKETS * (32 - LINEAR_BITS);
+const MAX_MICROS = 2 ** 31 - 1;
 
 export class Histogram {
-  readonly #counts = new Uint32Array(BUCKET_COUNT);
+  readonly #counts = new Float64Array(BUCKET_COUNT);
   #count = 0;
   #sum = 0;
   #max = 0;
 
-  /** Records one latency in milliseconds. */
-  record(latencyMs: number): void {
-    const micros = Math.min(Math.round(latencyMs * 1000), 2 ** 31 - 1);
-    this.#counts[bucketOf(micros)]!++;
-    this.#count++;
-    this.#sum += micros;
+  /** Records a latency in milliseconds, `times` times. */
+  record(latencyMs: number, times = 1): void {
+    const micros = Math.min(Math.round(latencyMs * 1000), MAX_MICROS);
+    this.#counts[bucketOf(micros)]! += times;
+    this.#count += times;
+    this.#sum += micros * times;
     if (micros > this.#max) this.#max = micros;
   }
 
@@ -43,6 +44,22 @@ export class Histogram {
     return 0;
   }
 
+  /** Returns the counts in ranges that end at 1, 2 and 5 times a power of ten, from the lowest value to the highest. */
+  buckets(): LatencyBucket[] {
+    const buckets: LatencyBucket[] = [];
+    let [bucket, cumulative] = [0, 0];
+    for (let step = 0; cumulative < this.#count; step++) {
+      const upToMicros = [1, 2, 5][step % 3]! * 10 ** (2 + Math.floor(step / 3));
+      let count = 0;
+      for (; bucket < BUCKET_COUNT && bucket <= bucketOf(Math.min(upToMicros, MAX_MICROS)); bucket++) {
+        count += this.#counts[bucket]!;
+      }
+      cumulative += count;
+      if (cumulative > 0) buckets.push({ upToMs: upToMicros / 1000, count });
+    }
+    return buckets;
+  }
+
   summary(): LatencySummary {
     return {
       mean: this.#count === 0 ? 0 : this.#sum / this.#count / 1000,
@@ -53,6 +70,12 @@ export class Histogram {
       max: this.#max / 1000,
     };
   }
+}
+
+/** The number of latencies up to `upToMs` and above the previous bucket's bound. */
+export interface LatencyBucket {
+  readonly upToMs: number;
+  readonly count: number;
 }
 
 /** Latency statistics in milliseconds. */

@@ -1,168 +1,159 @@
 /**
- * Keep-alive load: renews existing leases (grants.ts) over long-lived streams, as clients do.
+ * Keep-alive load: renews existing leases round-robin over long-lived streams, as clients do.
  *
  * Each lease has at most one keep-alive in flight, so responses are matched by lease id and may arrive in any order. A
- * response without a TTL means that the lease has expired, and fails the run.
+ * response without a TTL means that the lease has expired, and counts as an error.
  */
-import { Histogram, type LatencySummary } from './histogram.js';
-import { cpuMicros, elapsed } from './processes.js';
-import { leaseIdOf, writeVarint4 } from './request-templates.js';
+import { GrpcCode } from '../wire/errors.js';
+import type { Driver, Load } from './driver.js';
+import type { ConnectionContext } from './pool.js';
+import type { ClusterAccess } from './route.js';
+import { type Sender, Senders } from './senders.js';
 import { StreamConnection } from './stream-connection.js';
-import type { LoadProgress } from './unary-load.js';
-import { createDeferred, delayOrReject } from './waiting.js';
 
-export interface LeaseLoadResult {
+/** The lease ids that are varints of four bytes, which gives all requests the same length. */
+export const LEASE_IDS = { min: 2 ** 21, max: 2 ** 28 - 1 } as const;
+
+export interface KeepaliveShape {
+  /** The leases have consecutive ids within {@link LEASE_IDS}. There must be one for each request in flight. */
+  readonly firstId: number;
   readonly leases: number;
   readonly connections: number;
+  /** The number of streams over all connections. */
   readonly streams: number;
-  readonly outstanding: number;
-  /** The total rate of the grants before the measurement, or 0 if there were none. */
-  readonly grantsPerSecond: number;
-  readonly seconds: number;
-  readonly keepalives: number;
-  readonly perSecond: number;
-  readonly latencyMs: LatencySummary;
-  /** The average number of CPUs that the load generator used. */
-  readonly clientCpus: number;
-  readonly serverCpus: number | undefined;
-  readonly serverMicrosPerKeepalive: number | undefined;
 }
 
-export interface LeaseLoadOptions {
-  readonly endpoints: readonly string[];
-  readonly leases: number;
-  readonly connections: number;
-  readonly streams: number;
-  readonly outstanding: number;
-  readonly seconds: number;
-  readonly warmup: number;
-  readonly pids: readonly number[];
-  /** Called once when the measurement starts, after the warm-up. */
-  readonly watch?: ((progress: LoadProgress) => void) | undefined;
+const Tag = { RequestId: 0x08, Header: 0x0a, Id: 0x10, Ttl: 0x18 } as const;
+
+/** Opens the streams of a keep-alive load. */
+export function openKeepaliveLoad(driver: Driver, access: ClusterAccess, shape: KeepaliveShape): Promise<Load> {
+  const leases = new Leases(shape);
+  const streams = Math.ceil(shape.streams / shape.connections);
+  return Senders.open(
+    driver,
+    access,
+    shape.connections,
+    (context, refill) => new KeepaliveConnection(context, refill, driver, leases, streams),
+  );
 }
 
-/** A LeaseKeepAliveRequest whose id (field 1) is overwritten for each request. */
-const KEEP_ALIVE_REQUEST = [0x08, 0, 0, 0, 0];
-const Tag = { Header: 0x0a, Id: 0x10, Ttl: 0x18 } as const;
+/** Hands out the leases that have no keep-alive in flight. */
+class Leases {
+  readonly #firstId: number;
+  readonly #isBusy: Uint8Array;
+  #next = 0;
 
-/** The leases of one stream. They are renewed round-robin, with a fixed number of requests in flight. */
-interface Renewals {
-  readonly first: number;
-  readonly count: number;
-  readonly outstanding: number;
-  next: number;
-}
+  constructor({ firstId, leases }: KeepaliveShape) {
+    this.#firstId = firstId;
+    this.#isBusy = new Uint8Array(leases);
+  }
 
-/** Runs one measurement on existing leases. Rejects if one expires or a connection fails. Closes all connections. */
-export async function runKeepalives(options: LeaseLoadOptions, grantsPerSecond: number): Promise<LeaseLoadResult> {
-  const open: StreamConnection[] = [];
-  try {
-    return await measureKeepalives(open, options, grantsPerSecond);
-  } finally {
-    for (const connection of open) connection.close();
+  take(): number {
+    do this.#next = (this.#next + 1) % this.#isBusy.length;
+    while (this.#isBusy[this.#next] === 1);
+    this.#isBusy[this.#next] = 1;
+    return this.#firstId + this.#next;
+  }
+
+  release(id: number): void {
+    this.#isBusy[id - this.#firstId] = 0;
   }
 }
 
-/** Runs the measurement. Adds each connection to `open` as soon as it is established, for the caller to close. */
-async function measureKeepalives(
-  open: StreamConnection[],
-  options: LeaseLoadOptions,
-  grantsPerSecond: number,
-): Promise<LeaseLoadResult> {
-  const { endpoints, leases, connections, streams, outstanding } = options;
-  const histogram = new Histogram();
-  const failure = createDeferred();
-  const sentMs = new Float64Array(leases).fill(Number.NaN);
-  const shares = Array.from({ length: streams }, (_, stream): Renewals => {
-    const first = Math.floor((leases * stream) / streams);
-    const count = Math.floor((leases * (stream + 1)) / streams) - first;
-    const share = Math.floor(outstanding / streams) + (stream < outstanding % streams ? 1 : 0);
-    return { first, count, outstanding: Math.max(1, Math.min(share, count)), next: 0 };
-  });
-  const request = Buffer.from(KEEP_ALIVE_REQUEST);
-  let stopping = false;
-  let inFlight = 0;
-  const idle = createDeferred();
-  const renew = (stream: number) => {
-    const renewals = shares[stream]!;
-    // Responses may arrive out of order, so skip leases whose previous keep-alive is still in flight.
-    let lease = renewals.first + renewals.next;
-    while (!Number.isNaN(sentMs[lease]!)) lease = renewals.first + ((lease + 1 - renewals.first) % renewals.count);
-    renewals.next = (lease + 1 - renewals.first) % renewals.count;
-    writeVarint4(request, 1, leaseIdOf(lease));
-    sentMs[lease] = performance.now();
-    inFlight++;
-    open[stream % connections]!.send(Math.floor(stream / connections), Buffer.from(request));
-  };
-  const onMessage = (stream: number, bytes: Buffer, start: number, end: number, nowMs: number) => {
-    const lease = readRenewedLeaseId(bytes, start, end) - leaseIdOf(0);
-    const startedMs = sentMs[lease];
-    if (startedMs === undefined || Number.isNaN(startedMs)) throw new Error(`unexpected response for lease ${lease}`);
-    sentMs[lease] = Number.NaN;
-    histogram.record(Math.max(nowMs - startedMs, 0));
-    inFlight--;
-    if (!stopping) renew(stream);
-    else if (inFlight === 0) idle.resolve();
-  };
-  for (let position = 0; position < connections; position++) {
-    const connection = await StreamConnection.open({
-      endpoint: endpoints[position % endpoints.length]!,
+class KeepaliveConnection implements Sender {
+  readonly callsMax = Infinity;
+  readonly #connection: StreamConnection;
+  readonly #driver: Driver;
+  readonly #leases: Leases;
+  readonly #streams: number;
+  /** The start times of the keep-alives in flight, by lease id. */
+  readonly #startsMs = new Map<number, number>();
+  #nextStream = 0;
+
+  constructor(
+    context: ConnectionContext,
+    refill: (nowMs: number) => void,
+    driver: Driver,
+    leases: Leases,
+    streams: number,
+  ) {
+    this.#driver = driver;
+    this.#leases = leases;
+    this.#streams = streams;
+    this.#connection = new StreamConnection({
+      ...context,
       path: '/etcdserverpb.Lease/LeaseKeepAlive',
-      onMessage: (stream, ...message) => onMessage(stream * connections + position, ...message),
-      failed: failure.reject,
+      onMessage: (_, bytes, start, end, nowMs) => {
+        const { id, ttlSeconds } = readResponse(bytes, start, end);
+        if (ttlSeconds > 0) this.#end(id, GrpcCode.Ok, '', nowMs);
+        else this.#end(id, GrpcCode.NotFound, 'the lease has expired or was revoked', nowMs);
+      },
+      onReadEnd: refill,
+      failed: (status, message) => {
+        context.failed(status, message);
+        for (const id of this.#startsMs.keys()) this.#end(id, status, message, performance.now());
+      },
     });
-    open.push(connection);
   }
-  for (let stream = 0; stream < streams; stream++) open[stream % connections]!.openStream();
-  for (const [stream, share] of shares.entries()) for (let i = 0; i < share.outstanding; i++) renew(stream);
-  for (const connection of open) connection.flush();
-  const measured = await measureFor(options, histogram, failure.promise);
-  stopping = true;
-  await Promise.race([failure.promise, idle.promise]);
-  return { leases, connections, streams, outstanding, grantsPerSecond, ...measured };
+
+  get inFlight(): number {
+    return this.#startsMs.size;
+  }
+
+  async ready(): Promise<void> {
+    await this.#connection.ready();
+    const problem = this.#connection.openStreams(this.#streams);
+    if (problem === undefined) return;
+    this.#driver.abort(new Error(problem));
+    this.close();
+    throw new Error(problem);
+  }
+
+  send(count: number, nowMs: number): void {
+    for (let request = 0; request < count; request++) {
+      const id = this.#leases.take();
+      this.#startsMs.set(id, this.#driver.start(nowMs));
+      const message = Uint8Array.of(Tag.RequestId, id | 0x80, (id >>> 7) | 0x80, (id >>> 14) | 0x80, id >>> 21);
+      this.#connection.send(this.#nextStream++ % this.#streams, message);
+    }
+    this.#connection.flush();
+  }
+
+  fail(status: number, reason: string): void {
+    this.#connection.fail(status, reason);
+  }
+
+  close(): void {
+    this.#connection.close();
+  }
+
+  #end(id: number, status: number, message: string, nowMs: number): void {
+    const startMs = this.#startsMs.get(id);
+    if (startMs === undefined) return this.#driver.abort(new Error(`unexpected response for lease ${id}`));
+    this.#startsMs.delete(id);
+    this.#leases.release(id);
+    this.#driver.end(startMs, status, message, nowMs);
+  }
 }
 
-/** Warms up, measures, and returns the throughput, latency and CPU usage. */
-async function measureFor(options: LeaseLoadOptions, histogram: Histogram, failure: Promise<void>) {
-  await delayOrReject(failure, options.warmup * 1000);
-  histogram.reset();
-  const [cpuBefore, serverBefore] = [process.cpuUsage(), cpuMicros(options.pids)];
-  const fromMs = performance.now();
-  options.watch?.({ histogram, failed: {}, fromMs });
-  await delayOrReject(failure, options.seconds * 1000);
-  const seconds = (performance.now() - fromMs) / 1000;
-  const cpu = process.cpuUsage(cpuBefore);
-  const serverMicros = elapsed(serverBefore, cpuMicros(options.pids));
-  const keepalives = histogram.count;
-  return {
-    seconds,
-    keepalives,
-    perSecond: keepalives / seconds,
-    latencyMs: histogram.summary(),
-    clientCpus: (cpu.user + cpu.system) / 1e6 / seconds,
-    serverCpus: serverMicros === undefined ? undefined : serverMicros / 1e6 / seconds,
-    serverMicrosPerKeepalive: serverMicros === undefined ? undefined : serverMicros / Math.max(keepalives, 1),
-  };
-}
-
-/** Returns the lease id of a LeaseKeepAliveResponse. Throws if the lease no longer exists. */
-function readRenewedLeaseId(bytes: Buffer, start: number, end: number): number {
-  let [position, lease, ttlSeconds] = [start, 0, 0];
+/** Decodes a LeaseKeepAliveResponse without its header. */
+function readResponse(bytes: Buffer, start: number, end: number): { id: number; ttlSeconds: number } {
+  let [position, id, ttlSeconds] = [start, 0, 0];
   const varint = (): number => {
     let value = 0;
-    for (let factor = 1; ; factor *= 128) {
+    for (let factor = 1; position < end; factor *= 128) {
       const byte = bytes[position++]!;
       value += (byte & 0x7f) * factor;
-      if (byte < 0x80) return value;
+      if (byte < 0x80) break;
     }
+    return value;
   };
   while (position < end) {
     const tag = bytes[position++];
     const value = varint();
     if (tag === Tag.Header) position += value;
-    else if (tag === Tag.Id) lease = value;
+    else if (tag === Tag.Id) id = value;
     else if (tag === Tag.Ttl) ttlSeconds = value;
   }
-  if (ttlSeconds <= 0) throw new Error(`lease ${lease} has expired or was revoked`);
-  return lease;
+  return { id, ttlSeconds };
 }

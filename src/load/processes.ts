@@ -19,24 +19,15 @@ export function elapsed(before: number | undefined, after: number | undefined): 
   return before === undefined || after === undefined ? undefined : after - before;
 }
 
-export interface ResidentMemory {
-  /** VmRSS: the resident set size, including mapped files. */
-  readonly bytes: number;
-  /** RssAnon: the part that no file backs, such as heaps and stacks. */
-  readonly anonymousBytes: number;
-}
-
-/** Returns the total resident memory of the processes. */
-export function readResidentMemory(pids: readonly number[]): ResidentMemory | undefined {
-  let [bytes, anonymousBytes] = [0, 0];
+/** Returns the total resident set size of the processes, including mapped files. */
+export function readResidentBytes(pids: readonly number[]): number | undefined {
+  let bytes = 0;
   for (const pid of pids) {
-    const status = read(`/proc/${pid}/status`);
-    const [all, anonymous] = [/^VmRSS:\s+(\d+) kB/m, /^RssAnon:\s+(\d+) kB/m].map(line => line.exec(status ?? '')?.[1]);
-    if (all === undefined || anonymous === undefined) return undefined;
-    bytes += Number(all) * 1024;
-    anonymousBytes += Number(anonymous) * 1024;
+    const kibibytes = /^VmRSS:\s+(\d+) kB/m.exec(read(`/proc/${pid}/status`) ?? '')?.[1];
+    if (kibibytes === undefined) return undefined;
+    bytes += Number(kibibytes) * 1024;
   }
-  return { bytes, anonymousBytes };
+  return bytes;
 }
 
 function read(path: string): string | undefined {

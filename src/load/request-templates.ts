@@ -2,18 +2,16 @@
  * Pre-encoded requests for the load generator.
  *
  * All requests of one kind have the same length, so the gRPC message is encoded once and only the variable parts are
- * overwritten: the digits of keys (`bench/0000000042`), a number in a value, or a lease id.
+ * overwritten: the digits of keys (`bench/0000000042`), or a number in a value.
  */
 import { writeUint32 } from '../http2/frames.js';
 import { encode } from '../wire/schema.js';
 
-export const OPERATIONS = ['put', 'range', 'serializable-range'] as const;
-export type OperationName = (typeof OPERATIONS)[number];
+export type OperationName = 'put' | 'range' | 'serializable-range';
 
 const KEY_DIGITS = 10;
-const KEY_PREFIX = 'bench/';
+export const KEY_PREFIX = 'bench/';
 export const DEFAULT_KEY_BYTES = KEY_PREFIX.length + KEY_DIGITS;
-const FIRST_LEASE_ID = 2 ** 21;
 
 export interface RequestTemplate {
   readonly path: string;
@@ -28,27 +26,48 @@ export interface RequestShape {
   readonly valueBytes?: number;
   /** The size of a key. At least `DEFAULT_KEY_BYTES`. */
   readonly keyBytes?: number;
+  /** The prefix of every key. Defaults to `KEY_PREFIX`. */
+  readonly prefix?: string;
 }
 
-/** Returns the key with index `number`, padded to `keyBytes`. */
-export function keyOf(number: number, keyBytes = DEFAULT_KEY_BYTES): string {
-  return KEY_PREFIX.padEnd(keyBytes - KEY_DIGITS, '/') + String(number).padStart(KEY_DIGITS, '0');
+/** Returns the format of the index at the end of a key. It has base 36 if the prefix leaves too few bytes for base 10. */
+function indexFormat({ keyBytes = DEFAULT_KEY_BYTES, prefix = KEY_PREFIX }: RequestShape): IndexFormat {
+  const digits = Math.min(KEY_DIGITS, keyBytes - prefix.length);
+  return { digits, radix: digits < KEY_DIGITS ? 36 : 10 };
+}
+
+interface IndexFormat {
+  readonly digits: number;
+  readonly radix: number;
+}
+
+/** Returns the number of distinct keys of this shape. */
+export function countKeys(shape: RequestShape): number {
+  const { digits, radix } = indexFormat(shape);
+  return radix ** digits;
+}
+
+/** Returns the key with index `number`. */
+export function keyOf(number: number, shape: RequestShape = {}): string {
+  const { keyBytes = DEFAULT_KEY_BYTES, prefix = KEY_PREFIX } = shape;
+  const { digits, radix } = indexFormat(shape);
+  return prefix.padEnd(keyBytes - digits, '/') + number.toString(radix).padStart(digits, '0');
 }
 
 /** Returns the template for a single put or range operation. */
-export function requestTemplate(
-  operation: OperationName,
-  { valueBytes = 256, keyBytes }: RequestShape,
-): RequestTemplate {
-  const key = Buffer.from(keyOf(0, keyBytes));
+export function requestTemplate(operation: OperationName, shape: RequestShape): RequestTemplate {
+  const { valueBytes = 256 } = shape;
+  const format = indexFormat(shape);
+  const key = Buffer.from(keyOf(0, shape));
   const isPut = operation === 'put';
   const body = frameMessage(
     isPut
       ? encode('etcdserverpb.PutRequest', { key, value: incompressible(valueBytes) })
       : encode('etcdserverpb.RangeRequest', { key, serializable: operation === 'serializable-range' }),
   );
-  const digitsAt = body.indexOf(key) + key.length - KEY_DIGITS;
-  const write = (target: Uint8Array, bodyAt: number, number: number) => writeDigits(target, bodyAt + digitsAt, number);
+  const digitsAt = body.indexOf(key) + key.length - format.digits;
+  const write = (target: Uint8Array, bodyAt: number, number: number) =>
+    writeDigits(target, bodyAt + digitsAt, number, format);
   return { path: isPut ? '/etcdserverpb.KV/Put' : '/etcdserverpb.KV/Range', body, write };
 }
 
@@ -75,10 +94,11 @@ export function txnTemplate(
   kind: 'put' | 'get' | 'serializable-get',
   ops: number,
   keys: number,
-  { valueBytes = 256, keyBytes }: RequestShape,
+  shape: RequestShape,
 ): RequestTemplate {
-  const value = incompressible(valueBytes);
-  const keyList = Array.from({ length: ops }, (_, at) => Buffer.from(keyOf(at, keyBytes)));
+  const format = indexFormat(shape);
+  const value = incompressible(shape.valueBytes ?? 256);
+  const keyList = Array.from({ length: ops }, (_, at) => Buffer.from(keyOf(at, shape)));
   const success = keyList.map(key =>
     kind === 'put'
       ? { request_put: { key, value } }
@@ -86,9 +106,9 @@ export function txnTemplate(
   );
   const body = frameMessage(encode('etcdserverpb.TxnRequest', { success }));
   const digitsAt: number[] = [];
-  for (const key of keyList) digitsAt.push(body.indexOf(key, digitsAt.at(-1) ?? 0) + key.length - KEY_DIGITS);
+  for (const key of keyList) digitsAt.push(body.indexOf(key, digitsAt.at(-1) ?? 0) + key.length - format.digits);
   const write = (target: Uint8Array, bodyAt: number, number: number) => {
-    for (let op = 0; op < ops; op += 1) writeDigits(target, bodyAt + digitsAt[op]!, (number + op) % keys);
+    for (let op = 0; op < ops; op += 1) writeDigits(target, bodyAt + digitsAt[op]!, (number + op) % keys, format);
   };
   return { path: '/etcdserverpb.KV/Txn', body, write };
 }
@@ -96,45 +116,24 @@ export function txnTemplate(
 /**
  * Returns a template for puts that cycle through `keys` keys and store their number in the value's first four bytes.
  */
-export function numberedPutTemplate(valueBytes: number, keys: number): RequestTemplate {
-  const { path, body } = requestTemplate('put', { valueBytes: Math.max(valueBytes, 4) });
-  const digitsAt = body.indexOf(KEY_PREFIX) + KEY_PREFIX.length;
-  const valueAt = body.length - Math.max(valueBytes, 4);
+export function numberedPutTemplate(keys: number, shape: RequestShape): RequestTemplate {
+  const valueBytes = Math.max(shape.valueBytes ?? 256, 4);
+  const put = requestTemplate('put', { ...shape, valueBytes });
   const write = (target: Uint8Array, bodyAt: number, number: number) => {
-    writeDigits(target, bodyAt + digitsAt, number % keys);
-    writeUint32(target, bodyAt + valueAt, number);
+    put.write(target, bodyAt, number % keys);
+    writeUint32(target, bodyAt + put.body.length - valueBytes, number);
   };
-  return { path, body, write };
+  return { ...put, write };
 }
 
-/** Returns the id of the lease with index `number`. Every id is a four-byte varint. */
-export function leaseIdOf(number: number): number {
-  return FIRST_LEASE_ID + number;
-}
-
-/** Returns a template for lease grants with client-chosen ids. */
-export function grantTemplate(ttlSeconds: number): RequestTemplate {
-  const message = encode('etcdserverpb.LeaseGrantRequest', { TTL: BigInt(ttlSeconds), ID: BigInt(leaseIdOf(0)) });
-  const body = frameMessage(message);
-  const write = (target: Uint8Array, bodyAt: number, number: number) =>
-    writeVarint4(target, bodyAt + body.length - 4, leaseIdOf(number));
-  return { path: '/etcdserverpb.Lease/LeaseGrant', body, write };
-}
-
-/** Writes a number in [2^21, 2^28) as a four-byte varint. */
-export function writeVarint4(target: Uint8Array, position: number, number: number): void {
-  target[position] = (number & 0x7f) | 0x80;
-  target[position + 1] = ((number >>> 7) & 0x7f) | 0x80;
-  target[position + 2] = ((number >>> 14) & 0x7f) | 0x80;
-  target[position + 3] = number >>> 21;
-}
-
-function writeDigits(target: Uint8Array, position: number, number: number): void {
+function writeDigits(target: Uint8Array, position: number, number: number, { digits, radix }: IndexFormat): void {
   let rest = number;
-  for (let i = position + KEY_DIGITS - 1; i >= position; i--) {
-    const tenth = Math.floor(rest / 10);
-    target[i] = 0x30 + rest - tenth * 10;
-    rest = tenth;
+  for (let i = position + digits - 1; i >= position; i--) {
+    const quotient = Math.floor(rest / radix);
+    const digit = rest - quotient * radix;
+    // 0 to 9, then a to z.
+    target[i] = digit + (digit < 10 ? 0x30 : 0x57);
+    rest = quotient;
   }
 }
 

@@ -9,23 +9,23 @@
  */
 
 import { FRAME_HEADER_BYTES, FrameType, WINDOW_BYTES_DEFAULT, writeFrameHeader, writeUint32 } from '../http2/frames.js';
+import { GrpcCode } from '../wire/errors.js';
 import { type FrameHandler, FrameSocket, READ_BUFFER_BYTES, windowUpdate } from './frame-socket.js';
-import { type RequestHead, streamHeaders } from './frames.js';
+import { RequestHead } from './frames.js';
+import type { ConnectionContext } from './pool.js';
 
 /** Close to the window that grpc-go's bandwidth estimate reaches on a fast connection. */
 const STREAM_WINDOW_BYTES = 2 ** 20;
 const GRPC_PREFIX_BYTES = 5;
 const MESSAGE_BYTES_MAX = 16_000;
 
-export interface StreamConnectionOptions {
-  /** `host:port`. */
-  readonly endpoint: string;
+export interface StreamConnectionOptions extends ConnectionContext {
   /** `/package.Service/Method`. */
   readonly path: string;
   /** Called with a message bytes[start, end), valid during the call. Streams are numbered from 0 in opening order. */
   readonly onMessage: (stream: number, bytes: Buffer, start: number, end: number, nowMs: number) => void;
-  /** Called once when the connection breaks or a stream ends. */
-  readonly failed: (error: Error) => void;
+  /** Called after the messages of a socket read, before the buffered frames are written. */
+  readonly onReadEnd?: (nowMs: number) => void;
 }
 
 export class StreamConnection implements FrameHandler {
@@ -44,28 +44,30 @@ export class StreamConnection implements FrameHandler {
   #output: Buffer = Buffer.allocUnsafeSlow(READ_BUFFER_BYTES);
   #outputBytes = 0;
 
-  private constructor(options: StreamConnectionOptions) {
+  constructor(options: StreamConnectionOptions) {
     this.#options = options;
-    this.#head = { path: options.path, authority: options.endpoint };
-    this.#socket = new FrameSocket(options.endpoint, STREAM_WINDOW_BYTES, this);
+    this.#head = new RequestHead(options.path, options.route, options.token);
+    this.#socket = new FrameSocket(options.route, STREAM_WINDOW_BYTES, this);
   }
 
-  static async open(options: StreamConnectionOptions): Promise<StreamConnection> {
-    const connection = new StreamConnection(options);
-    await connection.#socket.ready();
-    return connection;
+  /** Resolves when streams can be opened. Rejects if the connection fails first. */
+  ready(): Promise<void> {
+    return this.#socket.ready();
   }
 
-  /** Opens the next stream. */
-  openStream(): void {
-    const stream = this.#sendWindows.length;
+  /** Opens `count` streams. Returns a message instead if the server allows fewer. */
+  openStreams(count: number): string | undefined {
     const { streamsMax } = this.#socket;
-    if (stream >= streamsMax)
-      throw new Error(`the server allows ${streamsMax} streams per connection; use more connections`);
+    if (count > streamsMax) return `the server allows ${streamsMax} streams per connection; use more connections`;
+    for (let stream = 0; stream < count; stream++) this.#openStream(stream);
+    return undefined;
+  }
+
+  #openStream(stream: number): void {
     this.#partialMessages.push(undefined);
     this.#received.push(0);
     this.#sendWindows.push(this.#socket.streamSendWindow);
-    const headers = streamHeaders(streamIdOf(stream), this.#head);
+    const headers = this.#head.open(streamIdOf(stream));
     this.#ensureCapacity(headers.length);
     this.#output.set(headers, this.#outputBytes);
     this.#outputBytes += headers.length;
@@ -84,6 +86,10 @@ export class StreamConnection implements FrameHandler {
     this.#socket.write(buffer.subarray(0, this.#outputBytes), () => this.#freeBuffers.push(buffer));
     this.#output = this.#freeBuffers.pop() ?? Buffer.allocUnsafeSlow(READ_BUFFER_BYTES);
     this.#outputBytes = 0;
+  }
+
+  fail(status: number, reason: string): void {
+    this.#socket.fail(reason, status);
   }
 
   close(): void {
@@ -139,12 +145,8 @@ export class StreamConnection implements FrameHandler {
     if (position < end) this.#partialMessages[stream] = Buffer.from(bytes.subarray(position, end));
   }
 
-  onHeaders(number: number, grpcStatus: number | undefined, ends: boolean): void {
-    if (ends) this.#socket.fail(`stream ${number} ended with status ${grpcStatus}`);
-  }
-
-  onReset(number: number, code: number): void {
-    this.#socket.fail(`stream ${number} was reset with code ${code}`);
+  onEnd(_: number, status: number, message: string): void {
+    this.#socket.fail(message || 'the server ended a stream', status || GrpcCode.Unavailable, message !== '');
   }
 
   onWindow(number: number, bytes: number): void {
@@ -159,11 +161,12 @@ export class StreamConnection implements FrameHandler {
   }
 
   onReadEnd(): void {
+    this.#options.onReadEnd?.(this.#socket.nowMs);
     this.flush();
   }
 
-  onFailure(error: Error): void {
-    this.#options.failed(error);
+  onFailure(status: number, message: string): void {
+    this.#options.failed(status, message);
   }
 }
 

@@ -15,7 +15,7 @@ import {
   writeFrameHeader,
 } from '../http2/frames.js';
 import type { FrameSocket } from './frame-socket.js';
-import { frame, type RequestHead, streamHeaders } from './frames.js';
+import { frame, type RequestHead } from './frames.js';
 import type { RequestTemplate } from './request-templates.js';
 
 const CANCEL_CODE = Buffer.from([0, 0, 0, 8]);
@@ -48,7 +48,7 @@ export class Uploads {
     this.#bodyPools.set(template, pool);
     const body = pool.pop() ?? Buffer.from(template.body);
     template.write(body, 0, number);
-    this.#socket.write(streamHeaders(stream, this.#head));
+    this.#socket.write(this.#head.open(stream));
     this.#open.set(stream, { stream, body, pool, sentBytes: 0, windowBytes: this.#socket.streamSendWindow });
   }
 

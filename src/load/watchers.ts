@@ -2,77 +2,143 @@
  * Opens watchers across streams, connections and endpoints, and verifies their responses.
  *
  * Watcher w is on stream w / watchers-per-stream and watches key w mod keys, so with many keys the watchers of one key
- * are on different streams. Streams are assigned to connections round-robin, and connections to endpoints. A watcher
- * must see increasing revisions. A canceled watcher fails the run.
+ * are on different streams. Streams are assigned to connections round-robin. When a connection breaks, its watchers
+ * resume on another one from their next revision. A canceled watcher or a revision out of order fails the run.
  */
-import { encode } from '../wire/schema.js';
-import { keyOf } from './request-templates.js';
+import { GrpcCode } from '../wire/errors.js';
+import { decode, encode } from '../wire/schema.js';
+import { toPrintable } from './grpc-status.js';
+import { type ConnectionContext, ConnectionPool, type PooledConnection } from './pool.js';
+import { keyOf, type RequestShape } from './request-templates.js';
+import type { ClusterAccess } from './route.js';
 import { StreamConnection } from './stream-connection.js';
-import { createDeferred, openAll } from './waiting.js';
+import { createDeferred } from './waiting.js';
 import { WatchResponseReader } from './watch-response.js';
 
-export interface WatchShape {
+export interface WatchShape extends RequestShape {
   readonly keys: number;
   readonly watchers: number;
   readonly streams: number;
   readonly connections: number;
 }
 
-/** Opens every stream and watcher and resolves when the servers have confirmed all of them. */
-export async function openWatchers(
-  endpoints: readonly string[],
-  shape: WatchShape,
-  onEvent: (number: number, nowMs: number) => void,
-  failed: (error: Error) => void,
-): Promise<StreamConnection[]> {
-  const { keys, watchers, streams, connections } = shape;
-  const perStream = watchers / streams;
-  const lastRevision = new Float64Array(watchers).fill(-1);
-  const response = new WatchResponseReader();
-  const created = createDeferred();
-  let confirmed = 0;
-  const onMessage = (stream: number, bytes: Buffer, start: number, end: number, nowMs: number) => {
-    response.read(bytes, start, end);
-    const { watchId, events, revisions, numbers } = response;
-    const watcher = stream * perStream + watchId;
-    if (response.canceled || watchId >= perStream)
-      throw new Error(`watcher ${watchId} of stream ${stream} was canceled`);
-    if (response.created && ++confirmed === watchers) created.resolve();
-    for (let i = 0; i < events; i++) {
-      if (revisions[i]! <= lastRevision[watcher]!)
-        throw new Error(`revision ${revisions[i]} is out of order or duplicated`);
-      lastRevision[watcher] = revisions[i]!;
-      onEvent(numbers[i]!, nowMs);
-    }
-  };
-  const open = await openAll(
-    Array.from({ length: connections }, (_, position) =>
-      StreamConnection.open({
-        endpoint: endpoints[position % endpoints.length]!,
-        path: '/etcdserverpb.Watch/Watch',
-        onMessage: (stream, ...message) => onMessage(stream * connections + position, ...message),
-        failed: error => {
-          failed(error);
-          created.reject(error);
-        },
-      }),
-    ),
-  );
-  for (let stream = 0; stream < streams; stream++) open[stream % connections]!.openStream();
-  for (let watcher = 0; watcher < watchers; watcher++) {
-    const stream = Math.floor(watcher / perStream);
-    open[stream % connections]!.send(Math.floor(stream / connections), createRequest(keyOf(watcher % keys)));
-  }
-  for (const connection of open) connection.flush();
-  try {
-    await created.promise;
-  } catch (error) {
-    for (const connection of open) connection.close();
-    throw error;
-  }
-  return open;
+export interface WatchListener {
+  /** Called for each event, with the number in its value. */
+  event(number: number, nowMs: number): void;
+  /** Called after the events of a socket read. */
+  readEnd(nowMs: number): void;
+  /** Called when a connection has broken. Its watchers resume. */
+  lost(status: number, message: string): void;
+  /** Called when the run cannot continue. */
+  abort(error: Error): void;
 }
 
-function createRequest(key: string): Uint8Array {
-  return encode('etcdserverpb.WatchRequest', { create_request: { key: Buffer.from(key) } });
+const CREATE_TIMEOUT_MS = 60_000;
+
+/** Opens every stream and watcher, and resolves when the servers have confirmed them. */
+export async function openWatchers(
+  access: ClusterAccess,
+  shape: WatchShape,
+  listener: WatchListener,
+): Promise<{ close(): void }> {
+  const lastRevisions = new Float64Array(shape.watchers);
+  const pool = new ConnectionPool({
+    access,
+    create: (context, slot) => new WatchConnection(context, slot, shape, lastRevisions, listener),
+    lost: listener.lost,
+  });
+  await pool.grow(shape.connections);
+  return pool;
+}
+
+class WatchConnection implements PooledConnection {
+  readonly #connection: StreamConnection;
+  readonly #shape: WatchShape;
+  /** The revision up to which each watcher has its events; 0 until it is created. Shared by all connections. */
+  readonly #lastRevisions: Float64Array;
+  readonly #listener: WatchListener;
+  /** The first watcher of each stream. */
+  readonly #firstWatchers: number[] = [];
+  readonly #perStream: number;
+  readonly #response = new WatchResponseReader();
+  readonly #created = createDeferred();
+  #unconfirmed: number;
+
+  constructor(
+    context: ConnectionContext,
+    slot: number,
+    shape: WatchShape,
+    lastRevisions: Float64Array,
+    listener: WatchListener,
+  ) {
+    this.#shape = shape;
+    this.#lastRevisions = lastRevisions;
+    this.#listener = listener;
+    this.#perStream = shape.watchers / shape.streams;
+    for (let stream = slot; stream < shape.streams; stream += shape.connections) {
+      this.#firstWatchers.push(stream * this.#perStream);
+    }
+    this.#unconfirmed = this.#firstWatchers.length * this.#perStream;
+    this.#connection = new StreamConnection({
+      ...context,
+      path: '/etcdserverpb.Watch/Watch',
+      onMessage: (stream, bytes, start, end, nowMs) => this.#onMessage(stream, bytes, start, end, nowMs),
+      onReadEnd: listener.readEnd,
+      failed: (status, message) => {
+        this.#created.reject(new Error(message));
+        context.failed(status, message);
+      },
+    });
+  }
+
+  async ready(): Promise<void> {
+    await this.#connection.ready();
+    const problem = this.#connection.openStreams(this.#firstWatchers.length);
+    if (problem !== undefined) return this.#abort(problem);
+    for (const [stream, first] of this.#firstWatchers.entries()) {
+      for (let watcher = first; watcher < first + this.#perStream; watcher++) {
+        const key = Buffer.from(keyOf(watcher % this.#shape.keys, this.#shape));
+        const last = this.#lastRevisions[watcher]!;
+        const request = { create_request: { key, start_revision: BigInt(last === 0 ? 0 : last + 1) } };
+        this.#connection.send(stream, encode('etcdserverpb.WatchRequest', request));
+      }
+    }
+    this.#connection.flush();
+    const timer = setTimeout(() => this.fail(GrpcCode.DeadlineExceeded, 'watch creation timed out'), CREATE_TIMEOUT_MS);
+    await this.#created.promise.finally(() => clearTimeout(timer));
+  }
+
+  fail(status: number, reason: string): void {
+    this.#connection.fail(status, reason);
+  }
+
+  close(): void {
+    this.#created.resolve();
+    this.#connection.close();
+  }
+
+  #abort(problem: string): void {
+    this.#listener.abort(new Error(problem));
+    this.close();
+  }
+
+  #onMessage(stream: number, bytes: Buffer, start: number, end: number, nowMs: number): void {
+    this.#response.read(bytes, start, end);
+    const { watchId, created, canceled, events, revisions, numbers } = this.#response;
+    const watcher = this.#firstWatchers[stream]! + watchId;
+    if (created || canceled) {
+      const { header, cancel_reason: reason } = decode('etcdserverpb.WatchResponse', bytes, start, end);
+      if (canceled)
+        return this.#abort(`a watcher was canceled: ${toPrintable(reason) || 'its revision was compacted'}`);
+      this.#lastRevisions[watcher] ||= Number(header?.revision ?? 0n);
+      if (--this.#unconfirmed === 0) this.#created.resolve();
+    }
+    for (let i = 0; i < events; i++) {
+      if (!(revisions[i]! > this.#lastRevisions[watcher]!)) {
+        return this.#abort(`revision ${revisions[i]} is out of order or duplicated`);
+      }
+      this.#lastRevisions[watcher] = revisions[i]!;
+      this.#listener.event(numbers[i]!, nowMs);
+    }
+  }
 }

@@ -11,17 +11,12 @@ import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import type { EtcdClient } from 'kvorum';
 import { startCluster } from 'kvorum';
 import { readArgs } from '../../src/cli/arguments.js';
-import { drawChart } from '../../src/cli/bench/chart.js';
 import { benchOptions, createPlan } from '../../src/cli/bench/flags.js';
-import { LiveView } from '../../src/cli/bench/live.js';
-import { createMatrixPlan, type MatrixReport } from '../../src/cli/bench/matrix.js';
-import type { BenchReport } from '../../src/cli/bench/report.js';
-import { formatReport } from '../../src/cli/bench/report.js';
+import { createProgram } from '../../src/cli/bench/programs.js';
+import type { BenchReport, MatrixReport } from '../../src/cli/bench/report/report.js';
 import { DirectoryLock } from '../../src/host/data/lock.js';
-import { Histogram } from '../../src/load/histogram.js';
 import { requireEtcd } from '../support/etcd.js';
 
 const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
@@ -45,8 +40,7 @@ test("bench runs every operation against a running cluster, and its counts match
   try {
     const before = await revision();
     const puts = await bench('put', '--total', '300', '--clients', '5', '--sequential-keys');
-    assert.ok((puts.outcomes[0]?.requests ?? 0) >= 300);
-    assert.ok((await revision()) - before >= 300);
+    assert.deepEqual([puts.outcomes[0]?.requests, (await revision()) - before], [300, 300]);
     assert.equal((await client.getAll({ prefix: 'bench/' })).count, 50);
 
     const large = await bench('put', '--total', '3', '--clients', '2', '--val-size', '1048576', '--sequential-keys');
@@ -113,6 +107,14 @@ test('bench --vs alternates two targets and writes ratios, JSON and a chart', as
     const [one] = report.ratios;
     const [first, second] = report.outcomes;
     assert.equal(one?.perSecond, (first?.perSecond ?? 0) / (second?.perSecond ?? 1));
+    // The sides take turns at going first, and the ratio is the median of three pairs.
+    const pairs = report.cells[0]?.pairs ?? [];
+    assert.deepEqual(
+      pairs.map(([own, other]) => own!.fromMs < other!.fromMs),
+      [true, false, true],
+    );
+    const [min, median, max] = pairs.map(([own, other]) => own!.perSecond / other!.perSecond).sort((a, b) => a - b);
+    assert.deepEqual([one?.perSecond, one?.spread], [median, { median, min, max }]);
     const chart = readFileSync(svg, 'utf8');
     assert.match(chart, /^<svg /);
     assert.equal(chart.match(/<polyline /g)?.length, 6);
@@ -162,7 +164,8 @@ test('bench exits with code 1 if requests fail, and reports an unreachable clust
     const failed = run(process.execPath, [command, 'bench', 'put', ...flags]);
     await assert.rejects(failed, (error: Error & { code: number; stdout: string }) => {
       assert.equal(error.code, 1);
-      assert.match(error.stdout, /\d with status 8/);
+      assert.match(error.stdout, / 0( +-){6} +5 with status 8/);
+      assert.match(error.stdout, /5 {2}etcdserver: mvcc: database space exceeded/);
       return true;
     });
   } finally {
@@ -178,43 +181,42 @@ test('bench exits with code 1 if requests fail, and reports an unreachable clust
   });
 });
 
-/** Kills a member of a 60-second run once `runs` returns true, and asserts that the command fails. */
-async function assertFailsOnMemberKill(
-  args: readonly string[],
-  runs: (client: EtcdClient) => Promise<boolean>,
-): Promise<void> {
-  const cluster = await startCluster({ members: 3 });
-  try {
-    const flags = ['--target', cluster.endpoints.join(','), '--seconds', '60'];
-    const ended = run(process.execPath, [command, 'bench', ...args, ...flags]);
-    const rejected = assert.rejects(ended, (error: Error & { code: number; stderr: string }) => {
-      assert.equal(error.code, 1);
-      assert.match(error.stderr, /^kvorum: the run failed: /);
-      return true;
-    });
-    const client = cluster.client();
-    while (!(await runs(client)));
-    // The first member receives the watched puts. Killing it would break their connection instead of a watch's.
-    await cluster.members[1]?.kill();
-    await rejected;
-  } finally {
-    await cluster.close();
-  }
-}
-
-const hasPut = async (client: EtcdClient) => (await client.getAll({ prefix: 'bench/' })).count >= 10;
-
-test('bench put fails and closes all connections when a member is killed', async () => {
-  await assertFailsOnMemberKill(['put', '--rate', '100'], hasPut);
+test('bench compare prints a Markdown table of kvorum and a real etcd over TLS', async context => {
+  const etcd = await requireEtcd(context, '3.5');
+  if (etcd === undefined) return;
+  const flags = [
+    '--tls',
+    '--pairs',
+    '1',
+    '--seconds',
+    '0.1',
+    '--warmup',
+    '0',
+    '--key-space-size',
+    '100',
+    '--leases',
+    '1000',
+  ];
+  const { stdout } = await run(process.execPath, [
+    command,
+    'bench',
+    'compare',
+    'calls',
+    'lease',
+    '--vs',
+    etcd.server,
+    ...flags,
+  ]);
+  assert.match(stdout, /^\| scenario +\| kvorum \/s +\| p99 +\| etcd 3\.5\.\d+ \/s +\| p99 +\| ratio \(range\) +\|$/m);
+  assert.equal(stdout.match(/^\| .* \| \d+\.\d\d \(\S+\) +\|$/gm)?.length, 8);
+  assert.equal(stdout.match(/3 members, started for the run, TLS, fsync/g)?.length, 2);
 });
 
-test('bench watch fails when a member is killed', async () => {
-  await assertFailsOnMemberKill(['watch', '--streams', '3', '--watched-key-total', '30'], hasPut);
-});
-
-test('bench lease-keepalive fails when a member is killed', async () => {
-  const granted = async (client: EtcdClient) => (await client.leases()).length === 30;
-  await assertFailsOnMemberKill(['lease-keepalive', '--streams', '3', '--leases', '30', '--warmup', '0'], granted);
+test('bench put measures the in-process client', async () => {
+  const flags = ['--target', 'in-process', '--total', '200', '--json', '-'];
+  const { stdout } = await run(process.execPath, [command, 'bench', 'put', ...flags]);
+  const [outcome] = (JSON.parse(stdout) as BenchReport).outcomes;
+  assert.deepEqual([outcome?.requests, outcome?.connections], [200, 0]);
 });
 
 test('bench stops its cluster on SIGTERM and leaves the directory unlocked for the next cleanup', async t => {
@@ -248,72 +250,28 @@ test('bench rejects invalid arguments and names the remedy', () => {
   assert.throws(() => plan('put', '--val-size', '1572864'), /--val-size: a request must not exceed 1572864 bytes/);
   assert.throws(() => plan('range', '--cold'), /--cold requires one of put, txn-put, txn-mixed/);
   assert.throws(() => plan('put', '--cold', '--target', '127.0.0.1:1'), /--cold requires .* started for the run/);
-  const matrix = (...args: string[]) => createMatrixPlan(readArgs(args, benchOptions).values, ['matrix']);
+  const matrix = (...args: string[]) => createProgram(readArgs(args, benchOptions).values, ['matrix']);
   assert.throws(() => matrix(), /--vs \/usr\/bin\/etcd/);
   assert.throws(() => matrix('--vs', '127.0.0.1:2379'), /must be a binary, not endpoints/);
   assert.throws(() => plan('watch', '--watched-key-total', '7'), /--watched-key-total must divide/);
+  const program = (...args: string[]) => {
+    const { values, positionals } = readArgs(args, benchOptions);
+    return createProgram(values, positionals);
+  };
+  for (const args of [
+    ['--total', '5'],
+    ['put', '--max-p99', '5'],
+    ['put', '--total', '1.5'],
+    ['put', '--pairs', '0'],
+    ['range', '--target', 'in-process'],
+    ['compare'],
+    ['compare', 'call', '--vs', 'etcd'],
+    ['compare', 'memory', '--vs', '127.0.0.1:1'],
+  ]) {
+    assert.throws(() => program(...args), { code: 'KVORUM_INVALID_OPTION' }, args.join(' '));
+  }
   assert.deepEqual(plan('put', '--svg', 'x').clients, [1, 10, 100, 1000]);
   assert.equal(plan('watch-latency').ratePerSecond, 100);
-});
-
-test('the progress line shows a bar, the current rate, latencies and errors', t => {
-  t.mock.timers.enable({ apis: ['setInterval'] });
-  let columns = 120;
-  const shown: string[] = [];
-  const print = { out: assert.fail, error: (text: string) => void shown.push(text.replace('\r\x1b[K', '')) };
-  const view = new LiveView(print, () => columns, plan('put', '--total', '200'));
-  view.begin('embedded', 10);
-  const histogram = new Histogram();
-  view.measuring({ histogram, failed: { 8: 3 }, fromMs: performance.now() });
-  for (let call = 0; call < 100; call += 1) histogram.record(2);
-  t.mock.timers.tick(200);
-  columns = 60;
-  t.mock.timers.tick(200);
-  columns = 30;
-  t.mock.timers.tick(200);
-  view.end();
-  assert.equal(shown[0], 'put  embedded  10 clients  warming up');
-  assert.match(
-    shown[1] as string,
-    /^put {2}embedded {2}10 clients {2}\[#{10}-{10}\] {2}[\d,]+\/s {2}p50 2\.\d\d ms {2}p99 2\.\d\d ms {2}3 errors$/,
-  );
-  // As the terminal narrows, the bar shrinks, then disappears, and then the line is truncated.
-  assert.match(shown[2] as string, /^put {2}embedded {2}10 clients {2}0\/s {2}p50 2\.\d\d ms {2}p99 2\.\d/);
-  assert.ok((shown[2] as string).length < 60 && (shown[3] as string).length === 29);
-  assert.equal(shown.at(-1), '');
-});
-
-test('a report is formatted as a table and as a chart', () => {
-  const latencyMs = { mean: 1.5, p50: 1.25, p90: 2, p99: 12.5, p999: 100, max: 250 };
-  const outcome = { connections: 1, seconds: 1, requests: 1000, perSecond: 12_345.6, latencyMs, failed: {} };
-  const report: BenchReport = {
-    kvorum: '1.0.0',
-    node: 'v20',
-    cpus: 2,
-    at: '',
-    plan: plan('put', '--clients', '10,100'),
-    targets: [{ name: '<embedded>', endpoints: [] }],
-    outcomes: [
-      { ...outcome, target: '<embedded>', clients: 10 },
-      { ...outcome, target: '<embedded>', clients: 100, perSecond: 50_000, failed: { 14: 2 } },
-    ],
-    ratios: [{ clients: 10, perSecond: 2, p99: 0.5 }],
-  };
-  assert.equal(
-    formatReport(report),
-    [
-      'put',
-      'clients  target      calls/s     mean      p50      p90      p99   p99.9     max            errors',
-      '     10  <embedded>   12,346  1.50 ms  1.25 ms  2.00 ms  12.5 ms  100 ms  250 ms                 0',
-      '    100  <embedded>   50,000  1.50 ms  1.25 ms  2.00 ms  12.5 ms  100 ms  250 ms  2 with status 14',
-      '10 clients: target 1 has 2.00x the throughput, 0.50x the p99',
-      '',
-    ].join('\n'),
-  );
-  const chart = drawChart(report);
-  assert.match(chart, /&lt;embedded&gt;/);
-  // The highest throughput is on the top line (50k). 10 clients are at the left edge, and 100 at the right.
-  assert.match(chart, /points="80\.0,280\.9 410\.0,70\.0"/);
 });
 
 test('bench opens more connections if the server limits concurrent streams', async () => {

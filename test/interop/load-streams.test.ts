@@ -8,6 +8,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http2';
 import { test } from 'node:test';
+import { createRoute } from '../../src/load/route.js';
 import { StreamConnection } from '../../src/load/stream-connection.js';
 import { WatchResponseReader } from '../../src/load/watch-response.js';
 import { encode } from '../../src/wire/schema.js';
@@ -32,18 +33,19 @@ test('StreamConnection sends more than a window and reassembles responses that a
   try {
     await new Promise<void>((resolve, reject) => {
       let missing = streams * messages;
-      const opened = StreamConnection.open({
-        endpoint: `127.0.0.1:${port}`,
+      const open = new StreamConnection({
+        route: createRoute(`127.0.0.1:${port}`),
+        token: '',
         path: '/test.Echo/Echo',
         onMessage: (stream, bytes, start, end) => {
           echoes[stream]!.push(bytes.toString('latin1', start, end).trim());
           if (--missing === 0) resolve();
         },
-        failed: reject,
+        failed: (_, message) => reject(new Error(message)),
       });
-      opened.then(open => {
-        connection = open;
-        for (let stream = 0; stream < streams; stream++) open.openStream();
+      connection = open;
+      open.ready().then(() => {
+        open.openStreams(streams);
         for (let i = 0; i < messages; i++)
           for (let stream = 0; stream < streams; stream++)
             open.send(stream, Buffer.from(textOf(stream, i).padEnd(3000)));

@@ -1,26 +1,32 @@
 /**
- * `kvorum bench OPERATION`: benchmarks a kvorum or etcd cluster from this machine.
+ * `kvorum bench`: benchmarks a kvorum or etcd cluster from this machine.
  *
- *     targets: embedded (a cluster started for the run) | URLs | an etcd binary     --vs: a second, alternating target
- *     for each number of clients, for each target: measure --live--> terminal
- *     text, ratios --> stdout     --json FILE: all results     --svg FILE: throughput and latency by number of clients
+ *     arguments --programs.ts--> cells --runner.ts, on the sides of sides.ts--> results --report/--> text, JSON, HTML, SVG
  *
- * All targets are called over the network, so the comparison is fair. Flags that etcd's benchmark tool also has keep
- * its names.
+ * Flags that etcd's benchmark tool also has keep its names.
  */
+import { loadavg } from 'node:os';
+import { EtcdError } from '../../client/channel.js';
 import { StartError } from '../../host/start-error.js';
+import { toPrintable } from '../../load/grpc-status.js';
+import { KEY_PREFIX } from '../../load/request-templates.js';
+import { GrpcCode } from '../../wire/errors.js';
 import { type Printer, readArgs } from '../arguments.js';
 import { askedHelp } from '../help.js';
-import { drawChart } from './chart.js';
-import { type BenchPlan, benchHelp, benchOptions, createPlan, type Values } from './flags.js';
+import { benchHelp, benchOptions, startsAllSides, type Values } from './flags.js';
 import { LiveView } from './live.js';
-import { createMatrixPlan, formatMatrix, measureMatrix } from './matrix.js';
-import { measure, type Outcome } from './measure.js';
-import { checkOutputs, writeOutput } from './output.js';
-import { createReport, formatReport } from './report.js';
-import { type Target, withTargets } from './target.js';
+import { MEMORY_SCENARIOS, measureMemory } from './memory.js';
+import { type BenchProgram, createProgram } from './programs.js';
+import { formatSvg } from './report/charts.js';
+import { checkOutputs, writeOutput } from './report/files.js';
+import { formatHtml } from './report/html.js';
+import { createReport, describeMachine, exitCodeOf, type Report } from './report/report.js';
+import { summarize } from './report/summary.js';
+import { formatSummary } from './report/text.js';
+import { runProgram } from './runner.js';
+import { describeUnusedCluster, findSides, type Side } from './sides.js';
 
-/** Runs the command and returns its exit code, which is 1 if any request failed. Rejects with StartError. */
+/** Runs the command. The exit code is 1 if the goal was missed or, with an operation, if a request failed. */
 export async function benchCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, positionals } = readArgs(args, benchOptions);
   const helpText = askedHelp(values, benchHelp);
@@ -28,75 +34,54 @@ export async function benchCommand(args: readonly string[], print: Printer): Pro
     print.out(helpText);
     return 0;
   }
-  try {
-    return positionals[0] === 'matrix'
-      ? await runMatrix(values, positionals, print)
-      : await run(values, positionals, print);
-  } catch (error) {
-    throw error instanceof StartError
-      ? error
-      : new StartError('KVORUM_COMMAND_FAILED', `the run failed: ${(error as Error).message}`);
-  }
+  const program = createProgram(values, positionals);
+  const { json, svg, html } = values;
+  await checkOutputs({ json, svg, html });
+  const report = await run(program, values, print).catch((error: Error) => {
+    throw toStartError(error);
+  });
+  const summary = summarize(program, report);
+  if (json !== '-' && html !== '-') print.out(formatSummary(summary));
+  if (json !== undefined) await writeOutput('json', json, `${JSON.stringify(report, undefined, 2)}\n`, print);
+  if (svg !== undefined) await writeOutput('svg', svg, formatSvg(report, summary), print);
+  if (html !== undefined) await writeOutput('html', html, formatHtml(report, summary), print);
+  return exitCodeOf(report);
 }
 
-async function run(values: Values, positionals: readonly string[], print: Printer): Promise<number> {
-  const plan = createPlan(values, positionals);
-  await checkOutputs(plan);
-  const names = [plan.target, ...(plan.vs === undefined ? [] : [plan.vs])];
-  const outcomes: Outcome[] = [];
-  const view = new LiveView(print, terminalWidth, plan);
-  const measureWith = async (target: Target, clients: number): Promise<void> => {
-    view.begin(target.name, clients);
-    try {
-      outcomes.push(await measure(plan, target, clients, progress => view.measuring(progress)));
-    } finally {
-      view.end();
-    }
+async function run(program: BenchProgram, values: Values, print: Printer): Promise<Report> {
+  const sides = await findSides(values, process.env, program.mode === 'operation' ? program.plan : undefined);
+  const notes: string[] = [];
+  if (program.mode === 'goal') print.error(announce(sides[0] as Side));
+  const options = {
+    hasTls: values.tls === true,
+    compacts: values.compact === true,
+    // Polling would add a little load to the comparisons, whose reports have no timeline.
+    monitors: 'plan' in program,
+    note: (text: string) => void notes.push(text),
+    warn: (text: string) => print.error(`${terminalWidth() === undefined ? '' : '\r\x1b[K'}kvorum: ${text}\n`),
   };
-  const targets = plan.isCold
-    ? await measureCold(plan, names, measureWith)
-    : await measureAll(plan, names, measureWith);
-  const report = createReport(plan, targets, outcomes);
-  if (plan.json !== '-') print.out(formatReport(report));
-  await writeOutput('json', plan.json, `${JSON.stringify(report, undefined, 2)}\n`, print);
-  await writeOutput('svg', plan.svg, drawChart(report), print);
-  return outcomes.some(({ failed }) => Object.keys(failed).length > 0) ? 1 : 0;
-}
-
-async function runMatrix(values: Values, positionals: readonly string[], print: Printer): Promise<number> {
-  const plan = createMatrixPlan(values, positionals);
-  await checkOutputs(plan);
-  const width = terminalWidth();
-  const report = await measureMatrix(plan, line => {
-    if (width !== undefined) print.error(`\r\x1b[K${line.slice(0, width - 1)}`);
-  });
-  if (plan.json !== '-') print.out(formatMatrix(report));
-  await writeOutput('json', plan.json, `${JSON.stringify(report, undefined, 2)}\n`, print);
-  return report.failed === 0 ? 0 : 1;
-}
-
-type MeasureWith = (target: Target, clients: number) => Promise<void>;
-
-/** Alternates the targets, so that changing machine load affects both equally. */
-function measureAll(plan: BenchPlan, names: readonly string[], measureWith: MeasureWith): Promise<readonly Target[]> {
-  return withTargets(names, async targets => {
-    for (const clients of plan.clients) for (const target of targets) await measureWith(target, clients);
-    return targets;
-  });
-}
-
-/** Alternates the targets, and starts a new cluster for each measurement. */
-async function measureCold(plan: BenchPlan, names: readonly string[], measureWith: MeasureWith): Promise<Target[]> {
-  const last = new Map<string, Target>();
-  for (const clients of plan.clients) {
-    for (const name of names) {
-      await withTargets([name], async ([target]) => {
-        last.set(name, target as Target);
-        await measureWith(target as Target, clients);
-      });
-    }
+  const context = { sides, options, view: new LiveView(print, terminalWidth) };
+  const loadBefore = loadavg()[0] as number;
+  const results = await runProgram(program, context);
+  const measuresMemory = program.mode === 'compare' && program.measuresMemory;
+  const memory = measuresMemory && { memory: await measureMemory(MEMORY_SCENARIOS, program.pairs, context) };
+  if ('plan' in program && values.target === undefined && startsAllSides(values)) {
+    notes.push(...[await describeUnusedCluster(process.env)].filter(note => note !== undefined));
   }
-  return [...last.values()];
+  return createReport(program, { ...results, ...memory }, describeMachine(loadBefore), notes);
+}
+
+function announce(side: Side): string {
+  if (typeof side !== 'string') return `Benchmarking ${side.server.endpoints.join(', ')}\n\n`;
+  return "Benchmarking a temporary cluster; --running loads this folder's cluster instead.\n\n";
+}
+
+function toStartError(error: Error): StartError {
+  if (error instanceof StartError) return error;
+  const isDenied =
+    error instanceof EtcdError && (error.code === GrpcCode.PermissionDenied || /user name/.test(error.message));
+  const remedy = isDenied ? `; use --user with a user who may read and write the prefix ${KEY_PREFIX}` : '';
+  return new StartError('KVORUM_COMMAND_FAILED', `the run failed: ${toPrintable(error.message)}${remedy}`);
 }
 
 function terminalWidth(): number | undefined {

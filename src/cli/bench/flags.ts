@@ -5,7 +5,8 @@ import { invalidOption } from '../../host/start-error.js';
 import { DEFAULT_KEY_BYTES } from '../../load/request-templates.js';
 import { oneOf } from '../arguments.js';
 import { type FlagTable, type HelpText, helpFlags } from '../help.js';
-import { isStartedHere } from './target.js';
+import { targetFlags as clusterFlags } from '../running-cluster.js';
+import { accessFlags } from '../server.js';
 
 /** The operations, named as in etcd's benchmark tool. */
 const BENCH_OPERATIONS = ['put', 'range', 'txn-put', 'txn-mixed', 'watch', 'watch-latency', 'lease-keepalive'] as const;
@@ -14,32 +15,41 @@ export type BenchOperation = (typeof BENCH_OPERATIONS)[number];
 const COLD_OPERATIONS: readonly BenchOperation[] = ['put', 'txn-put', 'txn-mixed'];
 
 const targetFlags = {
-  target: {
-    type: 'string',
-    placeholder: 'URL,…',
-    default: 'embedded',
-    help: 'cluster endpoints (default embedded: start a cluster for the run)',
-  },
+  running: { type: 'boolean', help: 'load the cluster that runs in this folder, instead of starting one' },
+  'data-dir': { ...clusterFlags['data-dir'], help: 'load the cluster that runs in DIR' },
+  endpoints: { ...clusterFlags.endpoints, help: 'load the cluster at these endpoints' },
+  compact: { type: 'boolean', help: "discard that cluster's whole history and defragment it, before and after" },
   vs: {
     type: 'string',
     placeholder: 'URL,…|ETCD',
     help: 'second target to compare with: endpoints, or an etcd binary to start three members from',
   },
+  pairs: { type: 'string', placeholder: 'N', help: 'measurements per side (default 3 with --vs; matrix: 5)' },
+} as const satisfies FlagTable;
+
+const otherTargetFlags = {
+  target: {
+    type: 'string',
+    placeholder: 'URL,…',
+    help: 'first target: embedded (default), in-process, an etcd binary, or endpoints, where OPERATION leaves its keys',
+  },
+  tls: { type: 'boolean', help: 'use TLS with the clusters that are started for the run' },
+  cold: { type: 'boolean', default: false, help: 'puts: use a new cluster for each run, without warm-up' },
   conns: { type: 'string', placeholder: 'N', help: 'number of connections (default one per endpoint)' },
+  ...accessFlags,
 } as const satisfies FlagTable;
 
 const loadFlags = {
+  rate: { type: 'string', placeholder: 'N', help: 'requests per second, open loop (without OPERATION: 10000)' },
+  'max-p99': { type: 'string', placeholder: 'MS', help: 'without OPERATION: highest p99 that passes (default 100)' },
   clients: {
     type: 'string',
     placeholder: 'N,N,…',
     help: 'requests in flight, one run per number (default 100; with --svg 1,10,100,1000)',
   },
-  seconds: { type: 'string', placeholder: 'S', help: 'duration of each run (default 5; matrix: 2)' },
-  warmup: { type: 'string', placeholder: 'S', help: 'unmeasured warm-up time (default 1)' },
-  cold: { type: 'boolean', default: false, help: 'puts: use a new cluster for each run, without warm-up' },
-  pairs: { type: 'string', placeholder: 'N', default: '5', help: 'matrix: measurements per side (default 5)' },
+  seconds: { type: 'string', placeholder: 'S', help: 'duration of each run (default 5; without OPERATION: 10)' },
+  warmup: { type: 'string', placeholder: 'S', help: 'warm-up time (default 1; without OPERATION: until steady)' },
   total: { type: 'string', placeholder: 'N', help: 'run N requests instead of a fixed time' },
-  rate: { type: 'string', placeholder: 'N', help: 'maximum requests (watch: puts) per second' },
 } as const satisfies FlagTable;
 
 const requestFlags = {
@@ -83,27 +93,43 @@ const streamFlags = {
 
 const outputFlags = {
   json: { type: 'string', placeholder: 'FILE', help: 'write all results as JSON; - is standard output' },
-  svg: { type: 'string', placeholder: 'FILE', help: 'chart throughput and latency by number of clients' },
+  html: { type: 'string', placeholder: 'FILE', help: 'write a self-contained report with charts' },
+  svg: { type: 'string', placeholder: 'FILE', help: 'write the main chart: by number of clients, or over time' },
   ...helpFlags,
 } as const satisfies FlagTable;
 
-export const benchOptions = { ...targetFlags, ...loadFlags, ...requestFlags, ...streamFlags, ...outputFlags };
-
-export const benchHelp: HelpText = {
-  usage: ['bench OPERATION [flags]', 'bench range KEY [RANGE_END] [flags]', 'bench matrix --vs ETCD [flags]'],
-  about:
-    `Benchmarks a kvorum or etcd cluster. OPERATION is one of ${BENCH_OPERATIONS.join(', ')}. ` +
-    'matrix compares puts of several sizes with etcd and takes about ten minutes.',
-  examples: [
-    'kvorum bench put --clients 1,100 --val-size 100000',
-    'kvorum bench put --vs http://127.0.0.1:2379 --svg put.svg',
-    'kvorum bench matrix --vs /usr/bin/etcd',
-  ],
-  groups: { Target: targetFlags, Load: loadFlags, Output: outputFlags },
-  rest: { Requests: requestFlags, 'Watches and leases': streamFlags },
+export const benchOptions = {
+  ...targetFlags,
+  ...otherTargetFlags,
+  ...loadFlags,
+  ...requestFlags,
+  ...streamFlags,
+  ...outputFlags,
 };
 
-export type Values = { readonly [name in keyof typeof benchOptions]?: string | boolean };
+export const benchHelp: HelpText = {
+  usage: [
+    'bench [flags]',
+    'bench OPERATION [flags]',
+    'bench range KEY [RANGE_END] [flags]',
+    'bench compare [calls|watch|lease|memory]... --vs ETCD [flags]',
+    'bench matrix --vs ETCD [flags]',
+  ],
+  about:
+    'Without arguments, checks in about 30 seconds whether a cluster sustains 10,000 durable writes per second, ' +
+    'and finds its maximum. The exit code is 1 if it does not. ' +
+    `OPERATION is one of ${BENCH_OPERATIONS.join(', ')}. ` +
+    'compare runs fixed scenarios beside etcd, and matrix puts of several sizes.',
+  examples: [
+    'kvorum bench --running --html report.html',
+    'kvorum bench put --clients 1,100 --val-size 100000',
+    'kvorum bench compare --vs /usr/bin/etcd',
+  ],
+  groups: { Target: targetFlags, Load: loadFlags, Output: outputFlags },
+  rest: { 'Other targets and access': otherTargetFlags, Requests: requestFlags, 'Watches and leases': streamFlags },
+};
+
+export type Values = { readonly [name in keyof typeof benchOptions]?: string | boolean | undefined };
 
 export interface BenchPlan {
   readonly operation: BenchOperation;
@@ -146,44 +172,46 @@ const OPERATION_OVERHEAD_BYTES = 64;
 /** Builds the plan from the parsed arguments. Throws StartError if they are invalid. */
 export function createPlan(values: Values, positionals: readonly string[]): BenchPlan {
   const [name, key, rangeEnd, ...rest] = positionals;
-  const operation = oneOf('bench', [...BENCH_OPERATIONS, 'matrix'], name);
-  if (operation === 'matrix') throw invalidOption('bench matrix is not a single operation');
+  const operation = oneOf('bench', [...BENCH_OPERATIONS, 'compare', 'matrix'], name);
+  if (operation === 'compare' || operation === 'matrix') throw invalidOption(`bench ${operation} is not an operation`);
   if (rest.length > 0 || (key !== undefined && operation !== 'range')) {
     const wanted = operation === 'range' ? 'at most KEY and RANGE_END' : 'only flags';
     throw invalidOption(`bench ${operation} takes ${wanted}; see kvorum bench --help`);
   }
   if (values.consistency !== 'l' && values.consistency !== 's') throw invalidOption('--consistency must be l or s');
-  const number = (flag: keyof Values, min: number): number => parseNumberFlag(flag, values[flag], min);
-  const optional = (flag: keyof Values, min = 1): number | undefined =>
-    values[flag] === undefined ? undefined : parseNumberFlag(flag, values[flag], min);
+  const integer = (flag: keyof Values, min: number): number => parseIntegerFlag(flag, values[flag], min);
+  const optional = (flag: keyof Values, min = 1, parse = parseNumberFlag): number | undefined =>
+    values[flag] === undefined ? undefined : parse(flag, values[flag], min);
   const isLatency = operation === 'watch-latency';
   const isCold = values.cold === true;
   const plan: BenchPlan = {
     operation,
-    target: String(values.target),
+    target: String(
+      values.target ?? values.endpoints ?? ((values.running ?? values['data-dir']) ? 'running' : 'embedded'),
+    ),
     vs: values.vs as string | undefined,
     clients: parseClients(values, operation),
-    connections: optional('conns'),
+    connections: optional('conns', 1, parseIntegerFlag),
     seconds: optional('seconds', 0.1) ?? 5,
     warmup: isCold ? 0 : (optional('warmup', 0) ?? 1),
     isCold,
-    total: optional('total'),
+    total: optional('total', 1, parseIntegerFlag),
     // Latency is measured on a lightly loaded cluster: etcd's tool sends 100 puts per second.
     ratePerSecond: optional('rate') ?? (isLatency ? 100 : undefined),
-    keyBytes: number('key-size', DEFAULT_KEY_BYTES),
-    valueBytes: number('val-size', 1),
-    keySpace: number('key-space-size', 1),
+    keyBytes: integer('key-size', DEFAULT_KEY_BYTES),
+    valueBytes: integer('val-size', 1),
+    keySpace: integer('key-space-size', 1),
     keys: values['sequential-keys'] === true ? 'sequential' : 'random',
     isSerializable: values.consistency === 's',
     range: key === undefined ? undefined : { key, rangeEnd },
-    limit: number('limit', 0),
+    limit: integer('limit', 0),
     countOnly: values['count-only'] === true,
-    txnOps: number('txn-ops', 1),
-    readsPerWrite: number('rw-ratio', 0),
-    streams: number('streams', 1),
-    watchersPerStream: number('watch-per-stream', 1),
-    watchedKeys: number('watched-key-total', 1),
-    leases: number('leases', 1),
+    txnOps: integer('txn-ops', 1),
+    readsPerWrite: parseNumberFlag('rw-ratio', values['rw-ratio'], 0),
+    streams: integer('streams', 1),
+    watchersPerStream: integer('watch-per-stream', 1),
+    watchedKeys: integer('watched-key-total', 1),
+    leases: integer('leases', 1),
     json: values.json as string | undefined,
     svg: values.svg as string | undefined,
   };
@@ -194,8 +222,10 @@ export function createPlan(values: Values, positionals: readonly string[]): Benc
       `--val-size: a request must not exceed ${MAX_REQUEST_BYTES} bytes, including keys and all --txn-ops`,
     );
   }
-  const startsAll = [plan.target, plan.vs ?? plan.target].every(isStartedHere);
-  if (isCold && !(COLD_OPERATIONS.includes(operation) && startsAll)) {
+  if (operation !== 'put' && [plan.target, plan.vs].includes('in-process')) {
+    throw invalidOption(`the in-process target supports only puts, got ${operation}`);
+  }
+  if (isCold && !(COLD_OPERATIONS.includes(operation) && startsAllSides(values))) {
     throw invalidOption(
       `--cold requires one of ${COLD_OPERATIONS.join(', ')} and clusters that are started for the run`,
     );
@@ -218,7 +248,40 @@ function parseClients(values: Values, operation: BenchOperation): number[] {
   return clients;
 }
 
-function parseNumberFlag(flag: string, text: unknown, min: number): number {
+/** Returns true if the value of --target or --vs is a list of endpoints. A path on Windows also has a colon. */
+export function isEndpointList(text: string): boolean {
+  return /^(https?:\/\/|unixs?:)|:\d+\/?(,|$)/.test(text);
+}
+
+/** Returns true if every cluster that the flags name is started for the run. */
+export function startsAllSides(values: Values): boolean {
+  const hasEndpoints = [values.target, values.vs].some(name => typeof name === 'string' && isEndpointList(name));
+  return !hasEndpoints && findSelector(values) === undefined;
+}
+
+/** Returns the flag that names a running cluster as the first target, if one is set. */
+export function findSelector(values: Values): string | undefined {
+  return (['running', 'data-dir', 'endpoints'] as const).find(flag => values[flag] !== undefined);
+}
+
+/** Returns the value of --pairs. Throws StartError. */
+export function parsePairs(values: Values, defaultPairs = values.vs === undefined ? 1 : 3): number {
+  return values.pairs === undefined ? defaultPairs : parseIntegerFlag('pairs', values.pairs, 1);
+}
+
+/** Throws StartError if one of `flags` is set. */
+export function rejectFlags(values: Values, flags: readonly (keyof Values)[], command: string): void {
+  const flag = flags.find(name => values[name] !== undefined && values[name] !== false);
+  if (flag !== undefined) throw invalidOption(`--${flag} does not apply to ${command}; see kvorum bench --help`);
+}
+
+function parseIntegerFlag(flag: string, text: unknown, min: number): number {
+  const value = parseNumberFlag(flag, text, min);
+  if (!Number.isInteger(value)) throw invalidOption(`--${flag} must be an integer, got ${text}`);
+  return value;
+}
+
+export function parseNumberFlag(flag: string, text: unknown, min: number): number {
   const value = Number(text);
   if (text === '' || !Number.isFinite(value) || value < min) {
     throw invalidOption(`--${flag} must be a number of at least ${min}, got ${text}`);

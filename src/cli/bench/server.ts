@@ -27,7 +27,6 @@ export class Server {
   #lastLine = '';
 
   constructor(program: string, flags: readonly string[], { env, lock, stopSignal }: ServerOptions) {
-    exitOnSignals();
     this.#stopSignal = stopSignal;
     this.#child = spawn(program, flags, { stdio: ['ignore', 'ignore', 'pipe', lock], env });
     running.add(this.#child);
@@ -60,14 +59,4 @@ export class Server {
     this.#child.kill(this.#stopSignal);
     await this.#closed.catch(() => undefined);
   }
-}
-
-let exits = false;
-
-/** Handles signals with `process.exit`, so that the exit handler kills the servers. */
-function exitOnSignals(): void {
-  if (exits) return;
-  exits = true;
-  process.once('SIGINT', () => process.exit(130));
-  process.once('SIGTERM', () => process.exit(143));
 }

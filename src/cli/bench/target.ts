@@ -1,148 +1,305 @@
 /**
- * The target of a benchmark: a running cluster, or one that is started for the run. That is either kvorum in a separate
- * process (it must not share one with the load generator) or three etcd processes. Both sync their data to a temporary
- * directory.
+ * A cluster under test, from the first status request to the removal of what the run has written.
+ *
+ * On a cluster of the user, a run writes under a prefix that was unused, and deletes its keys and leases afterwards,
+ * also after Ctrl-C. It compacts only on request, because that discards the history of the user's keys too.
  */
-import { execFile } from 'node:child_process';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
-import { connect } from '../../client/connect.js';
-import { bundledPath } from '../../host/bundled.js';
-import { DataDirectory } from '../../host/data/directory.js';
-import { temporaryPath } from '../../host/data/temporary.js';
-import { freePorts } from '../../host/endpoint/ports.js';
-import { inheritedOptions } from '../../host/exec-argv.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
-import { Server } from './server.js';
+import { randomInt } from 'node:crypto';
+import { EtcdError } from '../../client/channel.js';
+import type { EtcdClient, MemberStatus } from '../../client/client.js';
+import { Login } from '../../client/login.js';
+import { StartError } from '../../host/start-error.js';
+import { toPrintable } from '../../load/grpc-status.js';
+import { KEY_PREFIX } from '../../load/request-templates.js';
+import { type ClusterAccess, createRoute, type TokenSource } from '../../load/route.js';
+import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
+import { Method } from '../../wire/methods.js';
+import { megabytes } from '../arguments.js';
+import { connectTo, type Server } from '../server.js';
+import { RunLeases } from './leases.js';
+import { type MemberHistory, type MonitoredMember, monitorMembers } from './monitor.js';
+import { assessFsync, type Fsync, type Metrics, readMetrics } from './server-metrics.js';
+import type { Side, UserSide } from './sides.js';
+import { SpaceBudget } from './space.js';
+import { type StartedCluster, startOwnCluster } from './start-cluster.js';
 
-export interface Target {
-  readonly name: string;
-  /** `host:port`, or `https://host:port` for TLS. The benchmark does not verify certificates. */
-  readonly endpoints: readonly string[];
-  /** The IDs of the cluster's processes. Empty if the cluster was not started for the run. */
-  readonly pids: readonly number[];
-  close(): Promise<void>;
+export interface TargetOptions {
+  /** Starts the run's own clusters with TLS. */
+  readonly hasTls?: boolean;
+  /** Compacts and defragments the user's clusters before and after the run. */
+  readonly compacts?: boolean;
+  /** Polls the members during the run. */
+  readonly monitors?: boolean;
+  /** Receives remarks for the report. */
+  readonly note?: (text: string) => void;
+  /** Receives messages that the user must see even if there is no report. */
+  readonly warn?: (text: string) => void;
 }
 
-/** Opens the named targets, calls `use`, and closes them. Rejects with StartError. */
+/** What a report says about a cluster. */
+export interface ClusterInfo {
+  readonly name: string;
+  readonly endpoints: readonly string[];
+  readonly isStartedForRun: boolean;
+  readonly hasTls: boolean;
+  /** Undefined if the cluster has not reported it. */
+  readonly members: number | undefined;
+  readonly fsync: Fsync | undefined;
+  readonly history: readonly MemberHistory[];
+}
+
+interface Probe extends MonitoredMember {
+  readonly error?: EtcdError;
+}
+
+const CALL_OPTIONS = { timeoutMs: 10_000 } as const;
+const MAINTENANCE_OPTIONS = { timeoutMs: 120_000 } as const;
+const CLEANUP_ATTEMPTS = 3;
+const DEFAULT_QUOTA_BYTES = 2 * 2 ** 30;
+/** Base 36. With `bench/`, a slash and five digits for the index, a key keeps its default size. */
+const RUN_ID_DIGITS = 4;
+/** npm forwards the signal that the terminal has also sent to this process. */
+const DUPLICATE_SIGNAL_MS = 1_000;
+
+export class Target {
+  readonly name: string;
+  /** The IDs of the cluster's processes, if they are known. */
+  readonly pids: readonly number[];
+  readonly inProcessClient: EtcdClient | undefined;
+  /** Aborted when the user interrupts the run. */
+  readonly signal: AbortSignal;
+  /** The prefix of the run's keys. */
+  prefix: string = KEY_PREFIX;
+  space = new SpaceBudget(0, -1, false);
+  /** The shapes of the key spaces that have been written completely. */
+  readonly filled = new Set<string>();
+  readonly leases: RunLeases;
+  /** The states of the members so far. Empty unless they are polled. */
+  history: readonly MemberHistory[] = [];
+  readonly #side: UserSide | StartedCluster;
+  readonly #options: TargetOptions;
+  readonly #tokens: TokenSource | undefined;
+  /** A client of all endpoints. */
+  readonly #client: EtcdClient;
+  #server: Server;
+  #members: number | undefined;
+  readonly #monitoring = new AbortController();
+
+  constructor(side: UserSide | StartedCluster, options: TargetOptions, signal: AbortSignal) {
+    this.name = side.name;
+    this.signal = signal;
+    this.#side = side;
+    this.#options = options;
+    if ('server' in side) {
+      this.pids = side.pid === undefined ? [] : [side.pid];
+      this.#server = side.server;
+    } else {
+      this.pids = side.pids;
+      this.inProcessClient = side.inProcessClient;
+      this.#server = { endpoints: side.endpoints, ...(side.tls && { tls: side.tls }) };
+    }
+    this.#client = connectTo(this.#server);
+    this.leases = new RunLeases(this.#client, signal);
+    this.#tokens = createTokenSource(this.#server, this.#client);
+  }
+
+  /** `host:port` for cleartext. The leader's comes first, unless the user has listed them. */
+  get endpoints(): readonly string[] {
+    const { endpoints, tls } = this.#server;
+    return tls === undefined ? endpoints.map(endpoint => endpoint.replace(/^http:\/\/|\/$/g, '')) : endpoints;
+  }
+
+  get access(): ClusterAccess {
+    return { endpoints: this.endpoints, tls: this.#server.tls, tokens: this.#tokens };
+  }
+
+  /** Inspects the cluster and chooses the prefix. Rejects if no member responds. */
+  async prepare(): Promise<void> {
+    const user = 'server' in this.#side ? this.#side : undefined;
+    let probes = await this.#probe();
+    const errors = probes.flatMap(({ error }) => error ?? []);
+    if (errors.length === probes.length && errors.every(isUnreachable)) throw errors[0];
+    if (user !== undefined && this.#options.compacts === true) {
+      await this.#compact();
+      probes = await this.#probe();
+    }
+    if (user === undefined || user.pid !== undefined) this.#orderEndpoints(probes);
+    await this.#tokens?.token();
+    if (user?.keepsKeys === false) this.prefix = await this.#findUnusedPrefix();
+    const statuses = probes.flatMap(({ status }) => status ?? []);
+    this.space = await this.#createBudget(statuses);
+    const members = await this.#client.memberList({ ...CALL_OPTIONS, serializable: true }).catch(() => undefined);
+    this.#members = members?.length;
+    // Without the permission for status requests, every member would appear to be down.
+    if (this.#options.monitors !== true || !errors.every(isUnreachable)) return;
+    const named = probes.map(probe => {
+      const name = members?.find(({ id }) => id === probe.status?.memberId)?.name;
+      return { ...probe, name: toPrintable(name || probe.name) };
+    });
+    const sorted = named.toSorted((left, right) => left.name.localeCompare(right.name));
+    this.history = monitorMembers(this.#server, sorted, this.#monitoring.signal);
+  }
+
+  /** Stops polling the members, and describes the cluster. */
+  async describe(): Promise<ClusterInfo> {
+    this.#monitoring.abort();
+    return {
+      name: this.name,
+      endpoints: this.endpoints,
+      isStartedForRun: !('server' in this.#side),
+      hasTls: createRoute(this.endpoints[0] as string, this.#server.tls).tls !== undefined,
+      members: this.#members,
+      fsync: assessFsync(await this.#readMetrics()),
+      history: this.history,
+    };
+  }
+
+  /** Stops a cluster that was started for the run, or removes the run's keys and leases. */
+  async close(): Promise<void> {
+    this.#monitoring.abort();
+    if (this.prefix !== KEY_PREFIX) await this.#cleanUp();
+    this.#client.close();
+    if (!('server' in this.#side)) await this.#side.close();
+  }
+
+  #probe(): Promise<Probe[]> {
+    return Promise.all(
+      this.#server.endpoints.map(endpoint =>
+        this.#callMember(endpoint, client => client.status(CALL_OPTIONS)).then(
+          status => ({ name: endpoint, endpoint, status }),
+          (error: EtcdError) => ({ name: endpoint, endpoint, status: undefined, error }),
+        ),
+      ),
+    );
+  }
+
+  #callMember<Result>(endpoint: string, call: (client: EtcdClient) => Promise<Result>): Promise<Result> {
+    const client = connectTo({ ...this.#server, endpoints: [endpoint] });
+    return call(client).finally(() => client.close());
+  }
+
+  /** Puts the leader first, because forwarding would skew the results of a single client. Learners reject writes. */
+  #orderEndpoints(probes: readonly Probe[]): void {
+    const rank = ({ status }: Probe): number => (status === undefined ? 2 : status.leader === status.memberId ? 0 : 1);
+    const voters = probes.filter(({ status }) => status?.isLearner !== true);
+    const endpoints = voters.toSorted((left, right) => rank(left) - rank(right)).map(({ endpoint }) => endpoint);
+    if (endpoints.length > 0) this.#server = { ...this.#server, endpoints };
+  }
+
+  async #findUnusedPrefix(): Promise<string> {
+    for (;;) {
+      const id = randomInt(36 ** RUN_ID_DIGITS).toString(36);
+      const prefix = `${KEY_PREFIX}${id.padStart(RUN_ID_DIGITS, '0')}/`;
+      const { count } = await this.#client.getAll({ prefix }, { ...CALL_OPTIONS, countOnly: true });
+      if (count === 0) return prefix;
+    }
+  }
+
+  async #createBudget(statuses: readonly MemberStatus[]): Promise<SpaceBudget> {
+    const metrics: Metrics = statuses[0]?.dbSizeQuotaBytes ? new Map() : await this.#readMetrics();
+    const quota =
+      statuses[0]?.dbSizeQuotaBytes || metrics.get('etcd_server_quota_backend_bytes') || DEFAULT_QUOTA_BYTES;
+    const sizes = [...statuses.map(status => status.dbSizeBytes), metrics.get('etcd_mvcc_db_total_size_in_bytes') ?? 0];
+
+    const isFull = statuses.some(({ errors }) => errors.some(error => error.includes('NOSPACE')));
+    return new SpaceBudget(Math.max(...sizes), quota, isFull);
+  }
+
+  #readMetrics(): Promise<Metrics> {
+    return readMetrics(this.endpoints.map(endpoint => createRoute(endpoint, this.#server.tls)));
+  }
+
+  async #compact(): Promise<void> {
+    const { revision } = await this.#client.getAll({ prefix: KEY_PREFIX }, { ...CALL_OPTIONS, countOnly: true });
+    await this.#client.compact(revision, { ...MAINTENANCE_OPTIONS, physical: true }).catch(error => {
+      if ((error as EtcdError).message !== etcdError(EtcdErrorCode.Compacted).message) throw error;
+    });
+    for (const { endpoint, status } of await this.#probe()) {
+      if (status === undefined) continue;
+      await this.#callMember(endpoint, async client => {
+        await client.channel.unary(Method.Defragment, new Uint8Array(), MAINTENANCE_OPTIONS);
+      });
+    }
+  }
+
+  async #cleanUp(): Promise<void> {
+    const { note, warn, compacts } = this.#options;
+    try {
+      const deleted = await this.#deleteKeys();
+      await this.leases.revokeAll();
+      if (compacts === true) await this.#compact();
+      if (deleted === 0) return;
+      const status = await this.#client.status(CALL_OPTIONS).catch(() => undefined);
+      const size = status === undefined ? '' : ` (the store has ${megabytes(status.dbSizeBytes)})`;
+      const history = compacts === true ? 'compacted' : `kept${size}; --compact discards all history`;
+      note?.(`The run's keys under ${this.prefix} were deleted. Their history was ${history}.`);
+    } catch (error) {
+      const remedy = `delete the run's keys with kvorum del --prefix ${this.prefix}`;
+      warn?.(`cannot clean up ${this.name}: ${toPrintable((error as Error).message)}; ${remedy}`);
+    }
+  }
+
+  /** Retries at other members, because the run may have ended during an election. */
+  async #deleteKeys(): Promise<number> {
+    for (let attempt = 1; ; attempt++) {
+      const { endpoints } = this.#server;
+      const rotated = endpoints.map((_, at) => endpoints[(at + attempt - 1) % endpoints.length] as string);
+      const client = connectTo({ ...this.#server, endpoints: rotated });
+      try {
+        return (await client.delete({ prefix: this.prefix }, CALL_OPTIONS)).deleted;
+      } catch (error) {
+        if (attempt === CLEANUP_ATTEMPTS) throw error;
+      } finally {
+        client.close();
+      }
+    }
+  }
+}
+
+/** Opens the sides, calls `use`, and closes them. On SIGINT or SIGTERM it cleans up and exits the process. */
 export async function withTargets<Result>(
-  names: readonly string[],
+  sides: readonly Side[],
   use: (targets: readonly Target[]) => Promise<Result>,
+  options: TargetOptions = {},
 ): Promise<Result> {
   const targets: Target[] = [];
+  const interrupt = new AbortController();
+  let first: { readonly atMs: number; readonly exitCode: number } | undefined;
+  const onSignal = (name: NodeJS.Signals): void => {
+    const exitCode = name === 'SIGINT' ? 130 : 143;
+    const isRepeated = first !== undefined && performance.now() - first.atMs > DUPLICATE_SIGNAL_MS;
+    // Exiting stops the clusters that were started for the run.
+    if (isRepeated || targets.every(({ prefix }) => prefix === KEY_PREFIX)) process.exit(exitCode);
+    if (first !== undefined) return;
+    first = { atMs: performance.now(), exitCode };
+    options.warn?.("deleting the run's keys; press Ctrl-C again to exit immediately");
+    interrupt.abort(new StartError('KVORUM_COMMAND_FAILED', 'the run was interrupted'));
+  };
+  process.on('SIGINT', onSignal).on('SIGTERM', onSignal);
   try {
-    for (const name of names) targets.push(await openTarget(name));
+    for (const side of sides) {
+      const opened = typeof side === 'string' ? await startOwnCluster(side, options.hasTls === true) : side;
+      const target = new Target(opened, options, interrupt.signal);
+      targets.push(target);
+      await target.prepare();
+    }
     return await use(targets);
   } finally {
     for (const target of targets) await target.close();
+    process.off('SIGINT', onSignal).off('SIGTERM', onSignal);
+    if (first !== undefined) process.exit(first.exitCode);
   }
 }
 
-/** Opens `embedded`, a comma-separated list of URLs, or an etcd binary. Rejects with StartError. */
-async function openTarget(name: string): Promise<Target> {
-  if (name === 'embedded') return await startKvorum();
-  if (!name.includes(':')) return await startEtcd(name);
-  const endpoints = name.split(',').map(url => {
-    const address = url.replace(/^http:\/\//, '').replace(/\/$/, '');
-    if (!/^(https:\/\/)?[^:/]+:\d+$/.test(address))
-      throw invalidOption(`invalid endpoint ${url}: expected a URL like http://127.0.0.1:2379`);
-    return address;
-  });
-  return { name, endpoints, pids: [], close: async () => undefined };
+function isUnreachable({ code }: EtcdError): boolean {
+  return code === GrpcCode.Unavailable || code === GrpcCode.DeadlineExceeded;
 }
 
-/** Whether `openTarget` starts a new cluster for this name. */
-export function isStartedHere(name: string): boolean {
-  return name === 'embedded' || !name.includes(':');
-}
-
-const MAIN_PATH = bundledPath('src/cli/main.js');
-const members = 3;
-/** A few seconds of large values exceed etcd's default quota of 2 GiB. */
-const QUOTA_FLAGS = ['--quota-backend-bytes', String(8 * 2 ** 30)];
-
-async function startKvorum(): Promise<Target> {
-  return await startInDirectory('embedded', async (directory, lock) => {
-    const urls = Array.from({ length: members }, () => 'http://127.0.0.1:0').join(',');
-    const locationFlags = ['--data-dir', join(directory, 'data'), '--listen-client-urls', urls];
-    const { execArgv, env } = inheritedOptions();
-    const flags = [...execArgv, MAIN_PATH, 'start', ...locationFlags, ...QUOTA_FLAGS, '--log-format', 'json'];
-    const server = new Server(process.execPath, flags, { env, lock, stopSignal: 'SIGTERM' });
-    const ready = server.waitForLine(/ready to serve client requests/);
-    const endpointsOf = (line: string) => (JSON.parse(line) as { members: { endpoint: string }[] }).members;
-    const endpoints = ready.then(line => endpointsOf(line).map(({ endpoint }) => endpoint.replace('http://', '')));
-    return { servers: [server], endpoints };
-  });
-}
-
-async function startEtcd(program: string): Promise<Target> {
-  const version = await readEtcdVersion(program);
-  return await startInDirectory(`etcd ${version}`, async (directory, lock) => {
-    const ports = await freePorts(2 * members);
-    const plans = Array.from({ length: members }, (_, at) => ({
-      name: `m${at + 1}`,
-      endpoint: `127.0.0.1:${ports[2 * at]}`,
-      peerUrl: `http://127.0.0.1:${ports[2 * at + 1]}`,
-    }));
-    const cluster = plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
-    const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('ETCD_')));
-    const servers = plans.map(({ name, endpoint, peerUrl }) => {
-      const client = ['--listen-client-urls', `http://${endpoint}`, '--advertise-client-urls', `http://${endpoint}`];
-      const peer = ['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl];
-      const locationFlags = ['--name', name, '--data-dir', join(directory, name), ...client, ...peer];
-      const flags = [...locationFlags, '--initial-cluster', cluster, '--logger', 'zap', ...QUOTA_FLAGS];
-      // A graceful stop would first transfer leadership, and the data is not needed.
-      return new Server(program, flags, { env, lock, stopSignal: 'SIGKILL' });
-    });
-    // A member logs this line once its cluster has a leader.
-    const ready = Promise.all(servers.map(server => server.waitForLine(/serving client traffic (in)?securely/)));
-    return { servers, endpoints: ready.then(() => plans.map(({ endpoint }) => endpoint)) };
-  });
-}
-
-/**
- * Moves the leader's endpoint to the front. A single client uses the first one, and forwarding would skew the results.
- */
-async function leaderFirst(endpoints: readonly string[]): Promise<string[]> {
-  const leads = async (endpoint: string): Promise<boolean> => {
-    const client = connect({ endpoints: endpoint });
-    const { memberId, leader } = await client.status().finally(() => client.close());
-    return memberId === leader;
+function createTokenSource({ username, password = '' }: Server, client: EtcdClient): TokenSource | undefined {
+  if (username === undefined) return undefined;
+  const login = new Login(() => client.auth.authenticate(username, password, CALL_OPTIONS));
+  return {
+    token: () => login.token(),
+    isExpired: (status, message, token) => login.isTokenError(new EtcdError(status, message), token),
   };
-  const leader = (await Promise.all(endpoints.map(leads))).indexOf(true);
-  return [...endpoints.slice(Math.max(leader, 0)), ...endpoints.slice(0, Math.max(leader, 0))];
-}
-
-async function readEtcdVersion(program: string): Promise<string> {
-  const printed = await promisify(execFile)(program, ['--version']).catch(() => ({ stdout: '' }));
-  const version = /^etcd Version: (\S+)/.exec(printed.stdout)?.[1];
-  if (version !== undefined) return version;
-  throw invalidOption(`${program} is neither an endpoint, like http://127.0.0.1:2379, nor an etcd binary`);
-}
-
-interface Started {
-  readonly servers: readonly Server[];
-  /** Resolves when all servers are ready. */
-  readonly endpoints: Promise<readonly string[]>;
-}
-
-/** Starts servers in a temporary directory, which stays locked while this process or any of them is running. */
-async function startInDirectory(
-  name: string,
-  start: (path: string, lockDescriptor: number) => Promise<Started>,
-): Promise<Target> {
-  const directory = DataDirectory.open(temporaryPath('bench-'), { ephemeral: true });
-  let servers: readonly Server[] = [];
-  const close = async (): Promise<void> => {
-    await Promise.all(servers.map(server => server.stop()));
-    directory.close();
-  };
-  try {
-    const started = await start(directory.path, directory.lockDescriptor);
-    servers = started.servers;
-    return { name, endpoints: await leaderFirst(await started.endpoints), pids: servers.map(({ pid }) => pid), close };
-  } catch (error) {
-    await close();
-    throw new StartError('KVORUM_START_FAILED', `${name} did not start: ${(error as Error).message}`);
-  }
 }

@@ -1,13 +1,13 @@
 /**
- * The files of `kvorum bench --json` and `--svg`. Each ends with the SHA-256 of the rest, so that the next run detects
- * edits. Files of the releases that wrote no digest are recognized by their layout.
+ * The files of `kvorum bench --json`, `--svg` and `--html`. Each ends with the SHA-256 of the rest, so that the next
+ * run detects edits. Files of the releases that wrote no digest are recognized by their layout.
  */
 import { createHash } from 'node:crypto';
-import { statSync, writeFileSync } from 'node:fs';
-import { resolve } from 'node:path';
-import { checkOutputPath, recognizeText, writeCheckedFile } from '../../host/output/files.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
-import type { Printer } from '../arguments.js';
+import { existsSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { checkOutputPath, recognizeText, writeCheckedFile } from '../../../host/output/files.js';
+import { invalidOption, StartError } from '../../../host/start-error.js';
+import type { Printer } from '../../arguments.js';
 
 interface Format {
   /** Returns `text` with its digest. */
@@ -29,27 +29,38 @@ const FORMATS = {
     digest: /<!-- sha256 \w+ -->\n/,
     hasLayout: text => /^<svg .*\n<rect .*\n<text .*>kvorum bench [\s\S]*-byte values<\/text>\n<\/svg>\n$/.test(text),
   },
+  html: {
+    addDigest: (text, digest) => text.replace(/<\/html>\n$/, `<!-- sha256 ${digest} -->\n$&`),
+    digest: /<!-- sha256 \w+ -->\n(?=<\/html>\n$)/,
+    hasLayout: () => false,
+  },
 } as const satisfies Record<string, Format>;
+
+/** The fields that follow those of the first release. A report from standard output has them, but no digest. */
+const LATER_KEYS = /,machine,clusters,warmUps,notes(,goal,verdicts|,memory)?$/;
 
 type Flag = keyof typeof FORMATS;
 
 /** Rejects with StartError if a file must not be written. Called before the run, so that no measurement is wasted. */
 export async function checkOutputs(paths: { readonly [Name in Flag]?: string | undefined }): Promise<void> {
-  const { json, svg } = paths;
-  if (isFilePath(json) && isFilePath(svg) && resolve(json) === resolve(svg)) {
-    throw invalidOption(`--json and --svg both name ${json}; give each its own file`);
-  }
-  for (const flag of ['json', 'svg'] as const) {
+  const flags = Object.keys(FORMATS) as Flag[];
+  for (const flag of flags) {
     const path = paths[flag];
+    if (path === '') throw invalidOption(`--${flag} must not be empty`);
+    const isSame = (other: string | undefined) => other !== undefined && resolve(other) === resolve(path ?? '');
+    const first = flags.find(other => isSame(paths[other]));
+    if (isFilePath(path) && first !== flag) {
+      throw invalidOption(`--${first} and --${flag} both name ${path}; give each its own file`);
+    }
     if (!isFilePath(path)) continue;
+    if (!existsSync(dirname(path))) throw new StartError('KVORUM_FILE_ACCESS', `cannot write ${path}: ENOENT`);
     const isOwn = recognizeText(text => isUnchanged(FORMATS[flag], text));
     await checkOutputPath(path, isOwn, { remedy: `move or delete it, or choose another file with --${flag}` });
   }
 }
 
-/** Writes the output of `flag`, if a path is given; `-` is standard output. Rejects with StartError. */
-export async function writeOutput(flag: Flag, path: string | undefined, text: string, print: Printer): Promise<void> {
-  if (path === undefined) return;
+/** Writes the output of `flag`; `-` is standard output. Rejects with StartError. */
+export async function writeOutput(flag: Flag, path: string, text: string, print: Printer): Promise<void> {
   if (path === '-') return print.out(text);
   // A run can take minutes.
   await checkOutputs({ [flag]: path });
@@ -87,8 +98,9 @@ function isFilePath(path: string | undefined): path is string {
 function hasReportLayout(text: string): boolean {
   try {
     const report = JSON.parse(text) as object;
-    const isReport = /^kvorum,node,cpus,at,(plan,targets,outcomes,ratios|sides,load,failed,cells)$/;
-    return isReport.test(Object.keys(report).join()) && text === `${JSON.stringify(report, undefined, 2)}\n`;
+    const keys = Object.keys(report).join().replace(LATER_KEYS, '');
+    const isReport = /^kvorum,node,cpus,at,(plan,targets,outcomes,ratios(,cells)?|sides,load,failed,cells)$/;
+    return isReport.test(keys) && text === `${JSON.stringify(report, undefined, 2)}\n`;
   } catch {
     return false;
   }

@@ -1,0 +1,72 @@
+/** The leases that a run grants on one cluster. */
+import { randomInt } from 'node:crypto';
+import { EtcdError } from '../../client/channel.js';
+import type { EtcdClient } from '../../client/client.js';
+import { LEASE_IDS } from '../../load/keepalive-load.js';
+import { GrpcCode } from '../../wire/errors.js';
+
+const TTL_SECONDS = 3_600;
+const CALLS_IN_FLIGHT = 200;
+const CALL_OPTIONS = { timeoutMs: 30_000 } as const;
+const ATTEMPTS = 3;
+
+export class RunLeases {
+  readonly #client: EtcdClient;
+  readonly #signal: AbortSignal;
+  /** The first id by number of leases. */
+  readonly #firstIds = new Map<number, number>();
+  readonly #granted: number[] = [];
+
+  constructor(client: EtcdClient, signal: AbortSignal) {
+    this.#client = client;
+    this.#signal = signal;
+  }
+
+  /** Grants `count` leases with consecutive ids, unless it has done so before. Returns the first id. */
+  async grant(count: number): Promise<number> {
+    const known = this.#firstIds.get(count);
+    if (known !== undefined) return known;
+    // Random, so that the leases of an earlier run are not in the way.
+    const firstId = randomInt(LEASE_IDS.min, LEASE_IDS.max - count);
+    await forEachIndex(count, async index => {
+      this.#signal.throwIfAborted();
+      const options = { ...CALL_OPTIONS, id: BigInt(firstId + index), ttlSeconds: TTL_SECONDS };
+      await retry(() => this.#client.leaseGrant(options), GrpcCode.FailedPrecondition);
+      this.#granted.push(firstId + index);
+    });
+    this.#firstIds.set(count, firstId);
+    return firstId;
+  }
+
+  async revokeAll(): Promise<void> {
+    await forEachIndex(this.#granted.length, async index => {
+      await retry(() => this.#client.leaseRevoke(BigInt(this.#granted[index]!), CALL_OPTIONS)).catch(error => {
+        if ((error as EtcdError).code !== GrpcCode.NotFound) throw error;
+      });
+    });
+  }
+}
+
+/** Retries a call that failed with Unavailable. On a retry, `doneCode` means that an earlier attempt took effect. */
+async function retry(call: () => Promise<unknown>, doneCode?: GrpcCode): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return void (await call());
+    } catch (error) {
+      const code = error instanceof EtcdError ? error.code : GrpcCode.Unknown;
+      if (attempt > 1 && code === doneCode) return;
+      if (attempt === ATTEMPTS || code !== GrpcCode.Unavailable) throw error;
+    }
+  }
+}
+
+/** Calls `call` concurrently for each index. After a failure, waits for the calls in flight and rejects. */
+async function forEachIndex(count: number, call: (index: number) => Promise<void>): Promise<void> {
+  const failures: unknown[] = [];
+  let next = 0;
+  const work = async (): Promise<void> => {
+    while (next < count && failures.length === 0) await call(next++).catch(error => failures.push(error));
+  };
+  await Promise.all(Array.from({ length: CALLS_IN_FLIGHT }, work));
+  if (failures.length > 0) throw failures[0];
+}

@@ -1,0 +1,81 @@
+/** The rules by which measurements are judged. All are pure functions of the results. */
+import type { PhaseResult } from '../../load/driver.js';
+import type { Timeline } from '../../load/recorder.js';
+import { count, median, milliseconds, plural } from './numbers.js';
+
+/** The rate is steady when the highest of the last `windows` rates exceeds the lowest by at most `tolerance`. */
+const STEADY = { windowMs: 1_000, windows: 3, tolerance: 0.15 } as const;
+/** The fraction of the offered rate that must be achieved. The last responses arrive after the schedule has ended. */
+const MIN_RATE_FRACTION = 0.99;
+const SATURATED_UTILIZATION = 0.9;
+/** A timer that is late by less than this is working normally. */
+const NORMAL_LAG_MS = 5;
+
+export interface Goal {
+  /** Writes per second. */
+  readonly rate: number;
+  readonly maxP99Ms: number;
+}
+
+/** The median and the range of repeated measurements. */
+export interface Spread {
+  readonly median: number;
+  readonly min: number;
+  readonly max: number;
+}
+
+/** Returns true if the rate has stopped changing. */
+export function isSteady({ intervalMs, succeeded }: Pick<Timeline, 'intervalMs' | 'succeeded'>): boolean {
+  const size = STEADY.windowMs / intervalMs;
+  if (succeeded.length < size * STEADY.windows) return false;
+  const sums = Array.from({ length: STEADY.windows }, (_, at) => {
+    const end = succeeded.length - at * size;
+    return succeeded.slice(end - size, end).reduce((sum, requests) => sum + requests, 0);
+  });
+  return Math.min(...sums) > 0 && Math.max(...sums) <= Math.min(...sums) * (1 + STEADY.tolerance);
+}
+
+/** Returns the definition of "reached". */
+export function describeGoal({ maxP99Ms }: Goal): string {
+  return `${MIN_RATE_FRACTION * 100}% of the offered rate, no failed write, p99 at most ${count(maxP99Ms)} ms`;
+}
+
+/** Returns the reasons why a fixed-rate measurement misses the goal; none if it reaches it. */
+export function findShortfalls(
+  { rate, maxP99Ms }: Goal,
+  result: Pick<PhaseResult, 'perSecond' | 'errors' | 'latencyMs'> & { readonly isCutShort: boolean },
+): string[] {
+  const failed = countErrors(result);
+  const { p99 } = result.latencyMs;
+  return [
+    ...(result.perSecond < rate * MIN_RATE_FRACTION ? [`the rate was ${count(result.perSecond)}/s`] : []),
+    ...(failed > 0 ? [`${plural(failed, 'write')} failed`] : []),
+    ...(p99 > maxP99Ms ? [`p99 was ${milliseconds(p99)}`] : []),
+    ...(result.isCutShort ? ['the run stopped early to stay below the storage quota'] : []),
+  ];
+}
+
+/** Returns true if the load generator, rather than the server, may have determined the result. */
+export function isGeneratorLimited({ generator, latencyMs }: Pick<PhaseResult, 'generator' | 'latencyMs'>): boolean {
+  const isLate = generator.lagMs > NORMAL_LAG_MS && generator.lagMs >= latencyMs.p99 / 2;
+  return generator.utilization >= SATURATED_UTILIZATION || isLate;
+}
+
+export function countErrors({ errors }: Pick<PhaseResult, 'errors'>): number {
+  return errors.reduce((sum, error) => sum + error.count, 0);
+}
+
+/** Returns the order in which the sides are measured. It alternates, so that neither side always runs first. */
+export function orderSides(sides: number, turn: number): number[] {
+  const order = Array.from({ length: sides }, (_, side) => side);
+  return turn % 2 === 0 ? order : order.reverse();
+}
+
+export function spreadOf(values: readonly number[]): Spread {
+  return { median: median(values), min: Math.min(...values), max: Math.max(...values) };
+}
+
+/** Returns the item with the median value, or the lower of the middle two. */
+export function findMedian<Item>(items: readonly Item[], value: (item: Item) => number): Item {
+  return items.toSorted((left, right) => value(left) - value(right))[(items.length - 1) >> 1] as Item;
+}

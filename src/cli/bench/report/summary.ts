@@ -1,0 +1,212 @@
+/** The statements of a report, which the terminal and the HTML page present in their own ways. */
+import { mergeErrors } from '../../../load/recorder.js';
+import type { Outcome } from '../measure.js';
+import { countErrors, isGeneratorLimited } from '../method.js';
+import { listMemberEvents } from '../monitor.js';
+import { count, milliseconds, plural } from '../numbers.js';
+import type { BenchProgram } from '../programs.js';
+import type { ClusterInfo } from '../target.js';
+import { type BenchReport, listOutcomes, type MatrixReport, type Report, type Verdict } from './report.js';
+import {
+  createComparisonTable,
+  createMatrixTables,
+  createMemoryTable,
+  createOperationTable,
+  createPhaseTable,
+  formatLatency,
+  formatSpread,
+  type Table,
+} from './tables.js';
+
+export type Fact = readonly [label: string, text: string];
+
+export interface VerdictSummary {
+  readonly verdict: Verdict;
+  readonly headline: string;
+  readonly facts: readonly Fact[];
+  readonly phases: Table;
+}
+
+export interface Summary {
+  readonly mode: BenchProgram['mode'];
+  /** What follows `kvorum bench` in the title. */
+  readonly subject: string;
+  readonly verdicts: readonly VerdictSummary[];
+  readonly tables: readonly Table[];
+  /** Sentences that belong directly below the tables. */
+  readonly captions: readonly string[];
+  readonly conditions: readonly Fact[];
+  /** Elections, members that were down, and gaps, with their time since the first request. */
+  readonly events: readonly Fact[];
+  /** The number of failed requests for each message. */
+  readonly errors: readonly Fact[];
+  readonly notes: readonly string[];
+}
+
+/** The number of gaps that are listed for each side. */
+const MAX_GAPS = 5;
+
+export function summarize(program: BenchProgram, report: Report): Summary {
+  const common = {
+    mode: program.mode,
+    conditions: listConditions(program, report),
+    events: listEvents(report),
+    errors: listErrors(report),
+    notes: [...listCaveats(program, report), ...report.notes],
+  };
+  if (!('plan' in report)) {
+    const [before, after] = report.load.map(value => value.toFixed(1));
+    const caption = `medians of ${plural(program.pairs, 'pair')}; load ${before} to ${after} on ${report.cpus} CPUs`;
+    const tables = program.mode === 'matrix' ? createMatrixTables(report) : listComparisonTables(report);
+    return { ...common, subject: program.mode, verdicts: [], tables, captions: [caption] };
+  }
+  if (report.verdicts === undefined) {
+    const captions = report.ratios.map(({ clients, perSecond, p99, spread }) => {
+      if (!Number.isFinite(perSecond * p99))
+        return `${count(clients)} clients: no ratio, because a target had no success`;
+      const ratios = `${perSecond.toFixed(2)}x the throughput, ${p99.toFixed(2)}x the p99`;
+      const pairs = `throughput ratio in ${plural(program.pairs, 'pair')}: ${formatSpread(spread)}`;
+      return `${count(clients)} clients: target 1 has ${ratios}\n  ${pairs}`;
+    });
+    return {
+      ...common,
+      subject: report.plan.operation,
+      verdicts: [],
+      tables: [createOperationTable(report)],
+      captions,
+    };
+  }
+  const verdicts = report.verdicts.map((verdict, side) => summarizeVerdict(report, verdict, side));
+  const tables = verdicts.length > 1 ? [createComparisonTable(report)] : [];
+  const captions = program.pairs > 1 ? [`medians of ${program.pairs} measurements; each must reach the goal`] : [];
+  return { ...common, subject: '', verdicts, tables, captions };
+}
+
+function listComparisonTables(report: MatrixReport): Table[] {
+  return [createComparisonTable(report), createMemoryTable(report)].filter(({ rows }) => rows.length > 0);
+}
+
+function summarizeVerdict(report: BenchReport, verdict: Verdict, side: number): VerdictSummary {
+  const { isReached, shortfalls, offered, maximum, criteria } = verdict;
+  const { fsync, name } = report.clusters[side] as ClusterInfo;
+  const rate = count(offered.rate ?? 0);
+  const writes = `${rate} ${fsync?.isOn ? 'durable ' : ''}writes/s${fsync?.isOn === false ? ' without fsync' : ''}`;
+  const subject = report.clusters.length > 1 ? ` by ${name}` : '';
+  const percentiles = (['p50', 'p99', 'p999', 'max'] as const).map(
+    statistic => `${statistic.replace('p999', 'p99.9')} ${formatLatency(offered, statistic)}`,
+  );
+  const unsent = offered.unsent > 0 ? `, ${count(offered.unsent)} not sent` : '';
+  const otherErrors = listOutcomes(report, side).reduce((sum, run) => sum + countErrors(run), -countErrors(offered));
+  const atLeast = isGeneratorLimited(maximum) ? 'at least ' : '';
+  const best = `${count(maximum.perSecond)} writes/s with ${count(maximum.clients)} in flight`;
+  return {
+    verdict,
+    headline: isReached
+      ? `Reached${subject}: ${writes}, p99 ${formatLatency(offered, 'p99')}`
+      : `Not reached${subject}: ${writes}; ${shortfalls.join(', ')}`,
+    facts: [
+      ['offered', `${rate} writes/s for ${count(report.plan.seconds)} s; latency counts from when each was due`],
+      [
+        'achieved',
+        `${count(offered.perSecond)} writes/s: ${count(offered.requests)} acknowledged, ${count(countErrors(offered))} failed${unsent}`,
+      ],
+      ['latency', percentiles.join(', ')],
+      ['maximum', `${atLeast}${best}, p99 ${formatLatency(maximum, 'p99')}`],
+      ...(otherErrors > 0 ? [['errors', `${plural(otherErrors, 'write')} failed in other phases`] as const] : []),
+      ['criteria', criteria],
+    ],
+    phases: createPhaseTable(report, side),
+  };
+}
+
+function listConditions(program: BenchProgram, { clusters, machine, kvorum, node }: Report): Fact[] {
+  const plan = program.mode === 'matrix' ? undefined : program.cells[0]?.plan;
+  const facts: Fact[] = [];
+  if (plan !== undefined && (plan.operation !== 'lease-keepalive' || program.mode === 'compare')) {
+    facts.push(['data', `${count(plan.valueBytes)}-byte values, ${plan.keyBytes}-byte keys`]);
+  }
+  if (program.mode !== 'goal' && plan?.ratePerSecond !== undefined) {
+    facts.push(['rate', `${count(plan.ratePerSecond)}/s offered; latency counts from when a request was due`]);
+  }
+  for (const { name, members, isStartedForRun, hasTls, fsync, endpoints } of clusters) {
+    const parts = [
+      ...(members === undefined ? [] : [plural(members, 'member')]),
+      ...(isStartedForRun ? ['started for the run'] : name === 'running' ? [`at ${endpoints[0]}`] : []),
+      ...(hasTls ? ['TLS'] : []),
+      fsync === undefined
+        ? 'fsync unknown'
+        : fsync.isOn
+          ? `fsync on (mean ${milliseconds(fsync.meanMs)})`
+          : 'fsync OFF',
+    ];
+    facts.push(['cluster', `${name}: ${parts.join(', ')}`]);
+  }
+  const memory = `${count(machine.memoryBytes / 2 ** 30)} GiB`;
+  facts.push(['machine', `${plural(machine.cpus, 'CPU')} (${machine.cpuModel}), ${memory}, ${machine.platform}`]);
+  if (!machine.platform.startsWith('win32')) {
+    facts.push(['load', `${machine.load[0].toFixed(1)} before the run, ${machine.load[1].toFixed(1)} after`]);
+  }
+  return [...facts, ['version', `kvorum ${kvorum}, Node.js ${node}`]];
+}
+
+function listEvents(report: Report): Fact[] {
+  const originMs = listOutcomes(report)[0]?.fromMs ?? 0;
+  let omitted = 0;
+  const events = report.clusters.flatMap(({ name, history }, side) => {
+    const gaps = listOutcomes(report, side)
+      .flatMap(({ fromMs, gaps }) => gaps.map(({ atMs, durationMs }) => ({ atMs: fromMs + atMs, durationMs })))
+      .sort((left, right) => right.durationMs - left.durationMs);
+    omitted += Math.max(0, gaps.length - MAX_GAPS);
+    const longest = gaps
+      .slice(0, MAX_GAPS)
+      .map(({ atMs, durationMs }) => ({ atMs, text: `gap: no request succeeded for ${count(durationMs)} ms` }));
+    const prefix = report.clusters.length > 1 ? `${name}: ` : '';
+    return [...longest, ...listMemberEvents(history)].map(({ atMs, text }) => ({ atMs, text: prefix + text }));
+  });
+  const facts = events
+    .sort((left, right) => left.atMs - right.atMs)
+    .map(({ atMs, text }): Fact => [`${(Math.max(0, atMs - originMs) / 1000).toFixed(1)} s`, text]);
+  return omitted === 0 ? facts : [...facts, ['', `and ${plural(omitted, 'shorter gap')}`]];
+}
+
+function listErrors(report: Report): Fact[] {
+  return report.clusters.flatMap(({ name }, side) =>
+    mergeErrors(listOutcomes(report, side).flatMap(({ errors }) => errors)).map(
+      ({ count: calls, status, message }): Fact => [
+        count(calls),
+        `${report.clusters.length > 1 ? `${name}: ` : ''}${message} (status ${status})`,
+      ],
+    ),
+  );
+}
+
+/** Returns the reasons to distrust the results. */
+function listCaveats(program: BenchProgram, report: Report): string[] {
+  const notes: string[] = [];
+  const add = (affects: (outcome: Outcome) => boolean, text: string): void => {
+    const affected = listOutcomes({ ...report, warmUps: [] }).filter(affects);
+    const names = affected.map(({ row, target }) => (report.clusters.length > 1 ? `${row} on ${target}` : row));
+    if (names.length > 0) notes.push(`${text}: ${[...new Set(names)].join('; ')}.`);
+  };
+  for (const { name, fsync } of report.clusters) {
+    if (fsync?.isOn !== false) continue;
+    const cause = 'it runs with --ephemeral or --unsafe-no-fsync, or on a file system that does not sync';
+    notes.push(`fsync is off in the cluster "${name}", so its writes are not durable: ${cause}.`);
+  }
+  add(
+    // The in-process client shares its thread with the server.
+    outcome => outcome.connections > 0 && isGeneratorLimited(outcome),
+    'The load generator was busy or late, so it may have been the limit, not the cluster',
+  );
+  add(
+    ({ unsent }) => unsent > 0,
+    'The run ended behind its schedule; latencies include the wait of the unsent requests until then',
+  );
+  add(({ isCutShort }) => isCutShort, 'Stopped early, to stay below the storage quota');
+  const [warmUp] = program.warmUps ?? [];
+  if (warmUp?.isDone !== undefined && report.warmUps.flat().some(({ seconds }) => seconds >= warmUp.plan.seconds)) {
+    notes.push('The rate did not become steady during the warm-up.');
+  }
+  if (report.machine.load[0] > report.machine.cpus) notes.push('The machine was already busy before the run.');
+  return notes;
+}

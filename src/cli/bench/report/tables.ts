@@ -1,0 +1,113 @@
+/** The tables of a report, as text cells. */
+import type { Outcome } from '../measure.js';
+import { countErrors, findMedian, type Spread, spreadOf } from '../method.js';
+import { count, median, milliseconds } from '../numbers.js';
+import type { MeasuredCell } from '../runner.js';
+import { type BenchReport, type MatrixReport, ratioOf } from './report.js';
+
+export interface Table {
+  readonly head: readonly string[];
+  readonly rows: readonly (readonly string[])[];
+  /** The columns that hold text, not numbers. */
+  readonly textColumns: readonly number[];
+}
+
+type Pairs = MeasuredCell['pairs'];
+
+/** Formats a ratio like `3.28 (2.91–3.36)`. A side without throughput has none. */
+export function formatSpread({ median, min, max }: Spread): string {
+  return [median, min, max].every(Number.isFinite) ? `${median.toFixed(2)} (${min.toFixed(2)}–${max.toFixed(2)})` : '-';
+}
+
+/** Formats a latency, of which there is none if no request succeeded. */
+export function formatLatency({ histogram, latencyMs }: Outcome, statistic: keyof Outcome['latencyMs']): string {
+  return histogram.length === 0 ? '-' : milliseconds(latencyMs[statistic]);
+}
+
+export function createOperationTable({ plan, outcomes }: BenchReport): Table {
+  const unit = plan.operation.startsWith('watch') ? 'events/s' : 'calls/s';
+  const rows = outcomes.map(outcome => [
+    count(outcome.clients),
+    outcome.target,
+    count(outcome.perSecond),
+    ...(['mean', 'p50', 'p90', 'p99', 'p999', 'max'] as const).map(statistic => formatLatency(outcome, statistic)),
+    Object.entries(outcome.failed)
+      .map(([status, calls]) => `${count(calls)} with status ${status}`)
+      .join(', ') || '0',
+  ]);
+  return {
+    head: ['clients', 'target', unit, 'mean', 'p50', 'p90', 'p99', 'p99.9', 'max', 'errors'],
+    rows,
+    textColumns: [1],
+  };
+}
+
+/** Returns the phases of one side. Of several measurements it shows the median one, and the errors of all. */
+export function createPhaseTable({ warmUps, cells }: BenchReport, side: number): Table {
+  const phases = [
+    ...(warmUps[side] ?? []).map(outcome => ({ row: 'warm-up', runs: [outcome] })),
+    ...cells.map(({ row, pairs }) => ({ row, runs: pairs.map(pair => pair[side] as Outcome) })),
+  ];
+  const rows = phases.map(({ row, runs }) => {
+    const outcome = findMedian(runs, ({ perSecond }) => perSecond);
+    return [
+      row,
+      `${outcome.seconds.toFixed(1)} s`,
+      count(outcome.perSecond),
+      ...(['p50', 'p99', 'p999'] as const).map(statistic => formatLatency(outcome, statistic)),
+      count(runs.reduce((sum, run) => sum + countErrors(run), 0)),
+    ];
+  });
+  return { head: ['phase', 'time', 'writes/s', 'p50', 'p99', 'p99.9', 'errors'], rows, textColumns: [0] };
+}
+
+/** Returns each side's median throughput and p99, and the spread of the per-pair ratios. */
+export function createComparisonTable({ cells, clusters }: Pick<MatrixReport, 'cells' | 'clusters'>): Table {
+  const rows = cells.map(({ row, pairs }) => [
+    row,
+    ...[0, 1].flatMap(side => [
+      count(medianOf(pairs, side, ({ perSecond }) => perSecond)),
+      milliseconds(medianOf(pairs, side, ({ latencyMs }) => latencyMs.p99)),
+    ]),
+    formatSpread(spreadOf(pairs.map(ratioOf))),
+  ]);
+  const sides = clusters.flatMap(({ name }) => [`${name} /s`, 'p99']);
+  return { head: ['scenario', ...sides, 'ratio (range)'], rows, textColumns: [0] };
+}
+
+export function createMemoryTable({ sides, memory = [] }: MatrixReport): Table {
+  const rows = memory.map(({ row, pairs }) => [
+    row,
+    ...sides.map((_, side) => `${(median(pairs.map(pair => pair[side] as number)) / 1024).toFixed(1)} KiB`),
+    formatSpread(spreadOf(pairs.map(([one = 0, other = 0]) => one / other))),
+  ]);
+  return { head: ['RSS growth per object', ...sides, 'ratio (range)'], rows, textColumns: [0] };
+}
+
+/** Returns the throughput ratios, the puts per second, and the CPU time per put, by value size and puts in flight. */
+export function createMatrixTables({ sides, cells }: MatrixReport): Table[] {
+  const columns = [...new Set(cells.map(({ clients }) => clients))];
+  const table = (title: string, format: (pairs: Pairs) => string): Table => ({
+    head: [title, ...columns.map((clients, at) => `${count(clients)}${at === 0 ? ' in flight' : ''}`)],
+    rows: [...new Set(cells.map(({ row }) => row))].map(name => [
+      name,
+      ...columns.map(column => {
+        const cell = cells.find(({ row, clients }) => row === name && clients === column);
+        return cell === undefined ? '' : format(cell.pairs);
+      }),
+    ]),
+    textColumns: [0],
+  });
+  const both = (value: (outcome: Outcome) => number) => (pairs: Pairs) =>
+    [0, 1].map(side => count(medianOf(pairs, side, value))).join(' : ');
+  const [rates, cpu] = [both(each => each.perSecond), both(each => each.serverMicros ?? Number.NaN)];
+  return [
+    table(`puts, ${sides.join(' : ')}`, pairs => formatSpread(spreadOf(pairs.map(ratioOf)))),
+    table('puts per second', rates),
+    table('CPU time per put, µs', cpu),
+  ];
+}
+
+function medianOf(pairs: Pairs, side: number, value: (outcome: Outcome) => number): number {
+  return median(pairs.map(pair => value(pair[side] as Outcome)));
+}

@@ -1,0 +1,70 @@
+/** Formats a summary for a terminal. The tables of comparisons are Markdown, so that they can be pasted. */
+import type { LatencyBucket } from '../../../load/histogram.js';
+import { wrapped } from '../../help.js';
+import { count } from '../numbers.js';
+import type { Fact, Summary } from './summary.js';
+import type { Table } from './tables.js';
+
+const COLUMNS = 80;
+const BAR_CELLS = 40;
+
+export function formatSummary(summary: Summary): string {
+  const { mode, subject, verdicts, tables, captions, conditions, events, errors, notes } = summary;
+  const isSingle = verdicts.length === 1;
+  const blocks: (readonly string[])[] = [
+    ...verdicts.flatMap(({ headline, facts, verdict, phases }) => [
+      wrapped(headline, COLUMNS),
+      formatFacts(isSingle ? [...facts, ...conditions] : facts),
+      titled('Latency at the offered rate', formatHistogram(verdict.offered.histogram)),
+      formatTable(phases).map(line => `  ${line}`),
+    ]),
+    ...(mode === 'operation'
+      ? [[subject, ...tables.flatMap(formatTable), ...captions]]
+      : [...tables.map(formatMarkdownTable), captions]),
+    isSingle ? [] : formatFacts(conditions),
+    titled('Events', formatFacts(events)),
+    titled('Errors', formatFacts(errors)),
+    notes.flatMap(note => wrapped(note, COLUMNS)),
+  ];
+  const texts = blocks.filter(lines => lines.length > 0).map(lines => lines.join('\n'));
+  return `${texts.join('\n\n')}\n`;
+}
+
+function titled(title: string, lines: readonly string[]): string[] {
+  return lines.length === 0 ? [] : [title, ...lines];
+}
+
+function formatFacts(facts: readonly Fact[]): string[] {
+  const width = Math.max(...facts.map(([label]) => label.length));
+  return facts.flatMap(([label, text]) =>
+    wrapped(text, COLUMNS - width - 4).map((line, at) => `  ${(at === 0 ? label : '').padEnd(width)}  ${line}`),
+  );
+}
+
+function formatHistogram(buckets: readonly LatencyBucket[]): string[] {
+  const total = buckets.reduce((sum, bucket) => sum + bucket.count, 0);
+  const highest = Math.max(...buckets.map(bucket => bucket.count));
+  const rows = buckets.map(bucket => [
+    `<= ${count(bucket.upToMs)} ms`,
+    count(bucket.count),
+    `${((100 * bucket.count) / total).toFixed(1)}%`,
+    '#'.repeat(Math.ceil((BAR_CELLS * bucket.count) / highest)),
+  ]);
+  return alignColumns(rows, [3]).map(cells => `  ${cells.join('  ')}`.trimEnd());
+}
+
+function formatTable({ head, rows, textColumns }: Table): string[] {
+  return alignColumns([head, ...rows], textColumns).map(cells => cells.join('  ').trimEnd());
+}
+
+function formatMarkdownTable({ head, rows }: Table): string[] {
+  const [first = [], ...rest] = alignColumns([head, ...rows], [...head.keys()]);
+  return [first, first.map(cell => '-'.repeat(cell.length)), ...rest].map(cells => `| ${cells.join(' | ')} |`);
+}
+
+function alignColumns(rows: Table['rows'], leftAligned: readonly number[]): string[][] {
+  const widthOf = (column: number): number => Math.max(...rows.map(row => row[column]?.length ?? 0));
+  return rows.map(row =>
+    row.map((cell, at) => (leftAligned.includes(at) ? cell.padEnd(widthOf(at)) : cell.padStart(widthOf(at)))),
+  );
+}

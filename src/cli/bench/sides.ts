@@ -1,0 +1,84 @@
+/**
+ * Decides which clusters a run measures. A cluster of the user is loaded only if a flag names it: neither a cluster in
+ * the current folder nor ETCDCTL_ENDPOINTS is enough.
+ */
+import { invalidOption } from '../../host/start-error.js';
+import { readVariable } from '../arguments.js';
+import { findRunningCluster, findTarget } from '../running-cluster.js';
+import { accessFlags, connectTo, readServer, type Server } from '../server.js';
+import { type BenchPlan, findSelector, isEndpointList, startsAllSides, type Values } from './flags.js';
+
+/** A cluster that is already running. */
+export interface UserSide {
+  readonly name: string;
+  readonly server: Server;
+  /** The process of the cluster in a data directory. Undefined if endpoints were given. */
+  readonly pid?: number | undefined;
+  /** Writes directly under `bench/` and deletes nothing, as `--target` always has. */
+  readonly keepsKeys: boolean;
+}
+
+/** A string names a cluster that is started for the run: `embedded`, `in-process` or an etcd binary. */
+export type Side = string | UserSide;
+
+/** Returns the one or two sides of a run. `operation` is the plan of `bench OPERATION`. Rejects with StartError. */
+export async function findSides(
+  values: Values,
+  environment: NodeJS.ProcessEnv,
+  operation: BenchPlan | undefined,
+): Promise<Side[]> {
+  checkSideFlags(values);
+  const names = [values.target ?? 'embedded', values.vs].filter(name => typeof name === 'string');
+  if (startsAllSides(values)) return names;
+  const found = findSelector(values) ? await findTarget(values, environment, { requiresCluster: true }) : undefined;
+  // The password prompt must appear only once.
+  const access = found?.server ?? (await readServer(values, environment, ''));
+  // A run that only reads a given range needs no prefix, and no permission for one.
+  const usesNoPrefix = operation?.range !== undefined || (operation !== undefined && values.target !== undefined);
+  const keepsKeys = usesNoPrefix && values.compact === undefined;
+  const sides = names.map((name, at): Side => {
+    if (found !== undefined && at === 0) {
+      const { server, cluster } = found;
+      return { name: cluster ? 'running' : server.endpoints.join(','), server, pid: cluster?.pid, keepsKeys };
+    }
+    if (!isEndpointList(name)) return name;
+    // The certificates of a data directory do not apply to another cluster.
+    return { name, server: toServer(name, access, found?.cluster === undefined ? access.tls : undefined), keepsKeys };
+  });
+  for (const side of sides) if (typeof side !== 'string') connectTo(side.server).close();
+  return sides;
+}
+
+/** Without TLS flags, --target and --vs do not verify certificates. An endpoint without a scheme is cleartext. */
+function toServer(list: string, { tls: _, ...credentials }: Server, tls: Server['tls']): Server {
+  const endpoints = list.split(',').map(text => (/^(\w+:\/\/|unixs?:)/.test(text) ? text : `http://${text}`));
+  const isSecure = endpoints.some(endpoint => /^(https|unixs):/.test(endpoint));
+  return { ...credentials, endpoints, ...(isSecure && { tls: tls ?? { insecureSkipVerify: true } }) };
+}
+
+function checkSideFlags(values: Values): void {
+  const selector = findSelector(values);
+  if (selector !== undefined && values.target !== undefined) {
+    throw invalidOption(`--target and --${selector} both name the cluster; use one of them`);
+  }
+  if (values.running !== undefined && values.endpoints !== undefined) {
+    throw invalidOption('--running and --endpoints both name the cluster; use one of them');
+  }
+  const userFlags = [...Object.keys(accessFlags), 'compact'] as (keyof Values)[];
+  const unused = userFlags.find(flag => values[flag] !== undefined);
+  if (unused !== undefined && startsAllSides(values)) {
+    throw invalidOption(`--${unused} applies to a cluster that is already running; add --running or --endpoints`);
+  }
+  if (values.tls !== undefined && !startsAllSides(values)) {
+    throw invalidOption('--tls applies to clusters that are started for the run; for others, use https:// endpoints');
+  }
+}
+
+/** Returns a note on the clusters that a run without a target leaves alone, if the user may have meant one of them. */
+export async function describeUnusedCluster(environment: NodeJS.ProcessEnv): Promise<string | undefined> {
+  if (readVariable(environment, 'ETCDCTL_ENDPOINTS') !== undefined) {
+    return 'The run used a cluster of its own, not ETCDCTL_ENDPOINTS. Add --running to load those endpoints.';
+  }
+  if ((await findRunningCluster().catch(() => undefined)) === undefined) return undefined;
+  return 'The run used a cluster of its own. Add --running to load the one that runs in this folder.';
+}

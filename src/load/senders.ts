@@ -1,0 +1,81 @@
+/** Distributes the requests in flight evenly over a pool of connections. */
+import type { Driver, Load } from './driver.js';
+import { type ConnectionContext, ConnectionPool, type PooledConnection } from './pool.js';
+import type { ClusterAccess } from './route.js';
+
+export interface Sender extends PooledConnection {
+  readonly inFlight: number;
+  /** The server's limit on concurrent requests. */
+  readonly callsMax: number;
+  /** Starts `count` requests, or fewer if flow control blocks the others. */
+  send(count: number, nowMs: number): void;
+}
+
+/** Creates a connection, which must call `refill` after each socket read. */
+export type SenderFactory = (context: ConnectionContext, refill: (nowMs: number) => void) => Sender;
+
+export class Senders implements Load {
+  readonly #driver: Driver;
+  readonly #pool: ConnectionPool<Sender>;
+  #nextSlot = 0;
+
+  private constructor(driver: Driver, access: ClusterAccess, create: SenderFactory) {
+    this.#driver = driver;
+    this.#pool = new ConnectionPool({
+      access,
+      create: (context, slot) => create(context, nowMs => this.#fill(slot, nowMs)),
+      unreachable: message => driver.rejectPending(message, performance.now()),
+    });
+  }
+
+  /**
+   * Opens `connections` connections: by default one per endpoint, or more if the server's stream limit requires it.
+   * Rejects if the given number is too small for that limit.
+   */
+  static async open(
+    driver: Driver,
+    access: ClusterAccess,
+    connections: number | undefined,
+    create: SenderFactory,
+  ): Promise<Senders> {
+    const senders = new Senders(driver, access, create);
+    const [pool, { outstanding }] = [senders.#pool, driver];
+    await pool.grow(Math.min(connections ?? access.endpoints.length, outstanding));
+    const callsMax = Math.max(1, Math.min(...pool.slots.map(sender => sender?.callsMax ?? Infinity)));
+    const needed = Math.ceil(outstanding / callsMax);
+    if (needed > pool.slots.length && connections !== undefined) {
+      pool.close();
+      throw new Error(`the server allows ${callsMax} calls on a connection: ${outstanding} need ${needed} connections`);
+    }
+    await pool.grow(needed);
+    return senders;
+  }
+
+  get connections(): number {
+    return this.#pool.slots.length;
+  }
+
+  pump(nowMs: number): void {
+    for (let left = this.connections; left > 0 && this.#driver.available(nowMs) > 0; left--) {
+      this.#fill(this.#nextSlot++ % this.connections, nowMs);
+    }
+  }
+
+  expire(status: number, message: string): void {
+    for (const sender of this.#pool.slots)
+      if (sender !== undefined && sender.inFlight > 0) sender.fail(status, message);
+  }
+
+  close(): void {
+    this.#pool.close();
+  }
+
+  #fill(slot: number, nowMs: number): void {
+    const sender = this.#pool.slots[slot];
+    if (sender === undefined) return;
+    const [{ outstanding }, { connections }] = [this.#driver, this];
+    const share = Math.floor(outstanding / connections) + (slot < outstanding % connections ? 1 : 0);
+    const count = Math.min(this.#driver.available(nowMs), Math.min(share, sender.callsMax) - sender.inFlight);
+    if (count > 0) sender.send(count, nowMs);
+  }
+}

@@ -1,0 +1,140 @@
+/** The method of `kvorum bench`, on given times and results: schedule, gaps, steadiness, verdict and space. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { findShortfalls, isGeneratorLimited, isSteady } from '../../src/cli/bench/method.js';
+import { listMemberEvents, type MemberState } from '../../src/cli/bench/monitor.js';
+import { median } from '../../src/cli/bench/numbers.js';
+import { assessFsync, parseMetrics } from '../../src/cli/bench/server-metrics.js';
+import { SpaceBudget } from '../../src/cli/bench/space.js';
+import { Recorder } from '../../src/load/recorder.js';
+import { keyOf, requestTemplate } from '../../src/load/request-templates.js';
+import { Schedule } from '../../src/load/schedule.js';
+
+const latencyMs = { mean: 2, p50: 2, p90: 5, p99: 100, p999: 200, max: 300 };
+
+test('median returns the mean of the middle two values for an even count', () => {
+  assert.deepEqual([[], [3], [1.5, 0.5], [10, 1, 2], [4, 1, 20, 2]].map(median), [Number.NaN, 3, 1, 2, 3]);
+});
+
+test('a fixed rate makes rate times seconds requests due, however late they start', () => {
+  const schedule = new Schedule(1234.567, { rate: 10_000, seconds: 10 });
+  assert.deepEqual(
+    [0, 1.05, 1e4, 1e6].map(ms => schedule.pending(1234.567 + ms)),
+    [1, 11, 100_000, 100_000],
+  );
+  assert.deepEqual([schedule.start(9_000), schedule.start(9_000)], [1234.567, 1234.567 + 0.1]);
+});
+
+test('a closed loop starts requests until its time or its total is reached', () => {
+  const schedule = new Schedule(0, { seconds: 1, requests: 2 });
+  assert.deepEqual([schedule.pending(999), schedule.pending(1_000), schedule.start(7)], [2, 0, 7]);
+  assert.equal(schedule.isOver(8), false);
+  schedule.start(8);
+  assert.equal(schedule.isOver(8), true);
+});
+
+test('a server that stops for 3 of 12 seconds has a p99 of almost 3 seconds and one gap', () => {
+  const [schedule, recorder] = [new Schedule(0, { rate: 1_000, seconds: 12 }), new Recorder(0, 1_000)];
+  for (let nowMs = 0; nowMs < 12_000; nowMs++) {
+    if (nowMs >= 4_000 && nowMs < 7_000) continue;
+    while (schedule.pending(nowMs) > 0) recorder.succeed(schedule.start(nowMs), nowMs);
+  }
+  const { p50, p90, p99 } = recorder.histogram.summary();
+  assert.ok(p50 === 0 && Math.abs(p90 - 1_800) < 30 && Math.abs(p99 - 2_880) < 45, `${p50}, ${p90}, ${p99}`);
+  const { gaps, timeline } = recorder.finish(12_000);
+  assert.deepEqual(gaps, [{ atMs: 3_999, durationMs: 3_001 }]);
+  assert.deepEqual(
+    [39, 40, 69, 70].map(at => timeline.succeeded[at]),
+    [100, 0, 0, 3_100],
+  );
+  assert.equal(
+    recorder.histogram.buckets().reduce((sum, { count }) => sum + count, 0),
+    12_000,
+  );
+});
+
+test('failures do not end a gap, and the intervals of a low rate are not gaps', () => {
+  const failing = new Recorder(0);
+  for (let nowMs = 0; nowMs < 1_000; nowMs += 10) failing.fail(14, `error ${nowMs}`, nowMs);
+  const { gaps, errors } = failing.finish(1_000);
+  assert.deepEqual([gaps, failing.histogram.count], [[{ atMs: 0, durationMs: 1_000 }], 0]);
+  assert.deepEqual([errors.length, errors[0]], [21, { status: 14, message: '(other messages)', count: 80 }]);
+  const slow = new Recorder(0, 1);
+  for (const nowMs of [0, 1_000, 2_000]) slow.succeed(nowMs, nowMs);
+  assert.deepEqual(slow.finish(3_000).gaps, []);
+});
+
+test('the rate is steady when three consecutive seconds differ by at most 15 percent', () => {
+  const steady = (...rates: number[]) =>
+    isSteady({ intervalMs: 100, succeeded: rates.flatMap(rate => Array<number>(10).fill(rate)) });
+  assert.deepEqual([steady(100, 100, 100), steady(10, 100, 114, 105)], [true, true]);
+  assert.deepEqual([steady(100, 100), steady(100, 110, 120), steady(0, 0, 0)], [false, false, false]);
+});
+
+test('the goal is missed by a low rate, by one error, by a high p99, and by a run that was cut short', () => {
+  const reached = { perSecond: 9_900, errors: [], latencyMs, isCutShort: false };
+  const shortfalls = (change: object) => findShortfalls({ rate: 10_000, maxP99Ms: 100 }, { ...reached, ...change });
+  assert.deepEqual(shortfalls({}), []);
+  assert.deepEqual(shortfalls({ perSecond: 9_899 }), ['the rate was 9,899/s']);
+  assert.deepEqual(shortfalls({ errors: [{ status: 14, message: '', count: 1 }] }), ['1 write failed']);
+  assert.deepEqual(shortfalls({ latencyMs: { ...latencyMs, p99: 101 } }), ['p99 was 101 ms']);
+  assert.equal(shortfalls({ isCutShort: true }).length, 1);
+});
+
+test('the generator is the limit if it is saturated, or if its lag is half of the p99', () => {
+  const limits = (utilization: number, lagMs: number) =>
+    isGeneratorLimited({ generator: { utilization, lagMs }, latencyMs });
+  assert.deepEqual([limits(0.5, 20), limits(0.95, 0), limits(0.2, 60)], [false, true, true]);
+});
+
+test('member events name each election once, and each loss and return of a member', () => {
+  const member = (name: string, ...changes: [number, MemberState, number][]) => ({
+    name,
+    changes: changes.map(([atMs, state, term]) => ({ atMs, state, term })),
+  });
+  const events = listMemberEvents([
+    member('m1', [0, 'leader', 2], [10, 'no response', 0], [50, 'follower', 3]),
+    member('m2', [0, 'follower', 2], [20, 'leader', 3], [30, 'no response', 0], [40, 'leader', 3]),
+  ]);
+  assert.deepEqual(
+    events.map(({ atMs, text }) => `${atMs} ${text}`),
+    [
+      '10 m1 stopped responding',
+      '50 m1 responds again',
+      '20 m2 was elected leader in term 3',
+      '30 m2 stopped responding',
+      '40 m2 responds again',
+    ],
+  );
+});
+
+test('fsync is off if the calls take no time, and unknown without metrics', () => {
+  const isOn = (sum: number, more = '') => {
+    const name = 'etcd_disk_wal_fsync_duration_seconds';
+    return assessFsync(parseMetrics(`# HELP\n${name}_sum ${sum}\n${name}_count 1000\n${more}`))?.isOn;
+  };
+  const instant = 'kvorum_wal_fsync_fine_seconds_bucket{le="1e-05"} 990\n';
+  assert.deepEqual(
+    [isOn(0.2), isOn(0.001), isOn(0.2, instant), assessFsync(new Map())],
+    [true, false, false, undefined],
+  );
+});
+
+test('a run may use the space up to 80 percent of the quota, and an unbounded phase half of it', () => {
+  const budget = new SpaceBudget(2_000, 10_000, false);
+  assert.deepEqual([budget.allow(10, 5_000), budget.allow(10, undefined), budget.allow(0, 5)], [600, 300, Infinity]);
+  budget.use(5_995);
+  assert.throws(() => budget.allow(10, undefined), { code: 'KVORUM_NO_SPACE' });
+  assert.equal(new SpaceBudget(2_000, -1, false).allow(10, undefined), Infinity);
+});
+
+test('a template writes the same key as keyOf, also under a prefix that leaves only five digits', () => {
+  for (const shape of [{}, { prefix: 'bench/ab12/' }, { prefix: 'bench/ab12/', keyBytes: 40 }]) {
+    for (const number of [0, 35, 36, 99_999, 36 ** 5 - 1]) {
+      const { body, write } = requestTemplate('range', shape);
+      write(body, 0, number);
+      assert.ok(body.includes(keyOf(number, shape)));
+      assert.equal(keyOf(number, shape).length, shape.keyBytes ?? 16);
+    }
+  }
+});

@@ -1,0 +1,177 @@
+/** The outputs of `kvorum bench` for given results: text, exit code, chart, HTML and the progress line. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { readArgs } from '../../src/cli/arguments.js';
+import { benchOptions } from '../../src/cli/bench/flags.js';
+import { LiveView } from '../../src/cli/bench/live.js';
+import type { Outcome } from '../../src/cli/bench/measure.js';
+import { createProgram } from '../../src/cli/bench/programs.js';
+import { formatSvg } from '../../src/cli/bench/report/charts.js';
+import { formatHtml } from '../../src/cli/bench/report/html.js';
+import { createReport, exitCodeOf } from '../../src/cli/bench/report/report.js';
+import { summarize } from '../../src/cli/bench/report/summary.js';
+import { formatSummary } from '../../src/cli/bench/report/text.js';
+import { Recorder } from '../../src/load/recorder.js';
+import { Schedule } from '../../src/load/schedule.js';
+
+const OUTCOME: Outcome = {
+  target: '<a>',
+  clients: 1,
+  connections: 1,
+  fromMs: 0,
+  seconds: 0.2,
+  requests: 2_000,
+  started: 2_000,
+  unsent: 0,
+  perSecond: 10_000,
+  latencyMs: { mean: 1.5, p50: 1.25, p90: 2, p99: 12.5, p999: 100, max: 250 },
+  histogram: [
+    { upToMs: 2, count: 1_500 },
+    { upToMs: 5, count: 500 },
+  ],
+  errors: [],
+  failed: {},
+  gaps: [],
+  timeline: { intervalMs: 100, succeeded: [1_000, 1_000], failed: [0, 0], p50Ms: [1, 1], p99Ms: [2, 2] },
+  generator: { utilization: 0.3, lagMs: 1 },
+  isCutShort: false,
+};
+const MACHINE = { cpus: 2, cpuModel: 'CPU', memoryBytes: 2 ** 33, platform: 'linux x64', load: [0.1, 1.5] } as const;
+
+/** Returns all outputs of a run whose outcomes differ from OUTCOME by `change`. */
+function render(
+  args: string[],
+  change: (cell: number, pair: number, side: number) => Partial<Outcome>,
+  hasFsync = true,
+) {
+  const { values, positionals } = readArgs(args, benchOptions);
+  const program = createProgram(values, positionals);
+  const names = values.vs === undefined ? ['<a>'] : ['<a>', '<b>'];
+  const cluster = { endpoints: [], isStartedForRun: true, hasTls: false, members: 3, history: [] };
+  const cells = program.cells.map(({ row, clients, plan }, at) => ({
+    row,
+    clients,
+    pairs: Array.from({ length: program.pairs }, (_, pair) =>
+      names.map((target, side) => ({
+        ...OUTCOME,
+        target,
+        clients,
+        rate: plan.ratePerSecond,
+        ...change(at, pair, side),
+      })),
+    ),
+  }));
+  const clusters = names.map(name => ({ ...cluster, name, fsync: { isOn: hasFsync, meanMs: 0.2 } }));
+  const report = createReport(program, { cells, clusters, warmUps: names.map(() => []) }, MACHINE, []);
+  const summary = summarize(program, report);
+  const [html, svg] = [formatHtml(report, summary), formatSvg(report, summary)];
+  assert.doesNotMatch(html + svg, /NaN|Infinity|undefined|<a>|<b>/);
+  return { text: formatSummary(summary), code: exitCodeOf(report), html, svg };
+}
+
+test('the summary of a reached goal has the criteria, percentiles, maximum and conditions, in 80 columns', () => {
+  const { text, code } = render([], cell => ({ perSecond: [9_996, 30_000, 50_000, 45_000][cell]! }));
+  assert.equal(code, 0);
+  assert.deepEqual(
+    text
+      .replace(/ {2}version .*\n/, '')
+      .split('\n')
+      .slice(0, 15),
+    [
+      'Reached: 10,000 durable writes/s, p99 12.5 ms',
+      '',
+      '  offered   10,000 writes/s for 10 s; latency counts from when each was due',
+      '  achieved  9,996 writes/s: 2,000 acknowledged, 0 failed',
+      '  latency   p50 1.25 ms, p99 12.5 ms, p99.9 100 ms, max 250 ms',
+      '  maximum   50,000 writes/s with 1,000 in flight, p99 12.5 ms',
+      '  criteria  99% of the offered rate, no failed write, p99 at most 100 ms',
+      '  data      256-byte values, 16-byte keys',
+      '  cluster   <a>: 3 members, started for the run, fsync on (mean 0.20 ms)',
+      '  machine   2 CPUs (CPU), 8 GiB, linux x64',
+      '  load      0.1 before the run, 1.5 after',
+      '',
+      'Latency at the offered rate',
+      `  <= 2 ms  1,500  75.0%  ${'#'.repeat(40)}`,
+      `  <= 5 ms    500  25.0%  ${'#'.repeat(14)}`,
+    ],
+  );
+  assert.ok(text.split('\n').every(line => line.length <= 80));
+});
+
+test('the summary does not call writes durable without fsync, and names a saturated generator', () => {
+  const { text } = render([], () => ({ generator: { utilization: 0.99, lagMs: 0 } }), false);
+  assert.match(text, /^Reached: 10,000 writes\/s without fsync,/);
+  assert.match(text, /maximum {3}at least /);
+  assert.match(text, /The load generator was busy or late/);
+});
+
+test('one miss among several pairs decides the verdict, and the exit code follows the first side', () => {
+  const missing = (missed: number) =>
+    render(['--vs', 'etcd'], (cell, pair, side) => (cell + pair === 0 && side === missed ? { perSecond: 5_000 } : {}));
+  assert.deepEqual([missing(0).code, missing(1).code], [1, 0]);
+  assert.match(missing(0).text, /^Not reached by <a>: .*the rate was 5,000\/s$/m);
+});
+
+test('the HTML report escapes error texts and refers to no other resource, also if nothing succeeded', () => {
+  const errors = [{ status: 2, message: '<script>alert("x")</script>', count: 7 }];
+  const timeline = { intervalMs: 100, succeeded: [0], failed: [7], p50Ms: [0], p99Ms: [0] };
+  for (const args of [[], ['put'], ['put', '--vs', 'etcd'], ['compare', '--vs', 'etcd'], ['matrix', '--vs', 'etcd']]) {
+    const nothing = {
+      errors,
+      timeline,
+      histogram: [],
+      perSecond: 0,
+      serverMicros: 1,
+      gaps: [{ atMs: 0, durationMs: 300 }],
+    };
+    const { html, code } = render(args, () => nothing);
+    assert.equal(code, 1);
+    assert.ok(html.includes('&lt;script&gt;alert(&#34;x&#34;)&lt;/script&gt;'));
+    assert.doesNotMatch(html, /<script|\b(src|href)=|url\(/);
+  }
+});
+
+test('an operation is formatted as a table with the spread of the ratios, and as a chart', () => {
+  const { text, svg } = render(['put', '--clients', '10,100', '--vs', 'etcd'], (cell, pair, side) =>
+    side === 1
+      ? { perSecond: 5_000 * (pair + 1) }
+      : cell === 0
+        ? { perSecond: 12_345.6 }
+        : { perSecond: 50_000, failed: { 14: 2 } },
+  );
+  assert.deepEqual(text.split('\n').slice(0, 8), [
+    'put',
+    'clients  target  calls/s     mean      p50      p90      p99   p99.9     max            errors',
+    '     10  <a>      12,346  1.50 ms  1.25 ms  2.00 ms  12.5 ms  100 ms  250 ms                 0',
+    '     10  <b>      10,000  1.50 ms  1.25 ms  2.00 ms  12.5 ms  100 ms  250 ms                 0',
+    '    100  <a>      50,000  1.50 ms  1.25 ms  2.00 ms  12.5 ms  100 ms  250 ms  2 with status 14',
+    '    100  <b>      10,000  1.50 ms  1.25 ms  2.00 ms  12.5 ms  100 ms  250 ms                 0',
+    '10 clients: target 1 has 1.23x the throughput, 1.00x the p99',
+    '  throughput ratio in 3 pairs: 1.23 (0.82–2.47)',
+  ]);
+  // The highest throughput is on the top line (50k). 10 clients are at the left edge, and 100 at the right.
+  assert.match(svg, /points="70\.0,245\.8 410\.0,50\.0"/);
+});
+
+test('the progress line shows a bar, the current rate, errors and latencies', t => {
+  t.mock.timers.enable({ apis: ['setInterval'] });
+  let columns = 120;
+  const shown: string[] = [];
+  const print = { out: assert.fail, error: (text: string) => void shown.push(text.replace('\r\x1b[K', '')) };
+  const view = new LiveView(print, () => columns);
+  view.begin(['', 'embedded', 'put']);
+  const [recorder, schedule] = [new Recorder(0), new Schedule(0, { requests: 200 })];
+  view.measuring({ recorder, schedule });
+  for (let call = 0; call < 100; call += 1) recorder.succeed(schedule.start(0), 2);
+  recorder.fail(8, '', 2);
+  for (columns of [120, 60, 30]) t.mock.timers.tick(200);
+  view.end();
+  assert.equal(shown[0], 'embedded  put  preparing');
+  assert.match(
+    shown[1] as string,
+    /^embedded {2}put {2}\[#{10}-{10}\] {2}[\d,]+\/s {2}1 error {2}p50 2\.00 ms {2}p99 2\.00 ms$/,
+  );
+  // As the terminal narrows, the bar shrinks, then disappears, and then the line is truncated.
+  assert.equal(shown[2], 'embedded  put  0/s  1 error  p50 2.00 ms  p99 2.00 ms');
+  assert.deepEqual([shown[3]?.length, shown[4]], [29, '']);
+});

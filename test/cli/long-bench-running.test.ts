@@ -1,0 +1,181 @@
+/** `kvorum bench` on a cluster of the user: which cluster it loads, what it leaves there, and faults during a run. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { type TestContext, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { type ClusterOptions, connect, type EtcdClient } from 'kvorum';
+import { readArgs } from '../../src/cli/arguments.js';
+import { benchCommand } from '../../src/cli/bench/bench.js';
+import { benchOptions, createPlan } from '../../src/cli/bench/flags.js';
+import { measure, type Outcome } from '../../src/cli/bench/measure.js';
+import { listMemberEvents } from '../../src/cli/bench/monitor.js';
+import { type BenchReport, listOutcomes } from '../../src/cli/bench/report/report.js';
+import { type Target, withTargets } from '../../src/cli/bench/target.js';
+import type { Recorder } from '../../src/load/recorder.js';
+import { leaderOf, startTestCluster, temporaryDirectory, until } from '../support/cluster.js';
+import { requireEtcd, startEtcd } from '../support/etcd.js';
+import { runSubcommand } from '../support/subcommand.js';
+
+const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
+const SHORT_GOAL = ['--rate', '50', '--seconds', '0.5', '--warmup', '0.1', '--clients', '4'];
+
+/** Starts a cluster in the default data directory of a new folder. `bench` runs the command in that folder. */
+async function startInFolder(t: TestContext, options: ClusterOptions = {}) {
+  const cwd = temporaryDirectory(t);
+  const cluster = await startTestCluster(t, { dataDir: join(cwd, 'kvorum.data'), logLevel: 'silent', ...options });
+  const bench = (args: readonly string[], env: NodeJS.ProcessEnv = {}) => {
+    const child = spawn(process.execPath, [command, 'bench', ...args, '--json', '-'], {
+      cwd,
+      env: { ...process.env, ...env },
+    });
+    t.after(() => child.kill('SIGKILL'));
+    const ended = Promise.all([once(child, 'exit'), text(child.stdout), text(child.stderr)]).then(
+      ([[code], out, error]) => ({
+        code: code as number,
+        error,
+        get report(): BenchReport {
+          assert.notEqual(out, '', error);
+          return JSON.parse(out) as BenchReport;
+        },
+      }),
+    );
+    return Object.assign(ended, { child });
+  };
+  return { cluster, client: cluster.client(), bench };
+}
+
+const revisionOf = async (client: EtcdClient) =>
+  (await client.getAll({ prefix: 'bench/' }, { countOnly: true })).revision;
+const countKeys = async (client: EtcdClient) => (await client.getAll({ prefix: 'bench/' }, { countOnly: true })).count;
+
+test('bench without a target leaves the running cluster alone, even with ETCDCTL_ENDPOINTS', async t => {
+  const { cluster, client, bench } = await startInFolder(t, { members: 1 });
+  const { code, error, report } = await bench(SHORT_GOAL, { ETCDCTL_ENDPOINTS: cluster.endpoints.join() });
+  assert.equal(await revisionOf(client), 1);
+  assert.match(error, /--running/);
+  assert.deepEqual([report.clusters[0]?.isStartedForRun, report.clusters[0]?.members], [true, 3]);
+  assert.equal(code, report.verdicts?.[0]?.isReached ? 0 : 1);
+});
+
+test("bench --running counts exactly the cluster's writes, and deletes only its own keys", async t => {
+  const { client, bench } = await startInFolder(t, { unsafeNoFsync: true });
+  await client.put('bench/mine', 'kept');
+  const { code, report } = await bench(['--running', ...SHORT_GOAL, '--max-p99', '0']);
+  assert.deepEqual([code, report.verdicts?.[0]?.isReached, report.clusters[0]?.fsync?.isOn], [1, false, false]);
+  const written = listOutcomes(report).reduce((sum, { requests }) => sum + requests, 0);
+  // The other revisions are the initial one, the test's put and the deletion.
+  assert.deepEqual([await revisionOf(client), await countKeys(client)], [written + 3, 1]);
+  assert.equal((await client.get('bench/mine', { revision: 2 }))?.value, 'kept');
+});
+
+for (const [operation, ...flags] of [
+  ['put'],
+  ['watch', '--streams', '3', '--watch-per-stream', '2', '--watched-key-total', '3'],
+  ['lease-keepalive', '--streams', '3', '--leases', '30'],
+] as const) {
+  test(`bench ${operation} survives a killed leader, reports the election and cleans up`, async t => {
+    const cluster = await startTestCluster(t, { logLevel: 'silent' });
+    const client = cluster.client();
+    const { values, positionals } = readArgs(
+      [operation, ...flags, '--rate', '100', '--seconds', '600', '--warmup', '0'],
+      benchOptions,
+    );
+    let isDone = false;
+    const cell = { row: '', clients: 6, plan: createPlan(values, positionals), isDone: () => isDone };
+    const side = { name: 'running', server: { endpoints: cluster.endpoints }, keepsKeys: false };
+    const killDuringRun = async (target: Target): Promise<Outcome> => {
+      let recorder: Recorder | undefined;
+      const measured = measure(cell, target, progress => {
+        recorder = progress.recorder;
+      });
+      const succeeded = (): number => recorder?.succeeded ?? 0;
+      await until(() => succeeded() > 0);
+      const leader = leaderOf(cluster);
+      await leader.kill();
+      const events = () => listMemberEvents(target.history).map(event => event.text);
+      await until(() => events().includes(`${leader.name} stopped responding`));
+      await until(() => events().some(event => event.includes('elected')) && cluster.leader() !== undefined);
+      const afterElection = succeeded();
+      await until(() => succeeded() > afterElection + 50);
+      isDone = true;
+      return await measured;
+    };
+    const outcome = await withTargets([side], ([target]) => killDuringRun(target as Target), { monitors: true });
+    // The watchers of the killed member have resumed without missing an event.
+    assert.deepEqual(
+      outcome.errors.filter(({ message }) => message.includes('every watcher')),
+      [],
+    );
+    assert.deepEqual([await countKeys(client), await client.leases()], [0, []]);
+  });
+}
+
+test('bench deletes its keys when it is interrupted', async t => {
+  const { client, bench } = await startInFolder(t, { members: 1 });
+  const ended = bench(['put', '--running', '--rate', '100', '--seconds', '600']);
+  await until(async () => (await countKeys(client)) > 0);
+  ended.child.kill('SIGINT');
+  assert.deepEqual([(await ended).code, await countKeys(client)], [130, 0]);
+});
+
+test('bench --running uses the TLS files of the data directory, and --user logs in', async t => {
+  const { client, bench } = await startInFolder(t, { members: 1, tls: true, bcryptCost: 4 });
+  await client.user.add('root', 'secret');
+  await client.user.grantRole('root', 'root');
+  await client.role.add('load');
+  await client.role.grantPermission('load', { prefix: 'bench/' }, 'readwrite');
+  await client.user.add('alice', 'secret');
+  await client.user.grantRole('alice', 'load');
+  await client.auth.enable();
+  for (const operation of ['put', 'watch', 'lease-keepalive']) {
+    const flags = ['--running', '--user', 'alice:secret', '--total', '5', '--leases', '5', '--streams', '1'];
+    const { code, report } = await bench([operation, ...flags]);
+    assert.deepEqual([code, report.outcomes[0]?.errors, report.clusters[0]?.hasTls], [0, [], true], operation);
+  }
+  const denied = await bench(['put', '--running', '--user', 'alice:wrong', '--total', '5']);
+  assert.deepEqual([denied.code, /^kvorum: .*authentication failed.*\n$/.test(denied.error)], [1, true]);
+});
+
+const QUOTA_BYTES = 8 * 2 ** 20;
+
+/** Asks for far more than the quota, at sizes that fill the store's pages badly. */
+async function assertStaysBelowQuota(client: EtcdClient, endpoints: string): Promise<void> {
+  for (const valueBytes of [256, 1_000, 2_100, 8_200, 100_000]) {
+    const flags = ['--endpoints', endpoints, '--total', '1000000', '--val-size', String(valueBytes), '--compact'];
+    const { code, out, error } = await runSubcommand(benchCommand, 'put', ...flags, '--json', '-');
+    const [outcome] = (JSON.parse(out) as BenchReport).outcomes;
+    assert.deepEqual([code, error, outcome?.isCutShort, outcome?.errors], [1, '', true, []], `${valueBytes} bytes`);
+    const { errors, dbSizeBytes } = await client.status();
+    assert.deepEqual([errors, dbSizeBytes < QUOTA_BYTES / 4], [[], true]);
+  }
+  await assert.rejects(runSubcommand(benchCommand, '--endpoints', endpoints), { code: 'KVORUM_NO_SPACE' });
+}
+
+test('bench stops before the quota of kvorum, and --compact frees the space', async t => {
+  const { cluster, client } = await startInFolder(t, { members: 1, quotaBackendBytes: QUOTA_BYTES });
+  await assertStaysBelowQuota(client, cluster.endpoints.join());
+});
+
+test('bench stops before the quota of etcd 3.5, which only its metrics report', async t => {
+  if ((await requireEtcd(t, '3.5')) === undefined) return;
+  const etcd = await startEtcd({ version: '3.5', members: 1, flags: ['--quota-backend-bytes', String(QUOTA_BYTES)] });
+  t.after(() => etcd.stop());
+  using client = connect({ endpoints: etcd.endpoints });
+  await assertStaysBelowQuota(client, etcd.endpoints.join());
+});
+
+test('bench rejects flags that contradict each other or have no cluster to apply to', async t => {
+  for (const args of [
+    ['--running', '--target', 'embedded'],
+    ['--running', '--tls'],
+    ['--user', 'root:secret'],
+    ['put', '--compact'],
+  ]) {
+    await assert.rejects(runSubcommand(benchCommand, ...args), { code: 'KVORUM_INVALID_OPTION' }, args.join(' '));
+  }
+  const empty = runSubcommand(benchCommand, '--data-dir', temporaryDirectory(t));
+  await assert.rejects(empty, { code: 'KVORUM_CLUSTER_NOT_RUNNING' });
+});
