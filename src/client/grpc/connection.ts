@@ -12,6 +12,7 @@ import { GrpcCode } from '../../wire/errors.js';
 import { type CallListener, type CallOwner, GrpcCall } from './call.js';
 import type { Dialed } from './dial.js';
 import { Keepalive } from './keepalive.js';
+import { openStream } from './open-stream.js';
 import { Http2Code, REFUSED, type Status } from './status.js';
 
 /** Stream ids have 31 bits and are never reused, so a connection is replaced before they run out. */
@@ -84,7 +85,7 @@ export class Connection implements CallOwner {
     if (requireLeader === true) headers.hasleader = 'true';
     if (timeoutMs !== undefined && timeoutMs < TIMEOUT_VALUE_MAX * 1000)
       headers['grpc-timeout'] = formatTimeout(timeoutMs);
-    const stream = this.#session.request(headers);
+    const stream = openStream(this.#session, headers);
     const call = new GrpcCall(stream, this, listener);
     this.#calls.add(call);
     if (this.#calls.size === 1) {
