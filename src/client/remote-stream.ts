@@ -107,11 +107,11 @@ export class RemoteStream implements ClientStream {
     }
   }
 
-  #onStatus({ code, message, isUnprocessed = false }: Status): void {
+  #onStatus({ code, message, isUnprocessed = false, isRecycled = false }: Status): void {
     this.#call = undefined;
     this.connection = undefined;
     if (isUnprocessed && !this.#wasRefused && this.#requests !== undefined) {
-      this.#wasRefused = true;
+      this.#wasRefused = !isRecycled;
       return this.#owner.reopen();
     }
     const error = code === GrpcCode.Ok ? undefined : new EtcdError(code, message);

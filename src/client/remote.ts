@@ -166,11 +166,16 @@ export class RemoteChannel implements Channel {
         if (timeoutMs !== undefined && timeoutMs <= 0) throw errorFromCode(EtcdErrorCode.ContextDeadlineExceeded);
         const outcome = await exchange(this.#endpoint.connection, { path, token, timeoutMs }, request, scope);
         if (!('code' in outcome)) return outcome;
+        if (outcome.isRecycled === true) {
+          attempt -= 1;
+          giveUpAtMs = realClock.nowMs() + this.#connectTimeoutMs;
+          continue;
+        }
         const error = toCallError(outcome, deadlineMs);
         if (login?.isTokenError(error, token) === true && logins++ < LOGINS_MAX) continue;
         const isLearner = isLearnerRejection(error);
         if (isLearner ? this.#endpoints.length === 1 : error.code !== GrpcCode.Unavailable) throw error;
-        // A server or proxy that recycles its connections refuses the calls in flight, but is healthy.
+        // One refused stream does not show that the server is unhealthy.
         if (outcome.isUnprocessed === true && attempt === 0) continue;
         this.#failOverFrom(endpoint);
         const isSafeToRetry = isLearner || outcome.isUnprocessed === true || IDEMPOTENT_METHODS.has(method);
@@ -274,13 +279,17 @@ function methodPath(method: Method): string {
   return info.path;
 }
 
-/** A server may notice the deadline first and reset the stream. The error is the same, whichever side is first. */
+/**
+ * A server may notice the deadline first and reset the stream, which a proxy reports as HTTP status 502. The error is the
+ * same, whichever side is first.
+ */
 function toCallError({ code, message }: Status, deadlineMs: number | undefined): EtcdError {
   const hasExpired = deadlineMs !== undefined && realClock.nowMs() >= deadlineMs;
+  const isReset = code === GrpcCode.Canceled || code === GrpcCode.Unavailable;
   const isDeadline =
     code === GrpcCode.DeadlineExceeded
       ? message.startsWith('Deadline exceeded')
-      : (code === GrpcCode.Canceled && hasExpired) || (code === GrpcCode.Unknown && message === DEADLINE_EXCEEDED);
+      : (isReset && hasExpired) || (code === GrpcCode.Unknown && message === DEADLINE_EXCEEDED);
   return isDeadline ? errorFromCode(EtcdErrorCode.ContextDeadlineExceeded) : new EtcdError(code, message);
 }
 

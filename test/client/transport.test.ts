@@ -1,7 +1,8 @@
 /** The gRPC transport, against a scripted HTTP/2 server. */
 import assert from 'node:assert/strict';
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { once } from 'node:events';
-import { constants, createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
+import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { type AddressInfo, createConnection, createServer as createTcpServer } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { connect } from '../../src/client/connect.js';
@@ -9,25 +10,10 @@ import { parseAddress } from '../../src/client/grpc/address.js';
 import { frameMessage, MessageReader } from '../../src/client/grpc/framing.js';
 import { findProxy } from '../../src/client/grpc/proxy.js';
 import { GrpcCode } from '../../src/wire/errors.js';
-
-type Handler = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
-
-/** Starts a server that handles the n-th stream with the n-th handler. */
-async function serve(t: TestContext, ...handlers: Handler[]): Promise<number> {
-  const server = createServer().on('stream', (stream, headers) => {
-    stream.on('error', () => {}).resume();
-    handlers.shift()?.(stream, headers);
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  t.after(() => void server.close());
-  return (server.address() as AddressInfo).port;
-}
-
-const succeed: Handler = stream => {
-  stream.respond({ ':status': 200 }, { waitForTrailers: true });
-  stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
-  stream.end(frameMessage(new Uint8Array(0)));
-};
+import { certificates } from '../support/certificates.js';
+import { startTestCluster, temporaryDirectory } from '../support/cluster.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { type Handler, serve, succeed } from './scripted-server.js';
 
 const FAILURES: Readonly<Record<string, readonly [number, Handler]>> = {
   'HTTP status 403': [GrpcCode.PermissionDenied, stream => stream.respond({ ':status': 403 })],
@@ -55,14 +41,69 @@ test('a refused write is retried, and a call in flight survives a GOAWAY', async
   await client.put('a', 'b');
 });
 
-test('a call goes through the tunnel of a proxy, with its deadline and authority', async t => {
-  let seen: IncomingHttpHeaders = {};
-  const port = await serve(t, (stream, headers) => {
-    seen = headers;
+test('writes that each GOAWAY refuses are retried until all are processed, on the same endpoint', async t => {
+  const processed = new Set<unknown>();
+  const processOnlyFirst: Handler = (stream, headers) => {
+    if (stream.id !== 1) return;
+    processed.add(stream);
+    stream.session?.goaway(constants.NGHTTP2_NO_ERROR, 1);
     succeed(stream, headers);
-  });
+  };
+  const writes = 8;
+  const port = await serve(t, ...Array.from({ length: writes * writes }, () => processOnlyFirst));
+  const endpoints = [port, await serve(t)].map(one => `127.0.0.1:${one}`);
+  using client = connect({ endpoints, connectTimeoutMs: HANG_TIMEOUT_MS });
+  await Promise.all(Array.from({ length: writes }, () => client.put('a', 'b')));
+  assert.equal(processed.size, writes);
+});
+
+test('a write that a GOAWAY with an error may have processed fails without a retry', async t => {
+  const fail: Handler = stream => stream.session?.goaway(constants.NGHTTP2_INTERNAL_ERROR, stream.id);
+  using client = connect({ endpoints: `127.0.0.1:${await serve(t, fail)}` });
+  await assert.rejects(client.put('a', 'b'), { code: GrpcCode.Unavailable });
+  await client.put('a', 'b');
+});
+
+test('an aborted call resets its stream, and the connection stays open', async t => {
+  const controller = new AbortController();
+  const streams: ServerHttp2Stream[] = [];
+  const sessions = new Set<unknown>();
+  const record: Handler = (stream, headers) => {
+    sessions.add(stream.session);
+    if (streams.push(stream) === 1) controller.abort();
+    else succeed(stream, headers);
+  };
+  using client = connect({ endpoints: `127.0.0.1:${await serve(t, record, record)}` });
+  await assert.rejects(client.put('a', 'b', { signal: controller.signal }), { name: 'AbortError' });
+  const aborted = streams[0]!;
+  if (!aborted.closed) await once(aborted, 'close');
+  assert.equal(aborted.rstCode, constants.NGHTTP2_CANCEL);
+  await client.put('a', 'b');
+  assert.equal(sessions.size, 1);
+});
+
+test('a call keeps its async context, and leaves AsyncResource#bind as it was', async t => {
+  const { bind } = AsyncResource.prototype;
+  const storage = new AsyncLocalStorage<number>();
+  using client = connect({ endpoints: `127.0.0.1:${await serve(t)}` });
+  await client.put('a', 'b');
+  const calls = [1, 2].map(id => storage.run(id, () => client.put('a', 'b').then(() => storage.getStore())));
+  assert.equal(AsyncResource.prototype.bind, bind);
+  assert.deepEqual(await Promise.all(calls), [1, 2]);
+
+  const replaced = t.mock.method(AsyncResource.prototype, 'bind').mock;
+  const { bind: replacement } = AsyncResource.prototype;
+  await client.put('a', 'b');
+  assert.equal(AsyncResource.prototype.bind, replacement, "another library's version stays");
+  replaced.restore();
+});
+
+/** Starts an HTTP proxy that connects every tunnel to `port`, and sets grpc_proxy. Returns the requests it has received. */
+async function useProxy(t: TestContext, port: number, credentials = ''): Promise<string[]> {
+  const requests: string[] = [];
   const proxy = createTcpServer(socket => {
-    socket.once('data', () => {
+    socket.once('data', request => {
+      requests.push(String(request));
       const onward = createConnection(port, '127.0.0.1');
       socket.write('HTTP/1.1 200 OK\r\n\r\n');
       for (const end of [socket, onward]) end.on('error', () => {});
@@ -72,15 +113,45 @@ test('a call goes through the tunnel of a proxy, with its deadline and authority
   });
   await once(proxy.listen(0, '127.0.0.1'), 'listening');
   const { env } = process;
-  process.env = { grpc_proxy: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}` };
+  process.env = { grpc_proxy: `http://${credentials}127.0.0.1:${(proxy.address() as AddressInfo).port}` };
   t.after(() => {
     process.env = env;
     proxy.close();
   });
+  return requests;
+}
+
+test('a call goes through the tunnel of a proxy, with its deadline and authority', async t => {
+  let seen: IncomingHttpHeaders = {};
+  const port = await serve(t, (stream, headers) => {
+    seen = headers;
+    succeed(stream, headers);
+  });
+  await useProxy(t, port);
   using client = connect({ endpoints: 'etcd.test' });
   await client.put('a', 'b', { timeoutMs: 600_000 });
   assert.equal(seen[':authority'], 'etcd.test:2379');
   assert.match(String(seen['grpc-timeout']), /^\d{6}m$/);
+});
+
+test('the client connects with TLS through a proxy with credentials, and to unix sockets without the proxy', async t => {
+  const { ca, of } = await certificates();
+  const { certFile, keyFile } = of.elsewhere;
+  const directory = temporaryDirectory(t);
+  const sockets = [`unix://${directory}/plain`, `unixs://${directory}/secure`];
+  const listenClientUrls = ['https://127.0.0.1:0', ...sockets];
+  const cluster = await startTestCluster(t, { members: 3, listenClientUrls, tls: { certFile, keyFile } });
+  const requests = await useProxy(t, Number(new URL(cluster.endpoints[0]!).port), 'ann:secret@');
+  const settings = { connectTimeoutMs: HANG_TIMEOUT_MS };
+  using tunneled = connect({ endpoints: 'https://elsewhere.test', tls: { ca: ca.cert }, ...settings });
+  await tunneled.status();
+  for (const endpoints of sockets) {
+    using client = connect({ endpoints, tls: { ca: ca.cert, serverName: 'elsewhere.test' }, ...settings });
+    await client.status();
+  }
+  assert.equal(requests.length, 1);
+  assert.match(requests[0]!, /^CONNECT elsewhere\.test:2379 /);
+  assert.ok(requests[0]!.includes(`proxy-authorization: Basic ${btoa('ann:secret')}`));
 });
 
 test('no_proxy excludes name suffixes and subnets', () => {

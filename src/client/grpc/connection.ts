@@ -13,7 +13,7 @@ import { type CallListener, type CallOwner, GrpcCall } from './call.js';
 import type { Dialed } from './dial.js';
 import { Keepalive } from './keepalive.js';
 import { openStream } from './open-stream.js';
-import { Http2Code, REFUSED, type Status } from './status.js';
+import { Http2Code, RECYCLED, REFUSED, type Status } from './status.js';
 
 /** Stream ids have 31 bits and are never reused, so a connection is replaced before they run out. */
 const STREAM_ID_MAX = 2 ** 31 - 3;
@@ -48,6 +48,8 @@ export class Connection implements CallOwner {
   readonly #calls = new Set<GrpcCall>();
   /** The last stream that the server may have processed, according to its GOAWAY. */
   #lastStreamId = Number.POSITIVE_INFINITY;
+  /** The status of the streams after that one. */
+  #refusal = REFUSED;
   #isDraining = false;
   #isDestroyed = false;
 
@@ -59,6 +61,7 @@ export class Connection implements CallOwner {
     session.on('goaway', (code: number, lastStreamId: number, data?: Buffer) => {
       if (code === Http2Code.EnhanceYourCalm && data?.toString() === 'too_many_pings') settings.onTooManyPings();
       this.#lastStreamId = lastStreamId;
+      this.#refusal = code === Http2Code.NoError && lastStreamId > 0 ? RECYCLED : REFUSED;
       this.#drain();
     });
     // Node has closed the streams by then, and each call finds its own status.
@@ -97,7 +100,7 @@ export class Connection implements CallOwner {
   }
 
   statusOfLostStream(streamId: number): Status | undefined {
-    if (streamId > this.#lastStreamId) return REFUSED;
+    if (streamId > this.#lastStreamId) return this.#refusal;
     return this.#session.destroyed || this.#socket.destroyed ? DROPPED : undefined;
   }
 
