@@ -7,6 +7,7 @@
  * | ----------------------------------------- | ------------------------ | ---------------------------- |
  * | etcd 3.4, h2load, Prometheus, Chromium, … | apt, as root or via sudo | the system                   |
  * | etcd 3.5                                  | a newer Debian suite     | node_modules/.cache/etcd-3.5 |
+ * | nginx                                     | apt, only unpacked       | node_modules/.cache/nginx    |
  * | Node.js 24, if this one is older than 22  | micromamba (conda-forge) | node_modules/.cache/node24   |
  * | Docker Compose, without an engine         | micromamba (conda-forge) | node_modules/.cache/compose  |
  *
@@ -14,12 +15,13 @@
  * node_modules/.cache, so run this script after it.
  */
 import { spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const CACHE = join(ROOT, 'node_modules', '.cache');
+const APT = [...(process.getuid?.() === 0 ? [] : ['sudo']), 'env', 'DEBIAN_FRONTEND=noninteractive', 'apt-get'];
 
 /** Each group is installed unless all of its shell `checks` succeed. */
 const DEBIAN_GROUPS = [
@@ -63,11 +65,12 @@ function succeeds(check) {
 /**
  * Prints a command and runs it. Its standard output is discarded. Throws if it fails.
  * @param {string[]} command
+ * @param {string} [cwd]
  */
-function run(command) {
+function run(command, cwd) {
   const [program = '', ...args] = command;
   console.log(`$ ${command.join(' ')}`);
-  const { error, status, signal } = spawnSync(program, args, { stdio: ['inherit', 'ignore', 'inherit'] });
+  const { error, status, signal } = spawnSync(program, args, { cwd, stdio: ['inherit', 'ignore', 'inherit'] });
   if (error !== undefined) throw new Error(`cannot run ${program}: ${error.message}`);
   if (status !== 0) throw new Error(`${program} exited with ${status ?? signal}`);
 }
@@ -81,9 +84,8 @@ function installDebianPackages() {
   checkApt();
   const missing = DEBIAN_GROUPS.filter(({ checks }) => !checks.every(succeeds));
   if (missing.length === 0) return;
-  const apt = [...(process.getuid?.() === 0 ? [] : ['sudo']), 'env', 'DEBIAN_FRONTEND=noninteractive', 'apt-get'];
-  run([...apt, 'update', '-qq']);
-  for (const { flags, packages } of missing) run([...apt, 'install', '-y', '-qq', ...flags, ...packages]);
+  run([...APT, 'update', '-qq']);
+  for (const { flags, packages } of missing) run([...APT, 'install', '-y', '-qq', ...flags, ...packages]);
 }
 
 function fetchEtcd35() {
@@ -91,6 +93,31 @@ function fetchEtcd35() {
   if (existsSync(join(target, 'usr', 'bin', 'etcd'))) return;
   checkApt();
   run(['sh', join(ROOT, 'scripts', 'fetch-etcd-35.sh'), target]);
+}
+
+/** Unpacks nginx, because installing the package would start a system service on port 80. */
+function fetchNginx() {
+  const target = join(CACHE, 'nginx');
+  if (existsSync(join(target, 'usr', 'sbin', 'nginx'))) return;
+  checkApt();
+  mkdirSync(CACHE, { recursive: true });
+  const staging = mkdtempSync(`${target}.`);
+  try {
+    // Since Debian 12, the program is in the package nginx, on which nginx-light depends.
+    const download = ['apt-get', 'download', '-qq', 'nginx-light', 'nginx'];
+    try {
+      run(download, staging);
+    } catch {
+      // The package lists may be missing, or name a version that the mirror no longer has.
+      run([...APT, 'update', '-qq']);
+      run(download, staging);
+    }
+    for (const name of readdirSync(staging)) run(['dpkg', '-x', name, 'root'], staging);
+    run([join(staging, 'root', 'usr', 'sbin', 'nginx'), '-v']);
+    renameSync(join(staging, 'root'), target);
+  } finally {
+    rmSync(staging, { recursive: true, force: true });
+  }
 }
 
 /** The tests with vitest 5 need Node.js 22 or later. */
@@ -114,6 +141,7 @@ function fetchCompose() {
 const STEPS = {
   'Debian packages': installDebianPackages,
   'etcd 3.5': fetchEtcd35,
+  nginx: fetchNginx,
   'Node.js 22 or later': fetchRecentNode,
   'Docker Compose': fetchCompose,
 };

@@ -37,6 +37,8 @@ const LONGEST = [
   'host/cluster/long-one-thread',
   'docs/long-blocks',
   'docs/long-go',
+  'client/long-through-nginx',
+  'client/long-tls',
   'package/long-npm-install',
   'package/long-bundlers',
   'crash/long-power-cuts',

@@ -1,15 +1,19 @@
 /**
  * The targets of the client tests: etcd over the network, kvorum over the network, and kvorum in this process.
  *
- * Each target is a dedicated server that can be killed and restarted with its data.
+ * Each target is a dedicated server that can be killed and restarted with its data. The long tests replace the targets,
+ * to run the same cases with TLS and through nginx.
  */
 import { type TestContext, test } from 'node:test';
-import { connect, type EtcdClient, startCluster } from 'kvorum';
-import { freePorts, requireEtcd } from '../support/etcd.js';
-import { createTempDirectory, type ServerProcess, startServer } from '../support/server-process.js';
+import { connect, type EtcdClient, startCluster, type TlsOptions } from 'kvorum';
+import { certificates } from '../support/certificates.js';
+import { type EtcdVersion, requireEtcd, startEtcd } from '../support/etcd.js';
+import { requireNginx, startNginx } from '../support/nginx.js';
 
 export interface Target {
-  readonly isKvorum: boolean;
+  readonly server: TargetSettings['server'];
+  /** The URL that remote clients connect to. */
+  readonly endpoint: string;
   /** Returns a client. Each remote client has its own connection. All are closed with the target. */
   client(): EtcdClient;
   /** Stops the server, as a crash would. */
@@ -19,37 +23,49 @@ export interface Target {
   close(): Promise<void>;
 }
 
-export type StartTarget = (test: TestContext) => Promise<Target | undefined>;
+/** A server, and the way in which clients reach it. */
+export interface TargetSettings {
+  readonly server: 'kvorum' | `etcd ${EtcdVersion}`;
+  /** Uses the cluster's own client instead of a connection. */
+  readonly isInProcess?: boolean;
+  /** Uses mutual TLS on every connection. */
+  readonly tls?: boolean;
+  /** Puts nginx in front of the server, with these directives. */
+  readonly nginx?: readonly string[];
+}
 
-const IN_PROCESS = 'kvorum, in process';
+type Server = Omit<Target, 'client'> & Partial<Pick<Target, 'client'>>;
 
-/** The start function of each target. It resolves with undefined if it has marked the test as skipped. */
-const TARGETS: Readonly<Record<string, StartTarget>> = {
-  'etcd 3.4': startEtcdTarget,
-  'kvorum, remote': startKvorumTarget('network'),
-  [IN_PROCESS]: startKvorumTarget('process'),
+let targets: Readonly<Record<string, TargetSettings>> = {
+  'etcd 3.4': { server: 'etcd 3.4' },
+  'kvorum, remote': { server: 'kvorum' },
+  'kvorum, in process': { server: 'kvorum', isInProcess: true },
 };
 
 export type Case = (target: Target) => Promise<void>;
 
 /** Runs the cases sequentially against every target, with one server per target. */
 export function againstEveryTarget(cases: Readonly<Record<string, Case>>): void {
-  runAgainst(Object.keys(TARGETS), cases);
+  runAgainst(Object.entries(targets), cases);
 }
 
 /** Like `againstEveryTarget`, but without the in-process client, for services that exist only over the network. */
 export function againstEveryServer(cases: Readonly<Record<string, Case>>): void {
   runAgainst(
-    Object.keys(TARGETS).filter(name => name !== IN_PROCESS),
+    Object.entries(targets).filter(([, { isInProcess }]) => !isInProcess),
     cases,
   );
 }
 
-function runAgainst(names: readonly string[], cases: Readonly<Record<string, Case>>): void {
-  for (const name of names) {
-    const start = TARGETS[name]!;
+/** Replaces the targets of the test files that are loaded afterward. */
+export function setTargets(others: Readonly<Record<string, TargetSettings>>): void {
+  targets = others;
+}
+
+function runAgainst(named: readonly [string, TargetSettings][], cases: Readonly<Record<string, Case>>): void {
+  for (const [name, settings] of named) {
     test(name, async context => {
-      const target = await start(context);
+      const target = await startTarget(context, settings);
       if (target === undefined) return;
       try {
         for (const [title, run] of Object.entries(cases)) {
@@ -81,81 +97,78 @@ export function aborted(signal: AbortSignal): Promise<unknown> {
   });
 }
 
-async function startEtcdTarget(test: TestContext): Promise<Target | undefined> {
-  const binaries = await requireEtcd(test, '3.4');
-  if (binaries === undefined) return undefined;
-  const directory = await createTempDirectory('kvorum-client-etcd-');
-  const [clientPort, peerPort] = await freePorts(2);
-  const clientUrl = `http://127.0.0.1:${clientPort}`;
-  const peerUrl = `http://127.0.0.1:${peerPort}`;
-  const flags = [
-    '--name',
-    'm1',
-    '--data-dir',
-    directory.path,
-    '--logger',
-    'zap',
-    '--initial-cluster',
-    `m1=${peerUrl}`,
-    '--listen-client-urls',
-    clientUrl,
-    '--advertise-client-urls',
-    clientUrl,
-    '--listen-peer-urls',
-    peerUrl,
-    '--initial-advertise-peer-urls',
-    peerUrl,
-  ];
-  let server: ServerProcess | undefined;
-  const up = async (): Promise<void> => {
-    const isReady = (line: string) => line.includes('serving client traffic insecurely') || undefined;
-    server = (await startServer('etcd 3.4', binaries.server, flags, isReady)).server;
-  };
-  const down = async (): Promise<void> => {
-    await server?.end();
-    server = undefined;
-  };
-  const clients = new Clients(() => connect({ endpoints: clientUrl }));
-  await up();
-  const close = async (): Promise<void> => {
-    clients.close();
-    await down();
-    await directory.remove();
-  };
-  return { isKvorum: false, client: () => clients.open(), down, up, close };
-}
-
-/** Returns the start function of a single-member cluster whose clients use `transport`. */
-function startKvorumTarget(transport: 'network' | 'process'): StartTarget {
-  return async () => {
-    const cluster = await startCluster({ members: 1, logLevel: 'silent', keepProcessAlive: true });
-    const member = cluster.members[0]!;
-    const remote = (): EtcdClient => connect({ endpoints: cluster.endpoints });
-    const clients = new Clients(transport === 'network' ? remote : () => cluster.client());
-    const close = async (): Promise<void> => {
-      if (transport === 'network') clients.close();
-      await cluster.close();
-    };
-    const [down, up] = [() => member.kill(), () => member.start()];
-    return { isKvorum: true, client: () => clients.open(), down, up, close };
-  };
-}
-
-class Clients {
-  readonly #open: () => EtcdClient;
-  readonly #clients: EtcdClient[] = [];
-
-  constructor(open: () => EtcdClient) {
-    this.#open = open;
-  }
-
-  open(): EtcdClient {
-    const client = this.#open();
-    this.#clients.push(client);
+/** Starts a target. Resolves with undefined if it has marked the test as skipped. */
+export async function startTarget(t: TestContext, settings: TargetSettings): Promise<Target | undefined> {
+  const { tls = false, nginx: directives } = settings;
+  const program = directives && requireNginx(t);
+  if (directives !== undefined && program === undefined) return undefined;
+  const server = await (settings.server === 'kvorum' ? startKvorumServer(settings) : startEtcdServer(t, settings));
+  if (server === undefined) return undefined;
+  const nginx =
+    program === undefined || directives === undefined
+      ? undefined
+      : await startNginx(program, { upstream: server.endpoint, tls, directives }).catch(async (error: unknown) => {
+          await server.close();
+          throw error;
+        });
+  const { endpoint } = nginx ?? server;
+  const options = { endpoints: endpoint, ...(tls ? { tls: await clientTls() } : {}) };
+  const clients: EtcdClient[] = [];
+  const connectClient = (): EtcdClient => {
+    const client = connect(options);
+    clients.push(client);
     return client;
-  }
+  };
+  const close = async (): Promise<void> => {
+    for (const client of clients) client.close();
+    await nginx?.[Symbol.asyncDispose]();
+    await server.close();
+  };
+  return { client: connectClient, ...server, endpoint, close };
+}
 
-  close(): void {
-    for (const client of this.#clients) client.close();
-  }
+async function clientTls(): Promise<TlsOptions> {
+  const { ca, of } = await certificates();
+  return { ca: ca.cert, cert: of.client.cert, key: of.client.key };
+}
+
+/** The certificate is also valid for clients, because etcd's gateway connects to its own server with it. */
+async function serverTls() {
+  const { ca, of } = await certificates();
+  return { certFile: of.successor.certFile, keyFile: of.successor.keyFile, trustedCaFile: ca.certFile };
+}
+
+async function startEtcdServer(t: TestContext, { server, tls }: TargetSettings): Promise<Server | undefined> {
+  const version = server.replace('etcd ', '') as EtcdVersion;
+  if ((await requireEtcd(t, version)) === undefined) return undefined;
+  const files = tls ? await serverTls() : undefined;
+  const flags = files && [
+    `--cert-file=${files.certFile}`,
+    `--key-file=${files.keyFile}`,
+    `--trusted-ca-file=${files.trustedCaFile}`,
+    '--client-cert-auth',
+  ];
+  const etcd = await startEtcd({ members: 1, version, tls: flags });
+  const endpoint = `${tls ? 'https' : 'http'}://${etcd.endpoints[0]}`;
+  return { server, endpoint, down: () => etcd.kill(0), up: () => etcd.restart(0), close: etcd.stop };
+}
+
+async function startKvorumServer({ isInProcess, tls }: TargetSettings): Promise<Server> {
+  const cluster = await startCluster({
+    members: 1,
+    logLevel: 'silent',
+    keepProcessAlive: true,
+    ...(tls
+      ? { listenClientUrls: ['https://127.0.0.1:0'], tls: { ...(await serverTls()), clientCertAuth: true } }
+      : {}),
+  });
+  const member = cluster.members[0]!;
+  return {
+    server: 'kvorum',
+    endpoint: cluster.endpoints[0]!,
+    ...(isInProcess ? { client: () => cluster.client() } : {}),
+    down: () => member.kill(),
+    up: () => member.start(),
+    close: () => cluster.close(),
+  };
 }

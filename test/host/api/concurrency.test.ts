@@ -114,7 +114,7 @@ againstEveryServer({
     await client.leaseRevoke(second);
     await client.delete(key);
     // etcd before 3.5 does not check, and returns a lock that is not held.
-    if (target.isKvorum) await assert.rejects(waiting, unknown('mutex: session is expired'));
+    if (target.server !== 'etcd 3.4') await assert.rejects(waiting, unknown('mutex: session is expired'));
     else await waiting;
   },
 
@@ -136,7 +136,7 @@ againstEveryServer({
       // The client and etcd's handler (whose errors are all Unknown) race to notice the deadline.
       await assert.rejects(attempt({ timeoutMs: 150 }), ({ code, message }: EtcdError) => {
         assert.equal(message, 'context deadline exceeded');
-        return code === GrpcCode.DeadlineExceeded || (code === GrpcCode.Unknown && !target.isKvorum);
+        return code === GrpcCode.DeadlineExceeded || (code === GrpcCode.Unknown && target.server !== 'kvorum');
       });
       await untilKeys(client, 'quit/', 1);
     }

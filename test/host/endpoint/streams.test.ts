@@ -4,12 +4,11 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { afterEach, test } from 'node:test';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import type { ClusterMember } from 'kvorum';
 import { followersOf, leaderOf, startTestCluster, until } from '../../support/cluster.js';
 import { GrpcClient, type GrpcStream } from '../../support/grpc-client.js';
+import { measureLiveMemory } from '../../support/live-memory.js';
 import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
 
 const WATCH_PATH = '/etcdserverpb.Watch/Watch';
@@ -53,18 +52,6 @@ async function nextEvents(stream: GrpcStream, count: number): Promise<string[]> 
     }
   }
   return events;
-}
-
-/** Bytes of buffers that are really in use. */
-async function heldOutsideHeap(): Promise<number> {
-  setFlagsFromString('--expose-gc');
-  const collect = runInNewContext('gc') as () => void;
-  // Buffers are freed only after the garbage collection that found them unused.
-  for (let round = 0; round < 3; round += 1) {
-    collect();
-    await new Promise(resolve => setImmediate(resolve));
-  }
-  return process.memoryUsage().arrayBuffers;
 }
 
 const PREFIX = { key: Buffer.from('k'), range_end: Buffer.from('l') };
@@ -138,7 +125,7 @@ test('a stalled watcher uses little memory, delays no other client and misses no
   slow.pause();
   const client = cluster.client();
   const value = 'x'.repeat(64 * 1024);
-  const beforeBytes = await heldOutsideHeap();
+  const beforeBytes = (await measureLiveMemory()).arrayBuffers;
   const wanted: string[] = [];
   for (let at = 0; at < 400; at += 1) {
     await client.put(`k${at}`, value);
@@ -146,7 +133,7 @@ test('a stalled watcher uses little memory, delays no other client and misses no
     assert.deepEqual(await nextEvents(quick, 1), wanted.slice(-1));
   }
   // The test's own end of the connection may hold its flow-control window, 16 MiB.
-  const heldBytes = (await heldOutsideHeap()) - beforeBytes;
+  const heldBytes = (await measureLiveMemory()).arrayBuffers - beforeBytes;
   assert.ok(heldBytes < 20 * 2 ** 20, `25 MB of events are not kept for the slow reader: ${heldBytes} bytes`);
   slow.resume();
   assert.deepEqual(await nextEvents(slow, 400), wanted);

@@ -1,0 +1,15 @@
+/** Runs the client's tests against other targets than the default ones. */
+import { setTargets, type TargetSettings } from './targets.js';
+
+/** Registers the tests of every file that uses targets. */
+export async function repeatClientTests(targets: Readonly<Record<string, TargetSettings>>): Promise<void> {
+  setTargets(targets);
+  await Promise.all([
+    import('./display.test.js'),
+    import('./lease.test.js'),
+    import('./lock.test.js'),
+    import('./stack.test.js'),
+    import('./watch.test.js'),
+    import('../host/api/concurrency.test.js'),
+  ]);
+}
