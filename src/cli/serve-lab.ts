@@ -6,11 +6,9 @@ import { readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Cluster } from '../host/cluster/cluster.js';
 import { describeFileError } from '../host/data/files.js';
-import { writePrivateFile } from '../host/data/running-record.js';
+import { LAB_ADDRESS_FILE, writePrivateFile } from '../host/data/running-record.js';
 import { StartError } from '../host/start-error.js';
 import { type LabServer, openLab } from '../lab/server.js';
-
-const ADDRESS_FILE = 'kvorum-lab.json';
 
 /** Opens the lab and adds it to the cluster's record. Rejects with StartError. */
 export async function serveLab(cluster: Cluster): Promise<LabServer> {
@@ -41,7 +39,7 @@ async function reopenLab(cluster: Cluster): Promise<LabServer | undefined> {
 async function openNewLab(cluster: Cluster): Promise<LabServer> {
   const lab = await openLab(cluster);
   const { port, hash } = new URL(lab.url);
-  const path = join(cluster.dataDir, ADDRESS_FILE);
+  const path = join(cluster.dataDir, LAB_ADDRESS_FILE);
   try {
     writePrivateFile(path, { dataDir: realpathSync(cluster.dataDir), port: Number(port), token: hash.slice(1) });
   } catch (error) {
@@ -53,7 +51,7 @@ async function openNewLab(cluster: Cluster): Promise<LabServer> {
 /** Returns the saved address, unless it is missing or damaged, or was copied from another directory. */
 function readAddress(dataDir: string): { port: number; token: string } | undefined {
   try {
-    const { dataDir: savedIn, port, token } = JSON.parse(readFileSync(join(dataDir, ADDRESS_FILE), 'utf8'));
+    const { dataDir: savedIn, port, token } = JSON.parse(readFileSync(join(dataDir, LAB_ADDRESS_FILE), 'utf8'));
     const isValid = Number.isInteger(port) && port > 0 && typeof token === 'string' && /^[\w-]{24,}$/.test(token);
     return isValid && savedIn === realpathSync(dataDir) ? { port, token } : undefined;
   } catch {

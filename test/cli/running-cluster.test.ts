@@ -11,7 +11,7 @@ import { prepareServer } from '../../src/cli/prepare-server.js';
 import { findRunningCluster, findTarget, listEndpoints } from '../../src/cli/running-cluster.js';
 import { connectTo } from '../../src/cli/server.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
-import { RECORD_FILE } from '../../src/host/data/running-record.js';
+import { LAB_ADDRESS_FILE, RECORD_FILE } from '../../src/host/data/running-record.js';
 import { reservePort } from '../../src/host/endpoint/ports.js';
 import { certificates } from '../support/certificates.js';
 import { startTestCluster, temporaryDirectory } from '../support/cluster.js';
@@ -85,6 +85,19 @@ test('a stale, copied or damaged record is rejected, although another cluster ha
   await assert.rejects(find(dataDir), NOT_RUNNING);
   await startTestCluster(t, { dataDir, members: 1 });
   assert.notDeepEqual((await find(dataDir)).server.endpoints, server.endpoints);
+});
+
+test('a restore accepts a directory in which only the addresses of an earlier cluster are left', async t => {
+  const { dataDir, record, cluster } = await startInDirectory(t);
+  await cluster.client().put('key', 'saved');
+  await cluster.snapshot(`${dataDir}.db`);
+  const restored = temporaryDirectory(t);
+  for (const name of [RECORD_FILE, LAB_ADDRESS_FILE]) cpSync(record, join(restored, name));
+  const second = await startTestCluster(t, { dataDir: restored, members: 1, fromSnapshot: `${dataDir}.db` });
+  assert.equal((await second.client().get('key'))?.value, 'saved');
+  assert.deepEqual((await findTarget({ 'data-dir': restored }, {})).server.endpoints, second.endpoints);
+  await using fork = await second.fork();
+  assert.equal(await findRunningCluster(fork.dataDir), undefined);
 });
 
 test('a command does not reconnect to another cluster on the ports of its own, but to its own', async t => {

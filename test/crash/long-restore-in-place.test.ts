@@ -39,7 +39,9 @@ async function checkData(options: ClusterOptions, entries: readonly string[]): P
   await using cluster = await startCluster({ ...options, members: 2, logLevel: 'silent' });
   for (const member of cluster.members) assert.equal((await cluster.client({ member }).get('key'))?.value, 'saved');
   // The copy is optional, and is published after cluster.json.
-  const names = readdirSync(cluster.dataDir).filter(name => name !== 'cluster.json.copy');
+  const names = readdirSync(cluster.dataDir).filter(
+    name => !['cluster.json.copy', 'kvorum-running.json'].includes(name),
+  );
   assert.deepEqual(names.sort(), ['cluster.json', 'lock', ...entries].sort());
 }
 

@@ -48,10 +48,8 @@ export class Recorder {
   update(): void {
     if (this.#state !== 'open') return;
     try {
-      writePrivateFile(join(this.#dataDir, RECORD_FILE), this.#describe());
+      this.#write();
     } catch (error) {
-      // The cluster works without a record, and an outdated one could name a port that it no longer has.
-      this.#remove();
       const cause = `cannot write ${join(this.#dataDir, RECORD_FILE)}: ${describeFileError(error)}`;
       this.#logger.warn(`${cause}; commands need --endpoints to reach this cluster`);
     }
@@ -64,6 +62,17 @@ export class Recorder {
       this.#reservation?.release();
     }
     this.#state = 'closed';
+  }
+
+  #write(): void {
+    const path = join(this.#dataDir, RECORD_FILE);
+    try {
+      writePrivateFile(path, this.#describe());
+    } catch {
+      // An outdated record could name a port that the cluster no longer has. On a full disk, this also frees space.
+      this.#remove();
+      writePrivateFile(path, this.#describe());
+    }
   }
 
   #describe(): RunningRecord {

@@ -14,6 +14,8 @@ import { describeFileError } from './files.js';
 import { isAlive, type ProcessIdentity } from './process-identity.js';
 
 export const RECORD_FILE = 'kvorum-running.json';
+/** The port and token of the lab, which are kept for the next start. */
+export const LAB_ADDRESS_FILE = 'kvorum-lab.json';
 
 export interface RecordedMember {
   readonly name: string;
@@ -47,6 +49,11 @@ export interface RunningRecord extends ProcessIdentity {
   /** `http://127.0.0.1:PORT/#TOKEN`, if the lab is open. */
   readonly labUrl?: string | undefined;
   readonly tls?: RecordedTls | undefined;
+}
+
+/** Whether a name in a data directory is that of a file with addresses, which holds no data of the cluster. */
+export function isAddressFile(name: string): boolean {
+  return [RECORD_FILE, LAB_ADDRESS_FILE].includes(name.replace(/\.new$/, ''));
 }
 
 /** Returns a text that differs between a directory and its copies. */

@@ -15,6 +15,7 @@ import { COPY_FILE } from './description-file.js';
 import { DataDirectory } from './directory.js';
 import { LOST_AND_FOUND, makeDirectories, syncPath } from './files.js';
 import { DirectoryLock } from './lock.js';
+import { isAddressFile } from './running-record.js';
 import { isStagingName, newStagingName, removeUnfinishedRestores, storeFolders } from './unfinished-restore.js';
 
 /** The file that marks a `DIR.restoring` as kvorum's. */
@@ -131,7 +132,7 @@ function checkEmpty(dataDir: string, isLocked = false): void {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
   }
   if (!isLocked && names?.some(isStagingName) && !names.includes('cluster.json')) return;
-  if (names?.every(name => name === LOST_AND_FOUND || DirectoryLock.isLock(name))) return;
+  if (names?.every(name => name === LOST_AND_FOUND || DirectoryLock.isLock(name) || isAddressFile(name))) return;
   throw new StartError(
     'KVORUM_DATA_DIR_MISMATCH',
     `data-dir "${dataDir}" not empty or could not be read; restore into a new or empty directory`,

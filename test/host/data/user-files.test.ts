@@ -64,7 +64,14 @@ test('a restore into a volume keeps the directory and lost+found, also if the st
   assert.deepEqual(treeOf(dataDir), files);
   await using cluster = await startCluster({ dataDir, members: 1, from });
   assert.equal((await cluster.client().get('key'))?.value, 'saved');
-  assert.deepEqual(readdirSync(dataDir).sort(), ['cluster.json', 'cluster.json.copy', 'lock', 'lost+found', 'm1']);
+  assert.deepEqual(readdirSync(dataDir).sort(), [
+    'cluster.json',
+    'cluster.json.copy',
+    'kvorum-running.json',
+    'lock',
+    'lost+found',
+    'm1',
+  ]);
   assert.equal(statSync(dataDir).ino, inode);
 });
 
