@@ -12,7 +12,7 @@ import { connect as connectTls } from 'node:tls';
 import { Flag, FRAME_HEADER_BYTES, FrameType, readUint24, Setting, WINDOW_BYTES_DEFAULT } from '../http2/frames.js';
 import { GrpcCode } from '../wire/errors.js';
 import { frame, preface } from './frames.js';
-import { GrpcStatusReader, toPrintable } from './grpc-status.js';
+import { GrpcStatusReader } from './grpc-status.js';
 import type { Route } from './route.js';
 import { createDeferred } from './waiting.js';
 
@@ -96,7 +96,7 @@ export class FrameSocket {
   /** Closes the socket and reports the failure. The server's own messages are reported without the endpoint. */
   fail(reason: string, status: number = GrpcCode.Unavailable, isFromServer = false): void {
     if (this.#closed) return;
-    const message = isFromServer ? reason : `${this.#route.endpoint}: ${toPrintable(reason)}`;
+    const message = isFromServer ? reason : `${this.#route.endpoint}: ${reason.trim()}`;
     this.#settingsReceived.reject(new Error(message));
     this.close();
     this.#handler.onFailure(status, message);

@@ -10,11 +10,11 @@ export class GrpcStatusReader implements FieldSink {
   #status: number | undefined;
   #message = '';
 
-  /** The grpc-message of the last block, as one line without control characters. */
+  /** The decoded grpc-message of the last block. */
   get message(): string {
     if (this.#message === '') return '';
     const octets = this.#message.replace(/%([0-9a-f]{2})/gi, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
-    return toPrintable(Buffer.from(octets, 'latin1').toString('utf8'));
+    return Buffer.from(octets, 'latin1').toString('utf8');
   }
 
   /**
@@ -31,9 +31,4 @@ export class GrpcStatusReader implements FieldSink {
     if (name === 'grpc-status') this.#status = Number(value);
     else if (name === 'grpc-message') this.#message = value;
   }
-}
-
-/** Replaces control characters, so that a server's text cannot control the terminal. */
-export function toPrintable(text: string): string {
-  return text.replace(/\p{Cc}+/gu, ' ').trim();
 }

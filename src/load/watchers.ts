@@ -7,7 +7,6 @@
  */
 import { GrpcCode } from '../wire/errors.js';
 import { decode, encode } from '../wire/schema.js';
-import { toPrintable } from './grpc-status.js';
 import { type ConnectionContext, ConnectionPool, type PooledConnection } from './pool.js';
 import { keyOf, type RequestShape } from './request-templates.js';
 import type { ClusterAccess } from './route.js';
@@ -128,8 +127,7 @@ class WatchConnection implements PooledConnection {
     const watcher = this.#firstWatchers[stream]! + watchId;
     if (created || canceled) {
       const { header, cancel_reason: reason } = decode('etcdserverpb.WatchResponse', bytes, start, end);
-      if (canceled)
-        return this.#abort(`a watcher was canceled: ${toPrintable(reason) || 'its revision was compacted'}`);
+      if (canceled) return this.#abort(`a watcher was canceled: ${reason || 'its revision was compacted'}`);
       this.#lastRevisions[watcher] ||= Number(header?.revision ?? 0n);
       if (--this.#unconfirmed === 0) this.#created.resolve();
     }

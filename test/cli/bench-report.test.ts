@@ -11,6 +11,7 @@ import { formatHtml } from '../../src/cli/bench/report/html.js';
 import { createReport, exitCodeOf } from '../../src/cli/bench/report/report.js';
 import { summarize } from '../../src/cli/bench/report/summary.js';
 import { formatSummary } from '../../src/cli/bench/report/text.js';
+import { createPaint } from '../../src/cli/terminal/style.js';
 import { Recorder } from '../../src/load/recorder.js';
 import { Schedule } from '../../src/load/schedule.js';
 
@@ -66,7 +67,7 @@ function render(
   const summary = summarize(program, report);
   const [html, svg] = [formatHtml(report, summary), formatSvg(report, summary)];
   assert.doesNotMatch(html + svg, /NaN|Infinity|undefined|<a>|<b>/);
-  return { text: formatSummary(summary), code: exitCodeOf(report), html, svg };
+  return { text: formatSummary(summary, createPaint(false, {})), code: exitCodeOf(report), html, svg };
 }
 
 test('the summary of a reached goal has the criteria, percentiles, maximum and conditions, in 80 columns', () => {
@@ -112,8 +113,8 @@ test('one miss among several pairs decides the verdict, and the exit code follow
   assert.match(missing(0).text, /^Not reached by <a>: .*the rate was 5,000\/s$/m);
 });
 
-test('the HTML report escapes error texts and refers to no other resource, also if nothing succeeded', () => {
-  const errors = [{ status: 2, message: '<script>alert("x")</script>', count: 7 }];
+test('reports escape error texts, and the HTML refers to no other resource, also if nothing succeeded', () => {
+  const errors = [{ status: 2, message: '<script>alert("x")</script>\x1b[2J', count: 7 }];
   const timeline = { intervalMs: 100, succeeded: [0], failed: [7], p50Ms: [0], p99Ms: [0] };
   for (const args of [[], ['put'], ['put', '--vs', 'etcd'], ['compare', '--vs', 'etcd'], ['matrix', '--vs', 'etcd']]) {
     const nothing = {
@@ -124,9 +125,10 @@ test('the HTML report escapes error texts and refers to no other resource, also 
       serverMicros: 1,
       gaps: [{ atMs: 0, durationMs: 300 }],
     };
-    const { html, code } = render(args, () => nothing);
+    const { html, text, code } = render(args, () => nothing);
     assert.equal(code, 1);
     assert.ok(html.includes('&lt;script&gt;alert(&#34;x&#34;)&lt;/script&gt;'));
+    assert.ok(!text.includes('\x1b'));
     assert.doesNotMatch(html, /<script|\b(src|href)=|url\(/);
   }
 });

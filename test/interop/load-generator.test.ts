@@ -27,7 +27,7 @@ test('the load sends a distinct key in each call, and counts only successes as t
   assert.deepEqual([result.started, result.requests, result.perSecond], [700, 300, 300 / result.seconds]);
   assert.deepEqual(
     result.errors.toSorted((left, right) => left.status - right.status),
-    [3, 9, 14, 16].map(status => ({ status, message: `é [2J${status}`, count: 100 })),
+    [3, 9, 14, 16].map(status => ({ status, message: `é ${status}%`, count: 100 })),
   );
 });
 
@@ -153,11 +153,11 @@ async function serve(
   return { endpoint: `${host.includes(':') ? `[${host}]` : host}:${port}`, keys, heads, close };
 }
 
-/** Responds with `statuses` round-robin. The message is percent-encoded, and has a terminal escape sequence. */
+/** Responds with `statuses` round-robin. The message is percent-encoded. */
 function respondWith(statuses: readonly number[]): Respond {
   return (stream, call) => {
     const status = statuses[call % statuses.length]!;
-    const trailers = { 'grpc-status': String(status), 'grpc-message': `%C3%A9%1B[2J${status}` };
+    const trailers = { 'grpc-status': String(status), 'grpc-message': `%C3%A9 ${status}%25` };
     stream.respond({ ':status': 200, 'content-type': 'application/grpc' }, { waitForTrailers: true });
     stream.on('wantTrailers', () => stream.sendTrailers(trailers));
     stream.end(Buffer.from([0, 0, 0, 0, 0]));

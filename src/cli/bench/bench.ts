@@ -8,11 +8,12 @@
 import { loadavg } from 'node:os';
 import { EtcdError } from '../../client/channel.js';
 import { StartError } from '../../host/start-error.js';
-import { toPrintable } from '../../load/grpc-status.js';
 import { KEY_PREFIX } from '../../load/request-templates.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { type Printer, readArgs } from '../arguments.js';
 import { askedHelp } from '../help.js';
+import { escapeLine } from '../terminal/escape.js';
+import { createPaint } from '../terminal/style.js';
 import { benchHelp, benchOptions, startsAllSides, type Values } from './flags.js';
 import { LiveView } from './live.js';
 import { MEMORY_SCENARIOS, measureMemory } from './memory.js';
@@ -41,7 +42,7 @@ export async function benchCommand(args: readonly string[], print: Printer): Pro
     throw toStartError(error);
   });
   const summary = summarize(program, report);
-  if (json !== '-' && html !== '-') print.out(formatSummary(summary));
+  if (json !== '-' && html !== '-') print.out(formatSummary(summary, createPaint(process.stdout.isTTY === true)));
   if (json !== undefined) await writeOutput('json', json, `${JSON.stringify(report, undefined, 2)}\n`, print);
   if (svg !== undefined) await writeOutput('svg', svg, formatSvg(report, summary), print);
   if (html !== undefined) await writeOutput('html', html, formatHtml(report, summary), print);
@@ -81,7 +82,7 @@ function toStartError(error: Error): StartError {
   const isDenied =
     error instanceof EtcdError && (error.code === GrpcCode.PermissionDenied || /user name/.test(error.message));
   const remedy = isDenied ? `; use --user with a user who may read and write the prefix ${KEY_PREFIX}` : '';
-  return new StartError('KVORUM_COMMAND_FAILED', `the run failed: ${toPrintable(error.message)}${remedy}`);
+  return new StartError('KVORUM_COMMAND_FAILED', `the run failed: ${escapeLine(error.message)}${remedy}`);
 }
 
 function terminalWidth(): number | undefined {

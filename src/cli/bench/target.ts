@@ -9,13 +9,13 @@ import { EtcdError } from '../../client/channel.js';
 import type { EtcdClient, MemberStatus } from '../../client/client.js';
 import { Login } from '../../client/login.js';
 import { StartError } from '../../host/start-error.js';
-import { toPrintable } from '../../load/grpc-status.js';
 import { KEY_PREFIX } from '../../load/request-templates.js';
 import { type ClusterAccess, createRoute, type TokenSource } from '../../load/route.js';
 import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { megabytes } from '../arguments.js';
 import { connectTo, type Server } from '../server.js';
+import { escapeLine } from '../terminal/escape.js';
 import { RunLeases } from './leases.js';
 import { type MemberHistory, type MonitoredMember, monitorMembers } from './monitor.js';
 import { assessFsync, type Fsync, type Metrics, readMetrics } from './server-metrics.js';
@@ -134,7 +134,7 @@ export class Target {
     if (this.#options.monitors !== true || !errors.every(isUnreachable)) return;
     const named = probes.map(probe => {
       const name = members?.find(({ id }) => id === probe.status?.memberId)?.name;
-      return { ...probe, name: toPrintable(name || probe.name) };
+      return { ...probe, name: escapeLine(name || probe.name) };
     });
     const sorted = named.toSorted((left, right) => left.name.localeCompare(right.name));
     this.history = monitorMembers(this.#server, sorted, this.#monitoring.signal);
@@ -235,7 +235,7 @@ export class Target {
       note?.(`The run's keys under ${this.prefix} were deleted. Their history was ${history}.`);
     } catch (error) {
       const remedy = `delete the run's keys with kvorum del --prefix ${this.prefix}`;
-      warn?.(`cannot clean up ${this.name}: ${toPrintable((error as Error).message)}; ${remedy}`);
+      warn?.(`cannot clean up ${this.name}: ${escapeLine((error as Error).message)}; ${remedy}`);
     }
   }
 

@@ -1,5 +1,6 @@
 /** The statements of a report, which the terminal and the HTML page present in their own ways. */
 import { mergeErrors } from '../../../load/recorder.js';
+import { escapeLine } from '../../terminal/escape.js';
 import type { Outcome } from '../measure.js';
 import { countErrors, isGeneratorLimited } from '../method.js';
 import { listMemberEvents } from '../monitor.js';
@@ -174,7 +175,7 @@ function listErrors(report: Report): Fact[] {
     mergeErrors(listOutcomes(report, side).flatMap(({ errors }) => errors)).map(
       ({ count: calls, status, message }): Fact => [
         count(calls),
-        `${report.clusters.length > 1 ? `${name}: ` : ''}${message} (status ${status})`,
+        `${report.clusters.length > 1 ? `${name}: ` : ''}${escapeLine(message)} (status ${status})`,
       ],
     ),
   );

@@ -1,6 +1,7 @@
 /** Formats a summary for a terminal. The tables of comparisons are Markdown, so that they can be pasted. */
 import type { LatencyBucket } from '../../../load/histogram.js';
 import { wrapped } from '../../help.js';
+import type { Paint } from '../../terminal/style.js';
 import { count } from '../numbers.js';
 import type { Fact, Summary } from './summary.js';
 import type { Table } from './tables.js';
@@ -8,12 +9,12 @@ import type { Table } from './tables.js';
 const COLUMNS = 80;
 const BAR_CELLS = 40;
 
-export function formatSummary(summary: Summary): string {
+export function formatSummary(summary: Summary, paint: Paint): string {
   const { mode, subject, verdicts, tables, captions, conditions, events, errors, notes } = summary;
   const isSingle = verdicts.length === 1;
   const blocks: (readonly string[])[] = [
     ...verdicts.flatMap(({ headline, facts, verdict, phases }) => [
-      wrapped(headline, COLUMNS),
+      wrapped(headline, COLUMNS).map(line => paint(verdict.isReached ? 'green' : 'red', line)),
       formatFacts(isSingle ? [...facts, ...conditions] : facts),
       titled('Latency at the offered rate', formatHistogram(verdict.offered.histogram)),
       formatTable(phases).map(line => `  ${line}`),
