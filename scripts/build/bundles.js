@@ -136,7 +136,9 @@ async function bundleLibraryAndClient() {
   // On `import`, Node scans a CommonJS file for its exports, and the shim's own code does not show them.
   appendFileSync(join(LIB, 'src/index.js'), `0 && (module.exports = { ${listExports(library)} });\n`);
   const clientExports = listExports(readOutput('src/client/index.js'));
-  writeFileSync(join(LIB, 'src/client/index.mjs'), `export { ${clientExports} } from './index.js';\n`);
+  writeFileSync(join(LIB, 'src/client/index.mjs'), `export { ${clientExports} } from './interop.js';\n`);
+  // vitest evaluates each imported file of a linked package itself. Only `require` reaches the copy that the library has.
+  writeFileSync(join(LIB, 'src/client/interop.js'), "module.exports = require('./index.js');\n");
   return [...inputs.flat(), ...clientInputs];
 }
 

@@ -88,6 +88,17 @@ for (const flag of ['--pool=forks', '--pool=vmThreads', '--no-isolate']) {
   });
 }
 
+test('vitest: the entries share their classes when kvorum is inlined, as a linked package is', async t => {
+  const project = await projectOf(t, 'module', VITEST, {
+    'vitest.config.js': "export default { test: { server: { deps: { inline: ['kvorum'] } } } };",
+    'a.test.js': `import { expect, test } from 'vitest';
+      import { EtcdError } from 'kvorum';
+      import * as client from 'kvorum/client';
+      test('classes', () => expect(client.EtcdError).toBe(EtcdError));`,
+  });
+  await assertPasses(project, ['run'], /Tests +1 passed/);
+});
+
 test('jest: fake timers and jsdom as the base environment; no data directory is left', async t => {
   const file = (check: string, beforeImport = '', afterImport = ''): string => `
     ${beforeImport};
