@@ -52,7 +52,7 @@ await writeFiles({
 const { ca, cert, key } = cluster.tls ?? {};
 const env = {
   ...process.env,
-  CONNECT_OPTIONS: JSON.stringify({ endpoints: cluster.endpoints, tls: { ca, cert, key } }),
+  CONNECT_OPTIONS: JSON.stringify({ endpoints: cluster.endpoints, tls: { ca, cert, key }, connectTimeoutMs: 120_000 }),
   NEXT_TELEMETRY_DISABLED: '1',
 };
 

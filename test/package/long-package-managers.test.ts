@@ -22,7 +22,7 @@ const PROGRAM = `
   import { startCluster } from 'kvorum';
   import { connect } from 'kvorum/client';
   const cluster = await startCluster({ members: 1, dataDir: 'data', tls: true, logFormat: 'console', logLevel: 'warn' });
-  const client = connect({ endpoints: cluster.endpoints, tls: cluster.tls });
+  const client = connect({ endpoints: cluster.endpoints, tls: cluster.tls, connectTimeoutMs: 120_000 });
   await client.put('greeting', 'hello');
   console.log('read', (await client.get('greeting')).value);
   client.close();
