@@ -100,6 +100,8 @@ for (const [operation, ...flags] of [
       await until(() => events().some(event => event.includes('elected')) && cluster.leader() !== undefined);
       const afterElection = succeeded();
       await until(() => succeeded() > afterElection + 50);
+      await leader.start();
+      await until(() => events().includes(`${leader.name} responds again`));
       isDone = true;
       return await measured;
     };
