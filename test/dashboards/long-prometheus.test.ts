@@ -36,7 +36,7 @@ function lacksQuorum(view: HealthView): boolean {
   return view.alerts.KvorumNoQuorum === 'firing' && titles.every(title => view.tiles[title]?.color === 'red');
 }
 
-/** Polls once per scrape. After a hang, rejects with the text of `describe`. */
+/** Polls the condition. After a hang, rejects with the text of `describe`. */
 async function until(condition: () => Promise<boolean>, describe = () => String(condition)): Promise<void> {
   for (const untilMs = performance.now() + HANG_TIMEOUT_MS; !(await condition()); await delay(POLL_INTERVAL_MS)) {
     assert.ok(performance.now() < untilMs, describe());
@@ -55,8 +55,8 @@ async function allHaveData(prometheus: Prometheus, queries: readonly string[]): 
   );
 }
 
-// Concurrent, because the tests mostly wait for scrapes and for alerts to fire.
-describe('with a real Prometheus', { concurrency: true }, () => {
+// Not concurrent: one main thread would have to serve the scrapes of all clusters within the timeout.
+describe('with a real Prometheus', () => {
   test('every panel has data under load, no tile is red, and elections are annotated', async t => {
     if (requirePeer(t, 'prometheus') === undefined) return;
     const cluster = await startTestCluster(t, { members: 3 });

@@ -30,7 +30,7 @@ const DEFAULTS = {
   job: 'etcd',
   cluster: 'dev',
   instance: '.*',
-  __rate_interval: '10s',
+  __rate_interval: '15s',
   __range: '5m',
   __interval: '1s',
 };

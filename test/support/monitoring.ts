@@ -22,8 +22,10 @@ import { type Alert, Prometheus } from './prometheus.js';
 import { createTempDirectory } from './server-process.js';
 import { HANG_TIMEOUT_MS } from './timeouts.js';
 
-/** The scrape interval. */
 const POLL_INTERVAL_MS = 1_000;
+
+/** The interval is also the scrape timeout. On a busy test machine, the shipped second is too short for any scrape. */
+const SCRAPE_SECONDS = 3;
 
 /** The alerts that report a slow machine. They may be active for a healthy cluster on a busy test machine. */
 export const SPEED_ALERTS = ['KvorumSlowDisk', 'KvorumThreadBusy', 'KvorumLoopLag', 'KvorumManyLeaderChanges'];
@@ -77,10 +79,11 @@ export class Monitoring {
 /** The members for each value of the label `cluster`. */
 type Clusters = Readonly<Record<string, readonly { readonly name: string; readonly endpoint: string }[]>>;
 
-/** Starts Prometheus in `directory` with the shipped configuration and rules. */
+/** Starts Prometheus in `directory` with the shipped rules. It scrapes and evaluates them every `seconds`. */
 export async function startPrometheus(
   directory: string,
   clusters: Clusters,
+  seconds: number,
   additionalRules?: string,
 ): Promise<Prometheus> {
   const folder = join(directory, 'prometheus');
@@ -93,7 +96,7 @@ export async function startPrometheus(
   );
   writeFileSync(join(folder, 'targets.json'), JSON.stringify(targets));
   if (additionalRules !== undefined) writeFileSync(join(folder, 'rules', 'additional.yml'), additionalRules);
-  return await Prometheus.start(directory);
+  return await Prometheus.start(directory, seconds);
 }
 
 /** Monitors the clusters until the test ends. The caller checks `requirePeer(t, 'prometheus')`. */
@@ -103,7 +106,7 @@ export async function startMonitoring(
   additionalRules?: string,
 ): Promise<Monitoring> {
   const directory = await createTempDirectory('kvorum-prometheus-');
-  const prometheus = await startPrometheus(directory.path, clusters, additionalRules);
+  const prometheus = await startPrometheus(directory.path, clusters, SCRAPE_SECONDS, additionalRules);
   t.after(async () => {
     await prometheus.end();
     await directory.remove();

@@ -1,4 +1,4 @@
-/** Runs a real Prometheus, which scrapes every second and keeps its data in a temporary directory. */
+/** Runs a real Prometheus, which keeps its data in a temporary directory. */
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -41,10 +41,10 @@ export class Prometheus {
     this.#server = server;
   }
 
-  /** Starts Prometheus on the files that `kvorum dashboards` wrote to `directory`, with all intervals set to 1 s. */
-  static async start(directory: string): Promise<Prometheus> {
+  /** Starts Prometheus on the files that `kvorum dashboards` wrote to `directory`, with all intervals set to `seconds`. */
+  static async start(directory: string, seconds = 1): Promise<Prometheus> {
     const config = join(directory, 'prometheus', 'prometheus.yml');
-    writeFileSync(config, readFileSync(config, 'utf8').replaceAll(/_interval: \d+s/g, '_interval: 1s'));
+    writeFileSync(config, readFileSync(config, 'utf8').replaceAll(/_interval: \d+s/g, `_interval: ${seconds}s`));
     const [port] = await freePorts(1);
     const flags = [
       `--config.file=${config}`,

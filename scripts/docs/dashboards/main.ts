@@ -44,7 +44,7 @@ async function runScenario(cluster: Cluster): Promise<{ from: number; to: number
   const start = Math.ceil(Date.now() / 1_000);
   const at = (seconds: number): Promise<void> => delay((start + seconds) * 1_000 - Date.now());
   const workload = await startWorkload(followers, 50);
-  const options = ['--target', followers.join(','), '--rate', flags.rate, '--seconds', String(2 * PLAN.end)];
+  const options = ['--endpoints', followers.join(','), '--rate', flags.rate, '--seconds', String(2 * PLAN.end)];
   const bench = spawn(process.execPath, [join(packageRoot, 'dist/lib/src/cli/main.js'), 'bench', 'put', ...options], {
     stdio: ['ignore', 'ignore', 'inherit'],
   });
@@ -70,7 +70,7 @@ async function recordViews(): Promise<Map<string, View>> {
     dataDir: join(directory.path, 'members'),
     logLevel: 'silent',
   });
-  const prometheus = await startPrometheus(directory.path, { dev: cluster.members });
+  const prometheus = await startPrometheus(directory.path, { dev: cluster.members }, 1);
   try {
     await until(async () => (await prometheus.query('up == 1')).length === cluster.members.length);
     const scenario = await runScenario(cluster);
