@@ -41,6 +41,8 @@ const STREAM_OPTIONS = optionRules<RangeStreamOptions>({
 const FIRST_PAGE_KEYS = 10;
 /** Each page takes a round trip, so small pages are slow over distance. */
 const PAGE_TARGET_BYTES = 4 * 1024 * 1024;
+/** Limits a page of large values that follows many small ones. Kubernetes' pages have the same limit. */
+const PAGE_KEYS_MAX = 10_000;
 
 type Page = Omit<RangeResult, typeof Symbol.iterator>;
 
@@ -84,7 +86,7 @@ async function* paginate(channel: Channel, range: Range, options: RangeStreamOpt
       if (!page.more || remaining <= 0 || last === undefined) return;
       if (revision <= 0) revision = page.revision;
       rest = { from: successorKey(last.keyBytes), to: parseRange(range).rangeEnd };
-      if (response.length < PAGE_TARGET_BYTES) keys *= 2;
+      if (response.length < PAGE_TARGET_BYTES) keys = Math.min(2 * keys, PAGE_KEYS_MAX);
     }
   } finally {
     scope.end();

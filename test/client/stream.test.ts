@@ -2,6 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { connect, type EtcdClient, type Range, type RangeStreamOptions, startCluster } from 'kvorum';
+import { EtcdError } from '../../src/client/channel.js';
+import { createClient } from '../../src/client/client.js';
+import { GrpcCode } from '../../src/wire/errors.js';
+import { decode, encode } from '../../src/wire/schema.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 
 const keys = Array.from({ length: 45 }, (_, at) => `users/${String(at).padStart(3, '0')}`);
@@ -54,4 +58,27 @@ test('stream falls back to pagination on an etcd without RangeStream', async con
   context.after(() => etcd.stop());
   using client = connect({ endpoints: etcd.endpoints });
   await checkStreaming(client);
+});
+
+test('pages grow until they have 4 MiB or 10,000 keys', async () => {
+  for (const [bytesPerKey, expected] of [
+    [1, 10_000],
+    [100_000, 80],
+  ] as const) {
+    const limits: number[] = [];
+    const client = createClient({
+      stream(_method, listener) {
+        queueMicrotask(() => listener.end(new EtcdError(GrpcCode.Unimplemented, 'unknown method')));
+        return { send() {}, halfClose() {}, cancel() {}, pause() {}, resume() {} };
+      },
+      async unary(_method, request) {
+        const limit = Number(decode('etcdserverpb.RangeRequest', request).limit);
+        // One pair has the size of the entire page.
+        const kvs = [{ key: Uint8Array.of(1), value: new Uint8Array(limit * bytesPerKey) }];
+        return encode('etcdserverpb.RangeResponse', { kvs, more: limits.push(limit) < 13 });
+      },
+    });
+    for await (const _ of client.stream({ prefix: '' }));
+    assert.deepEqual(limits.slice(-2), [expected, expected]);
+  }
 });
