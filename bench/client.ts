@@ -37,9 +37,10 @@ interface Measurement {
 
 const KEYS = 1_000;
 const VALUE = 'v'.repeat(100);
-const HISTORY = { prefix: 'history/', events: 20_000, eventsPerRevision: 10 } as const;
+const HISTORY = { prefix: 'history/', events: 20_000 } as const;
+const PUTS_PER_TXN = 100;
 /** Enough for V8 to optimize both libraries. A count, so that the slower library is not less optimized when measured. */
-const WARM_UP = { operations: 10_000, maxMs: 15_000 } as const;
+const WARM_UP = { call: { operations: 10_000, callers: 100 }, event: { operations: 60_000, callers: 1 } } as const;
 
 const LIBRARIES = {
   kvorum: { open: openKvorum, entry: "export { connect } from 'kvorum/client';" },
@@ -117,25 +118,24 @@ async function openEtcd3(endpoint: string): Promise<Client> {
   };
 }
 
-async function measure(library: Library, { callers, run }: Scenario): Promise<Measurement> {
+async function measure(library: Library, { unit, callers, run }: Scenario): Promise<Measurement> {
   const client = await LIBRARIES[library].open(flags.endpoint);
   let operations = 0;
-  const runWhile = async (condition: () => boolean): Promise<void> => {
+  const runWhile = async (concurrency: number, condition: () => boolean): Promise<void> => {
     const runCaller = async (caller: number): Promise<void> => {
-      for (let i = caller; condition(); i += callers) {
+      for (let i = caller; condition(); i += concurrency) {
         const completed = await run(client, `key/${i % KEYS}`);
         operations += completed;
       }
     };
-    await Promise.all(Array.from({ length: callers }, (_, caller) => runCaller(caller)));
+    await Promise.all(Array.from({ length: concurrency }, (_, caller) => runCaller(caller)));
   };
-  const warmUpEndMs = performance.now() + WARM_UP.maxMs;
-  await runWhile(() => operations < WARM_UP.operations && performance.now() < warmUpEndMs);
+  await runWhile(WARM_UP[unit].callers, () => operations < WARM_UP[unit].operations);
   operations = 0;
   const cpuBefore = process.cpuUsage();
   const startedMs = performance.now();
   const endMs = startedMs + Number(flags.seconds) * 1_000;
-  await runWhile(() => performance.now() < endMs);
+  await runWhile(callers, () => performance.now() < endMs);
   const tookMs = performance.now() - startedMs;
   const { user, system } = process.cpuUsage(cpuBefore);
   client.close();
@@ -166,10 +166,14 @@ async function compare(): Promise<void> {
 async function writeKeys(endpoint: string): Promise<void> {
   const { connect } = await import('kvorum/client');
   using client = connect({ endpoints: endpoint });
-  await Promise.all(Array.from({ length: KEYS }, (_, i) => client.put(`key/${i}`, VALUE)));
-  const { prefix, events, eventsPerRevision } = HISTORY;
-  const success = Array.from({ length: eventsPerRevision }, (_, i) => ({ put: `${prefix}${i}`, value: VALUE }));
-  await Promise.all(Array.from({ length: events / eventsPerRevision }, () => client.txn({ success })));
+  const writeAll = async (prefix: string, count: number): Promise<void> => {
+    for (let first = 0; first < count; first += PUTS_PER_TXN) {
+      const keys = Array.from({ length: PUTS_PER_TXN }, (_, i) => `${prefix}${first + i}`);
+      await client.txn({ success: keys.map(key => ({ put: key, value: VALUE })) });
+    }
+  };
+  await writeAll('key/', KEYS);
+  await writeAll(HISTORY.prefix, HISTORY.events);
 }
 
 async function compareScenario(name: string, endpoint: string): Promise<void> {
