@@ -1,7 +1,7 @@
 /** Runs the client's tests against other targets than the default ones. */
 import { setTargets, type TargetSettings } from './targets.js';
 
-/** Registers the tests of every file that uses targets. */
+/** Registers the tests of every file in this folder that uses targets. */
 export async function repeatClientTests(targets: Readonly<Record<string, TargetSettings>>): Promise<void> {
   setTargets(targets);
   await Promise.all([
@@ -10,6 +10,5 @@ export async function repeatClientTests(targets: Readonly<Record<string, TargetS
     import('./lock.test.js'),
     import('./stack.test.js'),
     import('./watch.test.js'),
-    import('../host/api/concurrency.test.js'),
   ]);
 }
