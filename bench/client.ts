@@ -196,7 +196,9 @@ async function compareScenario(name: string, endpoint: string): Promise<void> {
 async function measureBundleKib(library: Library): Promise<number> {
   const { build } = await import('esbuild');
   const stdin = { contents: LIBRARIES[library].entry, resolveDir: packageRoot };
-  const { outputFiles } = await build({ stdin, bundle: true, minify: true, platform: 'node', write: false });
+  // Without this repository's tsconfig.json, the entry resolves to the published file instead of the source.
+  const settings = { bundle: true, minify: true, platform: 'node', tsconfigRaw: {} } as const;
+  const { outputFiles } = await build({ stdin, ...settings, write: false });
   return outputFiles.reduce((bytes, { contents }) => bytes + contents.length, 0) / 1_024;
 }
 

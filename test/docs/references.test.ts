@@ -171,11 +171,11 @@ test('every metric in the documentation exists, and every metric is documented',
   const { families } = await scrape(cluster.endpoints[0] as string);
   assert.ok(families.size > 100);
   const names = [...families.keys()];
-  const labels = /^grpc_(type|service|method|code)$/;
+  const labelsAndVariables = /^grpc_(type|service|method|code|proxy)$/;
   for (const [, name, isPattern] of everything.matchAll(
     /\b((?:etcd|kvorum|grpc|os|process|nodejs)_[a-z0-9_]+)(\*)?/g,
   )) {
-    if (labels.test(name as string)) continue;
+    if (labelsAndVariables.test(name as string)) continue;
     const isKnown =
       isPattern === undefined ? families.has(name as string) : names.some(other => other.startsWith(name as string));
     assert.ok(isKnown, `there is no metric ${name}`);
