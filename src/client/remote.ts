@@ -42,7 +42,7 @@ const ENDPOINT_TIMEOUT_MIN_MS = 500;
 const ROUND_DELAY_MS = 50;
 /** Maximum number of logins for one call. Users and roles may change while it is in flight. */
 const LOGINS_MAX = 3;
-/** etcd 3.4 and 3.5 send this message with the code Unknown. */
+/** A server may send this message with the code Unknown. */
 const DEADLINE_EXCEEDED = etcdError(EtcdErrorCode.ContextDeadlineExceeded).message;
 
 export class RemoteChannel implements Channel {
@@ -207,7 +207,8 @@ export class RemoteChannel implements Channel {
           await endpoint.connect(Math.min(endpointTimeoutMs, leftMs), signal);
         }
         if (endpoint.connection === undefined) continue;
-        this.#current = position;
+        // A failover during the wait takes precedence. The caller then checks the new endpoint.
+        if (this.#current === first) this.#current = position;
         return;
       }
       if (realClock.nowMs() >= giveUpAtMs) {

@@ -65,7 +65,7 @@ export class WatchContinuity {
 
   /** Takes the header of a response. `isResumed` is true if the response creates the first watcher on a stream. */
   observe({ clusterId, revision }: ResponseHeader, isResumed: boolean): void {
-    // etcd's gRPC proxy leaves the id out of some headers.
+    // A proxy may leave the id out of its own responses.
     if (clusterId !== 0n && clusterId !== this.#clusterId) {
       if (this.#clusterId !== 0n) return this.#listener.fail(new ClusterChangedError(this.#clusterId, clusterId));
       this.#clusterId = clusterId;

@@ -1,7 +1,7 @@
 /** How a remote client leaves an endpoint that accepts connections but does not serve its calls. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { type EtcdClient, GrpcCode } from 'kvorum';
 import { followerOf, leaderOf, startTestCluster, until } from '../support/cluster.js';
@@ -108,6 +108,24 @@ test('a call that times out during the handshake moves later calls to the next e
   const client = connectTestClient(t, [`127.0.0.1:${(silent.address() as AddressInfo).port}`, ...cluster.endpoints]);
   await assert.rejects(client.put('k', '1', BRIEFLY), TIMED_OUT);
   await client.put('k', '2');
+});
+
+test('a handshake that completes after a timeout does not move calls back to its endpoint', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const endpoint = cluster.endpoints[0]!;
+  const slow = createServer();
+  await once(slow.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => void slow.close());
+  const relay = await startRelay(t, endpoint);
+  const client = connectTestClient(t, [`127.0.0.1:${(slow.address() as AddressInfo).port}`, relay.endpoint]);
+  const waiting = client.get('k');
+  const [socket] = (await once(slow, 'connection')) as [Socket];
+  await assert.rejects(client.get('k', BRIEFLY), TIMED_OUT);
+  const onward = createConnection(Number(new URL(endpoint).port), '127.0.0.1');
+  for (const end of [socket, onward]) end.on('error', () => {});
+  socket.pipe(onward).pipe(socket);
+  await waiting;
+  assert.equal(relay.connections, 1);
 });
 
 interface ServerWithLearner {
