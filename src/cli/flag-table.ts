@@ -33,7 +33,7 @@ const COMMAND_FLAGS: Readonly<Record<string, readonly StartFlag[]>> = {
       flag: 'no-lab',
       common: true,
       noVariable: true,
-      help: 'do not serve them, as start does on a terminal',
+      help: 'keep the lab closed; on a terminal, start opens it',
     },
   ],
   Help: [
