@@ -171,11 +171,12 @@ test('every metric in the documentation exists, and every metric is documented',
   const { families } = await scrape(cluster.endpoints[0] as string);
   assert.ok(families.size > 100);
   const names = [...families.keys()];
-  const labelsAndVariables = /^grpc_(type|service|method|code|proxy)$/;
+  // Labels, an environment variable, and directives of nginx.
+  const otherNames = /^grpc_(type|service|method|code|proxy|pass|read_timeout)$/;
   for (const [, name, isPattern] of everything.matchAll(
     /\b((?:etcd|kvorum|grpc|os|process|nodejs)_[a-z0-9_]+)(\*)?/g,
   )) {
-    if (labelsAndVariables.test(name as string)) continue;
+    if (otherNames.test(name as string)) continue;
     const isKnown =
       isPattern === undefined ? families.has(name as string) : names.some(other => other.startsWith(name as string));
     assert.ok(isKnown, `there is no metric ${name}`);
