@@ -34,11 +34,16 @@ export function promtool(args: readonly string[], input?: string): Promise<{ cod
 
 export class Prometheus {
   readonly #url: string;
-  readonly #server: ServerProcess;
+  readonly #server: ServerProcess | undefined;
 
-  private constructor(url: string, server: ServerProcess) {
+  private constructor(url: string, server?: ServerProcess) {
     this.#url = url;
     this.#server = server;
+  }
+
+  /** Returns a client for a Prometheus that another program has started. */
+  static at(url: string): Prometheus {
+    return new Prometheus(url);
   }
 
   /** Starts Prometheus on the files that `kvorum dashboards` wrote to `directory`, with all intervals set to `seconds`. */
@@ -84,8 +89,8 @@ export class Prometheus {
     return data.alerts.map(({ labels, state }) => ({ name: labels.alertname ?? '', state, labels }));
   }
 
-  end(): Promise<void> {
-    return this.#server.end();
+  async end(): Promise<void> {
+    await this.#server?.end();
   }
 
   async #get<Data>(path: string, parameters: Record<string, string>): Promise<Data> {

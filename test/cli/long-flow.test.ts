@@ -1,0 +1,175 @@
+/**
+ * The commands of one folder find its cluster without an address, and `kvorum status`, the console, the dashboards'
+ * tiles and the alerts agree on its state.
+ */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
+import { type BenchReport, listOutcomes } from '../../src/cli/bench/report/report.js';
+import { requireRunningCluster } from '../../src/cli/running-cluster.js';
+import type { StatusReport } from '../../src/cli/status/report.js';
+import type { Health } from '../../src/lab/health.js';
+import { openConsole } from '../support/console.js';
+import { freePorts } from '../support/etcd.js';
+import { Monitoring } from '../support/monitoring.js';
+import { packageRoot } from '../support/package-root.js';
+import { requirePeer } from '../support/peers.js';
+import { Prometheus } from '../support/prometheus.js';
+import { startServer } from '../support/server-process.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { Machine } from './dashboards/support.js';
+
+const MAIN = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
+const POLL_INTERVAL_MS = 500;
+
+/** What the displays show for one state of the cluster. */
+interface Display {
+  readonly level: Health['level'];
+  readonly hasQuorum: boolean;
+  /** Matches the sentence of `kvorum status` and the console's headline. */
+  readonly text: RegExp;
+  /** The text of the Status tile. */
+  readonly tile: string;
+  readonly alert?: string;
+}
+
+const HEALTHY: Display = { level: 'healthy', hasQuorum: true, text: /leads term/, tile: 'Healthy' };
+const NO_QUORUM = { level: 'unavailable', hasQuorum: false, tile: 'No quorum', alert: 'KvorumNoQuorum' } as const;
+const FAULT_ALERTS = ['KvorumMemberDown', 'KvorumNoQuorum', 'KvorumNoLeader', 'KvorumDiskFull'];
+
+/** Polls until `isWanted` accepts a value. After a hang, rejects with the last one. */
+async function poll<Value>(read: () => Promise<Value>, isWanted: (value: Value) => boolean): Promise<Value> {
+  for (const untilMs = performance.now() + HANG_TIMEOUT_MS; ; await delay(POLL_INTERVAL_MS)) {
+    const value = await read();
+    if (isWanted(value)) return value;
+    assert.ok(performance.now() < untilMs, JSON.stringify(value));
+  }
+}
+
+/** Runs `kvorum start` and `kvorum dashboards --up` in a new folder, and opens the console. */
+async function startFolder(t: TestContext) {
+  const prometheusPath = requirePeer(t, 'prometheus');
+  if (prometheusPath === undefined) return undefined;
+  const machine = new Machine(t);
+  machine.installPrometheus(prometheusPath);
+  const dataDir = machine.at('kvorum.data');
+  const urls = (await freePorts(3)).map(port => `http://127.0.0.1:${port}`);
+  const flags = [MAIN, 'start', '--lab', '--data-dir', dataDir, '--listen-client-urls', urls.join()];
+  const { server } = await startServer('kvorum', process.execPath, flags, line => /ready to/.test(line) || undefined);
+  t.after(server.end);
+  const { labUrl } = await poll(
+    () => requireRunningCluster(dataDir, HANG_TIMEOUT_MS),
+    cluster => cluster.labUrl !== undefined,
+  );
+  const page = await openConsole(t, labUrl as string);
+  if (page === undefined) return undefined;
+  const prometheus = Prometheus.at((await machine.up().ready()).urlOf('Prometheus'));
+  const monitoring = new Monitoring(prometheus);
+  const [target] = await poll(
+    () => prometheus.query('up{job="etcd"}'),
+    targets => targets.length > 0,
+  );
+  const variables = { cluster: target?.metric.cluster as string };
+
+  const run = (...args: string[]) =>
+    new Promise<{ code: unknown; out: string; error: string }>(resolve => {
+      execFile(process.execPath, [MAIN, ...args], { cwd: machine.root, env: machine.env }, (failure, out, error) =>
+        resolve({ code: failure?.code ?? 0, out, error }),
+      );
+    });
+  const lab = async (...args: string[]): Promise<void> => {
+    const { code, error } = await run('lab', ...args);
+    assert.equal(code, 0, error);
+  };
+  const readStatus = async (): Promise<StatusReport> => {
+    const { code, out } = await run('status', '--json');
+    const report = JSON.parse(out) as StatusReport;
+    assert.equal(code, report.hasQuorum ? 0 : 1);
+    return report;
+  };
+  /** Waits until each display shows the state. */
+  const expect = async ({ level, hasQuorum, text, tile, alert }: Display) => {
+    const [status, headline, { tiles }] = await Promise.all([
+      poll(
+        readStatus,
+        report => report.level === level && report.hasQuorum === hasQuorum && text.test(report.sentence),
+      ),
+      page.waitForHeadline(level, text),
+      monitoring.waitFor(
+        ({ tiles, alerts }) =>
+          tiles.Status?.text === tile &&
+          (alert === undefined ? FAULT_ALERTS.every(name => !(name in alerts)) : alerts[alert] === 'firing'),
+        variables,
+      ),
+    ]);
+    assert.equal(tiles.Status?.color === 'green', level === 'healthy');
+    return [status.leader, /^\w+/.exec(headline.title)?.[0], tiles.Leader?.text];
+  };
+  return { server, prometheus, run, lab, expect };
+}
+
+test('status, the console, the tiles and the alerts report each fault', { timeout: 3 * HANG_TIMEOUT_MS }, async t => {
+  const folder = await startFolder(t);
+  if (folder === undefined) return;
+  const { server, prometheus, run, lab, expect } = folder;
+  await expect(HEALTHY);
+
+  await t.test('Prometheus counts the puts that the benchmark reports', async () => {
+    const { out, error } = await run('bench', 'put', '--running', '--total', '300', '--json', '-');
+    assert.notEqual(out, '', error);
+    const [outcome] = listOutcomes(JSON.parse(out) as BenchReport);
+    const { requests = 0, started = 0 } = outcome ?? {};
+    assert.ok(requests > 0);
+    // A put that has failed in an election may have been applied.
+    await poll(
+      () => prometheus.query('etcd_mvcc_put_total'),
+      members => members.length === 3 && members.every(({ value }) => value >= requests && value <= started),
+    );
+  });
+
+  await t.test('the leader is killed', async () => {
+    await lab('kill', 'leader');
+    const degraded = { ...HEALTHY, level: 'degraded', tile: 'Degraded', alert: 'KvorumMemberDown' } as const;
+    await poll(
+      () => expect({ ...degraded, text: /leads term \d+, but m\d is down/ }),
+      leaders => new Set(leaders).size === 1,
+    );
+    const { members } = JSON.parse((await run('status', '--json')).out) as StatusReport;
+    await lab('start', members.find(({ state }) => state === 'down')?.name as string);
+    await expect(HEALTHY);
+  });
+
+  await t.test('a majority is paused', async () => {
+    for (const member of ['m1', 'm2']) await lab('pause', member);
+    await expect({ ...NO_QUORUM, text: /paused/ });
+    for (const member of ['m1', 'm2']) await lab('resume', member);
+    await expect(HEALTHY);
+  });
+
+  await t.test('the network is partitioned', async () => {
+    await lab('partition', 'm1', 'm2,m3');
+    await expect({ level: 'degraded', hasQuorum: true, text: /but m1/, tile: 'Degraded', alert: 'KvorumNoLeader' });
+    await lab('partition', 'm1', 'm2', 'm3');
+    await expect({ ...NO_QUORUM, text: /No quorum/ });
+    await lab('heal');
+    await expect(HEALTHY);
+  });
+
+  await t.test('the disks are full', async () => {
+    for (const member of ['m1', 'm2', 'm3']) await lab('disk', member, '--full');
+    await expect({ level: 'unavailable', hasQuorum: true, text: /full/, tile: 'Disk full', alert: 'KvorumDiskFull' });
+    for (const member of ['m1', 'm2', 'm3']) await lab('disk', member);
+    await expect(HEALTHY);
+  });
+
+  await t.test('the process is suspended, and then killed', async () => {
+    process.kill(server.pid, 'SIGSTOP');
+    await expect({ ...NO_QUORUM, text: /is stopped|is not responding/, tile: 'Down' });
+    process.kill(server.pid, 'SIGCONT');
+    await expect(HEALTHY);
+    await server.end();
+    await expect({ ...NO_QUORUM, text: /is not running|has stopped/, tile: 'Down' });
+  });
+});
