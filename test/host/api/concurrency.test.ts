@@ -122,22 +122,25 @@ againstEveryServer({
     const client = target.client();
     const { key } = await lock(client, 'quit', await grant(client));
     for (const attempt of [
-      async (options: CallOptions) => lock(client, 'quit', await grant(client), options),
-      async (options: CallOptions) => campaign(client, 'quit', await grant(client), 'v', options),
+      (lease: bigint, options: CallOptions) => lock(client, 'quit', lease, options),
+      (lease: bigint, options: CallOptions) => campaign(client, 'quit', lease, 'v', options),
     ]) {
       const controller = new AbortController();
       const reason = new Error('enough');
-      const cancelled = attempt({ signal: controller.signal });
+      const cancelled = attempt(await grant(client), { signal: controller.signal });
       cancelled.catch(() => {});
       await untilKeys(client, 'quit/', 2);
       controller.abort(reason);
       await assert.rejects(cancelled, reason);
       await untilKeys(client, 'quit/', 1);
+      const lease = await grant(client);
       // The client and etcd's handler (whose errors are all Unknown) race to notice the deadline.
-      await assert.rejects(attempt({ timeoutMs: 150 }), ({ code, message }: EtcdError) => {
+      await assert.rejects(attempt(lease, { timeoutMs: 150 }), ({ code, message }: EtcdError) => {
         assert.equal(message, 'context deadline exceeded');
         return code === GrpcCode.DeadlineExceeded || (code === GrpcCode.Unknown && target.server !== 'kvorum');
       });
+      // On a busy machine, the deadline can pass during etcd's transaction, which then leaves its key.
+      if (target.server !== 'kvorum') await client.leaseRevoke(lease);
       await untilKeys(client, 'quit/', 1);
     }
     assert.notEqual(await client.get(key), undefined);
