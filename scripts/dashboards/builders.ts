@@ -157,7 +157,9 @@ function variables(selectsOneMember: boolean) {
 /** Marks the step in which a leader has seen a leader change, which is its own election. */
 function elections(): dashboard.AnnotationQueryBuilder {
   const changes = ofCluster('etcd_server_leader_changes_seen_total');
-  const elected = `${ofCluster('etcd_server_is_leader')} == 1 and ${changes} > ${changes} offset $__interval`;
+  // The previous scrapes may have timed out, since a busy machine causes both that and elections.
+  const previous = `last_over_time(${changes}[1m] offset $__interval)`;
+  const elected = `${ofCluster('etcd_server_is_leader')} == 1 and ${changes} != ${previous}`;
   return new dashboard.AnnotationQueryBuilder()
     .name('Elections')
     .datasource(DATASOURCE)

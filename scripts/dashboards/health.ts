@@ -71,7 +71,8 @@ const tiles = () => [
   ),
   tile(
     'Leader',
-    'The leader, if it runs and has a quorum. Without one, no write succeeds.',
+    // A description's icon would cut off the title of this narrow tile.
+    '',
     `(${IS_LEADER} and ${AVAILABLE} and on () ${countSpareVoters(AVAILABLE)} >= 0) or on () label_replace(0 * count(${UP}), "member", "None", "", "")`,
     { colors: ['red', [1, 'green']], showsMember: true, isFilled: true },
   ),
@@ -99,4 +100,4 @@ const tiles = () => [
   }),
 ];
 
-export const healthTiles = (): Line => ({ panels: tiles(), widths: [4, 4, 5, 4, 3, 4] });
+export const healthTiles = (): Line => ({ panels: tiles(), widths: [4, 3, 5, 4, 4, 4] });

@@ -45,7 +45,7 @@ test('every panel has a description and queries for the selected cluster, and no
 
 function findOmissions({ description = '', gridPos, targets = [] }: Panel): string[] {
   const found: string[] = [];
-  if (!description.endsWith('.')) found.push('description');
+  if (!description.endsWith('.') && gridPos.w > 3) found.push('description');
   if (!Number.isInteger(gridPos.w)) found.push(`width ${gridPos.w}`);
   if (targets.length === 0) found.push('queries');
   for (const { expr, legendFormat = '' } of targets) {

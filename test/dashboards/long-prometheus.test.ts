@@ -85,7 +85,7 @@ describe('with a real Prometheus', () => {
           .join() === 'm2,m3',
     );
 
-    // The annotation compares two scrapes, so an election is repeated if a scrape next to it has timed out.
+    // On a busy machine another election may follow before the next scrape, so the attempt is repeated.
     const annotation = substituteVariables(readDashboards().get('cluster.json')?.annotations?.list?.[0]?.expr ?? '');
     await until(async () => {
       await monitoring.waitFor(isHealthy);
