@@ -194,7 +194,7 @@ export class Driver {
       unsent,
       latencyMs: recorder.histogram.summary(),
       histogram: recorder.histogram.buckets(),
-      ...recorder.finish(Math.max(endMs, this.#activeMs)),
+      ...recorder.finish(Math.max(endMs, this.#activeMs), endMs),
       generator: { utilization, lagMs: this.#lag.quantile(0.99) },
     };
   }

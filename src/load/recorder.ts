@@ -104,9 +104,12 @@ export class Recorder {
     return { intervalMs: INTERVAL_MS, ...this.#timeline };
   }
 
-  /** Ends the recording. The timeline includes the last, incomplete interval unless it is empty. */
-  finish(nowMs: number): { errors: LoadError[]; gaps: Gap[]; timeline: Timeline } {
-    this.#endGap(nowMs);
+  /**
+   * Ends the recording. The timeline includes the last, incomplete interval unless it is empty. The last gap ends at
+   * `offeredUntilMs`, because a healthy server also completes nothing while the phase only waits for lost requests.
+   */
+  finish(nowMs: number, offeredUntilMs = nowMs): { errors: LoadError[]; gaps: Gap[]; timeline: Timeline } {
+    this.#endGap(offeredUntilMs);
     this.#advance(nowMs);
     if (this.#interval.count + this.#intervalFailed > 0) this.#advance(this.#intervalEndMs);
     return { errors: mergeErrors([...this.#errors.values()]), gaps: this.#gaps, timeline: this.timeline(nowMs) };

@@ -53,6 +53,13 @@ test('a server that stops for 3 of 12 seconds has a p99 of almost 3 seconds and 
   );
 });
 
+test('the wait for a lost request after the end of a phase is not a gap', () => {
+  const recorder = new Recorder(0);
+  for (let atMs = 0; atMs <= 1_000; atMs += 10) recorder.succeed(atMs, atMs);
+  recorder.fail(14, 'etcdserver: request timed out', 7_000);
+  assert.deepEqual(recorder.finish(7_000, 1_000).gaps, []);
+});
+
 test('failures do not end a gap, and the intervals of a low rate are not gaps', () => {
   const failing = new Recorder(0);
   for (let nowMs = 0; nowMs < 1_000; nowMs += 10) failing.fail(14, `error ${nowMs}`, nowMs);
