@@ -98,7 +98,7 @@ export class BackgroundTasks {
   }
 
   #maintainStorage(nowMs: number): void {
-    this.#storage.run(nowMs, this.#snapshots.sender.active);
+    this.#storage.run(nowMs, this.#snapshots.isLogNeeded(nowMs));
     if (!this.#hasAnnouncedReady) this.#announceIfReady();
   }
 

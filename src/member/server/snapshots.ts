@@ -3,6 +3,7 @@ import { assert } from '../../base/assert.js';
 import { Scalar } from '../../transport/metric-cells.js';
 import { createImporter, exportState, replaceState } from '../open.js';
 import type { MemberId, Message, Ready, SnapshotMetadata } from '../raft/types.js';
+import { SnapshotRecipients } from '../transfer/recipients.js';
 import { type ReceivedSnapshot, SnapshotReceiver, SnapshotSender } from '../transfer/snapshots.js';
 import type { CommittedEntries } from './committed.js';
 import type { Services } from './services.js';
@@ -10,6 +11,7 @@ import type { Services } from './services.js';
 export class Snapshots {
   readonly sender: SnapshotSender;
   readonly receiver: SnapshotReceiver;
+  readonly #recipients: SnapshotRecipients;
   readonly #services: Services;
   readonly #committed: CommittedEntries;
   /** The snapshots that were completed in this turn. Raft installs at most one of them. */
@@ -19,11 +21,18 @@ export class Snapshots {
     const { open, peers, host } = services;
     this.#services = services;
     this.#committed = committed;
+    this.#recipients = new SnapshotRecipients(open.boot.settings.snapshotCatchUpEntries);
     this.sender = new SnapshotSender(peers, open.cells, open.boot.seed, (to, ok) => {
       open.raft.reportSnapshot(to, ok);
+      if (ok) this.#recipients.add(to);
       host.log(ok ? 'info' : 'warn', 'snapshot transfer ended', { to: to.toString(16), ok });
     });
     this.receiver = new SnapshotReceiver(() => createImporter(open), open.cells);
+  }
+
+  /** Returns whether a follower needs the log after a snapshot that it is receiving or has just received. */
+  isLogNeeded(nowMs: number): boolean {
+    return this.#recipients.areCatchingUp(this.#services.open.raft, nowMs) || this.sender.active;
   }
 
   /** Starts to send the current state for a MsgSnap. */

@@ -13,19 +13,17 @@ export class StorageMaintenance {
     this.#host = host;
   }
 
-  /**
-   * Does the work that is due. The log is not compacted while a snapshot is sent, because its receiver needs the rest.
-   */
-  run(nowMs: number, isSendingSnapshot: boolean): void {
+  /** Does the work that is due. The log is not compacted while the receiver of a snapshot needs it. */
+  run(nowMs: number, isLogNeeded: boolean): void {
     const { log, state, boot } = this.#open;
     const { store } = state;
     const { snapshotCount, snapshotCatchUpEntries } = boot.settings;
     store.commitIfDue(nowMs);
-    if (!isSendingSnapshot) this.#compactLargeEntries();
+    if (!isLogNeeded) this.#compactLargeEntries();
     log.flushIfDue(nowMs);
     this.#reportSpace(store.noSpaceReason);
     const compactIndex = store.durableAppliedIndex - snapshotCatchUpEntries;
-    if (compactIndex - log.firstIndex() >= snapshotCount && !isSendingSnapshot) log.compact(compactIndex);
+    if (compactIndex - log.firstIndex() >= snapshotCount && !isLogNeeded) log.compact(compactIndex);
   }
 
   /**
