@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import axe from 'axe-core';
 import type { Page } from 'playwright-core';
 import { startTestLab } from '../lab/lab-fixture.js';
-import { openConsole } from '../support/console.js';
+import { clickWhenEnabled, openConsole } from '../support/console.js';
 
 async function assertAccessible(page: Page, label: string): Promise<void> {
   if ((await page.evaluate('typeof axe')) === 'undefined') await page.evaluate(axe.source);
@@ -50,11 +50,10 @@ test('axe-core finds no violation in any view, dialog or error page', async t =>
   await check('watches', 'Remaining TTL');
 
   await show('');
-  await button('Start the guided scenario').click();
-  await page
-    .getByRole('region', { name: 'Guided scenario' })
-    .getByRole('button', { name: /^Isolate/ })
-    .click();
+  await clickWhenEnabled(button('Start the guided scenario'));
+  await clickWhenEnabled(
+    page.getByRole('region', { name: 'Guided scenario' }).getByRole('button', { name: /^Isolate/ }),
+  );
   await button('Heal the partition').waitFor();
   await page.getByText('Disk faults', { exact: true }).click();
   await assertAccessible(page, 'the scenario');

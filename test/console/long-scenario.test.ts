@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startTestLab } from '../lab/lab-fixture.js';
 import { until } from '../support/cluster.js';
-import { openConsole } from '../support/console.js';
+import { clickWhenEnabled, openConsole } from '../support/console.js';
 
 test('the guided scenario runs to its end, and leaves no fault when it is abandoned or its page is left', async t => {
   const { cluster, lab, readState } = await startTestLab(t);
@@ -11,7 +11,7 @@ test('the guided scenario runs to its end, and leaves no fault when it is abando
   if (opened === undefined) return;
   const { page, complaints, waitForHeadline, show } = opened;
   const panel = page.getByRole('region', { name: 'Guided scenario' });
-  const click = (name: string | RegExp): Promise<void> => panel.getByRole('button', { name }).click();
+  const click = (name: string | RegExp): Promise<void> => clickWhenEnabled(panel.getByRole('button', { name }));
   const diverge = async (): Promise<void> => {
     await click('Start the guided scenario');
     await click(/^Isolate m/);

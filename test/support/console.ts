@@ -1,5 +1,6 @@
 /** Opens the console in a real browser, and reads its headline. */
 import type { TestContext } from 'node:test';
+import type { Locator } from 'playwright-core';
 import type { Health } from '../../src/lab/health.js';
 import { type OpenPage, openBrowser, openPage } from './browser.js';
 
@@ -46,4 +47,17 @@ export async function openConsole(t: TestContext, url: string): Promise<OpenCons
       waitFor(({ level, title, details }) => level === wanted && text.test(`${title} ${details}`)),
     show: async route => void (await page.evaluate(`location.hash = ${JSON.stringify(`#/${route}`)}`)),
   };
+}
+
+/**
+ * Clicks a button that is disabled while the cluster has a fault. On a busy machine, a member can count as blocked
+ * between Playwright's own check and its click, which would then be lost.
+ */
+export async function clickWhenEnabled(button: Locator): Promise<void> {
+  const tryClick = (element: { isConnected: boolean; disabled: boolean; click(): void }): boolean => {
+    if (!element.isConnected || element.disabled) return false;
+    element.click();
+    return true;
+  };
+  while (!(await button.evaluate(tryClick))) await button.page().waitForTimeout(POLL_INTERVAL_MS);
 }
