@@ -47,7 +47,7 @@ interface Scenario {
   readonly holdsForEtcd?: boolean;
 }
 
-// biome-ignore format: a table
+// biome-ignore format: two lines per scenario keep each state next to its expected tiles and alerts
 const SCENARIOS: Readonly<Record<string, Scenario>> = {
   healthy: { members: [LEADER, FOLLOWER, FOLLOWER],
     status: 'Healthy', tolerance: 1, unavailable: 0, alerts: '', holdsForEtcd: true },

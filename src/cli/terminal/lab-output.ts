@@ -48,6 +48,7 @@ const ACTION_SENTENCES: { readonly [Name in ActionName]: (result: ActionResult) 
   delay: ({ body }) => `delaying messages ${describeLink(body)} by ${body.ms} ms`,
   drop: ({ body }) => `dropping ${Number(body.permille) / 10}% of messages ${describeLink(body)}`,
   reconnect: describeReconnect,
+  // The deprecated name of `reconnect`.
   mend: describeReconnect,
   partition: ({ body }) => {
     const groups = (body.groups as readonly string[][]).map(formatList);
