@@ -6,7 +6,6 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { type BenchReport, listOutcomes } from '../../src/cli/bench/report/report.js';
 import { requireRunningCluster } from '../../src/cli/running-cluster.js';
 import type { StatusReport } from '../../src/cli/status/report.js';
@@ -16,13 +15,13 @@ import { freePorts } from '../support/etcd.js';
 import { Monitoring } from '../support/monitoring.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePeer } from '../support/peers.js';
+import { poll } from '../support/poll.js';
 import { Prometheus } from '../support/prometheus.js';
 import { startServer } from '../support/server-process.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { Machine } from './dashboards/support.js';
 
 const MAIN = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
-const POLL_INTERVAL_MS = 500;
 
 /** What the displays show for one state of the cluster. */
 interface Display {
@@ -38,15 +37,6 @@ interface Display {
 const HEALTHY: Display = { level: 'healthy', hasQuorum: true, text: /leads term/, tile: 'Healthy' };
 const NO_QUORUM = { level: 'unavailable', hasQuorum: false, tile: 'No quorum', alert: 'KvorumNoQuorum' } as const;
 const FAULT_ALERTS = ['KvorumMemberDown', 'KvorumNoQuorum', 'KvorumNoLeader', 'KvorumDiskFull'];
-
-/** Polls until `isWanted` accepts a value. After a hang, rejects with the last one. */
-async function poll<Value>(read: () => Promise<Value>, isWanted: (value: Value) => boolean): Promise<Value> {
-  for (const untilMs = performance.now() + HANG_TIMEOUT_MS; ; await delay(POLL_INTERVAL_MS)) {
-    const value = await read();
-    if (isWanted(value)) return value;
-    assert.ok(performance.now() < untilMs, JSON.stringify(value));
-  }
-}
 
 /** Runs `kvorum start` and `kvorum dashboards --up` in a new folder, and opens the console. */
 async function startFolder(t: TestContext) {

@@ -1,19 +1,15 @@
 /** A real Prometheus with the shipped rules scrapes clusters that run with default options. */
-import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { ClusterMember } from 'kvorum';
 import { startTestCluster } from '../support/cluster.js';
 import { type Panel, readDashboards, substituteVariables } from '../support/dashboards.js';
 import { type HealthView, SPEED_ALERTS, startMonitoring } from '../support/monitoring.js';
 import { requirePeer } from '../support/peers.js';
+import { poll } from '../support/poll.js';
 import type { Prometheus } from '../support/prometheus.js';
 import { startSubject } from '../support/subject.js';
-import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { startWorkload } from '../support/workload.js';
 import { OFFICIAL_ALERTS, OFFICIAL_PANELS, officialRules, seriesOf } from './official.js';
-
-const POLL_INTERVAL_MS = 1_000;
 
 const allPanels = (): Panel[] => [...readDashboards().values()].flatMap(({ panels }) => panels);
 
@@ -36,22 +32,15 @@ function lacksQuorum(view: HealthView): boolean {
   return view.alerts.KvorumNoQuorum === 'firing' && titles.every(title => view.tiles[title]?.color === 'red');
 }
 
-/** Polls the condition. After a hang, rejects with the text of `describe`. */
-async function until(condition: () => Promise<boolean>, describe = () => String(condition)): Promise<void> {
-  for (const untilMs = performance.now() + HANG_TIMEOUT_MS; !(await condition()); await delay(POLL_INTERVAL_MS)) {
-    assert.ok(performance.now() < untilMs, describe());
-  }
-}
-
 /** Resolves when each query has returned a number at least once. */
 async function allHaveData(prometheus: Prometheus, queries: readonly string[]): Promise<void> {
   const missing = new Set(queries);
   const check = async (query: string): Promise<void> => {
     if ((await prometheus.query(query)).some(({ value }) => Number.isFinite(value))) missing.delete(query);
   };
-  await until(
-    () => Promise.all([...missing].map(check)).then(() => missing.size === 0),
-    () => `no data for ${[...missing].join('\n')}`,
+  await poll(
+    () => Promise.all([...missing].map(check)).then(() => [...missing]),
+    withoutData => withoutData.length === 0,
   );
 }
 
@@ -70,14 +59,14 @@ describe('with a real Prometheus', () => {
     const workload = await startWorkload(cluster.endpoints, 200);
     await allHaveData(prometheus, queries);
     const tiles = allPanels().filter(({ type }) => type === 'stat');
-    await until(async () => {
+    await poll(async () => {
       const shown = Object.values(await monitoring.readTiles(tiles, { instance }));
       return shown.every(({ color }) => color !== 'red' && color !== 'gray');
     });
     await workload.stop();
 
     const peerTraffic = queries.find(query => query.includes('peer_sent_bytes')) as string;
-    await until(
+    await poll(
       async () =>
         (await prometheus.query(peerTraffic))
           .map(({ metric }) => metric.peer)
@@ -87,7 +76,7 @@ describe('with a real Prometheus', () => {
 
     // On a busy machine another election may follow before the next scrape, so the attempt is repeated.
     const annotation = substituteVariables(readDashboards().get('cluster.json')?.annotations?.list?.[0]?.expr ?? '');
-    await until(async () => {
+    await poll(async () => {
       await monitoring.waitFor(isHealthy);
       const previous = await cluster.waitForLeader();
       await previous.stop();
@@ -103,7 +92,7 @@ describe('with a real Prometheus', () => {
     if (requirePeer(t, 'prometheus') === undefined) return;
     const cluster = await startTestCluster(t, { members: 3 });
     const other = await startTestCluster(t, { members: 1, quotaBackendBytes: 1024 * 1024 });
-    await until(() => cluster.addMember({ learner: true }).then(Boolean, () => false));
+    await poll(() => cluster.addMember({ learner: true }).then(Boolean, () => false));
     const [m1, m2, m3, learner] = cluster.members as [ClusterMember, ClusterMember, ClusterMember, ClusterMember];
     const monitoring = await startMonitoring(t, { dev: cluster.members, other: other.members });
     const tolerates = (count: number) => (view: HealthView) =>
@@ -140,7 +129,7 @@ describe('with a real Prometheus', () => {
     m2.disk({});
     await monitoring.waitFor(isHealthy);
 
-    await until(async () => {
+    await poll(async () => {
       await Promise.allSettled([other.client().put('k', 'v'.repeat(400_000))]);
       return shows('Alarm', 'KvorumAlarm')(await monitoring.read({ cluster: 'other' }));
     });
@@ -162,7 +151,7 @@ describe('with a real Prometheus', () => {
     await subject.stop();
     await monitoring.waitFor(isDown);
     const tiles = allPanels().filter(({ type }) => type === 'stat');
-    await until(async () => {
+    await poll(async () => {
       const shown = Object.values(await monitoring.readTiles(tiles, { instance: subject.endpoints[0] as string }));
       return shown.every(({ color }) => color === 'red' || color === 'gray');
     });

@@ -4,11 +4,9 @@
  *     const monitoring = await startMonitoring(t, { dev: cluster.members });
  *     await monitoring.waitFor(({ tiles, alerts }) => tiles.Status?.color === 'red' && alerts.KvorumNoQuorum === 'firing');
  */
-import assert from 'node:assert/strict';
 import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import {
   displayValue,
   type Panel,
@@ -18,11 +16,9 @@ import {
   type Variables,
 } from './dashboards.js';
 import { packageRoot } from './package-root.js';
+import { poll } from './poll.js';
 import { type Alert, Prometheus } from './prometheus.js';
 import { createTempDirectory } from './server-process.js';
-import { HANG_TIMEOUT_MS } from './timeouts.js';
-
-const POLL_INTERVAL_MS = 1_000;
 
 /** The interval is also the scrape timeout. On a busy test machine, the shipped second is too short for any scrape. */
 const SCRAPE_SECONDS = 3;
@@ -67,12 +63,8 @@ export class Monitoring {
   }
 
   /** Resolves with the first view that satisfies `condition`. After a hang, rejects with the last view. */
-  async waitFor(condition: (view: HealthView) => boolean, variables: Variables = {}): Promise<HealthView> {
-    for (const untilMs = performance.now() + HANG_TIMEOUT_MS; ; await delay(POLL_INTERVAL_MS)) {
-      const view = await this.read(variables);
-      if (condition(view)) return view;
-      assert.ok(performance.now() < untilMs, `${condition} does not hold for ${JSON.stringify(view)}`);
-    }
+  waitFor(condition: (view: HealthView) => boolean, variables: Variables = {}): Promise<HealthView> {
+    return poll(() => this.read(variables), condition);
   }
 }
 
