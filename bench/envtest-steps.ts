@@ -11,12 +11,12 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { freePorts } from '../src/host/endpoint/ports.js';
 import { ApiClient } from '../src/kubernetes/api-client.js';
 import { DEFAULT_FLAGS } from '../src/kubernetes/api-server.js';
 import { issueServingCertificate, writeCredentials } from '../src/kubernetes/credentials.js';
 import type { Program } from '../src/kubernetes/program.js';
 import { Workspace } from '../src/kubernetes/workspace.js';
-import { freePorts } from '../test/support/etcd.js';
 
 const [etcd = 'etcd', apiServer = 'kube-apiserver'] = process.argv.slice(2);
 // Go's default, which kvorum would otherwise raise.

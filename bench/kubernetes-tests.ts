@@ -13,11 +13,11 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { startKubernetes } from 'kvorum/kubernetes';
 import * as dirty from '../test/kubernetes/control-plane/dirty-test.js';
-import { until } from '../test/support/cluster.js';
 import { findEtcd } from '../test/support/etcd.js';
 import { KUBERNETES_BINARIES, KUBERNETES_OPTIONS } from '../test/support/kubernetes.js';
 import { packageRoot } from '../test/support/package-root.js';
 import { PEERS_HINT } from '../test/support/peers.js';
+import { eventually } from '../test/support/wait.js';
 import { median, timed } from './samples.js';
 
 const START_PROGRAM = `
@@ -76,7 +76,7 @@ async function measureResets(): Promise<void> {
     await dirty.runDirtyTest(api, round);
     times.push(await timed(() => k8s.reset()));
     stale.push(...(await dirty.findStaleViews(views)));
-    await until(areInformersClean);
+    await eventually(areInformersClean);
     idleTimes.push(await timed(() => k8s.reset()));
   }
   const p95 = times.toSorted((a, b) => a - b)[Math.floor(tests * 0.95)] as number;

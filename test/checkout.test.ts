@@ -4,14 +4,13 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { temporaryDirectory } from './support/directory.js';
 import { packageRoot } from './support/package-root.js';
 import { requirePeer } from './support/peers.js';
-import { createTempDirectory } from './support/server-process.js';
 
 /** Returns a new directory with copies of these files of the checkout. */
 async function copyFiles(t: TestContext, files: readonly string[]): Promise<string> {
-  const { path, remove } = await createTempDirectory('kvorum-checkout-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   for (const file of files) cpSync(join(packageRoot, file), join(path, file));
   return path;
 }

@@ -9,7 +9,7 @@ import { type Cluster, startCluster } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
 import type { CallName } from '../support/calls.js';
 import type { Message } from '../support/messages.js';
-import { fewOrMany, newSeed } from '../support/seeds.js';
+import { fewOrMany, singleSeed } from '../support/seeds.js';
 import { PermissionOracle, type State } from './permission-oracle.js';
 import { PASSWORD_USER, Principal, passwordOf, publishNews, runWatcher, runWorker, Workload } from './workload.js';
 
@@ -21,7 +21,7 @@ const CALLS_BETWEEN_CHANGES = fewOrMany(30, 80);
 
 test('authorization stays correct while permissions change under load and a member restarts', async t => {
   await using cluster = await startCluster({ members: 3, logLevel: 'silent', bcryptCost: 4 });
-  const prng = new Prng(newSeed(t));
+  const prng = new Prng(singleSeed(t));
   const endpoints = cluster.endpoints.map(url => url.replace('http://', ''));
   const oracle = new PermissionOracle({ enabled: false, allowed: new Set(USERS), password: 0 });
   const workload = new Workload(oracle, prng, endpoints);

@@ -10,9 +10,10 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { COMPILE_CACHE, listTemporaryFiles } from '../support/directory.js';
 import { requirePeer } from '../support/peers.js';
 import { needsPosix } from '../support/platform.js';
-import { COMPILE_CACHE, createTempDirectory, listTemporaryFiles } from '../support/server-process.js';
+import { createTempDirectory } from '../support/server-process.js';
 
 const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
 

@@ -7,13 +7,13 @@ import { writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
 import { needsPosix } from '../support/platform.js';
-import { createTempDirectory, environmentWithout } from '../support/server-process.js';
+import { environmentWithout } from '../support/server-process.js';
 
 test('flags and variables override the defaults of the image', needsPosix('runs sh'), async t => {
-  const { path, remove } = await createTempDirectory('kvorum-image-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   writeFileSync(join(path, 'kvorum-etcd'), '#!/bin/sh\nenv | grep ^ETCD_ | sort\necho "$@"\n', { mode: 0o755 });
   const run = (variables: NodeJS.ProcessEnv, ...args: string[]): string[] => {
     const env = { ...environmentWithout('ETCD_'), ...variables, PATH: `${path}:${process.env.PATH}` };

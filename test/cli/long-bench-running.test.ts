@@ -15,9 +15,11 @@ import { listMemberEvents } from '../../src/cli/bench/monitor.js';
 import { type BenchReport, listOutcomes } from '../../src/cli/bench/report/report.js';
 import { type Target, withTargets } from '../../src/cli/bench/target.js';
 import type { Recorder } from '../../src/load/recorder.js';
-import { leaderOf, startTestCluster, temporaryDirectory, until } from '../support/cluster.js';
+import { leaderOf, startTestCluster } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { runSubcommand } from '../support/subcommand.js';
+import { eventually } from '../support/wait.js';
 
 const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
 const SHORT_GOAL = ['--rate', '50', '--seconds', '0.5', '--warmup', '0.1', '--clients', '4'];
@@ -92,16 +94,16 @@ for (const [operation, ...flags] of [
         recorder = progress.recorder;
       });
       const succeeded = (): number => recorder?.succeeded ?? 0;
-      await until(() => succeeded() > 0);
+      await eventually(() => succeeded() > 0);
       const leader = leaderOf(cluster);
       await leader.kill();
       const events = () => listMemberEvents(target.history).map(event => event.text);
-      await until(() => events().includes(`${leader.name} stopped responding`));
-      await until(() => events().some(event => event.includes('elected')) && cluster.leader() !== undefined);
+      await eventually(() => events().includes(`${leader.name} stopped responding`));
+      await eventually(() => events().some(event => event.includes('elected')) && cluster.leader() !== undefined);
       const afterElection = succeeded();
-      await until(() => succeeded() > afterElection + 50);
+      await eventually(() => succeeded() > afterElection + 50);
       await leader.start();
-      await until(() => events().includes(`${leader.name} responds again`));
+      await eventually(() => events().includes(`${leader.name} responds again`));
       isDone = true;
       return await measured;
     };
@@ -118,7 +120,7 @@ for (const [operation, ...flags] of [
 test('bench deletes its keys when it is interrupted', async t => {
   const { client, bench } = await startInFolder(t, { members: 1 });
   const ended = bench(['put', '--running', '--rate', '100', '--seconds', '600']);
-  await until(async () => (await countKeys(client)) > 0);
+  await eventually(async () => (await countKeys(client)) > 0);
   ended.child.kill('SIGINT');
   assert.deepEqual([(await ended).code, await countKeys(client)], [130, 0]);
 });

@@ -17,8 +17,8 @@ import { benchOptions, createPlan } from '../../src/cli/bench/flags.js';
 import { createProgram } from '../../src/cli/bench/programs.js';
 import type { BenchReport, MatrixReport } from '../../src/cli/bench/report/report.js';
 import { DirectoryLock } from '../../src/host/data/lock.js';
+import { listTemporaryFiles } from '../support/directory.js';
 import { requireEtcd } from '../support/etcd.js';
-import { listTemporaryFiles } from '../support/server-process.js';
 
 const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
 const run = promisify(execFile);

@@ -9,16 +9,16 @@ import { type TestContext, test } from 'node:test';
 import { type BenchReport, listOutcomes } from '../../src/cli/bench/report/report.js';
 import { requireRunningCluster } from '../../src/cli/running-cluster.js';
 import type { StatusReport } from '../../src/cli/status/report.js';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import type { Health } from '../../src/lab/health.js';
 import { openConsole } from '../support/console.js';
-import { freePorts } from '../support/etcd.js';
 import { Monitoring } from '../support/monitoring.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePeer } from '../support/peers.js';
-import { poll } from '../support/poll.js';
 import { Prometheus } from '../support/prometheus.js';
 import { startServer } from '../support/server-process.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
 import { Machine } from './dashboards/support.js';
 
 const MAIN = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
@@ -49,7 +49,7 @@ async function startFolder(t: TestContext) {
   const flags = [MAIN, 'start', '--lab', '--data-dir', dataDir, '--listen-client-urls', urls.join()];
   const { server } = await startServer('kvorum', process.execPath, flags, line => /ready to/.test(line) || undefined);
   t.after(server.end);
-  const { labUrl } = await poll(
+  const { labUrl } = await eventually(
     () => requireRunningCluster(dataDir, HANG_TIMEOUT_MS),
     cluster => cluster.labUrl !== undefined,
   );
@@ -57,7 +57,7 @@ async function startFolder(t: TestContext) {
   if (page === undefined) return undefined;
   const prometheus = Prometheus.at((await machine.up().ready()).urlOf('Prometheus'));
   const monitoring = new Monitoring(prometheus);
-  const [target] = await poll(
+  const [target] = await eventually(
     () => prometheus.query('up{job="etcd"}'),
     targets => targets.length > 0,
   );
@@ -82,7 +82,7 @@ async function startFolder(t: TestContext) {
   /** Waits until each display shows the state. */
   const expect = async ({ level, hasQuorum, text, tile, alert }: Display) => {
     const [status, headline, { tiles }] = await Promise.all([
-      poll(
+      eventually(
         readStatus,
         report => report.level === level && report.hasQuorum === hasQuorum && text.test(report.sentence),
       ),
@@ -113,7 +113,7 @@ test('status, the console, the tiles and the alerts report each fault', { timeou
     const { requests = 0, started = 0 } = outcome ?? {};
     assert.ok(requests > 0);
     // A put that has failed in an election may have been applied.
-    await poll(
+    await eventually(
       () => prometheus.query('etcd_mvcc_put_total'),
       members => members.length === 3 && members.every(({ value }) => value >= requests && value <= started),
     );
@@ -122,7 +122,7 @@ test('status, the console, the tiles and the alerts report each fault', { timeou
   await t.test('the leader is killed', async () => {
     await lab('kill', 'leader');
     const degraded = { ...HEALTHY, level: 'degraded', tile: 'Degraded', alert: 'KvorumMemberDown' } as const;
-    await poll(
+    await eventually(
       () => expect({ ...degraded, text: /leads term \d+, but m\d is down/ }),
       leaders => new Set(leaders).size === 1,
     );

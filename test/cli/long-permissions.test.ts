@@ -5,7 +5,8 @@ import { chmodSync, copyFileSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { startTestCluster, temporaryDirectory } from '../support/cluster.js';
+import { startTestCluster } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
 import { needsPosix } from '../support/platform.js';
 

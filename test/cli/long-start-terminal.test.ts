@@ -9,11 +9,12 @@ import { type TestContext, test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
 import { findRunningCluster } from '../../src/cli/running-cluster.js';
 import { reservePort } from '../../src/host/endpoint/ports.js';
-import { temporaryDirectory, until } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { kvorumEtcd, runToEnd, startEtcdCommand } from '../support/kvorum-etcd.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePeer } from '../support/peers.js';
 import { suspendProcess } from '../support/suspend.js';
+import { eventually } from '../support/wait.js';
 
 const PYTHON = '/usr/bin/python3';
 const MAIN = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
@@ -46,7 +47,7 @@ function createFolder(t: TestContext) {
     });
     const text = (): string => stripVTControlCharacters(raw).replaceAll('\r', '');
     const printed = (pattern: RegExp) =>
-      until(() => pattern.test(text()) || (child.exitCode !== null && assert.fail(text())));
+      eventually(() => pattern.test(text()) || (child.exitCode !== null && assert.fail(text())));
     await printed(/^ {2}benchmark .*\n\n/ms);
     const { pid, labUrl } = (await findRunningCluster(join(cwd, dataDir))) ?? assert.fail('no record');
     const end = async (signal: NodeJS.Signals): Promise<void> => {
@@ -84,7 +85,7 @@ test("start prints a banner whose commands work, reports a failover, and keeps t
   assert.match(first.command('benchmark'), /^kvorum bench --running/);
   for (const label of ['status', 'write', 'failover']) {
     // A busy machine can cause an election.
-    await until(async () => (await shell(first.command(label))).code === 0);
+    await eventually(async () => (await shell(first.command(label))).code === 0);
   }
   await first.printed(/m\d(, the leader,)? is down/);
   await first.printed(/m\d was elected leader for term \d+/);

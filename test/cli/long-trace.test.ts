@@ -9,7 +9,7 @@ import { serveLab } from '../../src/cli/serve-lab.js';
 import { traceCommand } from '../../src/cli/trace/command.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';
 import { samplePod, samplePodYaml } from '../kubernetes/values/samples.js';
-import { temporaryDirectory } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { packageRoot } from '../support/package-root.js';
 import { environmentWithout } from '../support/server-process.js';

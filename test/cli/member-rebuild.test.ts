@@ -11,8 +11,9 @@ import { memberCommand } from '../../src/cli/member.js';
 import type { MemberSupervisor } from '../../src/host/cluster/supervisor.js';
 import { shellQuote } from '../../src/host/data/files.js';
 import { assertIntact, damage, newDirectory, previousFiles, stoppedCluster } from '../host/cluster/damage.js';
-import { leaderOf, startTestCluster, until } from '../support/cluster.js';
+import { leaderOf, startTestCluster } from '../support/cluster.js';
 import { runSubcommand } from '../support/subcommand.js';
+import { eventually } from '../support/wait.js';
 
 const MAIN = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
 
@@ -91,7 +92,7 @@ test('the remedy for a lost quorum keeps the entries that are only in the log of
       .client()
       .put(key, value)
       .catch(() => undefined);
-    await until(async () => (await lastIndex()) > before);
+    await eventually(async () => (await lastIndex()) > before);
   }
   await Promise.all(cluster.members.map(each => each.kill()));
   await cluster.close();

@@ -22,8 +22,8 @@ import { benchCommand } from '../../src/cli/bench/bench.js';
 import { dashboardsCommand } from '../../src/cli/dashboards.js';
 import { migrateCommand } from '../../src/cli/migrate/command.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { needsPosix } from '../support/platform.js';
-import { createTempDirectory } from '../support/server-process.js';
 import { runSubcommand } from '../support/subcommand.js';
 
 const EXISTS = { name: 'StartError', code: 'KVORUM_FILE_EXISTS', message: /^.+; .+$/ };
@@ -35,8 +35,7 @@ const endpoint = cluster.endpoints[0] as string;
 
 /** Returns a function that resolves paths in a temporary directory. */
 async function temporary(t: TestContext): Promise<(...parts: string[]) => string> {
-  const { path, remove } = await createTempDirectory('kvorum-output-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   return (...parts) => join(path, ...parts);
 }
 

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { clusterOptions, readFlags } from '../../src/cli/flags.js';
-import { createTempDirectory } from '../support/server-process.js';
+import { temporaryDirectory } from '../support/directory.js';
 
 /** Returns a port that is in use until the test ends. */
 async function takenPort(t: TestContext): Promise<number> {
@@ -23,8 +23,7 @@ const quiet = ['--ephemeral', '--log-level=error'];
 const portOf = (url: string): number => Number(new URL(url).port);
 
 test('default ports that are in use fall back to the next free ones, with one log line', async t => {
-  const { path, remove } = await createTempDirectory('kvorum-ports-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   const log = join(path, 'log');
   const [taken, other] = [await takenPort(t), await takenPort(t)];
   const values = readFlags(['--ephemeral', '--members=2', `--log-outputs=${log}`], {});
@@ -65,8 +64,7 @@ test('ETCD_PORT from a container service named etcd is ignored', () => {
 });
 
 test('the number of members defaults to that of the data directory', async t => {
-  const { path, remove } = await createTempDirectory('kvorum-ports-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   const dataDir = join(path, 'data');
   await (await startCluster({ members: 1, dataDir })).close();
   const options = clusterOptions(readFlags([`--data-dir=${dataDir}`, '--port=0'], {}), []);

@@ -12,7 +12,7 @@ import { parseEndpoints } from '../../src/cli/server.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
 import { StartError } from '../../src/host/start-error.js';
 import { encode, type MessageInput } from '../../src/wire/schema.js';
-import { createTempDirectory } from '../support/server-process.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { runSubcommand } from '../support/subcommand.js';
 
 /** Sets a variable for one test. */
@@ -33,8 +33,7 @@ test('the endpoints come from the flag, then from the variable, then from the de
 });
 
 test('member, snapshot save and dashboards use ETCDCTL_ENDPOINTS', async context => {
-  const { path, remove } = await createTempDirectory('kvorum-server-');
-  context.after(remove);
+  const path = temporaryDirectory(context);
   await using cluster = await startCluster({ members: 1, token: 'the-one-that-is-meant', logLevel: 'silent' });
   const [url] = cluster.endpoints;
   // The second endpoint is unreachable. Every command must accept the list of all endpoints.
@@ -47,8 +46,7 @@ test('member, snapshot save and dashboards use ETCDCTL_ENDPOINTS', async context
 });
 
 test('dashboards waits for a cluster that is slow to list all its members', async context => {
-  const { path, remove } = await createTempDirectory('kvorum-server-');
-  context.after(remove);
+  const path = temporaryDirectory(context);
   const member = (id: number, clientURLs: string[]) => ({
     ID: id,
     name: clientURLs.length > 0 ? `m${id}` : '',

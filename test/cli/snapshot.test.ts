@@ -9,7 +9,7 @@ import { after, test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
 import { StartError } from '../../src/host/start-error.js';
-import { removeDirectory } from '../support/server-process.js';
+import { removeDirectory } from '../support/directory.js';
 import { runSubcommand } from '../support/subcommand.js';
 
 const base = mkdtempSync(join(tmpdir(), 'kvorum-cli-'));

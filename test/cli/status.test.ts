@@ -6,9 +6,11 @@ import { serveLab } from '../../src/cli/serve-lab.js';
 import { statusCommand } from '../../src/cli/status/command.js';
 import { reportFromProbes, type StatusReport } from '../../src/cli/status/report.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';
-import { startTestCluster, temporaryDirectory, until } from '../support/cluster.js';
+import { startTestCluster } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { runSubcommand } from '../support/subcommand.js';
+import { eventually } from '../support/wait.js';
 
 /** Runs `status --json` until its result is the wanted one. The timeout grows, because a busy member is slow. */
 async function untilStatus(
@@ -49,7 +51,7 @@ for (const hasLab of [true, false]) {
     m3.disk({ full: true });
     // The member itself notices a full disk only when it writes.
     const pinned = cluster.client({ member: m3 });
-    await until(() =>
+    await eventually(() =>
       pinned.put('key', 'value').then(
         () => false,
         ({ message }) => /space exceeded/.test(message),
@@ -97,7 +99,7 @@ test('status shows an alarm, and asks for a user if the cluster requires one', a
   await client.user.add('root', 'secret');
   await client.user.grantRole('root', 'root');
   await client.auth.enable();
-  await until(() =>
+  await eventually(() =>
     client.put('key', 'x'.repeat(100_000)).then(
       () => false,
       () => true,

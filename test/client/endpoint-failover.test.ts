@@ -4,10 +4,12 @@ import { once } from 'node:events';
 import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { type EtcdClient, GrpcCode } from 'kvorum';
-import { followerOf, leaderOf, startTestCluster, until } from '../support/cluster.js';
-import { type EtcdVersion, freePorts } from '../support/etcd.js';
+import { freePorts } from '../../src/host/endpoint/ports.js';
+import { followerOf, leaderOf, startTestCluster } from '../support/cluster.js';
+import type { EtcdVersion } from '../support/etcd.js';
 import { startRelay } from '../support/relay.js';
 import { createTempDirectory, startServer } from '../support/server-process.js';
+import { eventually } from '../support/wait.js';
 import { connectTestClient, nextEvent, startTestEtcd } from './servers.js';
 
 const TIMED_OUT = { code: GrpcCode.DeadlineExceeded };
@@ -192,7 +194,7 @@ for (const [name, start] of Object.entries(SERVERS)) {
       const client = connectTestClient(t, [learner, learner], { connectTimeoutMs: 0 });
       const isRejected = (error: Error): boolean => error.message === rejection.message;
       // The first attempts may find no connection yet.
-      await until(() => client.put('a', '2').then(() => assert.fail('the write succeeded'), isRejected));
+      await eventually(() => client.put('a', '2').then(() => assert.fail('the write succeeded'), isRejected));
     });
 
     await t.test('a watch waits for its voter while only the learner is reachable', async t => {
@@ -200,7 +202,7 @@ for (const [name, start] of Object.entries(SERVERS)) {
       const watch = connectTestClient(t, relay.endpoint).watch('b');
       await watch.created;
       relay.switchTo(learner);
-      await until(async () => relay.connections === 2);
+      await eventually(async () => relay.connections === 2);
       await direct.put('b', '1');
       await connectTestClient(t, learner).status();
       relay.switchTo(voter);
@@ -216,7 +218,7 @@ for (const [name, start] of Object.entries(SERVERS)) {
         const timeout = new AbortController();
         const expected = end === 'timeout' ? { name: 'TimeoutError' } : { code: GrpcCode.Unavailable };
         const put = assert.rejects(client.put(end, '', { signal: timeout.signal }), expected);
-        await until(async () => (await direct.get(end)) !== undefined);
+        await eventually(async () => (await direct.get(end)) !== undefined);
         if (end === 'timeout') timeout.abort(new DOMException('too late', 'TimeoutError'));
         else relay.switchTo(voter);
         await put;

@@ -3,11 +3,13 @@ import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect, type EtcdClient, GrpcCode } from 'kvorum';
-import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../support/cluster.js';
-import { freePorts } from '../support/etcd.js';
+import { freePorts } from '../../src/host/endpoint/ports.js';
+import { followerOf, leaderOf, startTestCluster } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { startEtcdCommand } from '../support/kvorum-etcd.js';
 import { startRelay } from '../support/relay.js';
 import { suspendProcess } from '../support/suspend.js';
+import { eventually } from '../support/wait.js';
 import { connectTestClient, nextEvent, startTestEtcd } from './servers.js';
 
 /** A server closes the connection at the third ping that is too early, and never counts the first one. */
@@ -37,7 +39,7 @@ const succeeds = (call: Promise<unknown>): Promise<boolean> => call.then(Boolean
  * the write is still in flight, and a write whose outcome is unknown is not retried.
  */
 function untilQueued(waiter: EtcdClient): Promise<void> {
-  return until(async () => (await waiter.getAll({ prefix: 'job/' })).count === 2);
+  return eventually(async () => (await waiter.getAll({ prefix: 'job/' })).count === 2);
 }
 
 describe('failover with default timeouts', { concurrency: true }, () => {
@@ -53,7 +55,7 @@ describe('failover with default timeouts', { concurrency: true }, () => {
       using client = connect({ endpoints: [server.endpoint, relay.endpoint] });
       const watch = alone.watch('k');
       await watch.created;
-      await until(() => succeeds(client.status()));
+      await eventually(() => succeeds(client.status()));
       relay.switchTo(other.endpoints[0]);
       await suspendProcess(server.pid);
       const lost = { code: GrpcCode.Unavailable };
@@ -96,7 +98,7 @@ describe('failover with default timeouts', { concurrency: true }, () => {
     await suspendProcess(etcd.members[0]!.pid);
     await assert.rejects(client.get('k', { timeoutMs: 200 }), { code: GrpcCode.DeadlineExceeded });
     // The frozen member may have been the leader.
-    await until(() => succeeds(others.put('k', '1')));
+    await eventually(() => succeeds(others.put('k', '1')));
     await held.unlock();
     assert.equal((await client.get('k'))?.value, '1');
     assert.equal((await nextEvent(watch))?.kv.value, '1');

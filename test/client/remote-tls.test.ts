@@ -5,9 +5,11 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { connect, startCluster, type TlsOptions } from 'kvorum';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import { GrpcCode } from '../../src/wire/errors.js';
 import { certificates } from '../support/certificates.js';
-import { freePorts, missingPeer, requireEtcd } from '../support/etcd.js';
+import { requireEtcd } from '../support/etcd.js';
+import { missingPeer } from '../support/peers.js';
 import { createTempDirectory, startServer } from '../support/server-process.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 

@@ -9,9 +9,9 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import * as grpc from '@grpc/grpc-js';
 import { ClosedError, connect, EtcdError } from 'kvorum';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import { GrpcCode } from '../../src/wire/errors.js';
 import { encode } from '../../src/wire/schema.js';
-import { freePorts } from '../support/etcd.js';
 import { needsLinux } from '../support/platform.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 

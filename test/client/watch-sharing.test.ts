@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { CompactedError, type EtcdClient, GrpcCode, type Watch } from 'kvorum';
-import { startTestCluster, until } from '../support/cluster.js';
+import { startTestCluster } from '../support/cluster.js';
+import { eventually } from '../support/wait.js';
 import { connectTestClient, nextEvent, startTestEtcd } from './servers.js';
 import { take } from './targets.js';
 
@@ -65,9 +66,9 @@ for (const [name, start] of Object.entries(SERVERS)) {
       await leadership.resign();
       for (const watch of watches.splice(1)) watch.cancel();
       client.watch('canceled before it is created').cancel();
-      await until(async () => (await readMetric(endpoint, 'watcher_total')) === 1);
+      await eventually(async () => (await readMetric(endpoint, 'watcher_total')) === 1);
       watches[0]?.cancel();
-      await until(async () => (await readMetric(endpoint, 'watch_stream_total')) === 0);
+      await eventually(async () => (await readMetric(endpoint, 'watch_stream_total')) === 0);
     });
 
     await t.test('a slow reader stalls no other watch and misses no event', async t => {

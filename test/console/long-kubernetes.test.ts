@@ -4,8 +4,8 @@ import { test } from 'node:test';
 import { Cluster } from '../../src/host/cluster/cluster.js';
 import { openLab } from '../../src/lab/server.js';
 import { samplePod } from '../kubernetes/values/samples.js';
-import { until } from '../support/cluster.js';
 import { openConsole } from '../support/console.js';
+import { eventually } from '../support/wait.js';
 
 const KEY = '/registry/pods/default/web';
 
@@ -43,7 +43,7 @@ test('the console loads the decoder for the first Kubernetes object, and decodes
   await page.getByText('provider: aescbc').waitFor();
 
   await show('watches');
-  await until(async () => {
+  await eventually(async () => {
     await client.put(KEY, samplePod('nginx:3'));
     return (await page.getByRole('link', { name: 'Pod' }).count()) > 0;
   });

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startTestLab } from '../lab/lab-fixture.js';
-import { until } from '../support/cluster.js';
 import { openConsole } from '../support/console.js';
+import { eventually } from '../support/wait.js';
 
 test('the Cluster view opens and cuts a proxy, adds a rule, releases its request and heals both', async t => {
   const { cluster, lab } = await startTestLab(t, { members: 1 });
@@ -38,7 +38,7 @@ test('the Cluster view opens and cuts a proxy, adds a rule, releases its request
   await waitForHeadline('healthy');
   await click('Close proxy worker-1');
   await page.getByRole('dialog').getByRole('button', { name: 'Close' }).click();
-  await until(() => cluster.proxies.length === 0);
+  await eventually(() => cluster.proxies.length === 0);
   assert.deepEqual(complaints, []);
 });
 
@@ -51,7 +51,7 @@ test('the Requests view shows, filters and pauses the trace, and needs a login w
   const [client, worker] = [cluster.client(), (await cluster.proxy('worker-1')).client()];
   const row = (text: string | RegExp) => page.getByRole('row').filter({ hasText: text });
   const waitForTrace = async (isWanted: (options: object) => boolean): Promise<void> => {
-    await until(() => traces.mock.calls.some(({ arguments: [options = {}] }) => isWanted(options)));
+    await eventually(() => traces.mock.calls.some(({ arguments: [options = {}] }) => isWanted(options)));
     await page.getByText('Waiting for requests').waitFor();
   };
   await opened.readHeadline();
@@ -73,7 +73,7 @@ test('the Requests view shows, filters and pauses the trace, and needs a login w
 
   const stop = t.mock.method(traces.mock.calls.at(-1)?.result as { stop(): unknown }, 'stop');
   await page.getByRole('button', { name: 'Pause' }).click();
-  await until(() => stop.mock.callCount() > 0);
+  await eventually(() => stop.mock.callCount() > 0);
   assert.equal(await row('locks/1').count(), 2, 'the rows stay');
   await page.getByRole('button', { name: 'Follow' }).click();
   await page.getByText('Newest first').waitFor();

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startTestLab } from '../lab/lab-fixture.js';
-import { until } from '../support/cluster.js';
 import { clickWhenEnabled, openConsole } from '../support/console.js';
+import { eventually } from '../support/wait.js';
 
 test('the guided scenario runs to its end, and leaves no fault when it is abandoned or its page is left', async t => {
   const { cluster, lab, readState } = await startTestLab(t);
@@ -19,7 +19,7 @@ test('the guided scenario runs to its end, and leaves no fault when it is abando
     assert.equal((await readState()).links.filter(({ cut }) => cut).length, 4);
   };
   const waitUntilClean = (): Promise<void> =>
-    until(async () => {
+    eventually(async () => {
       const { links, load } = await readState();
       return load === null && links.every(({ cut }) => !cut);
     });

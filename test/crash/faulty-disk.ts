@@ -12,8 +12,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import { missingPeer } from '../support/etcd.js';
 import { packageRoot } from '../support/package-root.js';
+import { missingPeer } from '../support/peers.js';
 
 export interface DiskFaults {
   readonly seed: number;

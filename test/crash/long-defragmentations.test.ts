@@ -4,14 +4,14 @@
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { newSeed } from '../support/seeds.js';
+import { singleSeed } from '../support/seeds.js';
 import { type CycleOptions, runCycles } from './cycles.js';
 import { requireFaultyDisk } from './faulty-disk.js';
 import { DEFAULT_LOAD } from './ledger-client.js';
 import { COMPACT_OFTEN, planKvorum } from './server-run.js';
 
 function options(t: TestContext, crash: CycleOptions['crash'], members: number, cycles: number): CycleOptions {
-  const seed = newSeed(t);
+  const seed = singleSeed(t);
   return {
     plan: root => planKvorum(root, members, COMPACT_OFTEN),
     crash,

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { EntryType } from '../../src/member/raft/types.js';
 import { temporaryDirectory } from '../member/log/support.js';
-import { newSeed } from '../support/seeds.js';
+import { singleSeed } from '../support/seeds.js';
 import { buildFaultyDisk, EXIT_POWER_CUT, faultyDiskArguments, requireFaultyDisk } from './faulty-disk.js';
 import { start } from './first-start.js';
 
@@ -60,7 +60,7 @@ async function startAndAppend(path: string): Promise<number> {
 
 test('a member starts after a power cut at any change of its first start (etcd #16596)', async t => {
   if (!(await requireFaultyDisk(t))) return;
-  const seed = newSeed(t);
+  const seed = singleSeed(t);
   const root = await temporaryDirectory(t);
   let cuts = 0;
   for (let cutAt = 1 + (seed % CHANGES_BETWEEN_CUTS); ; cutAt += CHANGES_BETWEEN_CUTS) {

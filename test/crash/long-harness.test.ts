@@ -5,13 +5,13 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { requireEtcd } from '../support/etcd.js';
-import { newSeed } from '../support/seeds.js';
+import { singleSeed } from '../support/seeds.js';
 import { type CycleOptions, runCycles, runUntilCaught } from './cycles.js';
 import { requireFaultyDisk } from './faulty-disk.js';
 import { COMPACT_OFTEN, planEtcd, planKvorum } from './server-run.js';
 
 function optionsFor(t: TestContext, program: string, flags: readonly string[] = []): CycleOptions {
-  const seed = newSeed(t);
+  const seed = singleSeed(t);
   return {
     plan: root => planEtcd(root, program, flags),
     // etcd 3.4 may never become ready again if the power is cut while it creates its directory.
@@ -52,7 +52,7 @@ test('the crash harness detects kvorum on a disk that ignores fsync', async t =>
       crash: 'power-cut',
       cycles: 25,
       cyclesPerDirectory: 25,
-      seed: newSeed(t),
+      seed: singleSeed(t),
       lying: true,
     }),
   );

@@ -8,7 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { EtcdClient } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
 import { connect } from '../../src/client/connect.js';
-import { newSeed } from '../support/seeds.js';
+import { singleSeed } from '../support/seeds.js';
 import { createTempDirectory } from '../support/server-process.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { planKvorum, type ServerPlan, ServerRun } from './server-run.js';
@@ -21,7 +21,7 @@ for (const members of [1, 3]) {
     const directory = await createTempDirectory('kvorum-members-');
     const flags = ['--strict-reconfig-check=false', '--snapshot-count', '20', '--snapshot-catchup-entries', '5'];
     const plan = await planKvorum(directory.path, members, flags);
-    const seed = newSeed(t);
+    const seed = singleSeed(t);
     const host = new Host(plan, new Prng(seed));
     try {
       await run(t, host, members);

@@ -4,13 +4,13 @@
  * tail (#14098, #15069), or cannot open a partly created directory (#16596).
  */
 import { type TestContext, test } from 'node:test';
-import { newSeed } from '../support/seeds.js';
+import { singleSeed } from '../support/seeds.js';
 import { type CycleOptions, runCyclesUntil } from './cycles.js';
 import { requireFaultyDisk } from './faulty-disk.js';
 import { COMPACT_OFTEN, planKvorum } from './server-run.js';
 
 function options(t: TestContext, members: number, cycles: number, cyclesPerDirectory: number): CycleOptions {
-  const seed = newSeed(t);
+  const seed = singleSeed(t);
   return {
     plan: root => planKvorum(root, members, COMPACT_OFTEN),
     crash: 'power-cut',

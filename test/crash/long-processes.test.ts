@@ -10,9 +10,10 @@ import { checkRealTime } from '../simulator/checkers/real-time.js';
 import { checkBySearch } from '../simulator/checkers/search.js';
 import type { Call } from '../simulator/history.js';
 import { GrpcClient } from '../support/grpc-client.js';
-import { MemberProcesses, retry } from '../support/member-processes.js';
+import { MemberProcesses } from '../support/member-processes.js';
 import { decodeMessage, encodeMessage } from '../support/messages.js';
 import { startRelay } from '../support/relay.js';
+import { eventuallyResolves } from '../support/wait.js';
 import { hashKv } from './calls.js';
 
 const MEMBERS = [0, 1, 2];
@@ -39,7 +40,7 @@ class Clients {
   /** Resolves when each of these members has acknowledged more writes. */
   async progress(members: readonly number[]): Promise<void> {
     const before = [...this.#writes];
-    await retry(async () => {
+    await eventuallyResolves(async () => {
       for (const at of members) assert.ok(this.#writes[at]! >= before[at]! + WRITES_PER_STEP, `n${at} is stuck`);
     });
   }

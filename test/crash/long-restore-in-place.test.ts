@@ -7,12 +7,12 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { promisify } from 'node:util';
 import { type ClusterOptions, startCluster } from 'kvorum';
+import { temporaryDirectory } from '../support/directory.js';
 import { treeOf, writeEtcdRestore } from '../support/etcd-restore.js';
 import { requireMounts } from '../support/peers.js';
-import { createTempDirectory } from '../support/server-process.js';
 import { kvorumCommand } from './server-run.js';
 
-const { path: root } = await createTempDirectory('kvorum-in-place-');
+const root = temporaryDirectory();
 const snapshot = join(root, 'snapshot.db');
 const source = await startCluster({ members: 1, logLevel: 'silent' });
 after(() => source.close());

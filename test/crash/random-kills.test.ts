@@ -3,7 +3,7 @@
  * manual repair, and all members have the same data.
  */
 import { test } from 'node:test';
-import { fewOrMany, newSeed } from '../support/seeds.js';
+import { fewOrMany, singleSeed } from '../support/seeds.js';
 import { runCyclesUntil } from './cycles.js';
 import { COMPACT_OFTEN, planKvorum } from './server-run.js';
 
@@ -13,7 +13,7 @@ for (const { members, cycles } of [
 ]) {
   if (cycles === 0) continue;
   test(`no acknowledged write is lost in ${cycles} random kill -9 cycles, members: ${members}`, async t => {
-    const seed = newSeed(t);
+    const seed = singleSeed(t);
     const plan = (root: string) => planKvorum(root, members, COMPACT_OFTEN);
     const options = { plan, crash: 'kill', cycles, cyclesPerDirectory: 25, seed } as const;
     const totals = await runCyclesUntil(options, ({ acknowledged }) => acknowledged > cycles);

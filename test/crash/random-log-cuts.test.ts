@@ -13,7 +13,7 @@ import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import { Prng } from '../../src/base/prng.js';
 import type { RaftLog } from '../../src/member/log/raft-log.js';
-import { fewOrMany, newSeed } from '../support/seeds.js';
+import { fewOrMany, singleSeed } from '../support/seeds.js';
 import { buildFaultyDisk, EXIT_POWER_CUT, faultyDiskArguments, requireFaultyDisk } from './faulty-disk.js';
 import { entryOf, hardStateOf, type Operation, openLog } from './log-writer.js';
 
@@ -116,7 +116,7 @@ async function check(directory: string, without: Model, withInFlight: Model): Pr
 
 test(`the Raft log keeps all acknowledged entries across ${directories * CUTS_PER_DIRECTORY} power cuts`, async t => {
   if (!(await requireFaultyDisk(t))) return;
-  const seed = newSeed(t);
+  const seed = singleSeed(t);
   const prng = new Prng(seed);
   let entries = 0;
   for (let i = 0; i < directories; i++) {

@@ -9,7 +9,7 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { freePorts } from '../support/etcd.js';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import { environmentWithout } from '../support/server-process.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';

@@ -9,7 +9,6 @@ import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { startCluster } from 'kvorum';
 import { DASHBOARDS } from '../../scripts/dashboards/all.js';
-import { temporaryDirectory } from '../support/cluster.js';
 import {
   type Dashboard,
   displayValue,
@@ -17,6 +16,7 @@ import {
   readDashboards,
   substituteVariables,
 } from '../support/dashboards.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { scrape } from '../support/exposition.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePeer } from '../support/peers.js';

@@ -5,9 +5,9 @@ import { startTestCluster } from '../support/cluster.js';
 import { type Panel, readDashboards, substituteVariables } from '../support/dashboards.js';
 import { type HealthView, SPEED_ALERTS, startMonitoring } from '../support/monitoring.js';
 import { requirePeer } from '../support/peers.js';
-import { poll } from '../support/poll.js';
 import type { Prometheus } from '../support/prometheus.js';
 import { startSubject } from '../support/subject.js';
+import { eventually } from '../support/wait.js';
 import { startWorkload } from '../support/workload.js';
 import { OFFICIAL_ALERTS, OFFICIAL_PANELS, officialRules, seriesOf } from './official.js';
 
@@ -38,7 +38,7 @@ async function allHaveData(prometheus: Prometheus, queries: readonly string[]): 
   const check = async (query: string): Promise<void> => {
     if ((await prometheus.query(query)).some(({ value }) => Number.isFinite(value))) missing.delete(query);
   };
-  await poll(
+  await eventually(
     () => Promise.all([...missing].map(check)).then(() => [...missing]),
     withoutData => withoutData.length === 0,
   );
@@ -59,14 +59,14 @@ describe('with a real Prometheus', () => {
     const workload = await startWorkload(cluster.endpoints, 200);
     await allHaveData(prometheus, queries);
     const tiles = allPanels().filter(({ type }) => type === 'stat');
-    await poll(async () => {
+    await eventually(async () => {
       const shown = Object.values(await monitoring.readTiles(tiles, { instance }));
       return shown.every(({ color }) => color !== 'red' && color !== 'gray');
     });
     await workload.stop();
 
     const peerTraffic = queries.find(query => query.includes('peer_sent_bytes')) as string;
-    await poll(
+    await eventually(
       async () =>
         (await prometheus.query(peerTraffic))
           .map(({ metric }) => metric.peer)
@@ -76,7 +76,7 @@ describe('with a real Prometheus', () => {
 
     // On a busy machine another election may follow before the next scrape, so the attempt is repeated.
     const annotation = substituteVariables(readDashboards().get('cluster.json')?.annotations?.list?.[0]?.expr ?? '');
-    await poll(async () => {
+    await eventually(async () => {
       await monitoring.waitFor(isHealthy);
       const previous = await cluster.waitForLeader();
       await previous.stop();
@@ -92,7 +92,7 @@ describe('with a real Prometheus', () => {
     if (requirePeer(t, 'prometheus') === undefined) return;
     const cluster = await startTestCluster(t, { members: 3 });
     const other = await startTestCluster(t, { members: 1, quotaBackendBytes: 1024 * 1024 });
-    await poll(() => cluster.addMember({ learner: true }).then(Boolean, () => false));
+    await eventually(() => cluster.addMember({ learner: true }).then(Boolean, () => false));
     const [m1, m2, m3, learner] = cluster.members as [ClusterMember, ClusterMember, ClusterMember, ClusterMember];
     const monitoring = await startMonitoring(t, { dev: cluster.members, other: other.members });
     const tolerates = (count: number) => (view: HealthView) =>
@@ -129,7 +129,7 @@ describe('with a real Prometheus', () => {
     m2.disk({});
     await monitoring.waitFor(isHealthy);
 
-    await poll(async () => {
+    await eventually(async () => {
       await Promise.allSettled([other.client().put('k', 'v'.repeat(400_000))]);
       return shows('Alarm', 'KvorumAlarm')(await monitoring.read({ cluster: 'other' }));
     });
@@ -151,7 +151,7 @@ describe('with a real Prometheus', () => {
     await subject.stop();
     await monitoring.waitFor(isDown);
     const tiles = allPanels().filter(({ type }) => type === 'stat');
-    await poll(async () => {
+    await eventually(async () => {
       const shown = Object.values(await monitoring.readTiles(tiles, { instance: subject.endpoints[0] as string }));
       return shown.every(({ color }) => color === 'red' || color === 'gray');
     });

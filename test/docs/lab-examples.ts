@@ -4,8 +4,9 @@ import { execFile } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
-import { createTempDirectory, environmentWithout } from '../support/server-process.js';
+import { environmentWithout } from '../support/server-process.js';
 import { pages } from './pages.js';
 
 /** All blocks of the page. */
@@ -37,8 +38,7 @@ export async function runExample(
     blocks.find(block => block.language === language && block.settings.get('not-run') === 'file')?.text ?? '';
   const [, name = '', words = ''] = /^(?:#|\/\/) (\S+): kvorum exec --lab -- (.*)$/m.exec(text) ?? [];
   assert.ok(name !== '', `docs/lab.md has no ${language} example whose first line gives its command`);
-  const { path: directory, remove } = await createTempDirectory('kvorum-languages-');
-  t.after(remove);
+  const directory = temporaryDirectory(t);
   writeFileSync(join(directory, name), edit(text));
   const bin = join(directory, 'bin');
   mkdirSync(bin);

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { freePorts } from '../support/etcd.js';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import { KUBERNETES_BINARIES, KUBERNETES_ENVIRONMENT, NEEDS_KUBERNETES } from '../support/kubernetes.js';
 import { pages } from './pages.js';
 import { Sandbox } from './sandbox.js';

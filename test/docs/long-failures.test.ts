@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
-import { temporaryDirectory } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
 import { requireFile, requirePeer, requirePython } from '../support/peers.js';
 import { seeds } from '../support/seeds.js';

@@ -4,9 +4,9 @@ import { execFile } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePeer, requirePython } from '../support/peers.js';
-import { createTempDirectory } from '../support/server-process.js';
 import { blocks, runExample } from './lab-examples.js';
 
 test('the Python example in docs/lab.md passes', async t => {
@@ -25,8 +25,7 @@ test('the shell example in docs/lab.md passes', async t => {
 
 test('the TypeScript example in docs/lab.md passes', async t => {
   const text = blocks.find(({ text: each }) => each.includes('kvorum/testing'))?.text ?? '';
-  const { path: directory, remove } = await createTempDirectory('kvorum-languages-');
-  t.after(remove);
+  const directory = temporaryDirectory(t);
   mkdirSync(join(directory, 'node_modules'));
   symlinkSync(packageRoot, join(directory, 'node_modules', 'kvorum'));
   // The example uses no TypeScript syntax, so it runs as JavaScript.

@@ -11,8 +11,8 @@ import {
   startCluster,
 } from 'kvorum';
 import { startTestCluster } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { needsPosix } from '../support/platform.js';
-import { createTempDirectory } from '../support/server-process.js';
 
 const defaultMember: InitialMember = {
   name: 'default',
@@ -31,8 +31,7 @@ test('a named member has the ID that etcd gives it', async context => {
 });
 
 test('a member serves and lists each of its client URLs', needsPosix('listens on unix sockets'), async context => {
-  const { path, remove } = await createTempDirectory('kvorum-test-');
-  context.after(remove);
+  const path = temporaryDirectory(context);
   const socket = `unix://${join(path, 'etcd.sock')}`;
   const listenClientUrls = ['http://127.0.0.1:0', 'HTTP://LocalHost:0', socket];
   const cluster = await startTestCluster(context, { initialMembers: [{ ...defaultMember, listenClientUrls }] });
@@ -61,8 +60,7 @@ test('a start that fails on an additional address releases the first address', a
 });
 
 test('any string can be a member name, and unsynced data survives a killed member', async context => {
-  const { path, remove } = await createTempDirectory('kvorum-test-');
-  context.after(remove);
+  const path = temporaryDirectory(context);
   for (const name of ['Node_1', 'lock', '../../up', 'zwölf monkeys <b>', 'x'.repeat(300)]) {
     const options = {
       dataDir: join(path, String(name.length)),

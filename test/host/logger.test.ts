@@ -10,8 +10,8 @@ import type { Readable } from 'node:stream';
 import { afterEach, beforeEach, test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import { logMemberRecord, openLog } from '../../src/host/logger.js';
+import { removeDirectory } from '../support/directory.js';
 import { needsLinux, needsPosix } from '../support/platform.js';
-import { removeDirectory } from '../support/server-process.js';
 
 const module = new URL('../../src/host/logger.js', import.meta.url).href;
 

@@ -7,8 +7,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
+import { listTemporaryFiles } from '../support/directory.js';
 import { needsPosix, temporaryDirectoryVariables } from '../support/platform.js';
-import { listTemporaryFiles } from '../support/server-process.js';
 
 const library = new URL('../../lib/src/index.js', import.meta.url).href;
 const lmdbDisk = new URL('../../src/member/store/lmdb-disk.js', import.meta.url).href;

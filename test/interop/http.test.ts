@@ -5,8 +5,9 @@ import { type IncomingMessage, request } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import type { Family } from '../support/differential.js';
-import { freePorts, requireEtcd } from '../support/etcd.js';
+import { requireEtcd } from '../support/etcd.js';
 import { type Subject, startSubject } from '../support/subject.js';
 
 const FAMILIES: readonly Family[] = ['etcd-3.4', 'etcd-3.5', 'kvorum'];

@@ -6,9 +6,10 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import { ControlSession } from '../support/control-session.js';
 import type { Family } from '../support/differential.js';
-import { findEtcd, freePorts, requireEtcd } from '../support/etcd.js';
+import { findEtcd, requireEtcd } from '../support/etcd.js';
 import { startRestartableCluster } from '../support/restartable-cluster.js';
 import { createTempDirectory, environmentWithout } from '../support/server-process.js';
 

@@ -13,9 +13,11 @@ import type { EtcdError } from 'kvorum';
 import { certificates } from '../support/certificates.js';
 import { requireEtcd } from '../support/etcd.js';
 import type { Started } from '../support/kvorum-etcd.js';
-import { MemberProcesses, READY, retry } from '../support/member-processes.js';
+import { MemberProcesses } from '../support/member-processes.js';
+import { READY_MESSAGE } from '../support/server.js';
 import { environmentWithout } from '../support/server-process.js';
 import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
+import { eventuallyResolves } from '../support/wait.js';
 
 const run = promisify(execFile);
 
@@ -116,7 +118,7 @@ class Operator {
   async #removeLeader() {
     const cluster = this.#cluster;
     const id = await this.#hexId(0, 1);
-    await retry(() => this.#control(cluster.clientUrls.slice(0, 4).join(','), 'move-leader', id));
+    await eventuallyResolves(() => this.#control(cluster.clientUrls.slice(0, 4).join(','), 'move-leader', id));
     await this.#remove(0, 1);
     const exit = await exitAfter(cluster.processes[0] as Started, 'permanently removed');
     const restart = await exitAfter(cluster.start(0), 'permanently removed');
@@ -142,7 +144,7 @@ class Operator {
     while ((await cluster.idOf(3, 2)) === undefined) {
       await this.#try(2, 'member', 'update', id, `--peer-urls=${cluster.peerUrls[3]}`);
     }
-    await cluster.join(3, [2, 3, 4]).line(READY);
+    await cluster.join(3, [2, 3, 4]).waitForLine(READY_MESSAGE);
     await this.#put(3, 'updated');
     return await cluster.read(4, 'key');
   }
@@ -158,7 +160,7 @@ class Operator {
     const alone = await cluster.list(2);
     cluster.removeData(0);
     await this.#add(0, 2);
-    await cluster.join(0, [0, 2]).line(READY);
+    await cluster.join(0, [0, 2]).waitForLine(READY_MESSAGE);
     return { alone, grown: await cluster.list(2), value: await cluster.read(0, 'key') };
   }
 
@@ -199,7 +201,7 @@ class Operator {
   /** etcd asks only one member for the list, so all must have applied the addition. */
   async #join(member: number, all: readonly number[]): Promise<void> {
     await this.#values(all.filter(at => at !== member));
-    await this.#cluster.join(member, all).line(READY);
+    await this.#cluster.join(member, all).waitForLine(READY_MESSAGE);
   }
 
   async #hexId(member: number, at: number): Promise<string> {
@@ -235,7 +237,7 @@ function outcomeOf(call: Promise<unknown>, expected: RegExp): Promise<string> {
 }
 
 async function exitAfter(started: Started, words: string): Promise<unknown> {
-  await started.line(words);
+  await started.waitForLine(words);
   return await started.end();
 }
 

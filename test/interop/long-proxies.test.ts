@@ -5,8 +5,9 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { Etcd3 } from 'etcd3';
-import { startTestCluster, until } from '../support/cluster.js';
+import { startTestCluster } from '../support/cluster.js';
 import { requirePeer } from '../support/peers.js';
+import { eventually } from '../support/wait.js';
 
 test('etcd3 loses its lease when it is cut off, and its watch continues after a reset', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
@@ -19,7 +20,7 @@ test('etcd3 loses its lease when it is cut off, and its watch continues after a 
   await using _cancellation = { [Symbol.asyncDispose]: () => watcher.cancel() };
   watcher.on('put', ({ value }) => values.push(String(value)));
   await cluster.client().put('watched', 'before');
-  await until(() => values.length === 1);
+  await eventually(() => values.length === 1);
   const lease = client.lease(100_000);
   await once(lease, 'keepaliveSucceeded');
   const id = BigInt(await lease.grant());
@@ -35,7 +36,7 @@ test('etcd3 loses its lease when it is cut off, and its watch continues after a 
   await cluster.client().put('watched', 'discarded by the reset');
   proxy.reset();
   proxy.heal();
-  await until(() => values.length === 3);
+  await eventually(() => values.length === 3);
   assert.deepEqual(values, ['before', 'during the cut', 'discarded by the reset']);
 });
 

@@ -11,6 +11,7 @@ import { SnapshotFile } from '../../src/snapshot/file.js';
 import { formatStatus, snapshotStatus } from '../../src/snapshot/snapshot-status.js';
 import { createSnapshotFixture, restoreAndRead, runEtcdctl } from '../snapshot/etcd-fixture.js';
 import { startTestCluster } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { createTempDirectory } from '../support/server-process.js';
 import { runRoundTrip } from './round-trip-steps.js';
@@ -61,8 +62,7 @@ for (const release of ['3.4', '3.5'] as const) {
 test('20,000 keys survive a snapshot round trip from kvorum to etcd and back', async t => {
   const binaries = await requireEtcd(t, '3.5');
   if (binaries === undefined) return;
-  const { path, remove } = await createTempDirectory('kvorum-round-trip-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   await runRoundTrip({ binaries, directory: path, keys: 20_000, valueBytes: 300, log: line => t.diagnostic(line) });
 });
 

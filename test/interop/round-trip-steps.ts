@@ -19,7 +19,8 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { connect, type EtcdClient } from 'kvorum';
 import type { LeaseGrant } from '../../src/client/lease.js';
-import { type EtcdBinaries, freePorts } from '../support/etcd.js';
+import { freePorts } from '../../src/host/endpoint/ports.js';
+import type { EtcdBinaries } from '../support/etcd.js';
 import { environmentWithout, startServer } from '../support/server-process.js';
 import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
 

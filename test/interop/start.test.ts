@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { type EtcdBinaries, type EtcdVersion, freePorts, requireEtcd } from '../support/etcd.js';
+import { freePorts } from '../../src/host/endpoint/ports.js';
+import { type EtcdBinaries, type EtcdVersion, requireEtcd } from '../support/etcd.js';
 import { createTempDirectory, environmentWithout, startServer } from '../support/server-process.js';
 
 const run = promisify(execFile);

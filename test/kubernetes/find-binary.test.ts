@@ -6,14 +6,13 @@ import { type TestContext, test } from 'node:test';
 import { type BinarySearch, findBinary } from '../../src/kubernetes/binaries/find.js';
 import { findStore, releaseDirectory } from '../../src/kubernetes/binaries/store.js';
 import { platform } from '../../src/runtime/platform.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { imitatePlatform } from '../support/platform.js';
-import { createTempDirectory } from '../support/server-process.js';
 
 const MISSING = { code: 'KVORUM_UNSUPPORTED_ENVIRONMENT', message: /kvorum kubernetes install/ };
 
 async function setUp(t: TestContext) {
-  const { path: root, remove } = await createTempDirectory('kvorum-binaries-');
-  t.after(remove);
+  const root = temporaryDirectory(t);
   imitatePlatform(t, { userDataConvention: 'xdg' });
   const environment = { XDG_DATA_HOME: root, PATH: join(root, 'path') };
   const create = (directory: string, name = 'kube-apiserver'): string => {

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
-import { newSeed } from '../support/seeds.js';
+import { singleSeed } from '../support/seeds.js';
 import { checkRun, type Recording } from './checker.js';
 import { CALL_DEADLINE_MS, CLUSTER_OPTIONS, createFaultInjector } from './faults.js';
 import { ETCD_FLAGS, type LoadOptions, runLoad } from './load.js';
@@ -28,7 +28,7 @@ const MIN_COUNTS: Readonly<Record<string, number>> = {
 };
 
 async function runAndCheck(t: TestContext, options: Omit<LoadOptions, 'seed' | 'durationMs'>): Promise<Recording> {
-  const seed = newSeed(t);
+  const seed = singleSeed(t);
   const recording = await runLoad({
     seed,
     durationMs: DURATION_MS,

@@ -10,8 +10,8 @@ import { assessHealth } from '../../src/lab/health.js';
 import { Lab } from '../../src/lab/lab.js';
 import type { ClusterState, HeldRequestInfo, RulePage, RuleState } from '../../src/lab/responses.js';
 import { openLab } from '../../src/lab/server.js';
-import { until } from '../support/cluster.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
 import { requestLab } from './lab-request.js';
 import { openTraceReader } from './trace-reader.js';
 
@@ -60,10 +60,10 @@ test('a proxy is opened, listed, cut, delayed, reset, healed and closed over HTT
   await put;
 
   const socket = createConnection(Number(new URL(endpoints[0] as string).port), '127.0.0.1').on('error', () => {});
-  await until(() => cluster.proxies[0]?.connections === 2);
+  await eventually(() => cluster.proxies[0]?.connections === 2);
   await call('reset-proxy', name);
   socket.resume();
-  await until(() => socket.destroyed);
+  await eventually(() => socket.destroyed);
   await call('close-proxy', name);
   assert.deepEqual(await list(), []);
   assert.equal(await fail('cut-proxy', name), '404 proxy');
@@ -162,7 +162,7 @@ test('the trace applies its filters, and stops when its reader disconnects', asy
   assert.doesNotMatch(JSON.stringify(records), /secret/);
   watch.cancel();
   reader.close();
-  await until(() => stop.mock.callCount() > 0);
+  await eventually(() => stop.mock.callCount() > 0);
 });
 
 test('the trace counts every record that its rate drops', async t => {

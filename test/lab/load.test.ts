@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { listMembers } from '../../src/lab/state.js';
 import { WriteSampler } from '../../src/lab/writes.js';
 import { Histogram } from '../../src/transport/metric-cells.js';
-import { until } from '../support/cluster.js';
+import { eventually } from '../support/wait.js';
 import { startTestLab, type TestLab } from './lab-fixture.js';
 import { requestLab } from './lab-request.js';
 
@@ -27,7 +27,7 @@ test('load writes through every member, and stop-load deletes only its own keys 
     listMembers(cluster).map(({ handle }) =>
       handle.metrics.read(Histogram.writeLatency).counts.reduce((a, b) => a + b),
     );
-  await until(() => countWrites().every(count => count >= 10));
+  await eventually(() => countWrites().every(count => count >= 10));
   assert.equal(await act(fixture, 'load', { rate: 5, seconds: 300 }), '200');
   const { load } = await readState();
   assert.equal(load?.rate, 5);
@@ -52,27 +52,27 @@ test('load ends after its duration, when its lease is gone, and when the lab clo
     assert.equal(await act(fixture, 'load', body), '400 value');
 
   assert.equal(await act(fixture, 'load', { seconds: 0.1 }), '200');
-  await until(async () => (await readState()).load === null);
+  await eventually(async () => (await readState()).load === null);
   assert.deepEqual([await countKeys(), (await readState()).loadFailure], [0, null]);
 
   assert.equal(await act(fixture, 'load', { seconds: 300 }), '200');
   for (const lease of await client.leases()) await client.leaseRevoke(lease);
-  await until(async () => (await readState()).load === null);
+  await eventually(async () => (await readState()).load === null);
   assert.match((await readState()).loadFailure ?? '', /lease not found/);
 
   assert.equal(await act(fixture, 'load', { seconds: 300 }), '200');
   await lab.close();
-  await until(async () => (await countKeys()) === 0);
+  await eventually(async () => (await countKeys()) === 0);
 });
 
 test('load stops before the store reaches its quota, and does not start in a store that is half full', async t => {
   const fixture = await startTestLab(t, { members: 1, quotaBackendBytes: 512 << 10 });
   const { cluster, readState } = fixture;
   assert.equal(await act(fixture, 'load', { rate: 1_000, seconds: 300 }), '200');
-  await until(async () => (await readState()).load === null);
+  await eventually(async () => (await readState()).load === null);
   assert.match((await readState()).loadFailure ?? '', /half of its quota/);
   await cluster.client().put('large', 'x'.repeat(260 << 10));
-  await until(async () => (await act(fixture, 'load', { rate: 1 })) === '409 state');
+  await eventually(async () => (await act(fixture, 'load', { rate: 1 })) === '409 state');
   assert.deepEqual((await readState()).alarms, []);
 });
 
@@ -92,7 +92,7 @@ test('with auth enabled, load needs a user who may write its keys', async t => {
   assert.equal(await act(fixture, 'load', {}, await logIn('ann')), '403 permission');
   assert.deepEqual(await client.leases(), []);
   assert.equal(await act(fixture, 'load', { seconds: 300 }, await logIn('root')), '200');
-  await until(async () => (await client.getAll({ prefix: 'kvorum-load/' })).count > 5);
+  await eventually(async () => (await client.getAll({ prefix: 'kvorum-load/' })).count > 5);
 });
 
 test('a write sample has the latency of writes through each member, and reports none while idle', async t => {

@@ -5,7 +5,7 @@ import type { TraceBatch } from '../../src/base/trace-json.js';
 import { connect } from '../../src/client/connect.js';
 import { TRACE } from '../../src/wire/methods.js';
 import { decode } from '../../src/wire/schema.js';
-import { until } from '../support/cluster.js';
+import { eventually } from '../support/wait.js';
 import { startTestLab } from './lab-fixture.js';
 import { openTraceReader } from './trace-reader.js';
 
@@ -31,7 +31,7 @@ test('requests complete while the readers of the trace read nothing, and each lo
     },
   });
   stream.send(new Uint8Array());
-  await until(() => grpc.batches > 0);
+  await eventually(() => grpc.batches > 0);
   stream.pause();
 
   const client = cluster.client();
@@ -45,7 +45,7 @@ test('requests complete while the readers of the trace read nothing, and each lo
     else http.received += 1;
   }
   stream.resume();
-  await until(() => grpc.failure !== undefined || grpc.received + grpc.dropped >= REQUESTS);
+  await eventually(() => grpc.failure !== undefined || grpc.received + grpc.dropped >= REQUESTS);
   assert.ifError(grpc.failure);
   for (const { received, dropped } of [http, grpc]) {
     assert.ok(received > 0 && dropped > 0 && received + dropped === REQUESTS, `${received} and ${dropped}`);

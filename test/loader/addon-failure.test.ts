@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { describeAddonFailure } from '../../src/loader/addon-failure.js';
-import { temporaryDirectory } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
 import { needsLinux } from '../support/platform.js';
 

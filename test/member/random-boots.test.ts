@@ -22,7 +22,7 @@ import { StateExporter } from '../../src/member/transfer/exporter.js';
 import type { StateImporter } from '../../src/member/transfer/importer.js';
 import type { MemberBoot } from '../../src/transport/control.js';
 import { CrashPoints } from '../support/crash-points.js';
-import { fewOrMany, newSeed } from '../support/seeds.js';
+import { fewOrMany, singleSeed } from '../support/seeds.js';
 import { temporaryDirectory } from './log/support.js';
 
 const identity = { id: 0xa1n, name: 'm1', peerUrls: ['http://127.0.0.1:12380'], clientUrls: [] };
@@ -189,7 +189,7 @@ async function crashEverywhere(
 ): Promise<number> {
   const root = await temporaryDirectory(t);
   const stride = fewOrMany(3, 1);
-  for (let step = newSeed(t) % stride; ; step += stride) {
+  for (let step = singleSeed(t) % stride; ; step += stride) {
     const directory = join(root, `${step}`);
     const acknowledged = new AcknowledgedState();
     points.crashAfter(step);

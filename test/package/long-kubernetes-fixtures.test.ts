@@ -1,10 +1,10 @@
 /** The `kubernetes` fixture of the packed package in each test runner, with a real API server. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { listTemporaryFiles } from '../support/directory.js';
 import { KUBERNETES_ENVIRONMENT, NEEDS_KUBERNETES } from '../support/kubernetes.js';
-import { poll } from '../support/poll.js';
-import { listTemporaryFiles } from '../support/server-process.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
 import { assertPasses, projectOf } from './runner-project.js';
 
 if (KUBERNETES_ENVIRONMENT.KUBEBUILDER_ASSETS !== undefined) Object.assign(process.env, KUBERNETES_ENVIRONMENT);
@@ -108,7 +108,7 @@ test(
       ['--config=preset.json', 'lazy.test'],
     ]) {
       await assertPasses(project, [...flags, ...args], /Tests: +4 passed, 4 total/);
-      await poll(async () => listTemporaryFiles(project.temporary).every(name => !name.startsWith('kvorum')));
+      await eventually(async () => listTemporaryFiles(project.temporary).every(name => !name.startsWith('kvorum')));
     }
   },
 );
@@ -169,6 +169,6 @@ test(
       });`,
     });
     await assertPasses(project, ['--test', '--test-reporter=tap'], /# pass 4/);
-    if (project !== undefined) await poll(async () => listTemporaryFiles(project.temporary).length === 0);
+    if (project !== undefined) await eventually(async () => listTemporaryFiles(project.temporary).length === 0);
   },
 );

@@ -1,7 +1,7 @@
 /** Runs the tests of examples/operator with the packed package. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { temporaryDirectory } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { KUBERNETES_ENVIRONMENT, NEEDS_KUBERNETES } from '../support/kubernetes.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { installExample, npm } from './example.js';

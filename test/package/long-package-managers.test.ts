@@ -6,13 +6,13 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { cp, lstat, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { after, type TestContext, test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { type Page, pages } from '../docs/pages.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { packPackage } from '../support/installed-package.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePackage } from '../support/peers.js';
-import { createTempDirectory } from '../support/server-process.js';
 
 const PACKAGES_MAX = 55;
 const BYTES_MAX = 45_000_000;
@@ -29,8 +29,7 @@ const PROGRAM = `
   await cluster.close();`;
 
 const guide = pages.find(({ path }) => path === 'docs/testing.md') as Page;
-const { path: directory, remove } = await createTempDirectory('kvorum-managers-');
-after(remove);
+const directory = temporaryDirectory();
 const tarball = await packPackage(directory);
 
 const registry = (await promisify(execFile)('npm', ['config', 'get', 'registry'], { cwd: packageRoot })).stdout.trim();

@@ -54,9 +54,9 @@ import {
 } from 'kvorum';
 import { signingKeys } from '../auth/signing-keys.js';
 import { certificates } from '../support/certificates.js';
-import { until } from '../support/cluster.js';
 import { packageRoot } from '../support/package-root.js';
 import { createTempDirectory, environmentWithout } from '../support/server-process.js';
+import { eventually } from '../support/wait.js';
 
 const run = promisify(execFile);
 const { bin } = JSON.parse(await readFile(join(packageRoot, 'package.json'), 'utf8')) as { bin: { kvorum: string } };
@@ -423,7 +423,7 @@ test('kvorum start accepts every released flag, on the command line and in the e
     await client.put('a', '1');
     client.close();
     // On a busy machine, canceling the first backup could exceed the time limit of the shutdown.
-    await until(() => readdirSync(join(directory, 'backups')).some(name => name.endsWith('.db')));
+    await eventually(() => readdirSync(join(directory, 'backups')).some(name => name.endsWith('.db')));
   };
   const flags = Object.entries(values).map(([name, value]) => `--${name}=${value}`);
   await withServer(flags, {}, answers);

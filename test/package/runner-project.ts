@@ -4,10 +4,10 @@ import { execFile } from 'node:child_process';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { temporaryDirectory } from '../support/directory.js';
 import { installPackage, link } from '../support/installed-package.js';
 import { packageName, requirePackage, requireRecentNode } from '../support/peers.js';
 import { temporaryDirectoryVariables } from '../support/platform.js';
-import { createTempDirectory } from '../support/server-process.js';
 
 /** A test runner: its package specifier, the path of its program there, and other packages that it loads. */
 type Runner = readonly [name: string, program: string, companions?: readonly string[]];
@@ -31,8 +31,7 @@ export async function projectOf(
   if (node === undefined) return undefined;
   const path = runner === undefined ? undefined : await requirePackage(t, ...runner);
   if (runner !== undefined && path === undefined) return undefined;
-  const { path: directory, remove } = await createTempDirectory('kvorum-runner-');
-  t.after(remove);
+  const directory = temporaryDirectory(t);
   await installPackage(directory, type, ['@types/node']);
   if (runner !== undefined && path !== undefined) {
     const [spec, program, companions = []] = runner;

@@ -3,7 +3,8 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import { type EtcdBinaries, type EtcdVersion, freePorts, requireEtcd, startEtcd } from '../support/etcd.js';
+import { freePorts } from '../../src/host/endpoint/ports.js';
+import { type EtcdBinaries, type EtcdVersion, requireEtcd, startEtcd } from '../support/etcd.js';
 import { createTempDirectory, environmentWithout, startServer } from '../support/server-process.js';
 import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
 

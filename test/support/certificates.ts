@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type CertificateRequest, issue, issueAuthority, issueRevocationList } from '../../src/tasks/certificates.js';
 import type { CredentialsPem } from '../../src/transport/tasks.js';
-import { createTempDirectory } from './server-process.js';
+import { temporaryDirectory } from './directory.js';
 
 const HOUR_MS = 3_600_000;
 
@@ -50,7 +50,7 @@ export function certificates(): Promise<Certificates> {
 }
 
 async function make(): Promise<Certificates> {
-  const { path: directory } = await createTempDirectory('kvorum-certificates-');
+  const directory = temporaryDirectory();
   const now = Date.now();
   const untilMs = now + 24 * HOUR_MS;
   const keep = (name: string, { cert, key }: CredentialsPem): Credentials => {

@@ -1,19 +1,13 @@
-/** The cluster fixture: in-process clusters and temporary directories that are cleaned up when the test ends. */
+/** In-process clusters. Unless a test asks for another election timeout, they hold no election by accident. */
 import assert from 'node:assert/strict';
-import { mkdtempSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { type Cluster, type ClusterMember, type ClusterOptions, startCluster } from 'kvorum';
-import { removeDirectory } from './server-process.js';
+import { type FixtureGetters, type UseClusterOptions, useCluster } from 'kvorum/testing';
+import { NO_ELECTIONS } from './timeouts.js';
+import { eventually } from './wait.js';
 
-const POLL_INTERVAL_MS = 10;
-
-/** For each test, the functions that close its clusters. Each may be called more than once. */
-const closersByTest = new WeakMap<TestContext, (() => Promise<void>)[]>();
-
-export interface FixtureOptions {
+export interface TestClusterChecks {
   /**
    * Asserts that all running members have the same HashKV before the cluster is closed. The test must leave the cluster
    * open and without a partition.
@@ -21,37 +15,62 @@ export interface FixtureOptions {
   readonly compareHashes?: boolean;
 }
 
-/** Starts a cluster, silent by default, and closes it when the test ends. */
+/**
+ * Adds the defaults of tests to cluster options: `NO_ELECTIONS`, unless the cluster has a single member.
+ * With `TEST_THREADS=one`, all members share one thread.
+ */
+export function withTestDefaults<Options extends ClusterOptions>(options: Options): Options {
+  const threads = process.env.TEST_THREADS as ClusterOptions['threads'];
+  return { ...(options.members !== 1 && NO_ELECTIONS), ...(threads && { threads }), ...options };
+}
+
+/**
+ * Shares one cluster between the tests of a file or suite, with a reset before each. A reset takes a tenth of the CPU
+ * time of a start, so tests that need no options of their own use this function.
+ */
+export function useTestCluster(options: UseClusterOptions = {}): FixtureGetters {
+  return useCluster(withTestDefaults(options));
+}
+
+/** Starts a cluster for one test, silent by default, and closes it when the test ends. */
 export async function startTestCluster(
   t: TestContext,
   options: ClusterOptions = {},
-  { compareHashes = false }: FixtureOptions = {},
+  { compareHashes = false }: TestClusterChecks = {},
 ): Promise<Cluster> {
-  const cluster = await startCluster({ logLevel: 'silent', ...options });
-  let closing: Promise<void> | undefined;
-  const checkAndClose = async (): Promise<void> => {
+  const cluster = await startCluster(withTestDefaults({ logLevel: 'silent', ...options }));
+  t.after(async () => {
     try {
       if (compareHashes) await assertEqualHashes(cluster);
     } finally {
       await cluster.close();
     }
-  };
-  const close = (): Promise<void> => (closing ??= checkAndClose());
-  closersByTest.set(t, [...(closersByTest.get(t) ?? []), close]);
-  t.after(close);
+  });
   return cluster;
 }
 
-/** Creates a directory that is removed when the test ends, after the test's clusters have been closed. */
-export function temporaryDirectory(t: TestContext): string {
-  const directory = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
-  // Hooks run in the order of registration, so this one runs before the hook of a cluster that uses the directory.
-  t.after(async () => {
-    // A failure is reported by the cluster's own hook.
-    await Promise.allSettled((closersByTest.get(t) ?? []).map(close => close()));
-    removeDirectory(directory);
-  });
-  return directory;
+/**
+ * Waits until the running members have one leader, one term and one applied index. Call it before a fault or a
+ * promotion, unless the lag is the subject of the test: a response to a write proves only that a majority has it.
+ */
+export async function waitUntilSettled(cluster: Cluster): Promise<void> {
+  const readState = async (member: ClusterMember) => {
+    const client = cluster.client({ member });
+    try {
+      const { leader, raftTerm, raftIndex, raftAppliedIndex } = await client.status();
+      return { leader, raftTerm, raftIndex, raftAppliedIndex };
+    } finally {
+      client.close();
+    }
+  };
+  await eventually(
+    () => Promise.all(cluster.members.filter(({ running, paused }) => running && !paused).map(readState)),
+    states =>
+      states.every(
+        state =>
+          state.leader !== 0n && state.raftAppliedIndex === state.raftIndex && isDeepStrictEqual(state, states[0]),
+      ),
+  );
 }
 
 async function assertEqualHashes(cluster: Cluster): Promise<void> {
@@ -70,9 +89,4 @@ export function followerOf(cluster: Cluster): ClusterMember {
 /** Returns the followers of a three-member cluster. */
 export function followersOf(cluster: Cluster): [ClusterMember, ClusterMember] {
   return cluster.members.filter(member => member !== cluster.leader()) as [ClusterMember, ClusterMember];
-}
-
-/** Polls until `condition` holds. It has no deadline other than the test's timeout. */
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await delay(POLL_INTERVAL_MS);
 }

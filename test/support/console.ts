@@ -3,6 +3,7 @@ import type { TestContext } from 'node:test';
 import type { Locator } from 'playwright-core';
 import type { Health } from '../../src/lab/health.js';
 import { type OpenPage, openBrowser, openPage } from './browser.js';
+import { eventually } from './wait.js';
 
 export interface Headline {
   readonly level: Health['level'];
@@ -25,20 +26,15 @@ const READ_HEADLINE = `(() => {
   const read = selector => element.querySelector(selector).textContent;
   return element && { level: element.dataset.level, title: read('h1'), details: read('.details') };
 })()`;
-const POLL_INTERVAL_MS = 50;
 
 /** Opens the console at the lab's URL until the test ends. Returns undefined if the test was skipped. */
 export async function openConsole(t: TestContext, url: string): Promise<OpenConsole | undefined> {
   const browser = await openBrowser(t);
   if (browser === undefined) return undefined;
   const { page, complaints } = await openPage(browser, url);
-  const waitFor = async (isWanted: (headline: Headline) => boolean): Promise<Headline> => {
-    for (;;) {
-      const headline = await page.evaluate<Headline | undefined>(READ_HEADLINE);
-      if (headline !== undefined && isWanted(headline)) return headline;
-      await page.waitForTimeout(POLL_INTERVAL_MS);
-    }
-  };
+  const read = () => page.evaluate<Headline | undefined>(READ_HEADLINE);
+  const waitFor = async (isWanted: (headline: Headline) => boolean): Promise<Headline> =>
+    (await eventually(read, headline => headline !== undefined && isWanted(headline))) as Headline;
   return {
     page,
     complaints,
@@ -59,5 +55,5 @@ export async function clickWhenEnabled(button: Locator): Promise<void> {
     element.click();
     return true;
   };
-  while (!(await button.evaluate(tryClick))) await button.page().waitForTimeout(POLL_INTERVAL_MS);
+  await eventually(() => button.evaluate(tryClick));
 }

@@ -8,18 +8,16 @@
  *
  * A cluster started here is removed when `stop()` resolves or when this process exits.
  */
-import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { promisify } from 'node:util';
 import { freePorts } from '../../src/host/endpoint/ports.js';
+import { readOutput } from './command.js';
+import { removeDirectory, temporaryDirectory } from './directory.js';
 import { packageRoot } from './package-root.js';
-import { ARE_PEERS_REQUIRED, PEERS_HINT } from './peers.js';
-import { createTempDirectory, environmentWithout, startServer } from './server-process.js';
-
-export { freePorts };
+import { assertPeersAllowed, missingPeer, PEERS_HINT } from './peers.js';
+import { startServer } from './server.js';
 
 export type EtcdVersion = '3.4' | '3.5';
 
@@ -62,13 +60,15 @@ export interface StartEtcdOptions {
   readonly tls?: readonly string[] | undefined;
 }
 
-const run = promisify(execFile);
+/** Both releases print this once the member has joined a cluster that has a leader and listens for clients. */
+const READY_PATTERN = /serving client traffic (in)?securely/;
 const START_ATTEMPTS_MAX = 5;
 
 const found = new Map<EtcdVersion, Promise<EtcdBinaries | undefined>>();
 
 /** Finds the programs of a release. Resolves to undefined if they are not installed. */
 export function findEtcd(release: EtcdVersion): Promise<EtcdBinaries | undefined> {
+  assertPeersAllowed();
   let binaries = found.get(release);
   if (binaries === undefined) {
     binaries = release === '3.4' ? findOnPath(release) : findRelease35();
@@ -85,14 +85,6 @@ export async function requireEtcd(test: TestContext, release: EtcdVersion): Prom
   const binaries = await findEtcd(release);
   if (binaries === undefined) missingPeer(test, `etcd ${release}`);
   return binaries;
-}
-
-/** Reports a missing peer program: throws in CI, and skips the test with a warning elsewhere. */
-export function missingPeer(test: TestContext, program: string): void {
-  const text = `${program} is not available on this machine; ${PEERS_HINT}`;
-  if (ARE_PEERS_REQUIRED) throw new Error(`${text} (CI requires every peer)`);
-  process.stderr.write(`\n*** SKIPPED, NOT TESTED: "${test.name}": ${text} ***\n\n`);
-  test.skip(text);
 }
 
 /** Starts a cluster and resolves when every member serves clients. Throws when the release is not available. */
@@ -117,24 +109,22 @@ interface MemberPlan {
 }
 
 async function startOnce(binaries: EtcdBinaries, options: StartEtcdOptions): Promise<EtcdCluster> {
-  const directory = await createTempDirectory('kvorum-etcd-', options.parentDirectory);
+  const directory = temporaryDirectory(undefined, { parent: options.parentDirectory });
   const ports = await freePorts(options.members * 2);
   const plans = Array.from({ length: options.members }, (_, i) => ({
     name: `m${i + 1}`,
     endpoint: `127.0.0.1:${ports[i * 2]}`,
     peerUrl: `http://127.0.0.1:${ports[i * 2 + 1]}`,
-    dataDirectory: join(directory.path, `m${i + 1}`),
+    dataDirectory: join(directory, `m${i + 1}`),
   }));
   const initialCluster = plans.map(plan => `${plan.name}=${plan.peerUrl}`).join(',');
-  const start = (plan: MemberPlan) => {
-    const flags = serverFlags(plan, initialCluster, options);
-    return startServer(`etcd ${binaries.version} ${plan.name}`, binaries.server, flags, isReady);
-  };
+  const start = (plan: MemberPlan) =>
+    startServer(undefined, binaries.server, serverFlags(plan, initialCluster, options), READY_PATTERN);
   const outcomes = await Promise.allSettled(plans.map(start));
-  const servers = outcomes.flatMap(outcome => (outcome.status === 'fulfilled' ? [outcome.value.server] : []));
+  const servers = outcomes.flatMap(outcome => (outcome.status === 'fulfilled' ? [outcome.value] : []));
   const stop = async () => {
-    await Promise.all(servers.map(server => server.end()));
-    await directory.remove();
+    await Promise.all(servers.map(server => server.stop()));
+    removeDirectory(directory);
   };
   const failed = outcomes.find(outcome => outcome.status === 'rejected');
   if (failed !== undefined) {
@@ -151,17 +141,12 @@ async function startOnce(binaries: EtcdBinaries, options: StartEtcdOptions): Pro
     binaries,
     members,
     endpoints: members.map(member => member.endpoint),
-    kill: async member => servers[member]!.end(),
+    kill: async member => void (await servers[member]!.stop()),
     restart: async member => {
-      servers[member] = (await start(plans[member]!)).server;
+      servers[member] = await start(plans[member]!);
     },
     stop,
   };
-}
-
-/** Both releases print this once the member has joined a cluster that has a leader and listens for clients. */
-function isReady(line: string): true | undefined {
-  return /serving client traffic (in)?securely/.test(line) || undefined;
 }
 
 function serverFlags(plan: MemberPlan, initialCluster: string, { flags = [], tls }: StartEtcdOptions): string[] {
@@ -206,7 +191,7 @@ function findRelease35(): Promise<EtcdBinaries | undefined> {
 
 /** Checks the version that the binary reports, because the PATH may contain another release. */
 async function describeBinaries(release: EtcdVersion, server: string, control: string) {
-  const { stdout } = await run(server, ['--version'], { env: environmentWithout('ETCD_') });
+  const stdout = await readOutput(server, ['--version']);
   const version = /etcd Version: (\S+)/.exec(stdout)?.[1];
   return version?.startsWith(`${release}.`) ? { release, version, server, control } : undefined;
 }

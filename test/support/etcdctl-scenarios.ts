@@ -6,13 +6,14 @@
  */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import type { ControlOutput, ControlSession } from './control-session.js';
+import type { CommandResult } from './command.js';
+import type { ControlSession } from './control-session.js';
 import type { Family } from './differential.js';
 import { type EtcdVersion, requireEtcd } from './etcd.js';
 import { type ControlCommand, ControlledCluster, type ControlResult } from './etcdctl.js';
 import { isThorough } from './seeds.js';
 import { type SubjectOptions, startSubjects } from './subject.js';
-import { HANG_TIMEOUT_MS } from './timeouts.js';
+import { eventually } from './wait.js';
 
 type ExtraOptions = Partial<Pick<SubjectOptions, 'members' | 'flags' | 'kvorumFlags'>>;
 
@@ -29,11 +30,11 @@ export class ScenarioRunner {
   }
 
   /** Runs a command to completion and records its result. */
-  run(...flags: string[]): Promise<ControlOutput> {
+  run(...flags: string[]): Promise<CommandResult> {
     return this.command({ flags });
   }
 
-  async command(command: ControlCommand): Promise<ControlOutput> {
+  async command(command: ControlCommand): Promise<CommandResult> {
     const output = await this.quiet(command);
     this.#record(command.flags, output);
     return output;
@@ -52,21 +53,18 @@ export class ScenarioRunner {
 
   /** Retries a command until it succeeds, and records that result. Returns the ID that `pattern` captured. */
   async runUntilDone(pattern: RegExp, label: string, ...flags: string[]): Promise<string> {
-    const deadline = performance.now() + HANG_TIMEOUT_MS;
-    for (;;) {
-      const output = await this.quiet({ flags });
-      const id = output.code === 0 ? pattern.exec(output.stdout)?.[1] : undefined;
-      if (id !== undefined) {
-        this.name(id, label);
-        this.#record(flags, output);
-        return id;
-      }
-      assert.ok(performance.now() < deadline, `etcdctl ${flags.join(' ')}:\n${output.stdout}${output.stderr}`);
-    }
+    const output = await eventually(
+      () => this.quiet({ flags }),
+      ({ code, stdout }) => code === 0 && pattern.test(stdout),
+    );
+    const id = pattern.exec(output.stdout)?.[1] as string;
+    this.name(id, label);
+    this.#record(flags, output);
+    return id;
   }
 
   /** Runs a command without recording it. */
-  quiet(command: ControlCommand): Promise<ControlOutput> {
+  quiet(command: ControlCommand): Promise<CommandResult> {
     return this.#cluster.open({ input: '', ...command }).ended();
   }
 
@@ -111,13 +109,10 @@ export class ScenarioRunner {
 
   /** Polls until exactly `count` keys have the prefix. */
   async keysBelow(prefix: string, count: number): Promise<void> {
-    const deadline = performance.now() + HANG_TIMEOUT_MS;
-    for (;;) {
-      const { stdout } = await this.quiet({ flags: ['get', prefix, '--prefix', '--keys-only'] });
-      const found = stdout.split('\n').filter(line => line !== '').length;
-      if (found === count) return;
-      assert.ok(performance.now() < deadline, `${found} keys below ${prefix} instead of ${count}`);
-    }
+    await eventually(
+      () => this.quiet({ flags: ['get', prefix, '--prefix', '--keys-only'] }),
+      ({ stdout }) => stdout.split('\n').filter(line => line !== '').length === count,
+    );
   }
 
   #opened(session: ControlSession): ControlSession {
@@ -125,7 +120,7 @@ export class ScenarioRunner {
     return session;
   }
 
-  #record(flags: readonly string[], output: ControlOutput): void {
+  #record(flags: readonly string[], output: CommandResult): void {
     this.results.push(this.#cluster.result(flags, output));
   }
 }

@@ -6,7 +6,9 @@
  * sizes, times, the version) are replaced by placeholders. JSON, tables and `fields` output are compared as values, and
  * everything else as text.
  */
-import { type ControlOutput, ControlSession } from './control-session.js';
+
+import type { CommandResult } from './command.js';
+import { ControlSession } from './control-session.js';
 import type { Subject } from './subject.js';
 
 /** One command of a program. */
@@ -75,7 +77,7 @@ export class ControlledCluster {
   }
 
   /** Normalizes the output of a finished session. */
-  result(flags: readonly string[], { code, signal, stdout, stderr }: ControlOutput): ControlResult {
+  result(flags: readonly string[], { code, signal, stdout, stderr }: CommandResult): ControlResult {
     return {
       command: this.#label(flags.join(' ')),
       code: signal ?? code,
@@ -166,7 +168,7 @@ const VOLATILE_HEADS = new Set(['VERSION', 'DB SIZE', 'RAFT TERM', 'RAFT INDEX',
 /** Positions of version, size, term and indexes in `endpoint status`. */
 const VOLATILE_COLUMNS = new Set([2, 3, 6, 7, 8]);
 
-function runControl(control: string, endpoints: string, flags: readonly string[]): Promise<ControlOutput> {
+function runControl(control: string, endpoints: string, flags: readonly string[]): Promise<CommandResult> {
   return new ControlSession(control, endpoints, flags, null).ended();
 }
 

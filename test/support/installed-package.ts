@@ -2,23 +2,33 @@
  * Installs the package as users get it: packed by npm and laid out as pnpm does, so that it can only resolve itself and
  * its declared dependencies. Nothing is downloaded, because the dependencies are symlinks into this checkout.
  */
-import { execFile } from 'node:child_process';
 import { mkdir, readFile, rename, symlink, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { promisify } from 'node:util';
+import { readOutput } from './command.js';
 import { packageRoot } from './package-root.js';
 import { npmCommand } from './platform.js';
 
-const run = promisify(execFile);
+export interface PackedPackage {
+  readonly filename: string;
+  readonly files: readonly { readonly path: string }[];
+}
+
+/** Parses the output of `npm pack --json`: an array up to npm 11, and an object by package name from npm 12. */
+export function parsePackOutput(json: string): PackedPackage {
+  return Object.values(JSON.parse(json) as PackedPackage[] | Record<string, PackedPackage>)[0] as PackedPackage;
+}
 
 /** Packs the output of the last `npm run build` into `directory`, and returns the path of the tarball. */
 export async function packPackage(directory: string): Promise<string> {
   const [npm, ...npmArgs] = npmCommand();
-  const packed = await run(npm, [...npmArgs, 'pack', '--ignore-scripts', '--json', '--pack-destination', directory], {
-    cwd: packageRoot,
-  });
-  const [{ filename }] = JSON.parse(packed.stdout) as [{ readonly filename: string }];
-  return join(directory, filename);
+  const packed = await readOutput(
+    npm,
+    [...npmArgs, 'pack', '--ignore-scripts', '--json', '--pack-destination', directory],
+    {
+      cwd: packageRoot,
+    },
+  );
+  return join(directory, parsePackOutput(packed).filename);
 }
 
 /**
@@ -37,7 +47,7 @@ export async function installPackage(
   await mkdir(store, { recursive: true });
   await writeFile(join(directory, 'package.json'), JSON.stringify({ name: 'app', private: true, type }));
   // GNU tar would take the drive letter of a Windows path for a host name.
-  await run('tar', ['-xzf', basename(await packPackage(directory))], { cwd: directory });
+  await readOutput('tar', ['-xzf', basename(await packPackage(directory))], { cwd: directory });
   await rename(join(directory, 'package'), join(store, 'kvorum'));
   for (const name of Object.keys(dependencies)) await link(join(packageRoot, 'node_modules', name), join(store, name));
   await link(join(store, 'kvorum'), join(directory, 'node_modules', 'kvorum'));

@@ -2,17 +2,14 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { connect, type EtcdClient } from 'kvorum';
-import { freePorts } from './etcd.js';
-import { type Started, startEtcdCommand } from './kvorum-etcd.js';
-import { createTempDirectory } from './server-process.js';
-import { HANG_TIMEOUT_MS } from './timeouts.js';
-
-export const READY = 'ready to serve client requests';
+import { freePorts } from '../../src/host/endpoint/ports.js';
+import { KVORUM_ETCD, type RunningCommand, startCommand } from './command.js';
+import { temporaryDirectory } from './directory.js';
+import { READY_MESSAGE } from './server.js';
+import { eventuallyResolves } from './wait.js';
 
 const MEMBERS_MAX = 5;
-const RETRY_MS = 100;
 
 /** Members are numbered from 0, and named n0, n1, and so on. */
 export class MemberProcesses {
@@ -23,7 +20,7 @@ export class MemberProcesses {
   /** One more free port for each member. */
   readonly sparePorts: readonly number[];
   /** The last process of each member. */
-  readonly processes: Started[] = [];
+  readonly processes: RunningCommand[] = [];
   readonly #test: TestContext;
   readonly #etcd: string | undefined;
 
@@ -39,9 +36,7 @@ export class MemberProcesses {
 
   /** Starts no process. `etcd` is the path of a real etcd. */
   static async create(test: TestContext, etcd?: string): Promise<MemberProcesses> {
-    // The directory is removed when this process exits, after the members have been killed.
-    const { path } = await createTempDirectory('kvorum-test-');
-    return new MemberProcesses(test, path, await freePorts(3 * MEMBERS_MAX), etcd);
+    return new MemberProcesses(test, temporaryDirectory(test), await freePorts(3 * MEMBERS_MAX), etcd);
   }
 
   dataDir(at: number): string {
@@ -63,7 +58,7 @@ export class MemberProcesses {
   }
 
   /** Starts a member of n0, n1 and n2. `flags` override the others. */
-  start(at: number, ...flags: string[]): Started {
+  start(at: number, ...flags: string[]): RunningCommand {
     const all = [
       ...this.memberFlags(at),
       `--listen-peer-urls=${this.peerUrls[at]}`,
@@ -71,24 +66,31 @@ export class MemberProcesses {
       `--advertise-client-urls=${this.clientUrls[at]}`,
       ...flags,
     ];
-    const started = startEtcdCommand(this.#test, all, this.directory, {}, this.#etcd);
+    const [program, args] = this.#etcd === undefined ? [process.execPath, [KVORUM_ETCD, ...all]] : [this.#etcd, all];
+    const started = startCommand(this.#test, program, args, { cwd: this.directory });
     this.processes[at] = started;
     return started;
   }
 
   /** Starts a member that joins a cluster, which then has the members `all`. */
-  join(at: number, all: readonly number[], ...flags: string[]): Started {
+  join(at: number, all: readonly number[], ...flags: string[]): RunningCommand {
     return this.start(at, ...this.memberFlags(at, all), '--initial-cluster-state=existing', ...flags);
   }
 
   /** Starts members and resolves when all are ready. */
   async startAll(members: readonly number[], flagsOf: (at: number) => string[] = () => []): Promise<void> {
-    await Promise.all(members.map(at => this.start(at, ...flagsOf(at)).line(READY)));
+    await Promise.all(members.map(at => this.start(at, ...flagsOf(at)).waitForLine(READY_MESSAGE)));
   }
 
   /** Sends a signal, if there is one, and resolves with the signals or codes with which the processes have exited. */
   end(members: readonly number[], signal?: NodeJS.Signals): Promise<(NodeJS.Signals | number)[]> {
-    return Promise.all(members.map(at => (this.processes[at] as Started).end(signal)));
+    return Promise.all(
+      members.map(async at => {
+        const command = this.processes[at] as RunningCommand;
+        const result = await (signal === undefined ? command.waitForExit() : command.stop(signal));
+        return result.signal ?? (result.code as number);
+      }),
+    );
   }
 
   /** Runs `use` with a client of one member. */
@@ -99,7 +101,7 @@ export class MemberProcesses {
 
   /** Like `once`, but repeats `use` until it succeeds, since an election may fail any call. */
   call<Result>(at: number, use: (client: EtcdClient) => Promise<Result>): Promise<Result> {
-    return retry(() => this.once(at, use));
+    return eventuallyResolves(() => this.once(at, use));
   }
 
   read(at: number, key: string): Promise<string | undefined> {
@@ -116,16 +118,5 @@ export class MemberProcesses {
   async idOf(member: number, at: number, options: { serializable?: boolean } = {}): Promise<bigint | undefined> {
     const members = await this.call(at, client => client.memberList(options));
     return members.find(({ peerUrls }) => peerUrls[0] === this.peerUrls[member])?.id;
-  }
-}
-
-/** Repeats `attempt` until it succeeds. After a hang, rejects with its last error. */
-export async function retry<Result>(attempt: () => Promise<Result>): Promise<Result> {
-  for (const untilMs = performance.now() + HANG_TIMEOUT_MS; ; await delay(RETRY_MS)) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (performance.now() > untilMs) throw error;
-    }
   }
 }

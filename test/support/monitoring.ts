@@ -15,10 +15,10 @@ import {
   type Tile,
   type Variables,
 } from './dashboards.js';
+import { temporaryDirectory } from './directory.js';
 import { packageRoot } from './package-root.js';
-import { poll } from './poll.js';
 import { type Alert, Prometheus } from './prometheus.js';
-import { createTempDirectory } from './server-process.js';
+import { eventually } from './wait.js';
 
 /** The interval is also the scrape timeout. On a busy test machine, the shipped second is too short for any scrape. */
 const SCRAPE_SECONDS = 3;
@@ -64,7 +64,7 @@ export class Monitoring {
 
   /** Resolves with the first view that satisfies `condition`. After a hang, rejects with the last view. */
   waitFor(condition: (view: HealthView) => boolean, variables: Variables = {}): Promise<HealthView> {
-    return poll(() => this.read(variables), condition);
+    return eventually(() => this.read(variables), condition);
   }
 }
 
@@ -97,11 +97,7 @@ export async function startMonitoring(
   clusters: Clusters,
   additionalRules?: string,
 ): Promise<Monitoring> {
-  const directory = await createTempDirectory('kvorum-prometheus-');
-  const prometheus = await startPrometheus(directory.path, clusters, SCRAPE_SECONDS, additionalRules);
-  t.after(async () => {
-    await prometheus.end();
-    await directory.remove();
-  });
+  const prometheus = await startPrometheus(temporaryDirectory(t), clusters, SCRAPE_SECONDS, additionalRules);
+  t.after(() => prometheus.end());
   return new Monitoring(prometheus);
 }

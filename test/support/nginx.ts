@@ -2,11 +2,12 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import { certificates } from './certificates.js';
-import { freePorts } from './etcd.js';
+import { temporaryDirectory } from './directory.js';
 import { packageRoot } from './package-root.js';
 import { requirePeer } from './peers.js';
-import { createTempDirectory, startServer } from './server-process.js';
+import { startServer } from './server.js';
 
 export interface NginxOptions {
   /** The server's address: `http://host:port`, or `https://host:port`, to which nginx presents a client certificate. */
@@ -31,21 +32,15 @@ export function requireNginx(t: TestContext): string | undefined {
 
 /** Starts nginx on a free port of the loopback interface. */
 export async function startNginx(program: string, options: NginxOptions): Promise<Nginx> {
-  const directory = await createTempDirectory('kvorum-nginx-');
-  const file = join(directory.path, 'nginx.conf');
-  // nginx logs its limits after it has opened the listener.
-  const isReady = (line: string) => line.includes('getrlimit') || undefined;
+  const directory = temporaryDirectory();
+  const file = join(directory, 'nginx.conf');
   for (let attempt = 1; ; attempt++) {
     const address = `127.0.0.1:${(await freePorts(1))[0]}`;
     writeFileSync(file, await formatConfiguration(address, options));
     try {
-      const { server } = await startServer(
-        'nginx',
-        program,
-        ['-e', 'stderr', '-p', directory.path, '-c', file],
-        isReady,
-      );
-      const stop = () => server.end().then(directory.remove);
+      // nginx logs its limits after it has opened the listener.
+      const server = await startServer(undefined, program, ['-e', 'stderr', '-p', directory, '-c', file], 'getrlimit');
+      const stop = async () => void (await server.stop());
       return { endpoint: `${options.tls ? 'https' : 'http'}://${address}`, [Symbol.asyncDispose]: stop };
     } catch (error) {
       // Another process may have taken the port since it was found.

@@ -1,22 +1,35 @@
 /**
  * Third-party programs that the tests use, such as h2load, nghttp and etcdctl.
  *
- * CI requires them, because a silently skipped test proves nothing. Elsewhere, a missing program skips the test with a
- * message that says what to install.
+ * Only the integration suite may use them, because `npm test` needs only npm and skips nothing. CI requires them,
+ * because a silently skipped test proves nothing. Elsewhere, a missing program skips the test with a message that
+ * says what to install.
  */
-import { execFile, execFileSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { promisify } from 'node:util';
+import { readOutput } from './command.js';
 import { packageRoot } from './package-root.js';
 import { npmCommand } from './platform.js';
+import { isInDefaultFile } from './suite.js';
+import { SLOW_STEP_TIMEOUT_MS } from './timeouts.js';
 
 /** The remedy in messages about a missing peer. */
 export const PEERS_HINT = 'run `npm run peers` to install the real peers';
 
 /** CI installs the peers only on Linux. */
 export const ARE_PEERS_REQUIRED = process.env.CI && process.platform === 'linux';
+
+/** Throws in a file of `npm test`, also on a machine that has the peer. */
+export function assertPeersAllowed(): void {
+  if (isInDefaultFile) throw new Error('a test of `npm test` cannot use a real peer; move it to a long-*.test.ts file');
+}
+
+/** Reports a missing peer: skips the test, or throws in CI. */
+export function missingPeer(t: TestContext, program: string): undefined {
+  return skipOrFail(t, `${program} is not installed; ${PEERS_HINT}`);
+}
 
 /** Skips a test whose prerequisite is missing. Throws in CI. */
 function skipOrFail(t: TestContext, lacking: string): undefined {
@@ -27,16 +40,18 @@ function skipOrFail(t: TestContext, lacking: string): undefined {
 
 /** Path of `command`, or undefined after the test has been skipped. Throws in CI. */
 export function requirePeer(t: TestContext, command: string): string | undefined {
+  assertPeersAllowed();
   if (process.platform === 'win32') return skipOrFail(t, `needs Linux or macOS: runs ${command}`);
   try {
     return execFileSync('/bin/sh', ['-c', `command -v ${command}`], { encoding: 'utf8' }).trim();
   } catch {
-    return skipOrFail(t, `${command} is not installed; ${PEERS_HINT}`);
+    return missingPeer(t, command);
   }
 }
 
 /** The system's Python with Debian's two etcd clients, or undefined after the test has been skipped. Throws in CI. */
 export function requirePython(t: TestContext): string | undefined {
+  assertPeersAllowed();
   const python = '/usr/bin/python3';
   try {
     execFileSync(python, ['-c', 'import etcd3, etcd3gw'], { stdio: 'ignore' });
@@ -48,8 +63,7 @@ export function requirePython(t: TestContext): string | undefined {
 
 /**
  * Returns the path of a program from an npm package that is not a dependency. The package and its `companions` are
- * installed once into a cache in node_modules. Returns undefined if the test was skipped, and throws in CI. Only long
- * tests may call this function, because `npm test` must not download anything.
+ * installed once into a cache in node_modules. Returns undefined if the test was skipped, and throws in CI.
  */
 export async function requirePackage(
   t: TestContext,
@@ -57,6 +71,7 @@ export async function requirePackage(
   program: string,
   companions: readonly string[] = [],
 ): Promise<string | undefined> {
+  assertPeersAllowed();
   const name = packageName(spec);
   const cache = join(packageRoot, 'node_modules', '.cache', 'peers', [spec, ...companions].join('+'));
   const path = join(cache, 'node_modules', name, program);
@@ -67,7 +82,8 @@ export async function requirePackage(
   try {
     const flags = ['--no-save', '--ignore-scripts', '--no-audit', '--no-fund'];
     const [npm, ...npmArgs] = npmCommand();
-    await promisify(execFile)(npm, [...npmArgs, 'install', '--prefix', staging, ...flags, spec, ...companions]);
+    const args = [...npmArgs, 'install', '--prefix', staging, ...flags, spec, ...companions];
+    await readOutput(npm, args, { timeoutMs: SLOW_STEP_TIMEOUT_MS });
     renameSync(staging, cache);
     return path;
   } catch (error) {
@@ -80,6 +96,7 @@ export async function requirePackage(
 
 /** Returns whether a system file exists. If not, skips the test, or throws in CI. */
 export function requireFile(t: TestContext, path: string): boolean {
+  assertPeersAllowed();
   if (existsSync(path)) return true;
   skipOrFail(t, `${path} does not exist`);
   return false;
@@ -90,6 +107,7 @@ export function requireFile(t: TestContext, path: string): boolean {
  * skips the test, or throws in CI.
  */
 export function requireMounts(t: TestContext): boolean {
+  assertPeersAllowed();
   try {
     execFileSync('unshare', ['-m', 'mount', '-t', 'tmpfs', '-o', 'size=1m', 'none', '/mnt'], { stdio: 'ignore' });
     return true;
@@ -106,6 +124,7 @@ export function packageName(spec: string): string {
 
 /** Returns the path of Node 22 or later, or undefined after the test has been skipped. Throws in CI. */
 export function requireRecentNode(t: TestContext): string | undefined {
+  assertPeersAllowed();
   if (Number.parseInt(process.versions.node, 10) >= 22) return process.execPath;
   if (process.env.RECENT_NODE) return process.env.RECENT_NODE;
   const downloaded = join(packageRoot, 'node_modules', '.cache', 'node26', 'bin', 'node');

@@ -1,9 +1,9 @@
 /** Runs a real Prometheus, which keeps its data in a temporary directory. */
-import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePorts } from './etcd.js';
-import { type ServerProcess, startServer } from './server-process.js';
+import { freePorts } from '../../src/host/endpoint/ports.js';
+import { type RunningCommand, runCommand } from './command.js';
+import { startServer } from './server.js';
 
 export interface Sample {
   readonly metric: Readonly<Record<string, string>>;
@@ -23,20 +23,16 @@ export interface Alert {
 }
 
 /** Runs promtool and resolves with its exit code and everything it printed. */
-export function promtool(args: readonly string[], input?: string): Promise<{ code: number; text: string }> {
-  return new Promise(resolve => {
-    const child = execFile('promtool', args, (error, stdout, stderr) =>
-      resolve({ code: error === null ? 0 : Number(error.code ?? -1), text: stdout + stderr }),
-    );
-    child.stdin?.end(input);
-  });
+export async function promtool(args: readonly string[], input?: string): Promise<{ code: number; text: string }> {
+  const { code, stdout, stderr } = await runCommand('promtool', args, { input });
+  return { code: code ?? -1, text: stdout + stderr };
 }
 
 export class Prometheus {
   readonly #url: string;
-  readonly #server: ServerProcess | undefined;
+  readonly #server: RunningCommand | undefined;
 
-  private constructor(url: string, server?: ServerProcess) {
+  private constructor(url: string, server?: RunningCommand) {
     this.#url = url;
     this.#server = server;
   }
@@ -56,8 +52,7 @@ export class Prometheus {
       `--storage.tsdb.path=${join(directory, 'data')}`,
       `--web.listen-address=127.0.0.1:${port}`,
     ];
-    const ready = (line: string) => line.includes('Server is ready to receive web requests') || undefined;
-    const { server } = await startServer('prometheus', 'prometheus', flags, ready);
+    const server = await startServer(undefined, 'prometheus', flags, 'Server is ready to receive web requests');
     return new Prometheus(`http://127.0.0.1:${port}`, server);
   }
 
@@ -90,7 +85,7 @@ export class Prometheus {
   }
 
   async end(): Promise<void> {
-    await this.#server?.end();
+    await this.#server?.stop();
   }
 
   async #get<Data>(path: string, parameters: Record<string, string>): Promise<Data> {

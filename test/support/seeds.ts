@@ -1,37 +1,44 @@
 /**
- * Controls the size of randomized tests: few seeds in `npm test`, and many in `npm run test:all`, which reruns the
- * files whose names begin with `random` or `etcdctl`.
+ * The seeds of randomized tests. They are fixed, so a commit's result is repeatable; only `npm run soak` draws new ones.
  *
- *   SEEDS=17 node --test dist/test/…        one seed, as reported by a failure
- *   SEEDS=1000-1999 node --test dist/test/… a range other than the default
- *   SEEDS=many node --test dist/test/…      as `npm run test:all` does
+ *   SEEDS unset      a few seeds from 1, as in `npm test`
+ *   SEEDS=many       the integration suite: many seeds, without those that `npm test` has run
+ *   SEEDS=17         one seed, as reported by a failure
+ *   SEEDS=1000-1999  a range
+ *   SEEDS=1000-      as many seeds as `many`, from 1000, as in `npm run soak`
  */
-import { randomInt } from 'node:crypto';
 import type { TestContext } from 'node:test';
+import { isInDefaultFile } from './suite.js';
 
 const wanted = process.env.SEEDS ?? '';
-const [, from, to = from] = /^(\d+)(?:-(\d+))?$/.exec(wanted) ?? [];
+const [, from, to = from] = /^(\d+)(?:-(\d*))?$/.exec(wanted) ?? [];
 if (from === undefined && !['', 'many'].includes(wanted))
-  throw new Error(`SEEDS must be many, a number or a range such as 1-99, got ${wanted}`);
+  throw new Error(`SEEDS must be many, a number or a range such as 1-99 or 100-, got ${wanted}`);
 
-/** True in `npm run test:all`, which uses more seeds and adds etcd 3.4. */
-export const isThorough = wanted === 'many';
+/** True in the integration suite and in the soak, which use more seeds and add etcd 3.4. */
+export const isThorough = wanted === 'many' || to === '';
 
-/** The first number in `npm test`, the second in `npm run test:all`. */
+/** Whether the seeds are the fixed ones. Only then may a test assert that its seeds reach every case. */
+export const hasFixedSeeds = from === undefined;
+
+/** Returns `many` in the integration suite and in the soak, and `few` otherwise. */
 export function fewOrMany(few: number, many: number): number {
   return isThorough ? many : few;
 }
 
-/** Returns the seeds in SEEDS, or else the seeds from 1 to `fewOrMany(few, many)`. */
+/** Returns the seeds of a test: from 1 to `few` and then up to `many`, unless SEEDS names others. */
 export function seeds(few: number, many: number): readonly number[] {
-  const first = Number(from ?? 1);
-  const count = from === undefined ? fewOrMany(few, many) : Number(to) - first + 1;
-  return Array.from({ length: count }, (_, i) => first + i);
+  if (from !== undefined) return range(Number(from), to === '' ? Number(from) + many - 1 : Number(to));
+  return range(isThorough && isInDefaultFile ? few + 1 : 1, fewOrMany(few, many));
 }
 
-/** Returns the seed in SEEDS, or else a random one, and prints it as a test diagnostic. */
-export function newSeed(t: TestContext): number {
-  const seed = from === undefined ? randomInt(2 ** 31) : Number(from);
+/** Returns the seed of a test that has only one, and prints it as a test diagnostic. */
+export function singleSeed(t: TestContext): number {
+  const seed = Number(from ?? fewOrMany(1, 2));
   t.diagnostic(`SEEDS=${seed}`);
   return seed;
+}
+
+function range(first: number, last: number): number[] {
+  return Array.from({ length: last - first + 1 }, (_, at) => first + at);
 }

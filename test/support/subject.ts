@@ -4,11 +4,11 @@
  * kvorum is started through its command in a separate process, so that tests cover the whole program.
  */
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import type { Family } from './differential.js';
+import { removeDirectory, temporaryDirectory } from './directory.js';
 import { startEtcd } from './etcd.js';
 import { temporaryDirectoryVariables } from './platform.js';
-import { createTempDirectory, startServer } from './server-process.js';
+import { startKvorumServer } from './server.js';
 
 export interface Subject {
   readonly family: Family;
@@ -35,7 +35,7 @@ export interface SubjectOptions {
 
 /** Starts a cluster and resolves when it serves clients. */
 export async function startSubject(family: Family, options: SubjectOptions): Promise<Subject> {
-  if (family === 'kvorum') return startKvorum(options);
+  if (family === 'kvorum') return startKvorumSubject(options);
   const cluster = await startEtcd({ ...options, version: family === 'etcd-3.4' ? '3.4' : '3.5' });
   return {
     family,
@@ -56,29 +56,19 @@ export async function startSubjects(families: readonly Family[], options: Subjec
   throw failed.reason;
 }
 
-async function startKvorum(options: SubjectOptions): Promise<Subject> {
-  const directory = await createTempDirectory('kvorum-', options.parentDirectory);
+async function startKvorumSubject(options: SubjectOptions): Promise<Subject> {
+  const directory = temporaryDirectory(undefined, { parent: options.parentDirectory });
   const scheme = options.tls === undefined ? 'http' : 'https';
   const urls = Array.from({ length: options.members }, () => `${scheme}://127.0.0.1:0`).join(',');
-  const storage =
-    options.parentDirectory === undefined ? ['--ephemeral'] : ['--data-dir', join(directory.path, 'data')];
-  const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
+  const storage = options.parentDirectory === undefined ? ['--ephemeral'] : ['--data-dir', join(directory, 'data')];
   const extraFlags = [...(options.flags ?? []), ...(options.kvorumFlags ?? []), ...(options.tls ?? [])];
-  const members = ['--members', String(options.members)];
-  const flags = [command, ...members, '--listen-client-urls', urls, ...storage, ...extraFlags];
-  // A killed server cannot remove its ephemeral data, so put that in a directory that is removed here.
-  const variables = temporaryDirectoryVariables(directory.path);
-  const { server, ready } = await startServer('kvorum', process.execPath, flags, endpointsOfReadyLine, variables);
+  const flags = ['--members', String(options.members), '--listen-client-urls', urls, ...storage, ...extraFlags];
+  const env = temporaryDirectoryVariables(directory);
+  const { command, endpoints } = await startKvorumServer(undefined, flags, { env });
   const stop = async () => {
-    await server.end();
-    await directory.remove();
+    await command.stop();
+    removeDirectory(directory);
   };
-  return { family: 'kvorum', name: 'kvorum', endpoints: ready, pids: [server.pid], stop };
-}
-
-/** Parses the members' addresses from the ready log line. */
-function endpointsOfReadyLine(line: string): string[] | undefined {
-  if (!line.includes('"ready to serve client requests"')) return undefined;
-  const { members } = JSON.parse(line) as { members: { endpoint: string }[] };
-  return members.map(member => member.endpoint.replace(/^https?:\/\//, ''));
+  const addresses = endpoints.map(endpoint => endpoint.replace(/^https?:\/\//, ''));
+  return { family: 'kvorum', name: 'kvorum', endpoints: addresses, pids: [command.pid], stop };
 }

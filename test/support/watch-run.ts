@@ -16,6 +16,7 @@ import type { Family, Outcome, Side } from './differential.js';
 import type { GrpcStream } from './grpc-client.js';
 import { decodeMessage, describeMessage, encodeMessage, type Message } from './messages.js';
 import { operation, PROGRAM_LEASES } from './programs.js';
+import { withDeadline } from './wait.js';
 import type { WatchStep } from './watch-programs.js';
 
 /** A cluster under comparison. Unary calls go to its first member, and each stream to any member. */
@@ -61,7 +62,6 @@ export interface WatchObservation {
 const RECORDER_ID = 1_000_000n;
 const PROBE_ID = 1_000_001n;
 /** Shorter than the usual timeout, because shrinking a difference waits for events that never arrive. */
-const TIMEOUT_MS = 60_000;
 const everything = { key: Buffer.from([0]), range_end: Buffer.from([0]) };
 const probeKey = Buffer.from('probe');
 const NO_PUT = 0;
@@ -336,19 +336,15 @@ class WatchedStream {
   }
 
   async #until(condition: () => boolean, what: string): Promise<void> {
-    const deadline = performance.now() + TIMEOUT_MS;
-    const timer = setTimeout(() => this.#changed(), TIMEOUT_MS + 1);
-    try {
+    const wait = async (): Promise<void> => {
       while (!condition()) {
         if (this.#over) throw new Error(`${this.#title} ended before ${what}: ${this.complaints.join('\n')}`);
-        if (performance.now() > deadline) throw new Error(`${this.#title}: timed out waiting for ${what}`);
         await new Promise<void>(resolve => {
           this.#changed = resolve;
         });
       }
-    } finally {
-      clearTimeout(timer);
-    }
+    };
+    await withDeadline(wait(), `${what} in ${this.#title}`);
   }
 }
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ClosedError, type Cluster, type ClusterMember, connect, GrpcCode } from 'kvorum';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import { type ClusterFixtures, useCluster } from '../../src/testing/index.js';
-import { freePorts } from '../support/etcd.js';
 import { createTempDirectory } from '../support/server-process.js';
 import { allKeys, manualFixture, startedFixture } from './manual-hooks.js';
 

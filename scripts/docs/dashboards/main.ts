@@ -15,11 +15,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { type Cluster, startCluster } from 'kvorum';
 import { launchBrowser } from '../../../test/support/browser.js';
-import { until } from '../../../test/support/cluster.js';
 import { readDashboards } from '../../../test/support/dashboards.js';
 import { startPrometheus } from '../../../test/support/monitoring.js';
 import { packageRoot } from '../../../test/support/package-root.js';
 import { createTempDirectory } from '../../../test/support/server-process.js';
+import { eventually } from '../../../test/support/wait.js';
 import { startWorkload } from '../../../test/support/workload.js';
 import { withPalette } from '../png.js';
 import { queryDashboard } from './query.js';
@@ -72,7 +72,7 @@ async function recordViews(): Promise<Map<string, View>> {
   });
   const prometheus = await startPrometheus(directory.path, { dev: cluster.members }, 1);
   try {
-    await until(async () => (await prometheus.query('up == 1')).length === cluster.members.length);
+    await eventually(async () => (await prometheus.query('up == 1')).length === cluster.members.length);
     const scenario = await runScenario(cluster);
     const views = new Map<string, View>();
     for (const [name, dashboard] of readDashboards())

@@ -9,8 +9,8 @@ import { formatTimeline } from '../../../src/cli/chaos/timeline.js';
 import { execCommand } from '../../../src/cli/exec.js';
 import { connect } from '../../../src/client/connect.js';
 import { Cluster } from '../../../src/host/cluster/cluster.js';
-import { until } from '../../support/cluster.js';
 import { runSubcommand } from '../../support/subcommand.js';
+import { eventually } from '../../support/wait.js';
 
 async function contextOf(cluster: Cluster): Promise<ChaosContext & { readonly notes: string[] }> {
   const notes: string[] = [];
@@ -71,7 +71,7 @@ test('a member is taken down only while the others form a majority, and it comes
   for (const fault of outages) await injectClusterFault(context, fault);
   assert.equal(context.notes.splice(0).length, 6);
   for (const member of cluster.members) {
-    await until(() =>
+    await eventually(() =>
       cluster
         .client({ member })
         .get('key')

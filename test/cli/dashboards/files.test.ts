@@ -7,12 +7,14 @@ import { parse } from 'yaml';
 import { listFiles } from '../../../src/cli/dashboards/templates.js';
 import { dashboardsCommand } from '../../../src/cli/dashboards.js';
 import { freePorts } from '../../../src/host/endpoint/ports.js';
-import { startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
+import { startTestCluster } from '../../support/cluster.js';
 import { readDashboards } from '../../support/dashboards.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { requirePeer } from '../../support/peers.js';
 import { IMPOSSIBLE_PATH } from '../../support/platform.js';
 import { Prometheus } from '../../support/prometheus.js';
 import { runSubcommand } from '../../support/subcommand.js';
+import { eventually } from '../../support/wait.js';
 
 const read = (...path: string[]) => parse(readFileSync(join(...path), 'utf8'));
 
@@ -44,7 +46,9 @@ test('dashboards --out lets Prometheus scrape a cluster that requires client cer
   for (const name of listFiles(out, '.')) assert.doesNotMatch(readFileSync(join(out, name), 'utf8'), /PRIVATE KEY/);
   const prometheus = await Prometheus.start(out);
   try {
-    await until(async () => (await prometheus.query('up{member="m1", cluster=~"the-HOME-1-.+"} == 1')).length === 1);
+    await eventually(
+      async () => (await prometheus.query('up{member="m1", cluster=~"the-HOME-1-.+"} == 1')).length === 1,
+    );
   } finally {
     await prometheus.end();
   }

@@ -9,10 +9,11 @@ import type { ClusterOptions } from 'kvorum';
 import { parse } from 'yaml';
 import { dashboardsCommand } from '../../../src/cli/dashboards.js';
 import { certificates } from '../../support/certificates.js';
-import { startTestCluster, until } from '../../support/cluster.js';
+import { startTestCluster } from '../../support/cluster.js';
 import { packageRoot } from '../../support/package-root.js';
 import { requireFile, requirePeer } from '../../support/peers.js';
 import { runSubcommand } from '../../support/subcommand.js';
+import { eventually } from '../../support/wait.js';
 import { type ComposeFile, Machine, targetsOf } from './support.js';
 
 const DOCKER_COMPOSE = join(packageRoot, 'node_modules', '.cache', 'compose', 'bin', 'docker-compose');
@@ -175,7 +176,7 @@ testWithCluster(
     const run = await machine.up().ready();
     assert.equal(machine.leftovers().length, 4);
     await run.stop('SIGKILL');
-    await until(() => machine.leftovers().length === 0);
+    await eventually(() => machine.leftovers().length === 0);
   },
 );
 
@@ -232,7 +233,7 @@ for (const [engine, info] of Object.entries(ENGINES)) {
       }
 
       await run.stop(signal);
-      await until(() => machine.leftovers().length === 0);
+      await eventually(() => machine.leftovers().length === 0);
     },
   );
 }

@@ -9,9 +9,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { shellQuote } from '../../../src/host/data/files.js';
-import { temporaryDirectory, until } from '../../support/cluster.js';
+import { listTemporaryFiles, temporaryDirectory } from '../../support/directory.js';
 import { packageRoot } from '../../support/package-root.js';
-import { listTemporaryFiles } from '../../support/server-process.js';
+import { eventually } from '../../support/wait.js';
 
 /** A line that fake-programs.ts has logged. */
 export interface LogEntry {
@@ -102,7 +102,7 @@ export class Machine {
   /** Waits for the first entry of a program. */
   async logged(program: string): Promise<LogEntry> {
     const find = () => this.readLog().find(entry => entry.program === program);
-    await until(() => find() !== undefined);
+    await eventually(() => find() !== undefined);
     return find() as LogEntry;
   }
 
@@ -137,7 +137,7 @@ export class Run {
 
   /** Waits until the URLs are printed. */
   async ready(): Promise<this> {
-    await until(() => this.out.includes('Ctrl-C') || this.#hasEnded);
+    await eventually(() => this.out.includes('Ctrl-C') || this.#hasEnded);
     assert.ok(!this.#hasEnded, this.error);
     return this;
   }

@@ -7,8 +7,10 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import { readConfigFile } from '../../../src/cli/etcd/config-file.js';
-import { freePorts, requireEtcd } from '../../support/etcd.js';
-import { createTempDirectory, environmentWithout } from '../../support/server-process.js';
+import { freePorts } from '../../../src/host/endpoint/ports.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { requireEtcd } from '../../support/etcd.js';
+import { environmentWithout } from '../../support/server-process.js';
 
 const KEYS = ['name', 'quota-backend-bytes', 'snapshot-count', 'pre-vote'];
 const plain = (quota: string, count: string, preVote: string) =>
@@ -45,8 +47,7 @@ async function settingsOfEtcd(etcd: string, file: string, cwd: string): Promise<
 test("readConfigFile reads etcd's YAML as etcd does", async t => {
   const binaries = await requireEtcd(t, '3.5');
   if (binaries === undefined) return;
-  const { path, remove } = await createTempDirectory('kvorum-test-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   const [peer, client] = (await freePorts(2)).map(port => `http://127.0.0.1:${port}`);
   const urls = `listen-peer-urls: ${peer}\nlisten-client-urls: ${client}\nadvertise-client-urls: ${client}\n`;
   for (const [at, [settings, encode]] of FILES.entries()) {

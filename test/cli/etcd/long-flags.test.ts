@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { ETCD_VERSION } from '../../../src/base/version.js';
 import { CURRENT_FLAGS, findFlag } from '../../../src/cli/etcd/flags.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { requireEtcd } from '../../support/etcd.js';
 import { kvorumEtcd, runToEnd } from '../../support/kvorum-etcd.js';
-import { createTempDirectory } from '../../support/server-process.js';
 
 /** Flags that were removed or got another default after etcd 3.5. */
 const CHANGED_AFTER_3_5 = new Set([
@@ -30,8 +30,7 @@ test("kvorum-etcd has etcd's 113 flags, without duplicates", () => {
 test('kvorum-etcd knows every flag of a real etcd, with the same default', async t => {
   const etcd = await requireEtcd(t, '3.5');
   if (etcd === undefined) return;
-  const { path, remove } = await createTempDirectory('kvorum-test-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   const help = runToEnd(etcd.server, ['--help'], path);
   const rows = [...`${help.stdout}${help.stderr}`.matchAll(/^ {2}--([\w-]+)(?: '?([^'\n]*)'?)?$/gm)];
   assert.ok(rows.length > 90);
@@ -45,8 +44,7 @@ test('kvorum-etcd knows every flag of a real etcd, with the same default', async
 });
 
 test('kvorum-etcd --help and --version print what scripts look for', async t => {
-  const { path, remove } = await createTempDirectory('kvorum-test-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   for (const flag of ['--help', '-help', '-h']) {
     const help = runToEnd(process.execPath, [kvorumEtcd, flag], path);
     assert.equal(help.status, 0);
@@ -63,8 +61,7 @@ test('kvorum-etcd --help and --version print what scripts look for', async t => 
 test('kvorum-etcd rejects an invalid command line with the message and exit code of a real etcd', async t => {
   const etcd = await requireEtcd(t, '3.5');
   if (etcd === undefined) return;
-  const { path, remove } = await createTempDirectory('kvorum-test-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   // The real etcd leaves data behind.
   const other = join(path, 'other');
   mkdirSync(other);

@@ -10,10 +10,10 @@ import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect } from 'kvorum';
 import { ETCD_VERSION } from '../../../src/base/version.js';
+import { freePorts } from '../../../src/host/endpoint/ports.js';
 import { certificates } from '../../support/certificates.js';
-import { freePorts } from '../../support/etcd.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { kvorumEtcd, runToEnd, type Started, startEtcdCommand } from '../../support/kvorum-etcd.js';
-import { createTempDirectory } from '../../support/server-process.js';
 
 interface Place {
   readonly port: number;
@@ -286,8 +286,7 @@ test('kvorum-etcd responds to the probes that scripts run before they start it',
 });
 
 async function findPlace(t: TestContext): Promise<Place> {
-  const { path, remove } = await createTempDirectory('kvorum-test-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   const [port = 0] = await freePorts(1);
   return { port, url: `http://127.0.0.1:${port}`, directory: path };
 }

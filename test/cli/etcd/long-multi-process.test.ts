@@ -14,8 +14,10 @@ import { restoreCommand } from '../../../src/cli/snapshot-restore.js';
 import { statusCommand } from '../../../src/cli/status/command.js';
 import { ask } from '../../support/calls.js';
 import { GrpcClient } from '../../support/grpc-client.js';
-import { MemberProcesses, READY, retry } from '../../support/member-processes.js';
+import { MemberProcesses } from '../../support/member-processes.js';
+import { READY_MESSAGE } from '../../support/server.js';
 import { runSubcommand } from '../../support/subcommand.js';
+import { eventuallyResolves } from '../../support/wait.js';
 
 const ALL = [0, 1, 2];
 /** Spares a membership change the five seconds for which the members must have been connected. */
@@ -32,8 +34,8 @@ test("three kvorum-etcd processes form a cluster and restart independently, as i
   const { clientUrls, processes } = cluster;
   const metrics = `http://127.0.0.1:${cluster.sparePorts[0]}`;
   await cluster.startAll(ALL, at => (at === 1 ? [`--listen-metrics-urls=${metrics}`] : []));
-  await processes[2]?.line('elected leader');
-  await retry(async () => assert.equal((await fetch(`${metrics}/health`)).status, 200));
+  await processes[2]?.waitForLine('elected leader');
+  await eventuallyResolves(async () => assert.equal((await fetch(`${metrics}/health`)).status, 200));
   assert.equal((await fetch(`${metrics}/v3/kv/range`, { method: 'POST', body: '{"key": "AA=="}' })).status, 404);
   const members = await cluster.call(0, client => client.memberList());
   assert.deepEqual(
@@ -46,7 +48,7 @@ test("three kvorum-etcd processes form a cluster and restart independently, as i
     assert.deepEqual(await cluster.end([0], signal), [signal]);
     await assert.rejects(fetch(`${clientUrls[0]}/health`));
     await cluster.call(1, client => client.put('greeting', signal));
-    await retry(async () => assert.ok((await countFailures()) > failures));
+    await eventuallyResolves(async () => assert.ok((await countFailures()) > failures));
     await cluster.startAll([0]);
     assert.equal(await cluster.read(0, 'greeting'), signal);
   }
@@ -60,7 +62,7 @@ test("three kvorum-etcd processes form a cluster and restart independently, as i
   cluster.removeData(0);
   for (const state of ['new', 'existing']) {
     const lost = cluster.start(0, `--initial-cluster-state=${state}`);
-    assert.match(await lost.line('failed to start etcd'), /has already been bootstrapped.*etcdctl member remove/);
+    assert.match(await lost.waitForLine('failed to start etcd'), /has already been bootstrapped.*etcdctl member remove/);
     assert.equal(await lost.end(), 1);
   }
 });
@@ -72,7 +74,7 @@ test('a damaged member exits with the remedy, and the last intact member recover
   await cluster.end([1], 'SIGTERM');
   rmSync(join(cluster.dataDir(1), 'n1'), { recursive: true });
   const lost = cluster.start(1);
-  assert.match(await lost.line('failed to start etcd'), /the data of member n1 is gone.*kvorum member recover/);
+  assert.match(await lost.waitForLine('failed to start etcd'), /the data of member n1 is gone.*kvorum member recover/);
   assert.equal(await lost.end(), 1);
   await assert.rejects(runSubcommand(memberCommand, 'replace', 'n1', '--data-dir', cluster.dataDir(1)), {
     code: 'KVORUM_DATA_DIR_MISMATCH',
@@ -87,8 +89,8 @@ test('a damaged member exits with the remedy, and the last intact member recover
 
 test('kvorum-etcd logs the line on which pifpaf --cluster starts the next process', async t => {
   const cluster = await MemberProcesses.create(t);
-  for (const at of ALL) await cluster.start(at).line('listening for peers on');
-  await Promise.all(cluster.processes.map(each => each.line(READY)));
+  for (const at of ALL) await cluster.start(at).waitForLine('listening for peers on');
+  await Promise.all(cluster.processes.map(each => each.waitForLine(READY_MESSAGE)));
   await cluster.call(2, client => client.put('greeting', 'hello'));
   assert.equal(await cluster.read(0, 'greeting'), 'hello');
 });
@@ -105,10 +107,10 @@ test("kvorum status with one process's directory shows the members in the other 
 test('a process reports its own ports in use, and a member without a majority can be stopped', async t => {
   const cluster = await MemberProcesses.create(t);
   const first = cluster.start(0);
-  await first.line('failed to connect to a peer');
+  await first.waitForLine('failed to connect to a peer');
   for (const flag of [`--listen-client-urls=${cluster.clientUrls[0]}`, `--listen-peer-urls=${cluster.peerUrls[0]}`]) {
     const second = cluster.start(1, flag);
-    assert.match(await second.line('failed to start etcd'), /bind: address already in use/);
+    assert.match(await second.waitForLine('failed to start etcd'), /bind: address already in use/);
     assert.equal(await second.end(), 1);
     assert.equal(existsSync(join(cluster.dataDir(1), 'cluster.json')), false);
   }
@@ -122,15 +124,15 @@ test('a single member starts while its peer port is in use, and takes it when a 
   await once(other, 'listening');
   await cluster.startAll([0], () => cluster.memberFlags(0, [0]));
   await cluster.once(0, client => client.memberAdd([cluster.peerUrls[1] as string], { learner: true }));
-  await cluster.processes[0]?.line('cannot listen for the added member');
+  await cluster.processes[0]?.waitForLine('cannot listen for the added member');
   other.close();
-  await cluster.processes[0]?.line('"listening for peers on');
-  await cluster.join(1, [0, 1]).line(READY);
+  await cluster.processes[0]?.waitForLine('"listening for peers on');
+  await cluster.join(1, [0, 1]).waitForLine(READY_MESSAGE);
   assert.deepEqual(await cluster.list(0), ['n0', 'n1 learner']);
 
   // A learner that has joined can become a cluster of its own, also in the library.
   await cluster.end([0, 1], 'SIGKILL');
-  await cluster.join(1, [0, 1], '--force-new-cluster').line(READY);
+  await cluster.join(1, [0, 1], '--force-new-cluster').waitForLine(READY_MESSAGE);
   await cluster.call(1, client => client.put('greeting', 'alone'));
   assert.deepEqual(await cluster.list(1), ['n1']);
   await cluster.end([1], 'SIGTERM');
@@ -152,7 +154,7 @@ test('members with different settings have the same members and the same store',
   }
   await cluster.call(0, client => client.put('large', Buffer.alloc(1_000_000)));
   // Each member has another minimum TTL. Once it has expired, the lease shows nothing, so another one is granted.
-  await retry(async () => {
+  await eventuallyResolves(async () => {
     const { id } = await cluster.once(0, client => client.leaseGrant({ ttlSeconds: 3 }));
     const hashes = ALL.map(async at => {
       await cluster.read(at, 'large');
@@ -174,7 +176,7 @@ test('a member that has missed changes follows an added member and rejects a rem
     const attempt = () =>
       cluster.once(0, client => client.memberAdd([cluster.peerUrls[at] as string], { learner: true }));
     while ((await cluster.idOf(at, 0)) === undefined) await attempt().catch(() => undefined);
-    await cluster.join(at, all, LENIENT).line(READY);
+    await cluster.join(at, all, LENIENT).waitForLine(READY_MESSAGE);
   };
   await add(3, [0, 1, 2, 3]);
   const id = (await cluster.idOf(3, 0)) as bigint;
@@ -198,7 +200,7 @@ test('a member that has missed changes follows an added member and rejects a rem
   await cluster.end([3], 'SIGKILL');
   assert.ok(readFileSync(join(cluster.dataDir(2), 'cluster.json'), 'utf8').includes(removed));
   const stale = cluster.join(4, [0, 1, 2, 3, 4]);
-  await stale.line('permanently removed');
+  await stale.waitForLine('permanently removed');
   assert.equal(await stale.end(), 0);
 });
 
@@ -213,13 +215,13 @@ test('kvorum snapshot restore for each member gives one cluster, which can share
   const flags = () => [`--backup-dir=${backups}`, '--backup-retention=1', '--backup-interval=1s'];
   await cluster.startAll([0, 1], flags);
   const empty = cluster.start(2);
-  assert.match(await empty.line('failed to start etcd'), /restored from a snapshot/);
+  assert.match(await empty.waitForLine('failed to start etcd'), /restored from a snapshot/);
   await empty.end();
   await cluster.startAll([2], () => [...flags(), `--from=${source.endpoints[0]}`]);
   assert.deepEqual([await cluster.list(2), await cluster.read(2, 'greeting')], [['n0', 'n1', 'n2'], 'saved']);
   await cluster.call(0, client => client.put('greeting', 'new'));
   assert.equal(await cluster.read(1, 'greeting'), 'new');
-  await Promise.all(cluster.processes.map(each => each.line('old backup removed')));
+  await Promise.all(cluster.processes.map(each => each.waitForLine('old backup removed')));
   await cluster.end(ALL, 'SIGTERM');
   assert.equal(new Set(readdirSync(backups).map(name => name.split('-')[2])).size, 3);
 });

@@ -7,7 +7,8 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { connect } from 'kvorum';
-import { freePorts } from '../../support/etcd.js';
+import { freePorts } from '../../../src/host/endpoint/ports.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { kvorumEtcd, runToEnd, startEtcdCommand } from '../../support/kvorum-etcd.js';
 import { needsLinux, needsPosix } from '../../support/platform.js';
 import { createTempDirectory } from '../../support/server-process.js';
@@ -18,8 +19,7 @@ test(
   'kvorum-etcd logs readiness as JSON, exits by SIGTERM and keeps its data across a restart',
   needsPosix('sends signals'),
   async t => {
-    const { path, remove } = await createTempDirectory('kvorum-test-');
-    t.after(remove);
+    const path = temporaryDirectory(t);
     const [port] = await freePorts(1);
     const url = `http://localhost:${port}`;
     const flags = ['--listen-client-urls', url, '--advertise-client-urls', url];
@@ -44,8 +44,7 @@ test(
 );
 
 test("kvorum-etcd reports a port in use in one line, with etcd's text", async t => {
-  const { path, remove } = await createTempDirectory('kvorum-test-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   const [port] = await freePorts(1);
   const url = `http://127.0.0.1:${port}`;
   const flags = ['--listen-client-urls', url, '--advertise-client-urls', url, '--log-level', 'warn'];
@@ -59,8 +58,7 @@ test("kvorum-etcd reports a port in use in one line, with etcd's text", async t 
 });
 
 test('kvorum-etcd serves metrics on several addresses and sets its process name', async t => {
-  const { path, remove } = await createTempDirectory('kvorum-test-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   const urls = (await freePorts(3)).map(port => `http://127.0.0.1:${port}`);
   const [client] = urls;
   const flags = [`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`];
@@ -73,8 +71,7 @@ test('kvorum-etcd serves metrics on several addresses and sets its process name'
 });
 
 test("kvorum-etcd does not create a cluster over etcd's data", async t => {
-  const { path, remove } = await createTempDirectory('kvorum-test-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   await mkdir(join(path, 'default.etcd', 'member', 'snap'), { recursive: true });
   await writeFile(join(path, 'default.etcd', 'member', 'snap', 'db'), '');
   const { status, stderr } = runToEnd(process.execPath, [kvorumEtcd], path);
@@ -86,8 +83,7 @@ test(
   'kvorum-etcd runs through a link named etcd, with a configuration file',
   needsPosix('creates a symbolic link'),
   async t => {
-    const { path, remove } = await createTempDirectory('kvorum-test-');
-    t.after(remove);
+    const path = temporaryDirectory(t);
     await symlink(kvorumEtcd.replace('kvorum-etcd.js', 'main.js'), join(path, 'etcd'));
     const version = runToEnd(process.execPath, [join(path, 'etcd'), '--version'], path);
     assert.match(version.stdout, /^etcd Version: /);

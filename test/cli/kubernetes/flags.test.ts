@@ -11,7 +11,7 @@ import { KUBERNETES_FLAGS } from '../../../src/cli/flag-table.js';
 import { readFlags } from '../../../src/cli/flags.js';
 import { removeKubeconfig } from '../../../src/cli/kubernetes/kubeconfig-file.js';
 import { prepareKubernetes } from '../../../src/cli/kubernetes-flags.js';
-import { createTempDirectory } from '../../support/server-process.js';
+import { temporaryDirectory } from '../../support/directory.js';
 
 const MAIN = fileURLToPath(new URL('../../../lib/src/cli/main.js', import.meta.url));
 
@@ -38,8 +38,7 @@ test('kvorum-etcd rejects the flags of Kubernetes', () => {
 });
 
 test('start --kubernetes without an API server names the install command, and creates no data directory', async t => {
-  const { path: cwd, remove } = await createTempDirectory('kvorum-no-binaries-');
-  t.after(remove);
+  const cwd = temporaryDirectory(t);
   const env = { ...process.env, KUBEBUILDER_ASSETS: cwd, TEST_ASSET_KUBE_APISERVER: '' };
   const started = promisify(execFile)(process.execPath, [MAIN, 'start', '--port=0', '--kubernetes'], { cwd, env });
   await assert.rejects(started, {
@@ -50,8 +49,7 @@ test('start --kubernetes without an API server names the install command, and cr
 });
 
 test("a kubeconfig that kubectl has rewritten is removed, but not one with the user's clusters", async t => {
-  const { path: directory, remove } = await createTempDirectory('kvorum-kubeconfig-');
-  t.after(remove);
+  const directory = temporaryDirectory(t);
   const path = join(directory, 'kubeconfig');
   const cluster = (name: string): string => `- cluster:\n    server: https://127.0.0.1:1234\n  name: ${name}\n`;
   for (const text of [`clusters:\n${cluster('kind')}`, `clusters:\n${cluster('kvorum')}${cluster('kind')}`, 'notes']) {

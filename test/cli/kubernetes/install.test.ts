@@ -15,8 +15,8 @@ import { findBinary } from '../../../src/kubernetes/binaries/find.js';
 import { type InstallOptions, installRelease } from '../../../src/kubernetes/binaries/install.js';
 import { findStore, releaseDirectory } from '../../../src/kubernetes/binaries/store.js';
 import { platform } from '../../../src/runtime/platform.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { needsLinux } from '../../support/platform.js';
-import { createTempDirectory } from '../../support/server-process.js';
 import { runSubcommand } from '../../support/subcommand.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
 import { API_SERVER, createArchive, type Entry, ReleaseServer } from './release-server.js';
@@ -30,8 +30,7 @@ const archive = await createArchive();
 process.env.KVORUM_KUBERNETES_INDEX = 'none';
 
 async function setUp(t: TestContext) {
-  const { path: home, remove } = await createTempDirectory('kvorum-install-');
-  t.after(remove);
+  const home = temporaryDirectory(t);
   const server = await ReleaseServer.start(t);
   const store = join(home, 'kubebuilder-envtest', 'k8s');
   const install = (pattern?: string, options: Partial<InstallOptions> = {}) => {

@@ -6,12 +6,13 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFil
 import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
+import { listTemporaryFiles } from '../../support/directory.js';
 import { installPackage } from '../../support/installed-package.js';
 import { KUBERNETES_BINARIES, KUBERNETES_ENVIRONMENT, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
 import { requirePython } from '../../support/peers.js';
 import { needsLinux } from '../../support/platform.js';
-import { poll } from '../../support/poll.js';
-import { createTempDirectory, listTemporaryFiles } from '../../support/server-process.js';
+import { createTempDirectory } from '../../support/server-process.js';
+import { eventually } from '../../support/wait.js';
 
 const READY = /^.*"ready to serve client requests".*$/m;
 const KUBECTL = `${KUBERNETES_BINARIES}/kubectl --kubeconfig data/kubeconfig`;
@@ -36,7 +37,7 @@ function startScript(t: TestContext, script: string) {
   const ended = once(child, 'close').then(([code]) => ({ code, ...output }));
   const printed = async (stream: keyof typeof output, pattern: RegExp): Promise<string> => {
     const find = () => pattern.exec(output[stream])?.[0];
-    await poll(async () => find() !== undefined || child.exitCode !== null);
+    await eventually(async () => find() !== undefined || child.exitCode !== null);
     return find() ?? assert.fail(output.out + output.error);
   };
   return { child, ended, printed };
@@ -69,7 +70,7 @@ function findApiServers(): number[] {
 }
 
 async function assertNothingIsLeft(): Promise<void> {
-  await poll(
+  await eventually(
     async () => [...findApiServers(), ...listTemporaryFiles(join(project, 'tmp'))],
     left => left.length === 0,
   );

@@ -14,11 +14,13 @@ import { migrateCommand, moveOutCommand } from '../../../src/cli/migrate/command
 import { liveCommand, sourceAccess } from '../../../src/cli/migrate/commands.js';
 import { createPlan } from '../../../src/cli/migrate/plan.js';
 import { posixQuote } from '../../../src/host/data/files.js';
+import { freePorts } from '../../../src/host/endpoint/ports.js';
 import { StartError } from '../../../src/host/start-error.js';
 import { startTestCluster } from '../../support/cluster.js';
-import { type EtcdBinaries, freePorts, requireEtcd } from '../../support/etcd.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { type EtcdBinaries, requireEtcd } from '../../support/etcd.js';
 import { needsPosix } from '../../support/platform.js';
-import { createTempDirectory, environmentWithout, startServer } from '../../support/server-process.js';
+import { environmentWithout, startServer } from '../../support/server-process.js';
 import { runSubcommand } from '../../support/subcommand.js';
 import { ETCDCTL_TIMEOUT_FLAGS } from '../../support/timeouts.js';
 
@@ -28,8 +30,7 @@ const user = ['--user', 'root:secret'];
 test('migrate generates files that start three etcd members with every key, revision, lease and user', async t => {
   const binaries = await requireEtcd(t, '3.4');
   if (binaries === undefined) return;
-  const { path, remove } = await createTempDirectory('kvorum-migrate-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   const source = await startTestCluster(t, { members: 1, bcryptCost: 4 });
   const [endpoint] = source.endpoints as [string];
   const leases = await fill(source.client());
@@ -80,8 +81,7 @@ test('migrate generates files that start three etcd members with every key, revi
 });
 
 test('migrate with certificates generates https URLs and mounts the certificate directories in the pods', async t => {
-  const { path, remove } = await createTempDirectory('kvorum-migrate-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   const source = await startTestCluster(t, { members: 1 });
   const out = join(path, 'production');
   const args = [
@@ -149,8 +149,7 @@ test(
   "the generated files leave kubeadm's etcd alone, and work under umask 027",
   needsPosix('checks file modes'),
   async t => {
-    const { path, remove } = await createTempDirectory('kvorum-migrate-');
-    t.after(remove);
+    const path = temporaryDirectory(t);
     await using source = await startCluster({ members: 1, logLevel: 'silent' });
     const [out, dataDir] = [join(path, 'out'), join(path, 'lib', 'etcd')];
     const umask = process.umask(0o027);
@@ -279,8 +278,7 @@ async function hashOf({ control }: EtcdBinaries, endpoint: string): Promise<stri
 
 test('the README repeats the name by which the command was called', async t => {
   const { endpoints } = await startTestCluster(t, { members: 1 });
-  const { path, remove } = await createTempDirectory('kvorum-migrate-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   for (const [name, command] of Object.entries({ migrate: migrateCommand, 'move-out': moveOutCommand })) {
     const out = join(path, name);
     await runSubcommand(command, '--hosts', 'm1=127.0.0.1', '--out', out, '--endpoints', endpoints.join());

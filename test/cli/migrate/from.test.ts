@@ -7,16 +7,16 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { connect, type StartError, startCluster } from 'kvorum';
 import { startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { requireEtcd, startEtcd } from '../../support/etcd.js';
 import { packageRoot } from '../../support/package-root.js';
-import { createTempDirectory, startServer } from '../../support/server-process.js';
+import { startServer } from '../../support/server-process.js';
 
 const command = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
 
 test('--from seeds a cluster from a running etcd, and a restart no longer needs that etcd', async t => {
   if ((await requireEtcd(t, '3.4')) === undefined) return;
-  const { path, remove } = await createTempDirectory('kvorum-from-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   const etcd = await startEtcd({ members: 1, version: '3.4', parentDirectory: path });
   t.after(() => etcd.stop());
   const [endpoint] = etcd.endpoints as [string];
@@ -55,8 +55,7 @@ test('--from seeds a cluster from a running etcd, and a restart no longer needs 
 });
 
 test('from rejects an unreachable server, an invalid endpoint, and a combination with fromSnapshot', async t => {
-  const { path, remove } = await createTempDirectory('kvorum-from-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   const dataDir = join(path, 'data');
   for (const [options, pattern] of [
     [{ from: 'http://127.0.0.1:1' }, /^cannot start from http:\/\/127\.0\.0\.1:1: no connection/],

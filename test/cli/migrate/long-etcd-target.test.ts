@@ -10,10 +10,12 @@ import { promisify } from 'node:util';
 import { type ClusterMember, connect, startCluster } from 'kvorum';
 import { migrateCommand } from '../../../src/cli/migrate/command.js';
 import { listLeases } from '../../../src/cli/migrate/live/lease-list.js';
+import { freePorts } from '../../../src/host/endpoint/ports.js';
 import { certificates } from '../../support/certificates.js';
-import { type EtcdVersion, freePorts, requireEtcd, startEtcd } from '../../support/etcd.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { type EtcdVersion, requireEtcd, startEtcd } from '../../support/etcd.js';
 import { packageRoot } from '../../support/package-root.js';
-import { createTempDirectory, environmentWithout, startServer } from '../../support/server-process.js';
+import { environmentWithout, startServer } from '../../support/server-process.js';
 import { runSubcommand } from '../../support/subcommand.js';
 import { assertSameContent, connectFor, mirrorOnce, startMirror, startSingle } from './mirror-support.js';
 
@@ -89,8 +91,7 @@ test('listLeases has a new lease although the first endpoint is a partitioned me
 test("the README's --live command runs unchanged with TLS and users, after the source has compacted", async t => {
   const binaries = await requireEtcd(t, '3.4');
   if (binaries === undefined) return;
-  const { path, remove } = await createTempDirectory('kvorum-migrate-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   const { ca, of } = await certificates();
   const { certFile, keyFile } = of.successor;
   await using cluster = await startCluster({

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { connect } from 'kvorum';
-import { freePorts } from '../../support/etcd.js';
+import { freePorts } from '../../../src/host/endpoint/ports.js';
 import { GrpcClient } from '../../support/grpc-client.js';
 import { createTempDirectory, startServer } from '../../support/server-process.js';
 

@@ -14,9 +14,9 @@ import { type Cluster, type ClusterOptions, connect, startCluster } from 'kvorum
 import { memberCommand } from '../../../src/cli/member.js';
 import { snapshotCommand } from '../../../src/cli/snapshot.js';
 import { decode, encode } from '../../../src/wire/schema.js';
+import { removeDirectory } from '../../support/directory.js';
 import { GrpcClient } from '../../support/grpc-client.js';
 import { requirePeer } from '../../support/peers.js';
-import { removeDirectory } from '../../support/server-process.js';
 import { ETCDCTL_TIMEOUT_FLAGS } from '../../support/timeouts.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'kvorum-auth-'));

@@ -21,7 +21,7 @@ import {
 import { Method } from '../../../src/wire/methods.js';
 import { decode, encode, type Message, type MessageInput, type MessageName } from '../../../src/wire/schema.js';
 import { startTestCluster } from '../../support/cluster.js';
-import { removeDirectory } from '../../support/server-process.js';
+import { removeDirectory } from '../../support/directory.js';
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 const HASH_TEXT = '$2a$04$not.a.hash.that.anybody.compares';

@@ -6,7 +6,8 @@ import { test } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { ClosedError, GrpcCode, KvorumError, type KvorumErrorCode, StartError, startCluster } from 'kvorum';
-import { followerOf, startTestCluster, temporaryDirectory } from '../../support/cluster.js';
+import { followerOf, startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { packageRoot } from '../../support/package-root.js';
 
 /** Bypasses the type checker for an invalid argument. */

@@ -12,8 +12,8 @@ import { Backups } from '../../../src/host/cluster/backups.js';
 import type { SavedSnapshot } from '../../../src/host/member/snapshots.js';
 import { checkSnapshot } from '../../../src/snapshot/check.js';
 import { SnapshotFile } from '../../../src/snapshot/file.js';
+import { removeDirectory } from '../../support/directory.js';
 import { IMPOSSIBLE_PATH } from '../../support/platform.js';
-import { removeDirectory } from '../../support/server-process.js';
 
 /** Scheduled backups do not keep the process alive, by design. */
 const keepAlive = setInterval(() => {}, 1_000);

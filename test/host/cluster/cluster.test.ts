@@ -6,7 +6,8 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ClosedError, type ClusterMember, EtcdError, StartError, startCluster } from 'kvorum';
-import { followerOf, startTestCluster, temporaryDirectory } from '../../support/cluster.js';
+import { followerOf, startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 
 async function isListening(endpoint: string): Promise<boolean> {
   const { hostname, port } = new URL(endpoint);

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
 import { type Cluster, type ClusterOptions, startCluster } from 'kvorum';
-import { removeDirectory } from '../../support/server-process.js';
+import { removeDirectory } from '../../support/directory.js';
 
 const base = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
 after(() => removeDirectory(base));

@@ -16,8 +16,9 @@ import { test } from 'node:test';
 import { startCluster } from 'kvorum';
 import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
 import { Cell } from '../../../src/transport/control.js';
-import { followerOf, leaderOf, startTestCluster, until } from '../../support/cluster.js';
+import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
 import { needsPosix } from '../../support/platform.js';
+import { eventually } from '../../support/wait.js';
 import { assertIntact, damage, newDirectory, previousFiles, stoppedCluster } from './damage.js';
 
 const DAMAGES: Readonly<Record<string, (dataDir: string) => void>> = {
@@ -160,7 +161,7 @@ test('automatic restarts end when a member finds damage', async t => {
   // The failed sync kills the member, and the automatic restart finds the damage.
   writeFileSync(join(options.dataDir, member.name, 'stamp'), '');
   member.disk({ failNextSync: true });
-  await Promise.all([until(() => member.damage !== undefined), cluster.client().put('k', 'v')]);
+  await Promise.all([eventually(() => member.damage !== undefined), cluster.client().put('k', 'v')]);
   assert.equal(member.handle.starts, 2);
   await cluster.replaceMember(member);
   assert.equal(member.handle.starts, 3);

@@ -6,7 +6,9 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { type ClusterMember, GrpcCode } from 'kvorum';
 import { Prng } from '../../../src/base/prng.js';
-import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
+import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { eventually } from '../../support/wait.js';
 import { call, clientFor } from '../maintenance/calls.js';
 
 /** Longer than any test may take, so a delay that does not end fails the test. */
@@ -47,7 +49,7 @@ test('start() during the restart after a failed sync leaves the member up with a
   const cluster = await startTestCluster(t, { dataDir: temporaryDirectory(t) });
   const member = followerOf(cluster);
   member.disk({ failNextSync: true });
-  const died = until(() => !member.running);
+  const died = eventually(() => !member.running);
   await cluster.client().put('k', 'v');
   await died;
   await member.start();

@@ -5,7 +5,8 @@ import type { Cluster, ClusterMember } from 'kvorum';
 import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
 import { sharedClockMs } from '../../../src/transport/clock.js';
 import { Scalar } from '../../../src/transport/metric-cells.js';
-import { leaderOf, startTestCluster, until } from '../../support/cluster.js';
+import { leaderOf, startTestCluster } from '../../support/cluster.js';
+import { eventually } from '../../support/wait.js';
 
 const TIMING = { heartbeatIntervalMs: 20, electionTimeoutMs: 300 };
 
@@ -15,7 +16,7 @@ function isIdle(member: ClusterMember): boolean {
 }
 
 function untilIdle(cluster: Cluster): Promise<void> {
-  return until(() => cluster.members.every(isIdle));
+  return eventually(() => cluster.members.every(isIdle));
 }
 
 test('an idle cluster elects a new leader after each kind of fault, and is idle again after the repair', async t => {
@@ -41,7 +42,7 @@ test('a member with a watch and a long lease becomes idle, and still expires lea
   const watch = client.watch('key', { progressNotify: true });
   await watch.created;
   await client.leaseGrant({ ttlSeconds: 3_600 });
-  await until(() => isIdle(leaderOf(cluster)));
+  await eventually(() => isIdle(leaderOf(cluster)));
   const seen: string[] = [];
   const lease = await client.leaseGrant({ ttlSeconds: 3 });
   await client.put('key', 'value', { lease: lease.id });

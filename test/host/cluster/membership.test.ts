@@ -13,7 +13,8 @@ import {
   connect,
   type EtcdClient,
 } from 'kvorum';
-import { startTestCluster, temporaryDirectory } from '../../support/cluster.js';
+import { startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { scrape } from '../../support/exposition.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
 

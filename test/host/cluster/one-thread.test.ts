@@ -5,7 +5,9 @@ import { readlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type Cluster, startCluster } from 'kvorum';
-import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
+import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { eventually } from '../../support/wait.js';
 
 let threads = 0;
 process.on('worker', () => {
@@ -39,7 +41,7 @@ test('one thread runs all members through kills, pauses and additions, and is re
   await killed.start();
   const paused = leaderOf(cluster);
   await paused.pause();
-  await until(() => cluster.leader() !== undefined);
+  await eventually(() => cluster.leader() !== undefined);
   await client.put('k', '3');
   paused.resume();
   await cluster.addMember();
@@ -56,8 +58,8 @@ test('a member that has a disk failure or cannot start does not affect others in
   const cluster = await startTestCluster(t, { threads: 'one', dataDir, electionTimeoutMs: 10_000 });
   const [leader, follower] = [leaderOf(cluster), followerOf(cluster)];
   follower.disk({ failNextSync: true });
-  await Promise.all([until(() => !follower.running), cluster.client().put('k', '1')]);
-  await until(() => follower.running);
+  await Promise.all([eventually(() => !follower.running), cluster.client().put('k', '1')]);
+  await eventually(() => follower.running);
   await follower.stop();
   const file = join(dataDir, follower.name, 'wal-0');
   renameSync(file, `${file}.away`);

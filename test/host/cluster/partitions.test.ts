@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { type Cluster, type ClusterMember, connect, type EtcdClient, StartError } from 'kvorum';
-import { followerOf, leaderOf, startTestCluster, until } from '../../support/cluster.js';
+import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
 import { scrape } from '../../support/exposition.js';
 import { FAST_ELECTIONS } from '../../support/timeouts.js';
+import { eventually } from '../../support/wait.js';
 import { call, clientFor } from '../maintenance/calls.js';
 
 /** Returns a client that only connects to one member. */
@@ -17,7 +18,7 @@ function clientOf(t: TestContext, { endpoint }: ClusterMember): EtcdClient {
 
 /** Resolves with the leader once it differs from `previous`. */
 async function leaderAfter(cluster: Cluster, previous: ClusterMember): Promise<ClusterMember> {
-  await until(() => ![undefined, previous].includes(cluster.leader()));
+  await eventually(() => ![undefined, previous].includes(cluster.leader()));
   return leaderOf(cluster);
 }
 
@@ -26,7 +27,7 @@ async function hashes(t: TestContext, { members }: Cluster): Promise<unknown[]> 
   const clients = await Promise.all(members.map(member => clientFor(t, member)));
   let revision = 0n;
   // The member that acknowledged the last write has it, and no member has a later one.
-  await until(async () => {
+  await eventually(async () => {
     const states = await Promise.all(clients.map(client => call(client, 'Maintenance/Status')));
     const revisions = states.map(({ header }) => (header as { revision: bigint }).revision);
     revision = revisions[0] as bigint;
@@ -60,7 +61,7 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
     ]);
     await leaderAfter(cluster, previous);
     await cluster.client().put('k', 'new');
-    await until(async () => !(await hasLeader(previous)));
+    await eventually(async () => !(await hasLeader(previous)));
     assert.equal((await isolated.get('k', { serializable: true }))?.value, 'old', 'its local state');
     await failed;
     cluster.heal();
@@ -73,14 +74,14 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
     const cluster = await startTestCluster(t, FAST_ELECTIONS);
     const [a, b, c] = cluster.members as [ClusterMember, ClusterMember, ClusterMember];
     cluster.partition([a], [b]);
-    await until(() => cluster.leader() === undefined);
+    await eventually(() => cluster.leader() === undefined);
     cluster.partition([a]);
-    await until(() => [b, c].includes(cluster.leader() as ClusterMember));
+    await eventually(() => [b, c].includes(cluster.leader() as ClusterMember));
     await cluster.client().put('k', 'v');
     cluster.partition([a, b]);
-    await until(async () => (await hasLeader(a)) && !(await hasLeader(c)));
+    await eventually(async () => (await hasLeader(a)) && !(await hasLeader(c)));
     cluster.heal();
-    await until(() => hasLeader(c));
+    await eventually(() => hasLeader(c));
     assert.ok(areAllEqual(await hashes(t, cluster)));
   });
 
@@ -107,7 +108,7 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
     assert.equal(cluster.leader(), leader, 'a member that receives nothing does not depose the leader');
     cluster.setLinkFaults(leader, follower, { dropRate: 0.3, duplicateRate: 0.2, reorderRate: 0.2 });
     await Promise.all(Array.from({ length: 200 }, (_, at) => cluster.client().put(`k${at}`, 'v')));
-    await until(
+    await eventually(
       async () => (await client.getAll({ prefix: 'k' }, { serializable: true, keysOnly: true })).count === 201,
     );
     const delayMs = 150;
@@ -158,7 +159,7 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
     await previous.pause();
     const next = await leaderAfter(cluster, previous);
     await client.put('k', 'new');
-    await until(async () => (await clientOf(t, next).get('leased')) === undefined);
+    await eventually(async () => (await clientOf(t, next).get('leased')) === undefined);
     previous.resume();
     const resumed = clientOf(t, previous);
     assert.equal((await resumed.get('k'))?.value, 'new', 'linearizable');

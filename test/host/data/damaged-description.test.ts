@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { peekDescription } from '../../../src/host/data/description.js';
-import { startTestCluster, until } from '../../support/cluster.js';
+import { startTestCluster } from '../../support/cluster.js';
+import { eventually } from '../../support/wait.js';
 import { assertIntact, previousFiles, stoppedCluster } from '../cluster/damage.js';
 
 /** Each returns the damaged text; undefined removes the file. */
@@ -51,7 +52,7 @@ for (const hasCopy of [true, false]) {
     await first.close();
     damageDescription(dataDir, older, hasCopy);
     const cluster = await startTestCluster(t, { dataDir, ...options });
-    await until(() => cluster.members.length === 2);
+    await eventually(() => cluster.members.length === 2);
     assert.deepEqual(
       cluster.members.map(member => member.name),
       ['m2', name],

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { DataDirectory } from '../../../src/host/data/directory.js';
 import { StartError } from '../../../src/host/start-error.js';
+import { removeDirectory } from '../../support/directory.js';
 import { needsPosix } from '../../support/platform.js';
-import { removeDirectory } from '../../support/server-process.js';
 
 let base = '';
 beforeEach(() => {

@@ -11,8 +11,8 @@ import { gunzipSync } from 'node:zlib';
 import { startCluster } from 'kvorum';
 import { decodeStamp, encodeStamp, type Stamp } from '../../../src/base/format.js';
 import { DataDirectory } from '../../../src/host/data/directory.js';
+import { removeDirectory } from '../../support/directory.js';
 import { packageRoot } from '../../support/package-root.js';
-import { removeDirectory } from '../../support/server-process.js';
 
 let directory = '';
 beforeEach(() => {

@@ -9,10 +9,10 @@ import { parseRestoredWal } from '../../../src/host/data/etcd-wal.js';
 import { encodeRecordKey, MetaKey } from '../../../src/snapshot/buckets.js';
 import { writeSnapshotFile } from '../../../src/snapshot/file.js';
 import { encode } from '../../../src/wire/schema.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { RESTORED, RESTORED_WAL, treeOf, WAL_PATH, writeEtcdRestore } from '../../support/etcd-restore.js';
-import { createTempDirectory } from '../../support/server-process.js';
 
-const { path: root } = await createTempDirectory('kvorum-import-');
+const root = temporaryDirectory();
 const snapshot = join(root, 'snapshot.db');
 const laterSnapshot = join(root, 'later.db');
 const MISMATCH = { code: 'KVORUM_DATA_DIR_MISMATCH' };

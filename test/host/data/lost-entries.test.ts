@@ -8,15 +8,10 @@ import { memberCommand } from '../../../src/cli/member.js';
 import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
 import { sharedClockMs } from '../../../src/transport/clock.js';
 import { Scalar } from '../../../src/transport/metric-cells.js';
-import {
-  followerOf,
-  followersOf,
-  leaderOf,
-  startTestCluster,
-  temporaryDirectory,
-  until,
-} from '../../support/cluster.js';
+import { followerOf, followersOf, leaderOf, startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { runSubcommand } from '../../support/subcommand.js';
+import { eventually } from '../../support/wait.js';
 
 /** Starts a cluster whose warnings and errors go to a file. */
 async function start(t: TestContext) {
@@ -84,7 +79,7 @@ test('a follower whose directory is replaced by an old copy warns once and catch
   await follower.start();
 
   const client = cluster.client({ member: follower });
-  await until(async () => (await client.get('k19', { serializable: true })) !== undefined);
+  await eventually(async () => (await client.get('k19', { serializable: true })) !== undefined);
   assert.equal(logLines().filter(mentions(current)).length, 1);
   assert.deepEqual(
     logLines().filter(line => line.includes('"error"')),
@@ -133,10 +128,10 @@ test('a start waits for the member with the newest log, however long it takes to
   const tickedMs = ({ handle }: MemberSupervisor) => handle.metrics.get(Scalar.tickedMs);
   t.mock.method(prototype, 'boot', async function (this: MemberSupervisor) {
     if (this.name === newest.name) {
-      await until(() => opened.length === 2);
+      await eventually(() => opened.length === 2);
       // A randomized election timeout is less than twice the configured one.
       const electedMs = sharedClockMs() + 2.5 * electionTimeoutMs;
-      await until(() => opened.every(member => tickedMs(member) > electedMs));
+      await eventually(() => opened.every(member => tickedMs(member) > electedMs));
     }
     const report = await boot.call(this);
     opened.push(this);
@@ -154,7 +149,7 @@ async function startOldMajority(t: TestContext) {
   const cluster = await startTestCluster(t, { dataDir, initialMembers });
   const late = cluster.member(newest.name);
   await late.start().catch(error => assert.equal(error.code, 'KVORUM_MEMBER_DAMAGED'));
-  await until(() => late.damage !== undefined);
+  await eventually(() => late.damage !== undefined);
   return { cluster, dataDir, late, members };
 }
 

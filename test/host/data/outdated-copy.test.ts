@@ -11,7 +11,7 @@ import {
   writeDescription,
 } from '../../../src/host/data/description.js';
 import { COPY_FILE } from '../../../src/host/data/description-file.js';
-import { temporaryDirectory } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 
 test('cluster.json wins over the copy of each description that it can replace', async t => {
   const dataDir = join(temporaryDirectory(t), 'data');

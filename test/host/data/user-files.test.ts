@@ -6,11 +6,11 @@ import { after, test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { snapshotCommand } from '../../../src/cli/snapshot.js';
 import { DataDirectory } from '../../../src/host/data/directory.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { treeOf } from '../../support/etcd-restore.js';
-import { createTempDirectory } from '../../support/server-process.js';
 import { runSubcommand } from '../../support/subcommand.js';
 
-const { path: root } = await createTempDirectory('kvorum-user-files-');
+const root = temporaryDirectory();
 const snapshot = join(root, 'snapshot.db');
 const source = await startCluster({ members: 1 });
 after(() => source.close());

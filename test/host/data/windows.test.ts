@@ -11,12 +11,11 @@ import { posixQuote, shellQuote } from '../../../src/host/data/files.js';
 import { stageInEmptyDirectory } from '../../../src/host/data/staging.js';
 import { syncDirectory, syncFile } from '../../../src/runtime/file-sync.js';
 import { renamePath } from '../../../src/runtime/rename.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { imitatePlatform } from '../../support/platform.js';
-import { createTempDirectory } from '../../support/server-process.js';
 
 async function createDirectory(t: TestContext): Promise<string> {
-  const { path, remove } = await createTempDirectory('kvorum-test-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   return path;
 }
 

@@ -7,9 +7,10 @@ import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { type ClusterMember, connect } from 'kvorum';
 import { decode, encode } from '../../../src/wire/schema.js';
-import { followerOf, leaderOf, startTestCluster, until } from '../../support/cluster.js';
+import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
 import { scrape } from '../../support/exposition.js';
 import { FAST_ELECTIONS } from '../../support/timeouts.js';
+import { eventually } from '../../support/wait.js';
 import { call, clientFor, idOf } from '../maintenance/calls.js';
 
 const HEALTHY = '200 {"health":"true","reason":""}';
@@ -55,7 +56,7 @@ describe('health', { concurrency: true }, () => {
     const [left, ...others] = cluster.members as [ClusterMember, ClusterMember, ClusterMember];
     await cluster.client().put('k', 'v');
     for (const other of others) await other.kill();
-    await until(() => isLeaderless(left));
+    await eventually(() => isLeaderless(left));
     assert.equal(await probe(left, '/health'), NO_LEADER);
     assert.equal(await probe(left, '/health?serializable=true'), HEALTHY);
     assert.equal(await probe(left, '/livez'), '200 ok\n');
@@ -65,20 +66,20 @@ describe('health', { concurrency: true }, () => {
     const askedMs = performance.now();
     const waiting = probe(left, '/readyz');
     await others[0].start();
-    await until(() => cluster.leader() !== undefined);
+    await eventually(() => cluster.leader() !== undefined);
     // On a slow machine the five seconds may be over first.
     const isInTime = performance.now() < askedMs + 3_000;
     const ended = isInTime ? 'leader changed' : '(leader changed|request timed out)';
     assert.match(await waiting, new RegExp(`^200 ok\n$|\n\\[-\\]linearizable_read failed: etcdserver: ${ended}\n`));
-    await until(() => isReady(left));
+    await eventually(() => isReady(left));
     assert.equal(await probe(left, '/health'), HEALTHY);
 
     cluster.partition([left]);
-    await until(() => isLeaderless(left));
+    await eventually(() => isLeaderless(left));
     assert.equal(await probe(left, '/health'), NO_LEADER);
     assert.equal(await probe(left, '/livez'), '200 ok\n');
     cluster.heal();
-    await until(() => isReady(left));
+    await eventually(() => isReady(left));
   });
 
   test('a member that needs a Raft snapshot is ready only after it has caught up', async t => {
@@ -94,13 +95,13 @@ describe('health', { concurrency: true }, () => {
       return (await remote.getAll({ prefix: 'k' }, { serializable: true, countOnly: true })).count;
     };
     await client.put('k', 'old');
-    await until(async () => (await local()) === 1);
+    await eventually(async () => (await local()) === 1);
     await behind.kill();
     const keys = 400;
     await Promise.all(Array.from({ length: keys }, (_, at) => client.put(`k${at}`, 'x'.repeat(10_000))));
     cluster.partition([behind]);
     const started = behind.start();
-    await until(() =>
+    await eventually(() =>
       probe(behind, '/livez').then(
         response => response === '200 ok\n',
         () => false,
@@ -108,7 +109,7 @@ describe('health', { concurrency: true }, () => {
     );
     assert.equal(await local(), 1, 'its data is stale');
     assert.equal(await probe(behind, '/health'), NO_LEADER);
-    const ready = until(() => isReady(behind)).then(local);
+    const ready = eventually(() => isReady(behind)).then(local);
     cluster.heal();
     assert.equal(await ready, keys + 1);
     assert.equal(await probe(behind, '/health'), HEALTHY);
@@ -124,7 +125,7 @@ describe('health', { concurrency: true }, () => {
     };
     await assert.rejects(fill(), /database space exceeded/);
     for (const member of cluster.members) {
-      await until(async () => (await probe(member, '/health')) !== HEALTHY);
+      await eventually(async () => (await probe(member, '/health')) !== HEALTHY);
       assert.equal(await probe(member, '/health'), '503 {"health":"false","reason":"ALARM NOSPACE"}\n');
       assert.equal(await probe(member, '/health?exclude=NOSPACE'), HEALTHY);
       assert.equal(await probe(member, '/health?serializable=true&exclude=NOSPACE'), HEALTHY);
@@ -137,7 +138,7 @@ describe('health', { concurrency: true }, () => {
     const leader = await clientFor(t, leaderOf(cluster));
     for (const memberID of cluster.members.map(idOf))
       await call(leader, 'Maintenance/Alarm', { action: 2, memberID, alarm: 1 });
-    for (const member of cluster.members) await until(async () => (await probe(member, '/health')) === HEALTHY);
+    for (const member of cluster.members) await eventually(async () => (await probe(member, '/health')) === HEALTHY);
   });
 
   test('gRPC health reports NOT_SERVING during defragmentation only with the feature gate', async t => {

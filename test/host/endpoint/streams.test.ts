@@ -7,11 +7,12 @@ import { once } from 'node:events';
 import { afterEach, test } from 'node:test';
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import type { ClusterMember } from 'kvorum';
-import { followersOf, leaderOf, startTestCluster, until } from '../../support/cluster.js';
+import { followersOf, leaderOf, startTestCluster } from '../../support/cluster.js';
 import { GrpcClient, type GrpcStream } from '../../support/grpc-client.js';
 import { measureLiveMemory } from '../../support/live-memory.js';
 import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
 import { FAST_ELECTIONS } from '../../support/timeouts.js';
+import { eventually } from '../../support/wait.js';
 
 const WATCH_PATH = '/etcdserverpb.Watch/Watch';
 const KEEP_ALIVE_PATH = '/etcdserverpb.Lease/LeaseKeepAlive';
@@ -65,7 +66,7 @@ test('watches on followers see every write across a leader kill', async t => {
   const client = cluster.client();
   await client.put('k1', 'one');
   await leaderOf(cluster).kill();
-  await until(() => cluster.leader() !== undefined);
+  await eventually(() => cluster.leader() !== undefined);
   await client.put('k2', 'two');
   for (const stream of streams) assert.deepEqual(await nextEvents(stream, 2), ['k1=one@2', 'k2=two@3']);
 });

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { ClosedError, connect, GrpcCode, type InjectedError, type RequestMethod, type RuleOptions } from 'kvorum';
-import { startTestCluster, until } from '../../support/cluster.js';
+import { startTestCluster } from '../../support/cluster.js';
+import { eventually } from '../../support/wait.js';
 import { bytes, type Caller, gatewayCaller, grpcCaller, localCaller, OK, startSharedCluster } from './support.js';
 
 const cluster = await startSharedCluster();
@@ -78,7 +79,7 @@ for (const [transport, createCaller] of Object.entries(TRANSPORTS)) {
       assert.equal((await call('Put', { key: bytes(key) }, timeoutMs)).code, GrpcCode.DeadlineExceeded);
     }
     const request = await gate.next();
-    await until(() => gate.held.length === 0);
+    await eventually(() => gate.held.length === 0);
     assert.equal(request.pending, false);
     request.release();
     assert.equal(await versionOf(key), 0);

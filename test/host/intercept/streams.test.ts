@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test';
 import { CompactedError, connect } from 'kvorum';
 import { decode, encode } from '../../../src/wire/schema.js';
 import { take } from '../../client/targets.js';
-import { until } from '../../support/cluster.js';
+import { eventually } from '../../support/wait.js';
 import { bytes, connectGrpc, findMethod, RawWatch, startSharedCluster } from './support.js';
 
 const cluster = await startSharedCluster({ maxRequestBytes: 200_000 });
@@ -282,9 +282,9 @@ test('a member that is killed ends its streams and drops their held events', asy
   await local.created;
   const gate = cluster.inject({ hold: true, times: 2 });
   const { revision } = await writer.put('killed', '');
-  await until(() => gate.count === 2);
+  await eventually(() => gate.count === 2);
   await cluster.member('m1').kill();
-  await until(() => gate.held.length === 0);
+  await eventually(() => gate.held.length === 0);
   await cluster.member('m1').start();
   assert.equal((await take(local[Symbol.asyncIterator](), 1))[0]?.revision, revision);
 });

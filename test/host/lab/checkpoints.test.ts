@@ -7,8 +7,10 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type Cluster, type ClusterMember, CompactedError, connect, type EtcdClient, StartError } from 'kvorum';
-import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
+import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { FAST_ELECTIONS } from '../../support/timeouts.js';
+import { eventually } from '../../support/wait.js';
 import { call, clientFor } from '../maintenance/calls.js';
 
 const FAST_OPTIONS = { ...FAST_ELECTIONS, bcryptCost: 4 };
@@ -137,12 +139,12 @@ test('compacted space is freed once the checkpoint is released or its cluster ha
   await first.client().compact(await fill(first.client()), { physical: true });
   assert.ok((await bytesInUse(first)) > 1_500_000, 'the checkpoint retains all values');
   await kept.release();
-  await until(async () => (await bytesInUse(first)) < 1_000_000);
+  await eventually(async () => (await bytesInUse(first)) < 1_000_000);
   await first.checkpoint();
   await first.client().compact(await fill(first.client()), { physical: true });
   await first.close();
   const second = await startTestCluster(t, { dataDir, members: 1 });
-  await until(async () => (await bytesInUse(second)) < 1_000_000);
+  await eventually(async () => (await bytesInUse(second)) < 1_000_000);
   assert.equal((await second.client().get('k'))?.value, 'small');
 });
 
@@ -200,7 +202,7 @@ test('restore() clears the NOSPACE alarm and frees the space', async t => {
     },
     { message: 'etcdserver: mvcc: database space exceeded' },
   );
-  await until(async () => (await client.status()).errors.length > 0);
+  await eventually(async () => (await client.status()).errors.length > 0);
   await checkpoint.restore();
   assert.deepEqual((await client.status()).errors, []);
   for (const { endpoint } of cluster.members) {

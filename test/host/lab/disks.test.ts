@@ -1,7 +1,9 @@
 /** Injected disk faults (slow, failing or full): acknowledged writes are never lost. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
+import { startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { eventually } from '../../support/wait.js';
 
 test('a write whose fsync fails is not acknowledged, and the member dies and restarts', async t => {
   const cluster = await startTestCluster(t, { members: 1, dataDir: temporaryDirectory(t) });
@@ -10,7 +12,7 @@ test('a write whose fsync fails is not acknowledged, and the member dies and res
   const [member] = cluster.members;
   member?.disk({ failNextSync: true });
   await assert.rejects(client.put('k', 'never acknowledged'));
-  await until(() => member?.running === true && cluster.leader() !== undefined);
+  await eventually(() => member?.running === true && cluster.leader() !== undefined);
   // The write may still have reached the disk, as after a real error.
   assert.match((await client.get('k'))?.value ?? '', /^(kept|never acknowledged)$/);
   await client.put('k', 'works again');
@@ -30,7 +32,7 @@ test('a member with a full disk rejects writes and serves reads until space is f
   );
   assert.equal((await client.get('k'))?.value, 'v');
   member?.disk({});
-  await until(() =>
+  await eventually(() =>
     client.put('more', 'fits').then(
       () => true,
       () => false,

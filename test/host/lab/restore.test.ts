@@ -4,7 +4,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { GrpcCode } from 'kvorum';
-import { followerOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
+import { followerOf, startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { eventually } from '../../support/wait.js';
 
 test('a watch from a future revision gets the same event before and after a restore', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
@@ -86,7 +88,7 @@ test('the log names a checkpoint that holds back a compaction, and again when it
       .trim()
       .split('\n')
       .map(line => JSON.parse(line));
-  await until(() => records().some(({ msg }) => msg === 'alarms raised'));
+  await eventually(() => records().some(({ msg }) => msg === 'alarms raised'));
   const warnings = records().filter(record => 'compact-revision' in record);
   assert.equal(warnings.length, 1);
   assert.equal(records().find(({ msg }) => msg === 'alarms raised')?.cause, warnings[0]?.msg);

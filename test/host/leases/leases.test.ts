@@ -10,9 +10,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import type { Cluster, ClusterMember } from 'kvorum';
-import { followersOf, leaderOf, startTestCluster, until } from '../../support/cluster.js';
-import { removeDirectory } from '../../support/server-process.js';
+import { followersOf, leaderOf, startTestCluster } from '../../support/cluster.js';
+import { removeDirectory } from '../../support/directory.js';
 import { FAST_ELECTIONS } from '../../support/timeouts.js';
+import { eventually } from '../../support/wait.js';
 import { CLOCK_SLACK_MS, type Deletion, LeaseClient, pause, RpcError } from './lease-client.js';
 
 const UNKNOWN = { ttlSeconds: -1, grantedSeconds: 0, keys: [] };
@@ -195,7 +196,7 @@ test('after a leader kill, each of 200 keep-alive streams gets one response per 
     assert.deepEqual(responses, [{ id: 5n, ttlSeconds: 60 }, { id: 6n, ttlSeconds: 0 }, undefined]);
     assert.deepEqual(await stream.stream.status, { grpcStatus: 0, grpcMessage: '' });
   }
-  await until(() => cluster.leader() !== undefined);
+  await eventually(() => cluster.leader() !== undefined);
   assert.equal(await client.keepAlives().renew(5n), 60);
 });
 

@@ -13,8 +13,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cluster, ClusterMember } from 'kvorum';
 import { Prng } from '../../../src/base/prng.js';
-import { startTestCluster, until } from '../../support/cluster.js';
-import { newSeed } from '../../support/seeds.js';
+import { startTestCluster } from '../../support/cluster.js';
+import { singleSeed } from '../../support/seeds.js';
+import { eventually } from '../../support/wait.js';
 import { CLOCK_SLACK_MS, type KeepAlives, LeaseClient, pause, RpcError } from './lease-client.js';
 
 /** Minimum duration. The test also runs until every kind of event has occurred. */
@@ -248,7 +249,7 @@ test('leases keep their guarantees under random member failures', async context 
   // Keep almost no log, so that a restarted member loads its leases from a snapshot.
   const log = { snapshotCount: 20, snapshotCatchUpEntries: 2 };
   const cluster = await startTestCluster(context, { electionTimeoutMs: 250, heartbeatIntervalMs: 50, ...log });
-  const seed = newSeed(context);
+  const seed = singleSeed(context);
   const untilMs = performance.now() + RUN_MS;
   const { failed: _, ...wanted } = COUNTS;
   const happened = Object.keys(wanted) as (keyof typeof wanted)[];
@@ -258,7 +259,7 @@ test('leases keep their guarantees under random member failures', async context 
   context.diagnostic(JSON.stringify(COUNTS));
   const all = await Promise.all(cluster.members.map(member => LeaseClient.connectFor(context, member)));
   const [client] = all as [LeaseClient];
-  await until(async () => (await Promise.all(all.map(each => each.list()))).every(ids => ids.length === 0));
+  await eventually(async () => (await Promise.all(all.map(each => each.list()))).every(ids => ids.length === 0));
   const { revision } = await client.keys('none');
   for (const each of all) {
     const found = await each.keys('k');

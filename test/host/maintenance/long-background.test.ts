@@ -17,8 +17,10 @@ import {
   seal,
   subOf,
 } from '../../../src/member/store/tables.js';
-import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
+import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import type { GrpcClient } from '../../support/grpc-client.js';
+import { eventually } from '../../support/wait.js';
 import { call, clientFor, idOf, outcome } from './calls.js';
 
 type Size = { dbSize: bigint; dbSizeInUse: bigint };
@@ -57,7 +59,7 @@ test('defragmenting each member under load frees space without failing a write',
   for (const memberClient of clients) {
     const size = async () => (await call(memberClient, 'Maintenance/Status')) as unknown as Size;
     // The compaction has finished on the member that responded, and finishes on the others soon.
-    await until(async () => {
+    await eventually(async () => {
       const { dbSize, dbSizeInUse } = await size();
       return dbSizeInUse < dbSize / 2n;
     });
@@ -155,7 +157,7 @@ test('the leader auto-compacts periodically, and the next leader continues', asy
     Number((await call(await clientFor(t, member), 'Maintenance/HashKV')).compact_revision);
   const waitForCompaction = async (member: ClusterMember) => {
     const from = await compactRevision(member);
-    await until(async () => {
+    await eventually(async () => {
       await client.put('k', 'v');
       return (await compactRevision(member)) > Math.max(from, 1);
     });
@@ -164,7 +166,7 @@ test('the leader auto-compacts periodically, and the next leader continues', asy
   await assert.rejects(client.get('k', { revision: 1 }), (error: Error) => error instanceof EtcdError);
   const previous = leaderOf(cluster);
   await previous.kill();
-  await until(() => cluster.leader() !== undefined && cluster.leader() !== previous);
+  await eventually(() => cluster.leader() !== undefined && cluster.leader() !== previous);
   await waitForCompaction(leaderOf(cluster));
 });
 
@@ -179,7 +181,7 @@ test('the periodic corruption check raises CORRUPT for a member whose data diffe
   const corrupted = cluster.members.find(member => member.name === name) ?? assert.fail();
   const client = await clientFor(t, corrupted);
   const alarms = async () => (await call(client, 'Maintenance/Alarm', { action: 0 })).alarms as unknown[];
-  await until(async () => (await alarms()).length > 0);
+  await eventually(async () => (await alarms()).length > 0);
   assert.deepEqual(await alarms(), [{ memberID: idOf(corrupted), alarm: 2 }], 'the corrupted member, even if it leads');
   const rejection = await outcome(client, 'KV/Put', { key: Buffer.from('k') });
   assert.equal(rejection, '15 etcdserver: corrupt cluster');
@@ -193,7 +195,7 @@ test('the compaction hash check passes for equal members, and raises CORRUPT if 
   const first = await startTestCluster(t, { ...settings, logLevel: 'info', logOutputs: [log] });
   for (let at = 0; at < 20; at++) await first.client().put(`k${at}`, 'v');
   await first.client().compact(10, { physical: true });
-  await until(() => readFileSync(log, 'utf8').includes('"successfully checked hash on whole cluster"'));
+  await eventually(() => readFileSync(log, 'utf8').includes('"successfully checked hash on whole cluster"'));
   const { name } = followerOf(first);
   await first.close();
   corruptStore(join(dataDir, name));
@@ -203,7 +205,7 @@ test('the compaction hash check passes for equal members, and raises CORRUPT if 
   await cluster.client().compact(revision);
   const client = await clientFor(t, corrupted);
   const alarms = async () => (await call(client, 'Maintenance/Alarm', { action: 0 })).alarms as unknown[];
-  await until(async () => (await alarms()).length > 0);
+  await eventually(async () => (await alarms()).length > 0);
   const [{ memberID, alarm }] = (await alarms()) as [{ memberID: bigint; alarm: number }];
   // As in etcd, the corrupted member cannot be identified until the third one has a hash.
   assert.ok(alarm === 2 && (memberID === idOf(corrupted) || memberID === 0n), `${memberID}`);
@@ -217,12 +219,12 @@ test('the initial corruption check stops a member whose data differ', async t =>
   await member.stop();
   await member.start();
   assert.equal(member.running, true, 'an intact member starts');
-  await until(async () => (await countKeys(member)) === 1);
+  await eventually(async () => (await countKeys(member)) === 1);
   await member.stop();
   corruptStore(join(dataDir, member.name));
   void member.start().catch(() => {});
-  await until(() => member.running);
-  await until(() => !member.running);
+  await eventually(() => member.running);
+  await eventually(() => !member.running);
   await member.stop();
   await cluster.client().put('k', 'the others serve');
 

@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { followerOf, leaderOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
+import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { eventually } from '../../support/wait.js';
 import { call, clientFor, idOf, outcome } from './calls.js';
 
 test('MoveLeader responds once the target leads, and is only accepted by the leader', async t => {
@@ -75,7 +77,7 @@ test('a downgrade is validated, enabled on all members, persists across a restar
     const memberClient = await clientFor(t, member);
     const status = () => call(memberClient, 'Maintenance/Status');
     assert.deepEqual((await status()).downgradeInfo, { enabled: true, targetVersion: '3.6.0' });
-    await until(async () => (await status()).storageVersion === '3.6.0');
+    await eventually(async () => (await status()).storageVersion === '3.6.0');
     const { etcdcluster } = (await (await fetch(`${member.endpoint}/version`)).json()) as { etcdcluster: string };
     assert.equal(etcdcluster, '3.6.0');
   }
@@ -83,7 +85,7 @@ test('a downgrade is validated, enabled on all members, persists across a restar
   assert.equal(await version(downgrade(2)), '3.6');
   const status = () => call(client, 'Maintenance/Status');
   assert.deepEqual((await status()).downgradeInfo, { enabled: false, targetVersion: '' });
-  await until(async () => (await status()).storageVersion === '3.7.0');
+  await eventually(async () => (await status()).storageVersion === '3.7.0');
 });
 
 test('NOSPACE rejects writes until delete, compact, defragment and disarm', async t => {
@@ -97,7 +99,7 @@ test('NOSPACE rejects writes until delete, compact, defragment and disarm', asyn
   let puts = 0;
   while ((await put(`k${puts}`)) !== noSpace) puts += 1;
   assert.ok(puts > 3, `${puts} puts`);
-  await until(async () => (await alarms()).length > 0);
+  await eventually(async () => (await alarms()).length > 0);
   // Small writes are rejected too, through every member.
   assert.equal(await put('small', Buffer.alloc(1)), noSpace);
   assert.equal(await outcome(client, 'Lease/LeaseGrant', { TTL: 60n }), noSpace);
@@ -113,7 +115,7 @@ test('NOSPACE rejects writes until delete, compact, defragment and disarm', asyn
   await call(client, 'KV/Compact', { revision, physical: true });
   for (const member of cluster.members) {
     const memberClient = await clientFor(t, member);
-    await until(async () => {
+    await eventually(async () => {
       await call(memberClient, 'Maintenance/Defragment');
       return ((await call(memberClient, 'Maintenance/Status')).dbSize as bigint) < 200_000n;
     });

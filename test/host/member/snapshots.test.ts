@@ -11,7 +11,9 @@ import { Database } from '../../../src/snapshot/bbolt/database.js';
 import { checkSnapshot } from '../../../src/snapshot/check.js';
 import { SnapshotFile, writeSnapshotFile } from '../../../src/snapshot/file.js';
 import { decodeKeyValue } from '../../../src/wire/kv.js';
-import { startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
+import { startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { eventually } from '../../support/wait.js';
 
 function contentOf(kvs: readonly KeyValue[]): unknown {
   return kvs.map(kv => [kv.key, kv.value, kv.createRevision, kv.modRevision, kv.version, kv.lease]);
@@ -158,7 +160,7 @@ test('a snapshot that is canceled or loses its member leaves no files, and the c
   await cluster.snapshot(file);
   assert.equal(readPuts(file).size, 41);
   for (const { name } of cluster.members) {
-    await until(() => !readdirSync(join(base, 'data', name)).some(file => file.endsWith('.spool')));
+    await eventually(() => !readdirSync(join(base, 'data', name)).some(file => file.endsWith('.spool')));
   }
 });
 

@@ -5,7 +5,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type ClusterMember, type ClusterOptions, connect } from 'kvorum';
 import { decode } from '../../../src/wire/schema.js';
-import { followersOf, startTestCluster, temporaryDirectory } from '../../support/cluster.js';
+import { followersOf, startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { type Exposition, scrape } from '../../support/exposition.js';
 import { GrpcClient } from '../../support/grpc-client.js';
 

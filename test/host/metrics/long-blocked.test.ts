@@ -6,8 +6,9 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { ClusterMember } from 'kvorum';
 import { decode, encode } from '../../../src/wire/schema.js';
-import { leaderOf, startTestCluster, until } from '../../support/cluster.js';
+import { leaderOf, startTestCluster } from '../../support/cluster.js';
 import { Exposition, scrape } from '../../support/exposition.js';
+import { eventually } from '../../support/wait.js';
 import { clientFor } from '../maintenance/calls.js';
 
 const URLS = ['http://127.0.0.1:0', 'http://127.0.0.1:0', 'http://127.0.0.1:0'];
@@ -44,13 +45,13 @@ describe('scrapes', { concurrency: true }, () => {
     await blocked.pause();
     const [atPause] = await scrapes(blocked);
     const failing = Promise.all(['/health', '/livez', '/readyz'].map(path => probe(`${blocked.endpoint}${path}`)));
-    await until(() => others.includes(cluster.leader() as ClusterMember));
+    await eventually(() => others.includes(cluster.leader() as ClusterMember));
     const puts = 100;
     for (let at = 0; at < puts; at += 1) await cluster.client().put(`k${at}`, 'v');
     // Wait for many turns of a healthy member.
     const [one, two] = others as [ClusterMember, ClusterMember];
     const from = (await scrape(two.endpoint)).value(TURNS);
-    await until(async () => (await scrape(two.endpoint)).value(TURNS) > from + 20);
+    await eventually(async () => (await scrape(two.endpoint)).value(TURNS) > from + 20);
     for (const found of await scrapes(blocked)) {
       assert.deepEqual([...found.families.keys()], whole);
       assert.equal(found.value(`etcd_server_id{server_id="${blocked.id}"}`), 1);
@@ -78,7 +79,7 @@ describe('scrapes', { concurrency: true }, () => {
     const check = await health.unary('/grpc.health.v1.Health/Check', encode('grpc.health.v1.HealthCheckRequest', {}));
     assert.equal(decode('grpc.health.v1.HealthCheckResponse', check.messages[0] as Uint8Array).status, 1);
     // As in etcd, a check fails if the leader changes while it runs.
-    await until(async () => (await probe(`${blocked.endpoint}/readyz`)) === '200 ok\n');
+    await eventually(async () => (await probe(`${blocked.endpoint}/readyz`)) === '200 ok\n');
     assert.ok((await scrape(blocked.endpoint)).value(APPLIED) >= atPause.value(APPLIED) + puts);
   });
 

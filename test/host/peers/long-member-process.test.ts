@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Cluster } from '../../../src/host/cluster/cluster.js';
 import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
+import { freePorts } from '../../../src/host/endpoint/ports.js';
 import { MemberThreads } from '../../../src/host/member/thread.js';
 import { MemberProcess } from '../../../src/host/peers/member-process.js';
 import { Cell, Role } from '../../../src/transport/control.js';
-import { freePorts } from '../../support/etcd.js';
-import { retry } from '../../support/member-processes.js';
+import { eventuallyResolves } from '../../support/wait.js';
 
 interface Host {
   readonly cluster: Cluster;
@@ -30,7 +30,7 @@ async function startHosts(t: TestContext): Promise<[Host, Host, Host]> {
   });
   const hosts = await Promise.all(starts);
   const leads = ({ member }: Host) => Number(member.handle.cells.get(Cell.role) === Role.leader);
-  await retry(async () => assert.ok(hosts.some(leads)));
+  await eventuallyResolves(async () => assert.ok(hosts.some(leads)));
   return hosts.sort((a, b) => leads(b) - leads(a)) as [Host, Host, Host];
 }
 
@@ -44,16 +44,16 @@ test('a member whose thread dies in a living process disconnects, and returns wi
   const [dying, other] = await startHosts(t);
   const { handle } = dying.member;
   const put = (host: Host, value: string) => host.cluster.client().put('key', value);
-  await retry(() => put(other, 'before'));
+  await eventuallyResolves(() => put(other, 'before'));
   const disconnections = await disconnectionsFrom(other, dying);
   const countStart = t.mock.method(handle.bootConfig as { countStart: () => number }, 'countStart');
   dying.member.disk({ failNextSync: true });
   const { exited } = handle;
   await put(dying, 'lost').catch(() => undefined);
   await exited;
-  await retry(async () => assert.ok((await disconnectionsFrom(other, dying)) > disconnections));
-  await retry(() => put(other, 'after'));
-  assert.equal((await retry(() => dying.cluster.client().get('key')))?.value, 'after');
+  await eventuallyResolves(async () => assert.ok((await disconnectionsFrom(other, dying)) > disconnections));
+  await eventuallyResolves(() => put(other, 'after'));
+  assert.equal((await eventuallyResolves(() => dying.cluster.client().get('key')))?.value, 'after');
   assert.ok((countStart.mock.calls[0]?.result ?? 0) > handle.starts);
 });
 
@@ -62,8 +62,10 @@ test('a member that stops reading its ring does not block the others, and catche
   const client = leader.cluster.client();
   const value = Buffer.alloc(1_000_000, 'v');
   await slow.member.pause();
-  for (let at = 0; at < 40; at += 1) await retry(() => client.put(`key-${at}`, value));
+  for (let at = 0; at < 40; at += 1) await eventuallyResolves(() => client.put(`key-${at}`, value));
   slow.member.resume();
-  const { count } = await retry(() => slow.cluster.client().getAll({ prefix: 'key-' }, { countOnly: true }));
+  const { count } = await eventuallyResolves(() =>
+    slow.cluster.client().getAll({ prefix: 'key-' }, { countOnly: true }),
+  );
   assert.equal(count, 40);
 });

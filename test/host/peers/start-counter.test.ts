@@ -6,7 +6,7 @@ import { countStart } from '../../../src/host/peers/start-counter.js';
 import { Reads } from '../../../src/member/pending/reads.js';
 import type { Raft } from '../../../src/member/raft/raft.js';
 import { START_NUMBER_MAX } from '../../../src/transport/control.js';
-import { createTempDirectory } from '../../support/server-process.js';
+import { temporaryDirectory } from '../../support/directory.js';
 
 /** Begins a read as a member with this start number, and returns its context and whether it was served. */
 function beginRead(startNumber: number) {
@@ -23,8 +23,7 @@ function beginRead(startNumber: number) {
 }
 
 test("a restarted process ignores the leader's responses to the reads of all earlier ones", async t => {
-  const { path, remove } = await createTempDirectory('kvorum-test-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   // The first is a member that had no peers when it started. The counter then passes its maximum.
   const earlier = [beginRead(1).context];
   writeFileSync(join(path, '.kvorum-starts'), String(START_NUMBER_MAX - 3));
@@ -42,8 +41,7 @@ test("a restarted process ignores the leader's responses to the reads of all ear
 });
 
 test('countStart continues from a valid number after its file was damaged', async t => {
-  const { path, remove } = await createTempDirectory('kvorum-test-');
-  t.after(remove);
+  const path = temporaryDirectory(t);
   for (const text of ['', 'not a number', '0000001', '9999999', '\0\0\0\0\0\0\0']) {
     writeFileSync(join(path, '.kvorum-starts'), text);
     const number = countStart(path, false);

@@ -7,9 +7,10 @@ import { ClosedError, type ClusterProxy, connect, GrpcCode } from 'kvorum';
 import { WebSocket } from 'ws';
 import { Method } from '../../../src/wire/methods.js';
 import { decode, encode } from '../../../src/wire/schema.js';
-import { followerOf, startTestCluster, temporaryDirectory, until } from '../../support/cluster.js';
+import { followerOf, startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { needsPosix } from '../../support/platform.js';
-import { poll } from '../../support/poll.js';
+import { eventually } from '../../support/wait.js';
 
 interface MemberList {
   readonly members: readonly { readonly clientURLs?: readonly string[] }[];
@@ -33,7 +34,7 @@ test('a proxy follows added, killed, restarted and removed members, and lists on
   assert.equal(proxy.endpoints.length, 2);
   const remote = connect({ endpoints: first });
   t.after(() => remote.close());
-  await until(async () => (await remote.memberList()).every(({ clientUrls }) => clientUrls.length > 0));
+  await eventually(async () => (await remote.memberList()).every(({ clientUrls }) => clientUrls.length > 0));
   assertListsProxy(await post(first, 'cluster/member/list'), proxy);
 
   const socket = new WebSocket(`${first.replace('http', 'ws')}/v3/cluster/member/list`);
@@ -69,15 +70,15 @@ test("the responses of MemberAdd, MemberPromote and MemberRemove have no member'
   };
   const addLearner = async (peerUrl: string): Promise<{ ID: string }> => {
     assertListsOnlyProxy(await post(url, 'cluster/member/add', { peerURLs: [peerUrl], isLearner: true }));
-    await until(() => proxy.endpoints.length === 2);
+    await eventually(() => proxy.endpoints.length === 2);
     return { ID: String(BigInt(`0x${followerOf(cluster).id}`)) };
   };
   assertListsOnlyProxy(await post(url, 'cluster/member/remove', await addLearner('http://a:1')));
-  await until(() => proxy.endpoints.length === 1);
+  await eventually(() => proxy.endpoints.length === 1);
   const learner = await addLearner('http://a:2');
   // The promotion fails until the learner is in sync.
   const promote = () => post(url, 'cluster/member/promote', learner).catch(() => undefined);
-  assertListsOnlyProxy((await poll(promote)) as MemberList);
+  assertListsOnlyProxy((await eventually(promote)) as MemberList);
 });
 
 test('TLS, client certificates and users apply behind a proxy', async t => {
@@ -124,7 +125,7 @@ test("advance expires the lease of a follower's client that is cut off", async t
   proxy.cut();
   assert.deepEqual((await cluster.advance({ seconds: 2_000 })).expired, [lease.id]);
   proxy.heal();
-  await until(() => lease.lost.aborted);
+  await eventually(() => lease.lost.aborted);
 });
 
 test('a restore keeps proxies and their faults, a fork has none, and close ends calls that are cut off', async t => {

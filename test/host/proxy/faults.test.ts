@@ -6,7 +6,7 @@ import { connect as connectTcp, type Socket } from 'node:net';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ClosedError, type Cluster, type ClusterProxy, connect, type EtcdClient, GrpcCode, startCluster } from 'kvorum';
-import { until } from '../../support/cluster.js';
+import { eventually } from '../../support/wait.js';
 
 let cluster: Cluster;
 let direct: EtcdClient;
@@ -93,7 +93,7 @@ for (const [kind, createClient] of Object.entries(CLIENTS)) {
       proxy.delay(60_000);
       const put = client.put(key, 'first');
       const read = client.get('missing');
-      await until(async () => (await direct.get(key)) !== undefined);
+      await eventually(async () => (await direct.get(key)) !== undefined);
       proxy.reset();
       proxy.heal();
       await assert.rejects(put, { code: GrpcCode.Unavailable });
@@ -134,7 +134,7 @@ for (const [kind, createClient] of Object.entries(CLIENTS)) {
       assert.deepEqual([expired.includes(lost.id), keptAlive], [true, [kept.id]]);
       assert.equal(lost.lost.aborted, false);
       cutOff.proxy.heal();
-      await until(() => lost.lost.aborted);
+      await eventually(() => lost.lost.aborted);
       assert.ok((await cluster.advance({ seconds: 400_000 })).keptAlive.includes(survivor.id));
     });
 
@@ -187,7 +187,7 @@ test('a connection that is opened during a cut is served after heal, unless its 
   assert.match(String(await response), /^HTTP\/1.1 200/);
   assert.equal(await direct.get('gave up'), undefined);
   waiting.end();
-  await until(() => proxy.connections === 0);
+  await eventually(() => proxy.connections === 0);
 });
 
 test('a cut proxy stops reading from a client that keeps sending', async t => {
@@ -207,10 +207,10 @@ test('close ends the calls and connections of a cut proxy, and frees its name an
   const client = proxy.client();
   proxy.cut();
   const socket = dial(t, proxy).resume();
-  await until(() => proxy.connections === 1);
+  await eventually(() => proxy.connections === 1);
   const pending = [client.get('a'), client.watch('a').created].map(call => assert.rejects(call, ClosedError));
   await proxy[Symbol.asyncDispose]();
-  await Promise.all([...pending, until(() => socket.destroyed), assert.rejects(client.get('a'), ClosedError)]);
+  await Promise.all([...pending, eventually(() => socket.destroyed), assert.rejects(client.get('a'), ClosedError)]);
   await assert.rejects(once(dial(t, proxy), 'connect'), { code: 'ECONNREFUSED' });
   for (const use of [() => proxy.cut(), () => proxy.reset(), () => proxy.delay(1), () => proxy.client()]) {
     assert.throws(use, { code: 'KVORUM_PROXY_CLOSED' });

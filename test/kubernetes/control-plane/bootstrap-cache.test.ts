@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { BootstrapCache, type BootstrapData } from '../../../src/kubernetes/bootstrap-cache.js';
 import { realClock } from '../../../src/runtime/real-clock.js';
-import { temporaryDirectory } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { assertMode, needsPosix } from '../../support/platform.js';
 
 const DATA: BootstrapData = {

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import type { Kubernetes } from 'kvorum/kubernetes';
-import { until } from '../../support/cluster.js';
+import { eventually } from '../../support/wait.js';
 
 type Api = Kubernetes['api'];
 
@@ -38,7 +38,7 @@ export async function define(api: Api, kind: string, field: string): Promise<voi
   const plural = `${kind.toLowerCase()}s`;
   const spec = { group: 'example.test', scope: 'Namespaced', names: { plural, kind }, versions: defineVersions(field) };
   await create(api, DEFINITIONS, { metadata: { name: `${plural}.example.test` }, spec });
-  await until(async () => (await api.send('GET', `/apis/example.test/v1/${plural}`)).status === 200);
+  await eventually(async () => (await api.send('GET', `/apis/example.test/v1/${plural}`)).status === 200);
 }
 
 /** Creates what a suite would install before its checkpoint. */
@@ -85,7 +85,7 @@ export async function runDirtyTest(api: Api, round: number): Promise<void> {
   ]);
   await Promise.all([api.request('DELETE', `${namespace}/configmaps/a`), api.request('DELETE', namespace)]);
   await createRejectingWebhook(api, 'validating');
-  await until(async () => !(await admitsConfigMap(api)) && (await isAliceAllowed(api)).every(Boolean));
+  await eventually(async () => !(await admitsConfigMap(api)) && (await isAliceAllowed(api)).every(Boolean));
 }
 
 /** The webhook's service does not exist, so the API server rejects every new config map without a connection. */

@@ -3,7 +3,8 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { isAlive } from '../../../src/host/data/process-identity.js';
-import { temporaryDirectory, until } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { eventually } from '../../support/wait.js';
 
 /** Returns a directory for the option `binaries`, whose kube-apiserver runs `script`. */
 export function createFakeApiServer(t: TestContext, script: string): string {
@@ -18,7 +19,7 @@ export const HANGING_SCRIPT = 'echo $$ > "$0.new"; mv "$0.new" "$0.pid"; exec sl
 /** Resolves with the process id once {@link HANGING_SCRIPT} runs. */
 export async function waitForFakeApiServer(directory: string): Promise<number> {
   const path = join(directory, 'kube-apiserver.pid');
-  await until(() => existsSync(path));
+  await eventually(() => existsSync(path));
   return Number(readFileSync(path, 'utf8'));
 }
 

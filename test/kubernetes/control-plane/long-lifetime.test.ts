@@ -4,10 +4,11 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { test } from 'node:test';
-import { temporaryDirectory, until } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { packageRoot } from '../../support/package-root.js';
 import { needsPosix, temporaryDirectoryVariables } from '../../support/platform.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
+import { eventually } from '../../support/wait.js';
 import { createFakeApiServer, HANGING_SCRIPT, isRunning, waitForFakeApiServer } from './fake-api-server.js';
 
 const START = `require('kvorum/kubernetes').startKubernetes({ cacheDir: false, timeoutMs: ${HANG_TIMEOUT_MS} });`;
@@ -56,8 +57,8 @@ for (const [name, { program = START, end, keepsRunning }] of Object.entries(ENDI
     assert.equal(listFiles().length, 2, 'the workspace and the data directory');
     end(child);
     // The processes that remove the files share the standard output.
-    await (keepsRunning ? until(() => listFiles().length === 0) : closed);
+    await (keepsRunning ? eventually(() => listFiles().length === 0) : closed);
     assert.deepEqual(listFiles(), []);
-    await until(() => !isRunning(pid));
+    await eventually(() => !isRunning(pid));
   });
 }

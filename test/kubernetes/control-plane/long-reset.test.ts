@@ -4,8 +4,8 @@ import { existsSync } from 'node:fs';
 import { after, before, beforeEach, describe, test } from 'node:test';
 import { inspect } from 'node:util';
 import { type Kubernetes, type KubernetesCheckpoint, startKubernetes } from 'kvorum/kubernetes';
-import { until } from '../../support/cluster.js';
 import { KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
+import { eventually } from '../../support/wait.js';
 import {
   admitsConfigMap,
   CONFIG_MAPS,
@@ -65,7 +65,7 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
       if (round === 0) assert.deepEqual(await findStaleViews(views), Object.keys(views));
       await k8s.reset();
       assert.deepEqual(await findStaleViews(views), [], `round ${round}`);
-      await until(areInformersClean);
+      await eventually(areInformersClean);
     }
   });
 
@@ -107,7 +107,7 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
 
   test('waits for the informer of mutating webhooks', async () => {
     await createRejectingWebhook(api, 'mutating');
-    await until(async () => !(await admitsConfigMap(api)));
+    await eventually(async () => !(await admitsConfigMap(api)));
     await resetWithSlowInformer('mutatingwebhookconfigurations');
     assert.ok(await admitsConfigMap(api));
   });
@@ -119,7 +119,7 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
     await create(api, `${ADMISSION}/validatingadmissionpolicies`, { metadata, spec });
     const binding = { policyName: 'reject', validationActions: ['Deny'] };
     await create(api, `${ADMISSION}/validatingadmissionpolicybindings`, { metadata, spec: binding });
-    await until(async () => !(await admitsConfigMap(api)));
+    await eventually(async () => !(await admitsConfigMap(api)));
     await k8s.reset();
     assert.ok(await admitsConfigMap(api));
   });
@@ -134,7 +134,7 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
     const original = await readLabels();
     const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
     await api.request('PATCH', '/api/v1/namespaces/default', { body: { metadata: { labels } } });
-    await until(async () => (await createPod()).status === 403);
+    await eventually(async () => (await createPod()).status === 403);
     await resetWithSlowInformer('namespaces');
     assert.equal((await createPod()).status, 201);
     assert.deepEqual(await readLabels(), original);
@@ -148,7 +148,7 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
     };
     const priorityClass = { metadata: { name: 'high' }, value: 7, globalDefault: true };
     await create(api, '/apis/scheduling.k8s.io/v1/priorityclasses', priorityClass);
-    await until(async () => (await readPriority()) === 7);
+    await eventually(async () => (await readPriority()) === 7);
     await resetWithSlowInformer('priorityclasses');
     assert.equal(await readPriority(), 0);
   });
@@ -157,13 +157,13 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
     const definition = `${DEFINITIONS}/gadgets.example.test`;
     const readSize = async () => (await api.send<{ size?: number }>('GET', `${GADGETS}/fixture`)).body.size;
     await api.request('PATCH', definition, { body: { spec: { versions: defineVersions('other') } } });
-    await until(async () => (await readSize()) === undefined);
+    await eventually(async () => (await readSize()) === undefined);
     await resetWithSlowInformer('apiextensions.k8s.io');
     assert.equal(await readSize(), 1);
     k8s.cluster.heal();
 
     await api.request('DELETE', definition);
-    await until(async () => !(await exists(GADGETS)));
+    await eventually(async () => !(await exists(GADGETS)));
     await resetWithSlowInformer('apiextensions.k8s.io');
     assert.equal(await readSize(), 1);
     assert.equal((await api.request<{ items: object[] }>('GET', DEFINITIONS)).items.length, 1);

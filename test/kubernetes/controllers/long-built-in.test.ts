@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { type Kubernetes, startKubernetes } from 'kvorum/kubernetes';
-import { until } from '../../support/cluster.js';
 import { KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
+import { eventually } from '../../support/wait.js';
 import { describeCrd } from './crd.js';
 import { type Created, FINALIZER, Objects, ownedBy } from './objects.js';
 import { runScenarios } from './run-scenarios.js';
@@ -21,7 +21,7 @@ describe('the built-in controllers', NEEDS_KUBERNETES, () => {
   async function define(kind: string): Promise<Pick<Created, 'path'>> {
     const plural = `${kind.toLowerCase()}s`;
     await k8s.api.request('POST', CRDS, { body: describeCrd(kind) });
-    await until(async () => (await k8s.api.send('GET', `/apis/example.com/v1/${plural}`)).status === 200);
+    await eventually(async () => (await k8s.api.send('GET', `/apis/example.com/v1/${plural}`)).status === 200);
     return { path: `${CRDS}/${plural}.example.com` };
   }
 
@@ -101,7 +101,7 @@ describe('the built-in controllers', NEEDS_KUBERNETES, () => {
     await leader.kill();
     t.after(() => leader.start());
     await objects.waitUntilGone(owner, namespace, ...dependents);
-    await until(() =>
+    await eventually(() =>
       objects.patch(NODE, { metadata: { labels: { late: 'true' } } }).then(
         () => true,
         () => false,

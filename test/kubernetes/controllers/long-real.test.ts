@@ -4,7 +4,7 @@ import { existsSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { type Kubernetes, startKubernetes } from 'kvorum/kubernetes';
-import { temporaryDirectory } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { KUBERNETES_BINARIES, KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
 import { ARE_PEERS_REQUIRED, PEERS_HINT } from '../../support/peers.js';
 import { createTempDirectory } from '../../support/server-process.js';

@@ -8,7 +8,7 @@ import { ApiClient } from '../../../src/kubernetes/api-client.js';
 import type { ControlPlaneContext } from '../../../src/kubernetes/context.js';
 import { applyManifests } from '../../../src/kubernetes/manifests/apply.js';
 import { parseManifests } from '../../../src/kubernetes/manifests/parse.js';
-import { temporaryDirectory } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
 import { describeCrd } from '../controllers/crd.js';
 import { type Created, Objects, POD_SPEC } from '../controllers/objects.js';

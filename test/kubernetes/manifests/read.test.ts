@@ -4,7 +4,7 @@ import { dirname, join, relative, sep } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { parseManifests } from '../../../src/kubernetes/manifests/parse.js';
 import { readManifests } from '../../../src/kubernetes/manifests/read.js';
-import { temporaryDirectory } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 
 const object = (name: string): object => ({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } });
 const yaml = (name: string): string => `apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: ${name}\n`;

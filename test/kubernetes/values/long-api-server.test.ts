@@ -12,10 +12,11 @@ import { generateRows } from '../../../scripts/kubernetes-schema/table.js';
 import { controlCommand } from '../../../src/cli/control/subcommands.js';
 import { SCHEMA_ROWS, SCHEMA_VERSION } from '../../../src/kubernetes/values/schema-table.js';
 import { formatYaml } from '../../../src/kubernetes/values/yaml.js';
-import { temporaryDirectory, until } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { KUBERNETES_BINARIES, KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
 import { packageRoot } from '../../support/package-root.js';
 import { runSubcommand } from '../../support/subcommand.js';
+import { eventually } from '../../support/wait.js';
 import { AMBIGUOUS_TEXTS } from './texts.js';
 
 interface Item {
@@ -77,7 +78,7 @@ test('the decoder agrees with a real API server', NEEDS_KUBERNETES, async t => {
   await t.test('every stored object equals the one that kubectl shows', sameVersion, async t => {
     const manifests = readFileSync(OBJECTS, 'utf8');
     await create(manifests);
-    await until(async () => (await k8s.api.send('GET', '/apis/example.test/v1/widgets')).status === 200);
+    await eventually(async () => (await k8s.api.send('GET', '/apis/example.test/v1/widgets')).status === 200);
     await create('{apiVersion: example.test/v1, kind: Widget, metadata: {name: one}, size: 9223372036854775807}');
     const resources = (await kubectl('api-resources', '--verbs=watch', '-o', 'name')).trim().split('\n');
     const shown = await kubectl('get', resources.join(), '--all-namespaces', '--show-managed-fields', '-o', 'json');

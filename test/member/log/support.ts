@@ -7,7 +7,7 @@ import { RaftLog, type RaftLogOptions } from '../../../src/member/log/raft-log.j
 import { type ConfState, type Entry, EntryType, type HardState } from '../../../src/member/raft/types.js';
 import { lmdbDisk } from '../../../src/member/store/lmdb-disk.js';
 import { FORMAT_VERSION, type Stamp } from '../../../src/member/store/stamp.js';
-import { removeDirectory } from '../../support/server-process.js';
+import { removeDirectory } from '../../support/directory.js';
 
 export const STAMP: Stamp = { clusterId: 0xc1n, memberId: 0xa1n, formatVersion: FORMAT_VERSION };
 export const CONF_STATE: ConfState = confStateOf(0xa1n);

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { temporaryDirectory } from '../../member/log/support.js';
-import { missingPeer } from '../../support/etcd.js';
+import { missingPeer } from '../../support/peers.js';
 import { needsLinux } from '../../support/platform.js';
 import { buildImitation, NODE_HEADERS } from './build.js';
 

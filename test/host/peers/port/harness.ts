@@ -8,7 +8,7 @@ import { PeerPort } from '../../../../src/host/peers/port/port.js';
 import { encodeGreeting } from '../../../../src/host/peers/port/protocol.js';
 import type { Greeting, MemberTable, PeerLink, PeerTlsOptions } from '../../../../src/host/peers/port/types.js';
 import { realClock } from '../../../../src/runtime/real-clock.js';
-import { until } from '../../../support/cluster.js';
+import { eventually } from '../../../support/wait.js';
 
 export const CLUSTER_ID = 'c1';
 
@@ -77,7 +77,7 @@ export async function openPort(t: TestContext, id: string, options: TestPortOpti
       for (let done = 0; done < count; done++) onTick();
     },
     /** Resolves when the log has a line with `words`. */
-    logged: (words: string) => until(() => log.some(line => line.includes(words))),
+    logged: (words: string) => eventually(() => log.some(line => line.includes(words))),
   };
 }
 
@@ -89,7 +89,7 @@ export function introduce(a: TestPort, b: TestPort): void {
 
 /** Resolves with the links from `a` to `b` and from `b` to `a`, once both are connected. */
 export async function connected(a: TestPort, b: TestPort): Promise<[PeerLink, PeerLink]> {
-  await until(() => a.links.get(b.id)?.isConnected === true && b.links.get(a.id)?.isConnected === true);
+  await eventually(() => a.links.get(b.id)?.isConnected === true && b.links.get(a.id)?.isConnected === true);
   return [a.links.get(b.id) as PeerLink, b.links.get(a.id) as PeerLink];
 }
 

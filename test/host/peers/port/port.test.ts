@@ -12,10 +12,10 @@ import { TIMEOUT_TICKS } from '../../../../src/host/peers/port/connection.js';
 import { FrameEncoder } from '../../../../src/host/peers/port/frames.js';
 import type { PeerLink } from '../../../../src/host/peers/port/types.js';
 import { EnvelopeKind } from '../../../../src/transport/envelope.js';
-import { until } from '../../../support/cluster.js';
 import { needsPosix } from '../../../support/platform.js';
 import { type Relay, startRelay } from '../../../support/relay.js';
 import { createTempDirectory } from '../../../support/server-process.js';
+import { eventually } from '../../../support/wait.js';
 import { connected, connectTo, greet, introduce, openPort, type TestPort } from './harness.js';
 
 const { Raft, PeerCall } = EnvelopeKind;
@@ -36,7 +36,7 @@ async function deliver(link: PeerLink, receiver: TestPort): Promise<void> {
   const { length } = receiver.frames;
   assert.ok(link.send(Raft, 0, 0, Buffer.alloc(1)));
   link.flush();
-  await until(() => receiver.frames.length > length);
+  await eventually(() => receiver.frames.length > length);
 }
 
 /** Serves HTTP on a free port. An upgrade gets 101 if `upgrades` is set, and its socket is then only read. */
@@ -67,7 +67,7 @@ test('a link carries frames in both directions, in order, whatever their size', 
       link.flush();
     }
   }
-  await until(() => a.frames.length === sent.length && b.frames.length === sent.length);
+  await eventually(() => a.frames.length === sent.length && b.frames.length === sent.length);
   assert.deepEqual([a.frames, b.frames], [sent, sent]);
 });
 
@@ -79,7 +79,7 @@ test('members connect over unix sockets', needsPosix('unix sockets'), async t =>
   );
   toB.send(PeerCall, 0, 1, Buffer.from('x'));
   toB.flush();
-  await until(() => b.frames.length === 1);
+  await eventually(() => b.frames.length === 1);
 });
 
 test('parsePeerUrl accepts the forms that a member list may contain', () => {
@@ -97,7 +97,7 @@ test('a link reconnects after a reset, and after the peer has restarted', async 
   await a.logged('a reason');
   await connected(a, b);
   await b.port.close();
-  await until(() => !toB.isConnected);
+  await eventually(() => !toB.isConnected);
   const restarted = await openPort(t, 'b');
   // Only the greeting tells `a` the new URL.
   restarted.port.setPeers([a]);
@@ -108,7 +108,7 @@ test('close delivers the frames that are still buffered', async t => {
   const { a, b, toB } = await openPair(t);
   toB.send(Raft, 0, 0, Buffer.alloc(10));
   await a.port.close();
-  await until(() => b.events.includes('disconnect a'));
+  await eventually(() => b.events.includes('disconnect a'));
   assert.equal(b.frames.length, 1);
   assert.deepEqual(a.events, ['connect b', 'disconnect b', 'detach b']);
 });
@@ -123,7 +123,7 @@ test('a paused link backs up its sender, is not closed for silence, and loses no
   }
   b.tick(3 * TIMEOUT_TICKS);
   toA.resume();
-  await until(() => b.frames.length === count && a.events.includes('drain b'));
+  await eventually(() => b.frames.length === count && a.events.includes('drain b'));
   assert.ok(b.frames.every(({ id, payload }, at) => id === at && payload.equals(Buffer.alloc(500_000, at))));
 });
 
@@ -170,7 +170,7 @@ test('a message on the connection for heartbeats closes the link, and is not del
   const port = await openPort(t, 'a');
   const peerUrls = [await serveHttp(t, () => undefined, true)];
   const { socket } = await greet(t, port.url, { from: 'b', to: 'a', peerUrls });
-  await until(() => port.events.includes('connect b'));
+  await eventually(() => port.events.includes('connect b'));
   const encoder = new FrameEncoder();
   encoder.add(Raft, 0, 0, Buffer.alloc(0));
   socket.write(encoder.take());
@@ -182,7 +182,7 @@ test('an idle link sends a heartbeat in each tick, and bytes that are no frame c
   const port = await openPort(t, 'b');
   const peerUrls = [await serveHttp(t, () => undefined, true)];
   const { socket } = await greet(t, port.url, { from: 'a', to: 'b', peerUrls });
-  await until(() => port.events.includes('connect a'));
+  await eventually(() => port.events.includes('connect a'));
   port.tick(1);
   const [heartbeat] = await once(socket, 'data');
   assert.equal(heartbeat.length, 20);
@@ -223,7 +223,7 @@ test('a removed member is disconnected and learns of its removal', async t => {
   const { a, b } = await openPair(t);
   a.removed.push('b');
   a.port.setPeers([a]);
-  await until(() => b.events.includes('removed'));
+  await eventually(() => b.events.includes('removed'));
   assert.deepEqual(a.events, ['connect b', 'disconnect b', 'detach b']);
 });
 
@@ -240,7 +240,7 @@ test('an unlisted member of the cluster gets a link, which is detached after it 
   b.port.setPeers([a]);
   const [toB] = await connected(a, b);
   await b.port.close();
-  await until(() => !toB.isConnected);
+  await eventually(() => !toB.isConnected);
   a.tick(TIMEOUT_TICKS + 1);
   assert.equal(a.events.at(-1), 'detach b');
 });
@@ -265,9 +265,9 @@ test('connections without a request make way for new ones, and time out', async 
   for (let count = 0; count < 140; count++) idle.push((await connectTo(t, a.url)).resume());
   introduce(a, b);
   await connected(a, b);
-  await until(() => idle.filter(socket => !socket.destroyed).length <= 128);
+  await eventually(() => idle.filter(socket => !socket.destroyed).length <= 128);
   a.tick(TIMEOUT_TICKS + 1);
-  await until(() => idle.every(socket => socket.destroyed));
+  await eventually(() => idle.every(socket => socket.destroyed));
 });
 
 test('queryMembers returns a valid table, and a reason for anything else', async t => {

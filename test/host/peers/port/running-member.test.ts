@@ -4,15 +4,16 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { connect } from 'kvorum';
+import { freePorts } from '../../../../src/host/endpoint/ports.js';
 import { MessageEncoder } from '../../../../src/member/raft/codec.js';
 import { draftMessage } from '../../../../src/member/raft/outbox.js';
 import { EntryType, MessageType } from '../../../../src/member/raft/types.js';
 import { EnvelopeKind } from '../../../../src/transport/envelope.js';
 import { Method } from '../../../../src/wire/methods.js';
-import { until } from '../../../support/cluster.js';
-import { freePorts, requireEtcd } from '../../../support/etcd.js';
+import { requireEtcd } from '../../../support/etcd.js';
 import { runToEnd, startEtcdCommand } from '../../../support/kvorum-etcd.js';
 import { createTempDirectory, environmentWithout } from '../../../support/server-process.js';
+import { eventually } from '../../../support/wait.js';
 import { openPort } from './harness.js';
 
 const GARBAGE = Uint8Array.of(0xff, 0xff, 0xff);
@@ -63,7 +64,7 @@ test('a malformed message of any kind closes the connection, and the member keep
   for (const [kind, aux, payload, reason] of records) {
     const before = disconnections();
     // On a slow machine the server may drop this peer, which sends no heartbeats, before it reads the record.
-    await until(() => {
+    await eventually(() => {
       faulty.links.get(id)?.send(kind, aux, 0, payload);
       faulty.links.get(id)?.flush();
       return server.text().includes(reason) && disconnections() > before;
@@ -91,7 +92,7 @@ test('kvorum and a real etcd in one --initial-cluster each log that they cannot 
   try {
     await server.line('rejected a request of etcd');
     await server.line(`${member(1).peer} is etcd 3.5`);
-    await until(() => etcdLog.includes('server version incompatibility'));
+    await eventually(() => etcdLog.includes('server version incompatibility'));
     const joiner = [...member(1).flags, '--initial-cluster-state=existing', '--data-dir=joiner'];
     etcd.kill('SIGKILL');
     await exited;
