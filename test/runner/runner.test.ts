@@ -1,0 +1,97 @@
+/** The test runner, on small test files that pass, fail and hang. */
+import assert from 'node:assert/strict';
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { needsLinux, needsPosix } from '../support/platform.js';
+import { eventually } from '../support/wait.js';
+import { Report } from './report.js';
+import { runFile, type RunFileOptions } from './run-file.js';
+import { CPU_BOUND, isWithin } from './schedule.js';
+import { listDefaultJobs, listIntegrationJobs, listSoakOnlyJobs, listTestFiles } from './suites.js';
+
+/** Runs a test file with this source, and returns the report's text and verdict. */
+async function runSource(t: TestContext, source: string, options?: RunFileOptions) {
+  const file = join(temporaryDirectory(t), 'sample.test.mjs');
+  writeFileSync(file, `import { describe, test } from 'node:test';\n${source}`);
+  let text = '';
+  const report = new Report(line => (text += `${line}\n`));
+  report.add(await runFile({ name: 'sample', file, variables: { SEEDS: '7' } }, options));
+  return { hasPassed: report.finish(), text };
+}
+
+/** Runs a file that calls `hangs()` when it has begun to hang. It times out then, and not after a fixed time. */
+async function runHungSource(t: TestContext, source: string, reportTimeoutMs: number) {
+  const marker = join(temporaryDirectory(t), 'hangs');
+  const prelude = `import fs from 'node:fs'; const hangs = () => fs.writeFileSync(${JSON.stringify(marker)}, '');\n`;
+  const deadline = new AbortController();
+  const run = runSource(t, prelude + source, { deadline: deadline.signal, reportTimeoutMs });
+  await eventually(() => existsSync(marker));
+  deadline.abort();
+  return await run;
+}
+
+test("a passing file gets one line, and node:test's closing counts", async t => {
+  const source = `test('a', t => t.test('b', () => console.log('noise')));
+    describe('c', () => { test('d', { skip: 'no peer' }); test('e', { todo: true }); });`;
+  const { hasPassed, text } = await runSource(t, source);
+  assert.ok(hasPassed, text);
+  assert.match(text, /^✔ .* 4 tests {2}sample {2}SEEDS=7\n {4}skipped: d \(no peer\)\n\nSlowest files/);
+  assert.match(text, /ℹ tests 4\nℹ suites 1\nℹ pass 2\nℹ fail 0\nℹ cancelled 0\nℹ skipped 1\nℹ todo 1\nℹ duration_ms/);
+});
+
+test('a failure is repeated at the end, with its output and a command that reruns only that test', async t => {
+  const source = `test('passes', () => {});
+    test('fails (a+b)', t => t.test('inner', () => { console.log('context'); throw new Error('the cause'); }));`;
+  const { hasPassed, text } = await runSource(t, source);
+  assert.equal(hasPassed, false);
+  const summary = text.slice(text.indexOf('Failed files:'));
+  assert.match(summary, /✖ inner\n +Error: the cause.*context.*ℹ pass 1\nℹ fail 2\n/s);
+  const [, pattern, file] = /SEEDS=7 node --test --test-name-pattern=['"](.*)['"] (.*)/.exec(summary) ?? [];
+  const args = ['--test', '--test-reporter=tap', `--test-name-pattern=${pattern}`, file as string];
+  assert.match((await runCommand(process.execPath, args)).stdout, /the cause.*# pass 0\n# fail 2\n/s);
+});
+
+test('a run fails if a file has no tests, does not load, or exits in a test', async t => {
+  const expected = {
+    '': /No test has passed/,
+    "throw new Error('at the top')": /outside any test.*at the top|at the top.*To rerun/s,
+    "test('a', () => {}); test('b', () => process.exit(0));": /exited with 0 in the test: b\n/,
+  };
+  for (const [source, pattern] of Object.entries(expected)) {
+    const { hasPassed, text } = await runSource(t, source);
+    assert.equal(hasPassed, false, text);
+    assert.match(text, pattern);
+  }
+});
+
+test('a file that waits forever is reported with its running test, threads and handles', needsPosix('sends SIGUSR2'), async t => {
+  const source = `import { createServer } from 'node:net';
+    import { Worker } from 'node:worker_threads';
+    test('ends', () => {});
+    test('outer', t => t.test('waits', () => new Promise(() => {
+      const worker = new Worker('setInterval(() => {}, 1000)', { eval: true });
+      worker.on('online', () => createServer().listen(0, '127.0.0.1', hangs));
+    })));`;
+  const { hasPassed, text } = await runHungSource(t, source, HANG_TIMEOUT_MS);
+  assert.equal(hasPassed, false);
+  assert.match(text, /The file timed out in the test: outer > waits\n/);
+  assert.match(text, /Main thread\n.*handle tcp .*127\.0\.0\.1.*Worker thread 1\n/s);
+});
+
+test('a file that blocks its main thread is killed, and reported with its running test', needsLinux('reads /proc'), async t => {
+  const source = "test('ends', () => {}); test('spins', () => { hangs(); for (;;); });";
+  const { hasPassed, text } = await runHungSource(t, source, 1);
+  assert.equal(hasPassed, false);
+  assert.match(text, /The file timed out in the test: spins\n.*thread \d+: state .*The process was killed/s);
+});
+
+test('every file that the runner names exists, and every test file is in a suite', () => {
+  const files = listTestFiles();
+  const jobs = [...listDefaultJobs(), ...listIntegrationJobs(), ...listSoakOnlyJobs()];
+  assert.deepEqual([...new Set(jobs.map(({ name }) => name))].sort(), files);
+  assert.deepEqual(CPU_BOUND.filter(path => !files.some(name => isWithin(name, path))), []);
+});

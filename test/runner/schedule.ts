@@ -1,0 +1,66 @@
+/**
+ * Decides which files run at the same time. CPU-bound files run first, one per core, so that they do not starve a cluster
+ * with real timeouts. The other files spend much of their time waiting, so more of them run at once.
+ */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import { packageRoot } from '../support/package-root.js';
+import { cpuMsOf, type Report } from './report.js';
+import { type Job, type JobResult, runFile } from './run-file.js';
+
+/** For each slow job, its wall time and CPU time in seconds. Only the start order depends on it. */
+type Durations = Record<string, readonly [wall: number, cpu: number]>;
+
+const DURATIONS_FILE = join(packageRoot, 'test', 'runner', 'durations.json');
+const RECORDED_WALL_MS_MIN = 4_000;
+const WAITING_FILES_PER_CORE = 3;
+/** The files share one disk, whatever the number of cores. */
+const CONCURRENT_FILES_MAX = 16;
+
+const UNIT_FOLDERS = JSON.parse(readFileSync(join(packageRoot, 'test', 'unit-folders.json'), 'utf8')) as string[];
+/** The folders and files that compute without a pause: unit tests, simulations, compilers and installations. */
+export const CPU_BOUND = [...UNIT_FOLDERS, 'tidy', 'simulator', 'package'];
+
+/** Runs the jobs, and adds each result to the report as it arrives. No job starts once `isTimeOver` returns true. */
+export async function runJobs(jobs: readonly Job[], report: Report, isTimeOver = () => false): Promise<void> {
+  const durations = readDurations();
+  const wallOf = (job: Job): number => durations[keyOf(job)]?.[0] ?? 0;
+  // Slow files start first, so that none of them is left running alone at the end.
+  const ordered = jobs.toSorted((a, b) => wallOf(b) - wallOf(a));
+  const isCpuBound = (job: Job): boolean => CPU_BOUND.some(path => isWithin(job.name, path));
+  const run = async (queue: Job[], filesPerCore: number): Promise<void> => {
+    const drain = async (): Promise<void> => {
+      for (let job = queue.shift(); job !== undefined && !isTimeOver(); job = queue.shift()) report.add(await runFile(job));
+    };
+    await Promise.all(Array.from({ length: Math.min(CONCURRENT_FILES_MAX, filesPerCore * availableParallelism()) }, drain));
+  };
+  await run(ordered.filter(isCpuBound), 1);
+  await run(ordered.filter(job => !isCpuBound(job)), WAITING_FILES_PER_CORE);
+}
+
+/** Returns whether the test file `name` is `path`, or is in that folder. */
+export function isWithin(name: string, path: string): boolean {
+  return name === path || name.startsWith(`${path}/`);
+}
+
+/** Updates the recorded durations with these results, and drops the jobs that are not in `allJobs`. */
+export function recordDurations(results: readonly JobResult[], allJobs: readonly Job[]): void {
+  const durations = readDurations();
+  for (const result of results) {
+    const seconds = [Math.round(result.wallMs / 1_000), Math.round(cpuMsOf(result) / 1_000)] as const;
+    if (result.wallMs >= RECORDED_WALL_MS_MIN) durations[keyOf(result.job)] = seconds;
+    else delete durations[keyOf(result.job)];
+  }
+  const keys = allJobs.map(keyOf).filter(key => key in durations);
+  const lines = keys.sort().map(key => `  ${JSON.stringify(key)}: [${durations[key]?.join(', ')}]`);
+  writeFileSync(DURATIONS_FILE, `{\n${lines.join(',\n')}\n}\n`);
+}
+
+function readDurations(): Durations {
+  return JSON.parse(readFileSync(DURATIONS_FILE, 'utf8')) as Durations;
+}
+
+function keyOf({ name, variables }: Job): string {
+  return [name, ...Object.keys(variables)].join(' ');
+}
