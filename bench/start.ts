@@ -8,8 +8,9 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { removeDirectory, temporaryDirectory } from '../test/support/directory.js';
 import { packageRoot } from '../test/support/package-root.js';
-import { createTempDirectory, startServer } from '../test/support/server-process.js';
+import { READY_MESSAGE, startServer } from '../test/support/server.js';
 import { median } from './samples.js';
 
 interface Side {
@@ -65,21 +66,21 @@ function ofLibrary({ root, options }: Side): Record<string, number> {
 
 async function ofCommand({ root, options }: Side): Promise<number> {
   const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-  const directory = await createTempDirectory('kvorum-start-');
+  const directory = temporaryDirectory();
   const flags = [
     join(root, bin.kvorum),
     '--data-dir',
-    join(directory.path, 'data'),
+    join(directory, 'data'),
     '--listen-client-urls',
     Array(3).fill('http://127.0.0.1:0').join(),
     ...(options.threads === undefined ? [] : ['--threads', options.threads]),
   ];
   const beganMs = performance.now();
-  const tookMs = (line: string) => (line.includes('ready to serve') ? performance.now() - beganMs : undefined);
-  const { server, ready } = await startServer('kvorum', process.execPath, flags, tookMs);
-  await server.end();
-  await directory.remove();
-  return ready;
+  const server = await startServer(undefined, process.execPath, flags, READY_MESSAGE);
+  const tookMs = performance.now() - beganMs;
+  await server.stop();
+  removeDirectory(directory);
+  return tookMs;
 }
 
 function mapValues<From, To>(record: Record<string, From>, map: (value: From) => To): Record<string, To> {

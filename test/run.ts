@@ -31,6 +31,7 @@ for (const path of paths) {
 if (!values.integration) delete process.env.NODE_EXTRA_CA_CERTS;
 
 const report = new Report();
-await runJobs(suite.filter(({ name }) => paths.length === 0 || paths.some(path => isWithin(name, path))), report);
+const selected = suite.filter(({ name }) => paths.length === 0 || paths.some(path => isWithin(name, path)));
+await runJobs(selected, report);
 if (values.record) recordDurations(report.results, [...listDefaultJobs(), ...listIntegrationJobs()]);
 process.exitCode = report.finish() ? 0 : 1;

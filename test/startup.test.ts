@@ -5,15 +5,12 @@
  * The V8 coverage of a process lists every script of each of its threads.
  */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { test } from 'node:test';
-import { fileURLToPath } from 'node:url';
+import { temporaryDirectory } from './support/directory.js';
 import { needsPosix } from './support/platform.js';
+import { startKvorumServer } from './support/server.js';
 
 /** The expected packages, excluding those that are bundled. */
 const expected = { main: ['koffi', 'pino'], member: [] } as const;
@@ -25,15 +22,9 @@ const { dependencies } = JSON.parse(readFileSync(new URL('../../package.json', i
 
 /** Starts and stops a server, and returns the scripts that each of its threads loaded. */
 async function scriptsOfStart(directory: string): Promise<string[][]> {
-  const main = fileURLToPath(new URL('../lib/src/cli/main.js', import.meta.url));
   const flags = ['--ephemeral', '--members', '1', '--listen-client-urls', 'http://127.0.0.1:0'];
-  const env = { ...process.env, NODE_V8_COVERAGE: directory };
-  const server = spawn(process.execPath, [main, ...flags], { stdio: ['ignore', 'ignore', 'pipe'], env });
-  createInterface({ input: server.stderr }).on('line', line => {
-    if (line.includes('ready to serve client requests')) server.kill('SIGTERM');
-  });
-  const [code] = (await once(server, 'close')) as [number | null];
-  assert.equal(code, 0);
+  const { command } = await startKvorumServer(undefined, flags, { env: { NODE_V8_COVERAGE: directory } });
+  assert.equal((await command.stop('SIGTERM')).code, 0);
   return readdirSync(directory).map(name => {
     const { result } = JSON.parse(readFileSync(join(directory, name), 'utf8')) as { result: { url: string }[] };
     return result.map(({ url }) => url).filter(url => url.startsWith('file:'));
@@ -41,9 +32,7 @@ async function scriptsOfStart(directory: string): Promise<string[][]> {
 }
 
 test('a default start loads only the packages that it needs', needsPosix('sends signals'), async context => {
-  const directory = mkdtempSync(join(tmpdir(), 'kvorum-startup-'));
-  context.after(() => rmSync(directory, { recursive: true, force: true }));
-  const threads = await scriptsOfStart(directory);
+  const threads = await scriptsOfStart(temporaryDirectory(context));
   assert.equal(threads.length, 2);
   for (const scripts of threads) {
     const thread = scripts.some(url => url.endsWith('/workers/member.js')) ? 'member' : 'main';

@@ -317,11 +317,28 @@ test('every export is used by another file, and not only by tests', () => {
   assert.deepEqual(found, []);
 });
 
-test('test files that use seeds have a name that test:all selects (test/run.ts)', () => {
+test('test files that use seeds have a name that the integration suite selects', () => {
   for (const { path, imports } of files.filter(({ path }) => path.endsWith('.test.ts'))) {
     if (!imports.includes('test/support/seeds.ts')) continue;
-    assert.match(path, /\/(random|etcdctl|long)[^/]*$/, `${path} imports test/support/seeds.ts`);
+    assert.match(path, /\/(random|long)[^/]*$/, `${path} imports test/support/seeds.ts`);
   }
+});
+
+test('tests use the shared helpers for waits and temporary directories', () => {
+  const bans: readonly [RegExp, string][] = [
+    [/^\s*while \(.*\bawait\b.*\)(;| await (delay|sleep|pause)\(\w+\);)$/, 'use eventually'],
+    [/\bmkdtemp(Sync)?\(/, 'use temporaryDirectory'],
+  ];
+  // These programs run outside the checkout, or create a cache in it.
+  const exempt = /^test\/(tidy\.test|support\/(directory|peers))\.ts$|^test\/platform\/(tour\/|tools)/;
+  const found = files
+    .filter(({ path }) => path.startsWith('test/') && !exempt.test(path))
+    .flatMap(({ path, lines }) =>
+      lines.flatMap((line, at) =>
+        bans.filter(([ban]) => ban.test(line)).map(([, remedy]) => `${path}:${at + 1}: ${remedy}`),
+      ),
+    );
+  assert.deepEqual(found, []);
 });
 
 test('no file contains a banned pattern', () => {
@@ -336,8 +353,8 @@ test('no file contains a banned pattern', () => {
   const found: string[] = [];
   for (const file of files) {
     if (file.path === 'test/tidy.test.ts') continue;
-    // Outside CI, these helpers skip a test whose peer program is not installed.
-    const looksForPeers = /^test\/support\/(etcd|peers)\.ts$/.test(file.path);
+    // Outside CI, this helper skips a test whose peer program is not installed.
+    const looksForPeers = file.path === 'test/support/peers.ts';
     file.lines.forEach((line, at) => {
       for (const [ban, instead] of bans) {
         if (!ban.test(line) || (looksForPeers && line.includes('.skip('))) continue;

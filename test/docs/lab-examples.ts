@@ -1,17 +1,15 @@
 /** Runs the example tests in docs/lab.md as written. The first line of each gives its file name and command. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { KVORUM, runKvorum } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
-import { packageRoot } from '../support/package-root.js';
-import { environmentWithout } from '../support/server-process.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 import { pages } from './pages.js';
 
 /** All blocks of the page. */
 export const blocks = pages.find(({ path }) => path === 'docs/lab.md')?.blocks ?? [];
-export const KVORUM_COMMAND = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
 
 /** Debian's golang-etcd-server-dev provides the etcd 3.4 client, under its old import path. */
 export const GO_SOURCES = '/usr/share/gocode';
@@ -42,15 +40,11 @@ export async function runExample(
   writeFileSync(join(directory, name), edit(text));
   const bin = join(directory, 'bin');
   mkdirSync(bin);
-  const kvorum = `#!/bin/sh\nexec '${process.execPath}' '${KVORUM_COMMAND}' "$@"\n`;
+  const kvorum = `#!/bin/sh\nexec '${process.execPath}' '${KVORUM}' "$@"\n`;
   writeFileSync(join(bin, 'kvorum'), kvorum, { mode: 0o755 });
   const [program = '', ...args] = words.split(' ');
-  const env = { ...environmentWithout('ETCDCTL_'), ...variables, PATH: `${bin}:${process.env.PATH}` };
-  const whole = [KVORUM_COMMAND, 'exec', '--lab', '--', programs[program] ?? program, ...args];
-  const { code, output } = await new Promise<{ code: unknown; output: string }>(resolve => {
-    execFile(process.execPath, whole, { cwd: directory, env }, (error, stdout, stderr) => {
-      resolve({ code: error?.code ?? 0, output: stdout + stderr });
-    });
-  });
-  assert.equal(code, 0, output);
+  const env = { ...variables, PATH: `${bin}:${process.env.PATH}` };
+  const whole = ['exec', '--lab', '--', programs[program] ?? program, ...args];
+  const { code, stdout, stderr } = await runKvorum(whole, { cwd: directory, env, timeoutMs: SLOW_STEP_TIMEOUT_MS });
+  assert.equal(code, 0, stdout + stderr);
 }

@@ -23,9 +23,6 @@ import { NOT_RUN_REASONS, type Ports, RUNNERS, Sandbox, withPorts } from './sand
 
 const DOCUMENTED_PORTS = ['2379', '22379', '32379'];
 
-/** Long enough that only a hang reaches it, on any machine. */
-const TIMEOUT_MS = 20 * 60_000;
-
 const blocks = pages.flatMap(page => page.blocks);
 const isProgram = ({ language }: Block): boolean => language === 'ts' || language === 'js';
 const isCommand = ({ language }: Block): boolean => language === 'sh';
@@ -36,12 +33,8 @@ const isStandalone = (block: Block): boolean =>
     ? /\b(startCluster|startKubernetes|useCluster|simulate)\(/.test(block.text)
     : block.settings.has('until') && block.settings.get('with') !== 'changes';
 
-test('the code blocks of the documentation run as written', {
-  concurrency: 2,
-  timeout: TIMEOUT_MS,
-}, async context => {
-  const sandbox = await Sandbox.open();
-  context.after(() => sandbox.close());
+test('the code blocks of the documentation run as written', { concurrency: 2 }, async context => {
+  const sandbox = Sandbox.open();
   const cluster = await startTestCluster(context);
   Object.assign(globalThis, { cluster });
   const ports = portsOf(cluster.endpoints);
@@ -123,8 +116,7 @@ test('the code blocks of the documentation run as written', {
 });
 
 test('every skipped code block has a known reason, and skipped shell and YAML blocks are syntactically valid', async t => {
-  const sandbox = await Sandbox.open();
-  t.after(() => sandbox.close());
+  const sandbox = Sandbox.open();
   const directory = sandbox.checkout();
   for (const block of blocks.filter(each => !mayRun(each))) {
     const reason = NOT_RUN_REASONS[block.settings.get('not-run') as string];

@@ -10,8 +10,6 @@ import { pages } from './pages.js';
 import { Sandbox } from './sandbox.js';
 
 const SEPARATOR = '== next block ==';
-/** Long enough that only a hang reaches it, on any machine. */
-const TIMEOUT_MS = 20 * 60_000;
 /** After a failed command, a background job would keep the shell's output open. */
 const PROLOGUE = `exec 2>&1; trap 'code=$?; trap "" TERM; kill 0; exit $code' EXIT`;
 
@@ -23,9 +21,8 @@ function toPattern(line: string): RegExp {
   return new RegExp(`^${escaped.replace(/(?<=\S) +/g, ' +').replaceAll('…', '.*')}$`);
 }
 
-test('the guide "etcd under Kubernetes" runs as written', { ...NEEDS_KUBERNETES, timeout: TIMEOUT_MS }, async t => {
-  const sandbox = await Sandbox.open();
-  t.after(() => sandbox.close());
+test('the guide "etcd under Kubernetes" runs as written', NEEDS_KUBERNETES, async () => {
+  const sandbox = Sandbox.open();
   const directory = sandbox.checkout();
   const commands = blocks.filter(({ language }) => language === 'sh');
   assert.ok(commands.length > 0);

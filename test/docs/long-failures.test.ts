@@ -1,14 +1,15 @@
 /** The examples of docs/failures.md: each fails with its bug and passes when it is fixed, and chaos finds two of them. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
+import { KVORUM, runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
 import { requireFile, requirePeer, requirePython } from '../support/peers.js';
 import { seeds } from '../support/seeds.js';
-import { GO_SOURCES, GO_VARIABLES, KVORUM_COMMAND, withDebianImports } from './lab-examples.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
+import { GO_SOURCES, GO_VARIABLES, withDebianImports } from './lab-examples.js';
 import { pages } from './pages.js';
 
 const EXAMPLES = join(packageRoot, 'examples', 'failures');
@@ -17,18 +18,15 @@ const SEEDS_TO_FIND_MAX = 30;
 
 type Version = 'buggy' | 'fixed';
 
-function runNode(version: Version, args: readonly string[], cwd = EXAMPLES, variables: NodeJS.ProcessEnv = {}) {
-  const env = { ...process.env, ...variables, VERSION: version, NODE_TEST_CONTEXT: undefined };
-  return new Promise<{ code: unknown; output: string }>(resolve => {
-    execFile(process.execPath, args, { cwd, env }, (error, stdout, stderr) => {
-      resolve({ code: error?.code ?? 0, output: stdout + stderr });
-    });
-  });
+async function runNode(version: Version, args: readonly string[], cwd = EXAMPLES, variables: NodeJS.ProcessEnv = {}) {
+  const options = { cwd, env: { ...variables, VERSION: version }, timeoutMs: SLOW_STEP_TIMEOUT_MS };
+  const { code, stdout, stderr } = await runCommand(process.execPath, args, options);
+  return { code, output: stdout + stderr };
 }
 
 function runUnderChaos(version: Version, check: string, seed: number) {
   const flags = ['--chaos', '--seed', String(seed)];
-  return runNode(version, [KVORUM_COMMAND, 'exec', ...flags, '--', process.execPath, 'workload.js', check]);
+  return runNode(version, [KVORUM, 'exec', ...flags, '--', process.execPath, 'workload.js', check]);
 }
 
 async function assertFailsUntilFixed(
@@ -37,7 +35,7 @@ async function assertFailsUntilFixed(
   cwd: string,
   variables: NodeJS.ProcessEnv,
 ): Promise<void> {
-  const args = [KVORUM_COMMAND, 'exec', '--lab', '--', ...command];
+  const args = [KVORUM, 'exec', '--lab', '--', ...command];
   const buggy = await runNode('buggy', args, cwd, variables);
   assert.equal(buggy.code, 1, buggy.output);
   assert.match(buggy.output, failure);
@@ -95,7 +93,7 @@ describe('exec --chaos', { concurrency: 4 }, () => {
       assert.fail(`no seed up to ${SEEDS_TO_FIND_MAX} found the bug`);
     });
 
-    for (const seed of seeds(1, 3)) {
+    for (const seed of seeds(1, 1)) {
       test(`passes the fixed ${check} workload with seed ${seed}`, async () => {
         const { code, output } = await runUnderChaos('fixed', check, seed);
         assert.equal(code, 0, output);

@@ -1,9 +1,9 @@
 /** Runs the example test that docs/lab.md shows in five languages. long-go.test.ts covers Go. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { readOutput } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePeer, requirePython } from '../support/peers.js';
@@ -30,11 +30,6 @@ test('the TypeScript example in docs/lab.md passes', async t => {
   symlinkSync(packageRoot, join(directory, 'node_modules', 'kvorum'));
   // The example uses no TypeScript syntax, so it runs as JavaScript.
   writeFileSync(join(directory, 'lock.test.mjs'), text);
-  const { NODE_TEST_CONTEXT: _, ...env } = process.env;
-  const output = await new Promise<string>(resolve => {
-    execFile(process.execPath, ['--test', 'lock.test.mjs'], { cwd: directory, env }, (_error, stdout) =>
-      resolve(stdout),
-    );
-  });
+  const output = await readOutput(process.execPath, ['--test', 'lock.test.mjs'], { cwd: directory });
   assert.match(output, /^(#|ℹ) pass 1$/m, output);
 });

@@ -3,12 +3,11 @@
  * paths, scripts, flags, options, metrics, and the invariant codes that comments cite.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { promisify } from 'node:util';
 import { startTestCluster } from '../support/cluster.js';
+import { readOutput } from '../support/command.js';
 import { scrape } from '../support/exposition.js';
 import { packageRoot } from '../support/package-root.js';
 import { isValidLink, pages } from './pages.js';
@@ -111,10 +110,8 @@ async function readCliFlags(): Promise<Set<string>> {
   const { bin } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8')) as {
     bin: { kvorum: string; 'kvorum-etcd': string };
   };
-  const helpOf = async (program: string, words: string[]): Promise<string> => {
-    const { stdout } = await promisify(execFile)(process.execPath, [join(packageRoot, program), ...words]);
-    return stdout;
-  };
+  const helpOf = (program: string, words: string[]) =>
+    readOutput(process.execPath, [join(packageRoot, program), ...words]);
   const help = (...subcommand: string[]) => helpOf(bin.kvorum, [...subcommand, '--help-all']);
   const texts = await Promise.all([
     help(),

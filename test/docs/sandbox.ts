@@ -1,21 +1,9 @@
-/**
- * The sandbox in which the documentation's code blocks run. Shell commands see a checkout, and programs see a project
- * with kvorum installed.
- *
- *     checkout1/  symlinks to the repository's files; files that commands create stay here
- *     project/    node_modules/kvorum, and one file per program, all type-checked together
- *     bin/        shims: npm skips installs, and npx runs this checkout's `kvorum`
- *
- * Blocks are completed before they run: an excerpt gets imports for the names that it uses, and etcd's default ports
- * are replaced by free ones.
- */
-
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { readOutput, startCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
-import { createTempDirectory, environmentWithout } from '../support/server-process.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 import type { Block } from './pages.js';
 
 /** The allowed values of `not-run`, with their reasons. */
@@ -57,35 +45,23 @@ export class Sandbox {
   readonly #path: string;
   readonly #project: string;
   readonly #bin: string;
-  readonly #running = new Set<ChildProcess>();
   #checkouts = 0;
-  readonly #remove: () => Promise<void>;
 
-  private constructor(path: string, remove: () => Promise<void>) {
+  private constructor(path: string) {
     this.#path = path;
     this.#project = join(path, 'project');
     this.#bin = join(path, 'bin');
-    this.#remove = remove;
-    process.once('exit', () => {
-      for (const child of this.#running) signal(child, 'SIGKILL');
-    });
   }
 
-  static async open(): Promise<Sandbox> {
-    const { path, remove } = await createTempDirectory('kvorum-docs-');
-    const sandbox = new Sandbox(path, remove);
+  /** Creates a sandbox, which is removed when this process exits. */
+  static open(): Sandbox {
+    const sandbox = new Sandbox(temporaryDirectory());
     mkdirSync(join(sandbox.#project, 'node_modules'), { recursive: true });
     symlinkSync(packageRoot, join(sandbox.#project, 'node_modules', 'kvorum'));
     symlinkSync(join(packageRoot, 'node_modules', '@types'), join(sandbox.#project, 'node_modules', '@types'));
     writeFileSync(join(sandbox.#project, 'package.json'), '{ "type": "module" }\n');
     sandbox.#makePrograms();
     return sandbox;
-  }
-
-  /** Kills the remaining processes and removes the sandbox. */
-  async close(): Promise<void> {
-    for (const child of this.#running) signal(child, 'SIGKILL');
-    await this.#remove();
   }
 
   /** Creates a directory that looks like a fresh checkout to shell commands. */
@@ -157,9 +133,7 @@ export class Sandbox {
     };
     writeFileSync(join(this.#project, 'tsconfig.json'), JSON.stringify({ compilerOptions, include: ['*.ts'] }));
     const compiler = join(packageRoot, 'node_modules', '.bin', 'tsc');
-    await new Promise<void>((resolve, reject) => {
-      execFile(compiler, ['-p', this.#project], (error, stdout) => (error === null ? resolve() : reject(stdout)));
-    });
+    await readOutput(compiler, ['-p', this.#project]);
     return files;
   }
 
@@ -171,25 +145,15 @@ export class Sandbox {
   /** Runs a command to completion. With `until`, sends SIGINT once it has printed that text, and waits for its exit. */
   async run(command: readonly string[], directory: string, variables: NodeJS.ProcessEnv, until?: string) {
     const [program = '', ...flags] = command;
-    const env: NodeJS.ProcessEnv = { ...environmentWithout('ETCD_'), ...variables };
-    env.PATH = `${this.#bin}:${env.PATH}`;
-    delete env.NODE_TEST_CONTEXT;
+    const env = { ...variables, PATH: `${this.#bin}:${variables.PATH ?? process.env.PATH}` };
     // Use a separate process group, so that SIGINT reaches all child processes, as in a terminal.
-    const child = spawn(program, flags, { cwd: directory, env, stdio: ['ignore', 'pipe', 'pipe'], detached: true });
-    this.#running.add(child);
+    const options = { cwd: directory, env, input: '', detached: true, timeoutMs: SLOW_STEP_TIMEOUT_MS };
+    const running = startCommand(undefined, program, flags, options);
     let output = '';
-    let interrupted = false;
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.setEncoding('utf8').on('data', (text: string) => {
-        output += text;
-        if (until === undefined || interrupted || !output.includes(until)) return;
-        interrupted = true;
-        signal(child, 'SIGINT');
-      });
-    }
-    const [code] = (await once(child, 'close')) as [number | null];
-    this.#running.delete(child);
-    if (until !== undefined && !interrupted) throw new Error(`exited before it printed "${until}":\n${output}`);
+    for (const stream of [running.child.stdout, running.child.stderr]) stream.on('data', chunk => (output += chunk));
+    if (until !== undefined)
+      await running.waitFor(until, () => output.includes(until)).finally(() => running.kill('SIGINT'));
+    const { code } = await running.waitForExit();
     return { code, output } satisfies Outcome;
   }
 }
@@ -210,12 +174,4 @@ function addImports(text: string): string {
     `import { ${missing(IMPORTED).join(', ')} } from 'kvorum';\n` +
     `import { ${missing(GIVEN).join(', ')} } from './given.js';\n${text}export {};\n`
   );
-}
-
-function signal(child: ChildProcess, name: NodeJS.Signals): void {
-  try {
-    process.kill(-(child.pid ?? 0), name);
-  } catch {
-    // The process has already exited.
-  }
 }

@@ -1,10 +1,7 @@
-/** Protocol detection from complete and partial input, and a comparison with a real etcd. */
+/** Protocol detection from complete and partial input. */
 import assert from 'node:assert/strict';
-import { describe, it, test } from 'node:test';
+import { describe, it } from 'node:test';
 import { type DetectedProtocol, detectProtocol } from '../../src/http2/protocol.js';
-import { Attacker } from '../host/abuse/attacker.js';
-import { requireEtcd } from '../support/etcd.js';
-import { startSubjects } from '../support/subject.js';
 
 const INVALID_PREFACE = 'INVALID CONNECTION PREFACE\r\n\r\n';
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
@@ -38,18 +35,5 @@ describe('a connection that starts with', () => {
         if (early !== undefined) assert.equal(early, protocol, `${length} bytes`);
       }
     });
-  }
-});
-
-test('a connection with an unknown protocol is closed without a response, as in etcd', async t => {
-  if ((await requireEtcd(t, '3.4')) === undefined) return;
-  const subjects = await startSubjects(['etcd-3.4', 'kvorum'], { members: 1 });
-  t.after(() => Promise.all(subjects.map(subject => subject.stop())));
-  for (const input of [INVALID_PREFACE, 'GET /version HTTP/2.0\r\n\r\n']) {
-    for (const { name, endpoints } of subjects) {
-      const client = await Attacker.connect(endpoints[0] as string);
-      client.write(input);
-      assert.equal(await client.end(), 'nothing, closed', `${name}: ${JSON.stringify(input)}`);
-    }
   }
 });

@@ -1,20 +1,18 @@
 /**
- * Http2Listener on real sockets: node:http2 and nghttp2 clients, HTTP/1 on the same port, stalled and closing peers.
+ * Http2Listener on real sockets: node:http2's client, HTTP/1 on the same port, stalled and closing peers.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type ClientHttp2Session, constants } from 'node:http2';
 import type { Socket } from 'node:net';
 import { describe, it } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import { ErrorCode } from '../../src/http2/error-codes.js';
 import { CLIENT_PREFACE } from '../../src/http2/frames.js';
 import { HTTP2_LIMITS_DEFAULT } from '../../src/http2/limits.js';
 import { followGlobalTimers } from '../support/mock-clock.js';
-import { requirePeer } from '../support/peers.js';
+import { eventually, withDeadline } from '../support/wait.js';
 import { Fixture } from './listener-fixture.js';
 import {
   dataFrame,
@@ -85,7 +83,11 @@ describe('node:http2 as a client', () => {
     const other = fixture.session(t);
     await exchange(other, '/echo', Buffer.alloc(1));
     session.destroy();
-    while (fixture.listener.connections > 1) await exchange(other, '/echo', Buffer.alloc(1));
+    await eventually(
+      () => fixture.listener.connections,
+      count => count <= 1,
+    );
+    await exchange(other, '/echo', Buffer.alloc(1));
     assert.deepEqual(fixture.resets, ['peer', 'connection']);
     assert.equal(fixture.listener.handlers, 0);
   });
@@ -292,7 +294,10 @@ describe('a peer that sends continuously', () => {
     ]).flat();
     caller.write(Buffer.concat(calls));
     const neighbor = fixture.session(t);
-    while (fixture.paths.length < 10_000) await exchange(neighbor, '/echo', Buffer.from('x'));
+    const keepExchanging = async () => {
+      while (fixture.paths.length < 10_000) await exchange(neighbor, '/echo', Buffer.from('x'));
+    };
+    await withDeadline(keepExchanging(), () => `10,000 requests, after ${fixture.paths.length}`);
   });
 });
 
@@ -362,36 +367,5 @@ describe('closing a listener or connection', () => {
     assert.equal(parseFrames(Buffer.concat(parts)).at(-1)!.type, FrameType.Goaway);
     const { bytesRead } = fixture.sockets[0] as Socket;
     assert.ok(bytesRead < 1024 * 1024, `${bytesRead} bytes were read`);
-  });
-});
-
-describe('nghttp2 tools', () => {
-  const run = promisify(execFile);
-
-  it('h2load: every request succeeds', async t => {
-    const command = requirePeer(t, 'h2load');
-    if (command === undefined) return;
-    const fixture = await Fixture.start(t);
-    const { stdout } = await run(command, ['-n3000', '-c10', '-m20', '-H:method: POST', `${fixture.origin}/zeros/100`]);
-    assert.match(stdout, /3000 succeeded, 0 failed, 0 errored/);
-  });
-
-  it('h2load: narrow windows and a small header table', async t => {
-    const command = requirePeer(t, 'h2load');
-    if (command === undefined) return;
-    const fixture = await Fixture.start(t);
-    for (const options of [['-w10'], ['-W10'], ['--header-table-size=0'], ['--encoder-header-table-size=0']]) {
-      const { stdout } = await run(command, ['-n200', '-c2', '-m10', ...options, `${fixture.origin}/zeros/50000`]);
-      assert.match(stdout, /200 succeeded, 0 failed, 0 errored/, options.join(' '));
-    }
-  });
-
-  it('nghttp: many requests with padding, continuation and priorities', async t => {
-    const command = requirePeer(t, 'nghttp');
-    if (command === undefined) return;
-    const fixture = await Fixture.start(t, { headerListBytesMax: 65_536, headerBlockBytesMax: 65_536 });
-    const { stdout } = await run(command, ['-nv', '-m5', '-b200', '--continuation', `${fixture.origin}/zeros/1000`]);
-    assert.equal(stdout.match(/:status: 200/g)?.length, 5);
-    assert.doesNotMatch(stdout, /recv RST_STREAM/);
   });
 });

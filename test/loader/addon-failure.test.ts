@@ -1,12 +1,11 @@
 /** The messages for an lmdb addon that does not load. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { promisify } from 'node:util';
 import { describeAddonFailure } from '../../src/loader/addon-failure.js';
+import { runKvorum } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
 import { needsLinux } from '../support/platform.js';
@@ -25,14 +24,9 @@ test('a glibc that is too old for the addon is reported in one line', needsLinux
     addon.replace(/GLIBC_2\.\d\d/, 'GLIBC_9.99'),
     'latin1',
   );
-  const args = [join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js'), 'exec', '--members=1', '--', 'true'];
-  await assert.rejects(
-    promisify(execFile)(process.execPath, args, { env: { ...process.env, LMDB_PREBUILD: prebuild } }),
-    {
-      code: 1,
-      stderr: /^kvorum: cannot load lmdb: its prebuilt addon needs glibc 9\.99, .*npm rebuild lmdb\n$/,
-    },
-  );
+  const { code, stderr } = await runKvorum(['exec', '--members=1', '--', 'true'], { env: { LMDB_PREBUILD: prebuild } });
+  assert.equal(code, 1);
+  assert.match(stderr, /^kvorum: cannot load lmdb: its prebuilt addon needs glibc 9\.99, .*npm rebuild lmdb\n$/);
 });
 
 test('describeAddonFailure explains an old libstdc++ and a missing addon, and keeps the first line of other errors', t => {

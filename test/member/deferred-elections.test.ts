@@ -7,12 +7,12 @@ import { Member } from '../../src/member/server/member.js';
 import { lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js';
 import { electionTicksOf } from '../../src/transport/control.js';
 import { EnvelopeKind } from '../../src/transport/envelope.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { createBoot } from './in-thread.js';
-import { temporaryDirectory } from './log/support.js';
 
 for (const release of ['allowElections', 'campaign'] as const) {
   test(`no election times out before ${release}()`, async t => {
-    const { boot, peers } = createBoot(await temporaryDirectory(t));
+    const { boot, peers } = createBoot(temporaryDirectory(t));
     const member = new Member({ ...boot, defersElections: true }, lmdbDiskUnsynced);
     t.after(() => member.close());
     let nowMs = 0;

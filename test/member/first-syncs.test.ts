@@ -6,11 +6,11 @@ import { applyConfChange, openMember } from '../../src/member/open.js';
 import type { Files } from '../../src/member/store/files.js';
 import { lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js';
 import type { MemberBoot } from '../../src/transport/control.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { watchedDisk } from '../support/watched-disk.js';
-import { temporaryDirectory } from './log/support.js';
 
 test('a new member needs three full syncs until it has applied its initial entries', async t => {
-  const root = await temporaryDirectory(t);
+  const root = temporaryDirectory(t);
   const steps: string[] = [];
   const record = (step: string, path: string) =>
     steps.push(`${step} ${relative(root, path).replaceAll(sep, '/') || '.'}`);

@@ -9,7 +9,8 @@ import { test } from 'node:test';
 import { RaftLog } from '../../src/member/log/raft-log.js';
 import { lmdbDisk } from '../../src/member/store/lmdb-disk.js';
 import { StateStore, type Table } from '../../src/member/store/state-store.js';
-import { CONF_STATE, entry, hardState, STAMP, temporaryDirectory } from './log/support.js';
+import { temporaryDirectory } from '../support/directory.js';
+import { CONF_STATE, entry, hardState, STAMP } from './log/support.js';
 
 type Part = string | readonly number[] | Uint8Array;
 
@@ -56,7 +57,7 @@ async function treeOf(directory: string, what: 'log' | 'state'): Promise<[string
 }
 
 test("format 1: the state's tables, records and checksums are unchanged", async t => {
-  const directory = await temporaryDirectory(t);
+  const directory = temporaryDirectory(t);
   const store = StateStore.open({ disk: lmdbDisk, directory, stamp: STAMP, mapSizeBytes: 1 << 30 });
   const tables: readonly [Table, number][] = [
     ['meta', 0x10],
@@ -86,7 +87,7 @@ test("format 1: the state's tables, records and checksums are unchanged", async 
 });
 
 test("format 1: the log's entries and metadata, the WAL files and the stamp are unchanged", async t => {
-  const directory = await temporaryDirectory(t);
+  const directory = temporaryDirectory(t);
   const log = RaftLog.open({ disk: lmdbDisk, directory, stamp: STAMP });
   const [first, second] = [entry(1, 1), entry(2, 5)];
   log.bootstrap([first], hardState(1, 1), CONF_STATE);

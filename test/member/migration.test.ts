@@ -12,7 +12,8 @@ import { encodeStamp, type Stamp } from '../../src/member/store/stamp.js';
 import { stateDirectory } from '../../src/member/store/state-directory.js';
 import { StateStore } from '../../src/member/store/state-store.js';
 import { CrashPoints } from '../support/crash-points.js';
-import { CONF_STATE, contentOf, entries, hardState, temporaryDirectory } from './log/support.js';
+import { temporaryDirectory } from '../support/directory.js';
+import { CONF_STATE, contentOf, entries, hardState } from './log/support.js';
 
 const first: Stamp = { clusterId: 0xc1n, memberId: 0xa1n, formatVersion: 1 };
 const second: Stamp = { ...first, formatVersion: 2 };
@@ -90,7 +91,7 @@ const expected = {
 };
 
 test('an older format is migrated, whichever step the process is killed at', async t => {
-  const base = await temporaryDirectory(t);
+  const base = temporaryDirectory(t);
   await createFormat1Directory(join(base, 'old'));
   const points = new CrashPoints(t);
   let steps = 0;
@@ -111,7 +112,7 @@ test('an older format is migrated, whichever step the process is killed at', asy
 });
 
 test('migrations run in sequence, and a directory in the current format is left unchanged', async t => {
-  const directory = await temporaryDirectory(t);
+  const directory = temporaryDirectory(t);
   const restamp: Migration = (_, to, stamp) => {
     writeFileSync(join(to, 'stamp'), encodeStamp({ ...stamp, formatVersion: stamp.formatVersion + 1 }));
   };
@@ -128,7 +129,7 @@ test('migrations run in sequence, and a directory in the current format is left 
 });
 
 test("a newer format and another member's files are rejected without changes", async t => {
-  const directory = await temporaryDirectory(t);
+  const directory = temporaryDirectory(t);
   mkdirSync(join(directory, 'format-2'));
   writeFileSync(join(directory, 'format-2', 'stamp'), encodeStamp(second));
   writeFileSync(join(directory, 'stamp'), encodeStamp(first));

@@ -22,8 +22,8 @@ import { StateExporter } from '../../src/member/transfer/exporter.js';
 import type { StateImporter } from '../../src/member/transfer/importer.js';
 import type { MemberBoot } from '../../src/transport/control.js';
 import { CrashPoints } from '../support/crash-points.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { fewOrMany, singleSeed } from '../support/seeds.js';
-import { temporaryDirectory } from './log/support.js';
 
 const identity = { id: 0xa1n, name: 'm1', peerUrls: ['http://127.0.0.1:12380'], clientUrls: [] };
 const LEADER_ID = 0xb2n;
@@ -167,7 +167,7 @@ function receive(member: OpenMember, acknowledged: AcknowledgedState, frames: re
 }
 
 async function leaderFrames(t: TestContext): Promise<Uint8Array[]> {
-  const leader = open(await temporaryDirectory(t), new AcknowledgedState());
+  const leader = open(temporaryDirectory(t), new AcknowledgedState());
   const { store } = leader.state;
   for (let index = 2; index <= SNAPSHOT_AT.index; index += 1) store.putRecord(index, 0, false, record(index));
   store.setApplied(SNAPSHOT_AT.index, SNAPSHOT_AT.term);
@@ -179,16 +179,16 @@ async function leaderFrames(t: TestContext): Promise<Uint8Array[]> {
 }
 
 /**
- * Runs `scenario` on a new directory and crashes it at every step; in `npm test`, at every third step from a random
- * offset. Returns the number of steps.
+ * Runs `scenario` on a new directory and crashes it at every step; in `npm test`, at every eighth step from an offset
+ * that the seed gives. Returns the number of steps.
  */
 async function crashEverywhere(
   t: TestContext,
   points: CrashPoints,
   scenario: (directory: string, acknowledged: AcknowledgedState) => void,
 ): Promise<number> {
-  const root = await temporaryDirectory(t);
-  const stride = fewOrMany(3, 1);
+  const root = temporaryDirectory(t);
+  const stride = fewOrMany(8, 1);
   for (let step = singleSeed(t) % stride; ; step += stride) {
     const directory = join(root, `${step}`);
     const acknowledged = new AcknowledgedState();

@@ -22,8 +22,8 @@ import { encodeInternalRequest, InternalField } from '../../src/wire/internal.js
 import { SortOrder, SortTarget } from '../../src/wire/kv.js';
 import { Method } from '../../src/wire/methods.js';
 import { decode, encode, type MessageInput } from '../../src/wire/schema.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { createBoot, INITIAL_MEMBERS, type RingEnd, type RingRecord } from './in-thread.js';
-import { temporaryDirectory } from './log/support.js';
 
 const [self, leader] = INITIAL_MEMBERS;
 const term = 2;
@@ -104,7 +104,7 @@ class Fixture {
 }
 
 async function createFixture(context: TestContext, alone = false): Promise<Fixture> {
-  const fixture = new Fixture(await temporaryDirectory(context), alone);
+  const fixture = new Fixture(temporaryDirectory(context), alone);
   context.after(() => {
     fixture.member.end('stop');
     return fixture.member.close();

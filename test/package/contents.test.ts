@@ -1,11 +1,10 @@
 /** Checks the output of the build: what is bundled, what the client loads, and which types are published. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import { join, sep } from 'node:path';
 import { test } from 'node:test';
-import { promisify } from 'node:util';
+import { readOutput } from '../support/command.js';
 import { packageRoot } from '../support/package-root.js';
 
 const read = (...path: string[]): string => readFileSync(join(packageRoot, ...path), 'utf8');
@@ -53,7 +52,7 @@ test('kvorum/client is one file without server code, and loads no addon', async 
     require('kvorum/client').connect({ endpoints: '127.0.0.1:1' }).close();
     console.log(Object.keys(require.cache).join());`;
   const args = ['--input-type=commonjs', '--eval', program];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: packageRoot });
+  const stdout = await readOutput(process.execPath, args, { cwd: packageRoot });
   assert.equal(stdout.trim(), join(packageRoot, 'dist/lib/src/client/index.js'));
   const folders = new Set(read('dist/lib/src/client/index.js').match(/(?<=^\/\/ src\/)\w+/gm));
   assert.deepEqual([...folders].sort(), ['base', 'client', 'runtime', 'wire']);
@@ -64,7 +63,7 @@ test('only kvorum/kubernetes loads the code that runs Kubernetes, and it has no 
     require('kvorum').startCluster({ members: 1, logLevel: 'silent' }).then(cluster => cluster.close())
       .then(() => console.log(JSON.stringify(Object.keys(require.cache))));`;
   const args = ['--input-type=commonjs', '--eval', program];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: packageRoot });
+  const stdout = await readOutput(process.execPath, args, { cwd: packageRoot });
   const foldersOf = (code: string) => new Set(code.match(/(?<=^\/\/ src\/)\w+/gm));
   const loaded: string[] = JSON.parse(stdout);
   assert.ok(loaded.some(path => foldersOf(readFileSync(path, 'utf8')).has('host')));

@@ -1,15 +1,15 @@
 /** Bundles programs that use the packed package with esbuild, webpack and Next.js, and runs the bundles. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join, parse } from 'node:path';
 import { after, test } from 'node:test';
-import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { startCluster } from 'kvorum';
+import { readOutput } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { installPackage, link } from '../support/installed-package.js';
 import { requirePackage } from '../support/peers.js';
-import { createTempDirectory } from '../support/server-process.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 
 /** What the error of a bundled `startCluster` recommends. The tests apply the same texts. */
 const EXTERNAL_SETTINGS = {
@@ -37,11 +37,11 @@ const PROBE = `
     return { values, codes, isShared: EtcdError === library.EtcdError, start };
   }`;
 
-const { path: project, remove: removeProject } = await createTempDirectory('kvorum-bundlers-');
+const project = temporaryDirectory();
 /** A directory from which no package can be resolved. */
-const { path: deployment, remove: removeDeployment } = await createTempDirectory('kvorum-deployment-');
+const deployment = temporaryDirectory();
 const cluster = await startCluster({ members: 1, tls: true, logLevel: 'silent' });
-after(() => Promise.all([cluster.close(), removeProject(), removeDeployment()]));
+after(() => cluster.close());
 await installPackage(project, 'module');
 await writeFiles({
   'probe.js': PROBE,
@@ -51,7 +51,6 @@ await writeFiles({
 
 const { ca, cert, key } = cluster.tls ?? {};
 const env = {
-  ...process.env,
   CONNECT_OPTIONS: JSON.stringify({ endpoints: cluster.endpoints, tls: { ca, cert, key }, connectTimeoutMs: 120_000 }),
   NEXT_TELEMETRY_DISABLED: '1',
 };
@@ -64,10 +63,7 @@ async function writeFiles(files: Readonly<Record<string, string>>): Promise<void
 }
 
 async function runNode(...args: readonly string[]): Promise<string> {
-  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: project, env }).catch(error => {
-    throw new Error(`${error.message}\n${error.stdout}`);
-  });
-  return stdout;
+  return await readOutput(process.execPath, args, { cwd: project, env, timeoutMs: SLOW_STEP_TIMEOUT_MS });
 }
 
 /** Asserts that both clients worked, and returns the rest of the probe's result. */

@@ -1,13 +1,12 @@
 /** Runs the scripts of examples/job-queue with the packed package. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
-import { createTempDirectory } from '../support/server-process.js';
+import { before, test } from 'node:test';
+import { temporaryDirectory } from '../support/directory.js';
 import { installExample, npm } from './example.js';
 
-const { path: directory, remove } = await createTempDirectory('kvorum-example-');
+const directory = temporaryDirectory();
 before(() => installExample('job-queue', directory));
-after(remove);
 
 test('the job queue example compiles with TypeScript 5', async () => {
   await npm(directory, ['run', 'typecheck']);

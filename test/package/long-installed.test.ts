@@ -3,17 +3,14 @@
  * Lints the tarball.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { chmod, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { promisify } from 'node:util';
+import { readOutput, runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { installPackage, packPackage } from '../support/installed-package.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePackage } from '../support/peers.js';
-import { createTempDirectory } from '../support/server-process.js';
-
-const run = promisify(execFile);
 
 const PROGRAM = `
   const cluster = await startCluster({ members: 1 });
@@ -24,7 +21,7 @@ const PROGRAM = `
   await cluster.close();`;
 
 test('import and require load the same library from a read-only installation', async () => {
-  const { path: directory } = await createTempDirectory('kvorum-installed-');
+  const directory = temporaryDirectory();
   await installPackage(directory, 'module');
   await setWritable(directory, false);
   try {
@@ -33,9 +30,9 @@ test('import and require load the same library from a read-only installation', a
     const same = `import { StartError } from 'kvorum'; import { createRequire } from 'node:module';
       console.log(StartError === createRequire(import.meta.url)('kvorum').StartError);`;
     const printed = await Promise.all([
-      run(process.execPath, ['--input-type=module', '--eval', imported], { cwd: directory }),
-      run(process.execPath, ['--input-type=commonjs', '--eval', required], { cwd: directory }),
-      run(process.execPath, ['--input-type=module', '--eval', same], { cwd: directory }),
+      runCommand(process.execPath, ['--input-type=module', '--eval', imported], { cwd: directory }),
+      runCommand(process.execPath, ['--input-type=commonjs', '--eval', required], { cwd: directory }),
+      runCommand(process.execPath, ['--input-type=module', '--eval', same], { cwd: directory }),
     ]);
     assert.deepEqual(
       printed.map(({ stdout }) => stdout.trim()),
@@ -50,7 +47,7 @@ test('a strict TypeScript project compiles without skipLibCheck, with the resolu
   // TypeScript 7 has no node10 resolution.
   const typescript5 = await requirePackage(t, 'typescript@5.9.3', 'bin/tsc');
   if (typescript5 === undefined) return;
-  const { path: directory } = await createTempDirectory('kvorum-typescript-');
+  const directory = temporaryDirectory();
   await installPackage(directory, 'module', ['@types/node']);
   const compilerOptions = {
     strict: true,
@@ -87,7 +84,7 @@ test('a strict TypeScript project compiles without skipLibCheck, with the resolu
     [typescript5, '--module', 'commonjs', '--moduleResolution', 'node10'],
   ];
   for (const compiler of compilers) {
-    const { stdout, stderr } = await run(process.execPath, [...compiler, '-p', directory]).catch(error => error);
+    const { stdout, stderr } = await runCommand(process.execPath, [...compiler, '-p', directory]);
     assert.equal(stdout + stderr, '');
   }
 });
@@ -95,7 +92,7 @@ test('a strict TypeScript project compiles without skipLibCheck, with the resolu
 test('jest runs a cluster in a CommonJS project', async t => {
   const jest = await requirePackage(t, 'jest', 'bin/jest.js');
   if (jest === undefined) return;
-  const { path: directory } = await createTempDirectory('kvorum-jest-');
+  const directory = temporaryDirectory();
   await installPackage(directory, 'commonjs');
   await writeFile(
     join(directory, 'greeting.test.js'),
@@ -110,7 +107,7 @@ test('jest runs a cluster in a CommonJS project', async t => {
       await cluster.close();
     }, 120_000);`,
   );
-  const { stderr } = await run(process.execPath, [jest, '--ci'], { cwd: directory }).catch(error => error);
+  const { stderr } = await runCommand(process.execPath, [jest, '--ci'], { cwd: directory });
   assert.match(stderr, /Tests: +1 passed, 1 total/);
 });
 
@@ -118,11 +115,10 @@ test('publint and are-the-types-wrong find no problem in the tarball', async t =
   const publint = await requirePackage(t, 'publint@0.3.25', 'src/cli.js');
   const attw = await requirePackage(t, '@arethetypeswrong/cli@0.18.5', 'dist/index.js');
   if (publint === undefined || attw === undefined) return;
-  const tarball = await packPackage((await createTempDirectory('kvorum-tarball-')).path);
-  const report = (...args: string[]) =>
-    run(process.execPath, args).catch(error => assert.fail(error.stdout + error.stderr));
+  const tarball = await packPackage(temporaryDirectory());
+  const report = (...args: string[]) => readOutput(process.execPath, args);
   // publint exits with 0 if it has only suggestions.
-  assert.match((await report(publint, 'run', tarball, '--strict')).stdout, /All good/);
+  assert.match(await report(publint, 'run', tarball, '--strict'), /All good/);
   await report(attw, tarball, '--profile=strict', '--no-definitely-typed');
 });
 

@@ -108,7 +108,10 @@ test(
       ['--config=preset.json', 'lazy.test'],
     ]) {
       await assertPasses(project, [...flags, ...args], /Tests: +4 passed, 4 total/);
-      await eventually(async () => listTemporaryFiles(project.temporary).every(name => !name.startsWith('kvorum')));
+      await eventually(
+        () => listTemporaryFiles(project.temporary),
+        names => names.every(name => !name.startsWith('kvorum')),
+      );
     }
   },
 );
@@ -169,6 +172,10 @@ test(
       });`,
     });
     await assertPasses(project, ['--test', '--test-reporter=tap'], /# pass 4/);
-    if (project !== undefined) await eventually(async () => listTemporaryFiles(project.temporary).length === 0);
+    if (project !== undefined)
+      await eventually(
+        () => listTemporaryFiles(project.temporary),
+        names => names.length === 0,
+      );
   },
 );

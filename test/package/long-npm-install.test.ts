@@ -3,24 +3,23 @@
  * NODE_ENV=production, as many container images set it. Downloads the dependencies unless they are in npm's cache.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { cp, mkdir, readdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { before, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { promisify } from 'node:util';
+import { readOutput, runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
+import { parsePackOutput } from '../support/installed-package.js';
 import { packageRoot } from '../support/package-root.js';
-import { createTempDirectory } from '../support/server-process.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
+import { NPM_VARIABLES } from './example.js';
 
-const run = promisify(execFile);
-const { path: directory, remove } = await createTempDirectory('kvorum npm ');
-after(remove);
+const directory = temporaryDirectory(undefined, { prefix: 'kvorum npm ' });
 const clone = join(directory, 'my clone');
-// The variables of the npm that runs this test would point the inner npm to this checkout.
-const env = {
-  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(npm_|INIT_CWD)/i.test(name))),
-  NODE_ENV: 'production',
-};
+const env = { ...NPM_VARIABLES, NODE_ENV: 'production' };
+
+const run = (program: string, args: readonly string[], cwd: string): Promise<string> =>
+  readOutput(program, args, { cwd, env, timeoutMs: SLOW_STEP_TIMEOUT_MS });
 
 const PROGRAM = `
   const cluster = await startCluster();
@@ -31,9 +30,10 @@ const PROGRAM = `
 
 /** Copies the working tree, including uncommitted changes, into a new git repository. */
 async function makeClone(): Promise<void> {
-  const git = (...args: string[]) => run('git', ['-c', 'user.name=t', '-c', 'user.email=t@example.test', ...args]);
+  const git = (...args: string[]) =>
+    readOutput('git', ['-c', 'user.name=t', '-c', 'user.email=t@example.test', ...args]);
   const listed = await git('-C', packageRoot, 'ls-files', '-z', '--cached', '--others', '--exclude-standard');
-  for (const path of listed.stdout.split('\0').filter(name => name !== '')) {
+  for (const path of listed.split('\0').filter(name => name !== '')) {
     await cp(join(packageRoot, path), join(clone, path), { preserveTimestamps: true }).catch(error => {
       if (error.code !== 'ENOENT') throw error; // deleted in the working tree, but not yet committed
     });
@@ -50,7 +50,7 @@ async function tryInProject(name: string, source: string): Promise<void> {
   const project = join(directory, name);
   await mkdir(project);
   await writeFile(join(project, 'package.json'), JSON.stringify({ name: 'app', private: true }));
-  await run('npm', ['install', '--prefer-offline', '--no-audit', source], { cwd: project, env });
+  await run('npm', ['install', '--prefer-offline', '--no-audit', source], project);
   const installed = join(project, 'node_modules', 'kvorum');
   assert.deepEqual((await readdir(join(installed, 'dist'))).sort(), ['lib', 'types']);
   const programs = {
@@ -59,26 +59,25 @@ async function tryInProject(name: string, source: string): Promise<void> {
   };
   for (const [file, text] of Object.entries(programs)) {
     await writeFile(join(project, file), text);
-    const { stdout } = await run(process.execPath, [file], { cwd: project, env });
+    const stdout = await run(process.execPath, [file], project);
     assert.equal(stdout, 'hello\n', `${file} with kvorum from ${source}`);
   }
 }
 
 test('npm pack in a fresh clone says to run npm ci', async () => {
-  await assert.rejects(run('npm', ['pack'], { cwd: clone, env }), ({ stderr }: { stderr: string }) => {
-    assert.match(stderr, /^cannot build kvorum: .*run `npm ci`/m);
-    assert.doesNotMatch(stderr, /^\s+at /m, 'no stack trace');
-    return true;
-  });
+  const { code, stderr } = await runCommand('npm', ['pack'], { cwd: clone, env });
+  assert.notEqual(code, 0);
+  assert.match(stderr, /^cannot build kvorum: .*run `npm ci`/m);
+  assert.doesNotMatch(stderr, /^\s+at /m, 'no stack trace');
 });
 
 test('npm ci in a clone builds only the shipped files, once, and npx runs the command', async () => {
-  await run('npm', ['ci', '--prefer-offline', '--no-audit'], { cwd: clone, env });
+  await run('npm', ['ci', '--prefer-offline', '--no-audit'], clone);
   assert.deepEqual((await readdir(join(clone, 'dist'))).sort(), ['lib', 'types'], 'no tests, no benchmarks');
   const made = async () => (await stat(join(clone, 'dist', 'lib', 'src', 'cli', 'main.js'))).mtimeMs;
   const first = await made();
-  await run('npm', ['run', 'prepare'], { cwd: clone, env });
-  const { stdout } = await run('npx', ['kvorum', '--version'], { cwd: clone, env });
+  await run('npm', ['run', 'prepare'], clone);
+  const stdout = await run('npx', ['kvorum', '--version'], clone);
   assert.match(stdout, /^kvorum \d/);
   assert.equal(await made(), first, 'an unchanged tree must not be rebuilt');
 });
@@ -86,7 +85,7 @@ test('npm ci in a clone builds only the shipped files, once, and npx runs the co
 test('the build is outdated by a changed dependency, a changed source and another Node.js version', async () => {
   const isCurrent = async (preamble = ''): Promise<boolean> => {
     const program = `${preamble}; console.log((await import('./scripts/build/staleness.js')).isBuildCurrent());`;
-    const { stdout } = await run(process.execPath, ['--input-type=module', '--eval', program], { cwd: clone, env });
+    const stdout = await run(process.execPath, ['--input-type=module', '--eval', program], clone);
     return JSON.parse(stdout);
   };
   assert.equal(await isCurrent("Object.defineProperty(process, 'version', { value: 'v99.0.0' })"), false);
@@ -103,8 +102,8 @@ test('the build is outdated by a changed dependency, a changed source and anothe
 });
 
 test('the package installs with npm from a tarball and from a git URL', async () => {
-  const { stdout } = await run('npm', ['pack', '--json', '--pack-destination', directory], { cwd: clone, env });
-  const [{ filename }] = JSON.parse(stdout.slice(stdout.indexOf('['))) as [{ readonly filename: string }];
+  const stdout = await run('npm', ['pack', '--json', '--pack-destination', directory], clone);
+  const { filename } = parsePackOutput(stdout);
   await tryInProject('by tarball', join(directory, filename));
   await tryInProject('by git', `git+${pathToFileURL(clone)}`);
 });

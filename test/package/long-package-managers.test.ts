@@ -3,16 +3,17 @@
  * a clone. The commands are read from the guide. Downloads the dependencies.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { cp, lstat, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { promisify } from 'node:util';
 import { type Page, pages } from '../docs/pages.js';
+import { readOutput } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { packPackage } from '../support/installed-package.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePackage } from '../support/peers.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
+import { NPM_VARIABLES } from './example.js';
 
 const PACKAGES_MAX = 55;
 const BYTES_MAX = 45_000_000;
@@ -32,13 +33,12 @@ const guide = pages.find(({ path }) => path === 'docs/testing.md') as Page;
 const directory = temporaryDirectory();
 const tarball = await packPackage(directory);
 
-const registry = (await promisify(execFile)('npm', ['config', 'get', 'registry'], { cwd: packageRoot })).stdout.trim();
-// The variables of the npm that runs this test would point the inner npm to this checkout.
-const inherited = Object.entries(process.env).filter(([name]) => !/^(npm_|INIT_CWD$|NODE_ENV$|CI$)/i.test(name));
+const registry = (await readOutput('npm', ['config', 'get', 'registry'], { cwd: packageRoot })).trim();
 const COMMON_VARIABLES = {
-  ...Object.fromEntries(inherited),
+  ...NPM_VARIABLES,
+  NODE_ENV: undefined,
+  CI: undefined,
   npm_config_registry: registry,
-  npm_config_update_notifier: 'false',
   npm_config_audit: 'false',
   npm_config_prefer_offline: 'true',
 };
@@ -95,11 +95,8 @@ async function followGuide(t: TestContext, { name, source, variables, files }: M
   const run = async (cwd: string, line: string, extra = {}): Promise<string> => {
     const [first = '', ...args] = line.split(' ');
     const [file = '', ...prefix] = first === command && program !== undefined ? [process.execPath, program] : [first];
-    const options = { cwd, env: { ...COMMON_VARIABLES, ...variables, ...extra } };
-    const { stdout } = await promisify(execFile)(file, [...prefix, ...args], options).catch(error => {
-      throw new Error(`${error.message}\n${error.stdout}`);
-    });
-    return stdout;
+    const env = { ...COMMON_VARIABLES, ...variables, ...extra };
+    return await readOutput(file, [...prefix, ...args], { cwd, env, timeoutMs: SLOW_STEP_TIMEOUT_MS });
   };
   const [project, clone] = [join(directory, name, 'project'), join(directory, name, 'clone')];
   await mkdir(project, { recursive: true });

@@ -3,13 +3,11 @@
  * remove or change anything here to make a test pass. Later additions are tested elsewhere.
  */
 import assert from 'node:assert/strict';
-import { execFile, spawn } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import {
   type AddMemberOptions,
   type AuthStatus,
@@ -54,17 +52,18 @@ import {
 } from 'kvorum';
 import { signingKeys } from '../auth/signing-keys.js';
 import { certificates } from '../support/certificates.js';
+import { readOutput } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
-import { createTempDirectory, environmentWithout } from '../support/server-process.js';
+import { READY_MESSAGE, startServer } from '../support/server.js';
 import { eventually } from '../support/wait.js';
 
-const run = promisify(execFile);
 const { bin } = JSON.parse(await readFile(join(packageRoot, 'package.json'), 'utf8')) as { bin: { kvorum: string } };
 const command = join(packageRoot, bin.kvorum);
 const anyPort = 'http://127.0.0.1:0';
 
 test('startCluster accepts every released cluster and TLS option', async () => {
-  const { path: directory } = await createTempDirectory('kvorum-released-');
+  const directory = temporaryDirectory();
   const { ca, crlFile, of } = await certificates();
   const { authToken, remove } = await signingKeys();
   const logLevel: LogLevel = 'error';
@@ -152,7 +151,7 @@ test('startCluster accepts every released cluster and TLS option', async () => {
 });
 
 test('Cluster keeps its released API for members, faults and snapshots', async () => {
-  const { path: directory } = await createTempDirectory('kvorum-released-');
+  const directory = temporaryDirectory();
   await using cluster: Cluster = await startCluster();
   const client = cluster.client();
   const [first, second] = cluster.members as readonly [ClusterMember, ClusterMember];
@@ -343,28 +342,17 @@ async function withServer(
   variables: NodeJS.ProcessEnv,
   use: (url: string) => Promise<void>,
 ): Promise<void> {
-  const env = { ...environmentWithout('ETCD_'), ...variables };
-  const child = spawn(process.execPath, [command, ...flags], { env, stdio: ['ignore', 'ignore', 'pipe'] });
-  const ended = new Promise(resolve => child.once('exit', resolve));
-  let text = '';
-  const url = await new Promise<string>((resolve, reject) => {
-    child.stderr.on('data', chunk => {
-      text += String(chunk);
-      const ready = /"endpoint":"([^"]+)".*ready to serve client requests.*\n/.exec(text);
-      if (ready !== null) resolve(ready[1] as string);
-    });
-    child.once('exit', () => reject(new Error(`ended before it was ready: ${text}`)));
-  });
+  const server = await startServer(undefined, process.execPath, [command, ...flags], READY_MESSAGE, { env: variables });
   try {
-    await use(url);
+    await use(/"endpoint":"([^"]+)"/.exec(await server.waitForLine(READY_MESSAGE))?.[1] as string);
   } finally {
-    child.kill('SIGTERM');
+    server.kill('SIGTERM');
   }
-  assert.equal(await ended, 0, text);
+  assert.equal((await server.waitForExit()).code, 0, server.stderr);
 }
 
 test('kvorum start accepts every released flag, on the command line and in the environment', async () => {
-  const { path: directory } = await createTempDirectory('kvorum-released-');
+  const directory = temporaryDirectory();
   const { ca, crlFile, of } = await certificates();
   const values: Readonly<Record<string, string>> = {
     members: '1',
@@ -423,7 +411,10 @@ test('kvorum start accepts every released flag, on the command line and in the e
     await client.put('a', '1');
     client.close();
     // On a busy machine, canceling the first backup could exceed the time limit of the shutdown.
-    await eventually(() => readdirSync(join(directory, 'backups')).some(name => name.endsWith('.db')));
+    await eventually(
+      () => readdirSync(join(directory, 'backups')),
+      names => names.some(name => name.endsWith('.db')),
+    );
   };
   const flags = Object.entries(values).map(([name, value]) => `--${name}=${value}`);
   await withServer(flags, {}, answers);
@@ -432,18 +423,19 @@ test('kvorum start accepts every released flag, on the command line and in the e
     value,
   ]);
   await withServer(['start'], Object.fromEntries(variables), answers);
-  const printed = await Promise.all([['--help'], ['--version']].map(args => run(process.execPath, [command, ...args])));
-  assert.match(String(printed[0]?.stdout), /usage: kvorum/);
-  assert.match(String(printed[1]?.stdout), /^kvorum \d.*\netcd API 3\./);
+  const printed = await Promise.all(
+    [['--help'], ['--version']].map(args => readOutput(process.execPath, [command, ...args])),
+  );
+  assert.match(String(printed[0]), /usage: kvorum/);
+  assert.match(String(printed[1]), /^kvorum \d.*\netcd API 3\./);
 });
 
 test('the other subcommands accept every released flag, and every released metric is served', async () => {
-  const { path: directory } = await createTempDirectory('kvorum-released-');
+  const directory = temporaryDirectory();
   const { ca } = await certificates();
   const at = (name: string): string => join(directory, name);
   const kvorum = async (...args: string[]): Promise<string> => {
-    const { stdout } = await run(process.execPath, [command, ...args], { env: environmentWithout('ETCDCTL_') });
-    return stdout;
+    return await readOutput(process.execPath, [command, ...args]);
   };
   const urls = [anyPort, anyPort, anyPort].join(',');
   const server = ['--ephemeral', '--metrics', 'extensive', '--listen-client-urls', urls, '--log-format', 'json'];

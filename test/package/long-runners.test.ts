@@ -4,10 +4,10 @@
  * on its own.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { readOutput } from '../support/command.js';
 import { packageRoot } from '../support/package-root.js';
 import { assertPasses, concurrentTests, EXPECT_KEYS, projectOf, SETUP } from './runner-project.js';
 
@@ -128,10 +128,7 @@ test('the types of the test fixtures compile in a strict project', async t => {
   const text = JSON.stringify({ compilerOptions: { ...compilerOptions, skipLibCheck: true } });
   await writeFile(join(project.directory, 'tsconfig.json'), text);
   const compiler = join(packageRoot, 'node_modules', 'typescript', 'bin', 'tsc');
-  const output = await new Promise(resolve => {
-    execFile(process.execPath, [compiler, '-p', project.directory], (_, stdout) => resolve(stdout));
-  });
-  assert.equal(output, '');
+  assert.equal(await readOutput(process.execPath, [compiler, '-p', project.directory]), '');
 });
 
 /** Two suites with four tests, which see the seed data and the data of their own suite's hook only. */

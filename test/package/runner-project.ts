@@ -1,13 +1,14 @@
 /** Temporary projects with the packed package and a test runner, and source text that their test files share. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { installPackage, link } from '../support/installed-package.js';
 import { packageName, requirePackage, requireRecentNode } from '../support/peers.js';
 import { temporaryDirectoryVariables } from '../support/platform.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 
 /** A test runner: its package specifier, the path of its program there, and other packages that it loads. */
 type Runner = readonly [name: string, program: string, companions?: readonly string[]];
@@ -17,7 +18,7 @@ interface Project {
   /** The temporary directory of the project's processes. */
   readonly temporary: string;
   /** Runs the test runner, or Node, in the project and resolves when it exits. */
-  run(...args: readonly string[]): Promise<{ readonly code: number; readonly output: string }>;
+  run(...args: readonly string[]): Promise<{ readonly code: number | null; readonly output: string }>;
 }
 
 /** Creates a project with kvorum, a runner and the given files. Returns undefined if the test was skipped. */
@@ -46,18 +47,18 @@ export async function projectOf(
   for (const [name, text] of Object.entries(files)) await writeFile(join(directory, name), text);
   const temporary = join(directory, 'tmp');
   await mkdir(temporary);
-  const { NODE_TEST_CONTEXT: _, ...inherited } = process.env;
-  const env = { ...inherited, NO_COLOR: '1', ...temporaryDirectoryVariables(temporary) };
+  const options = {
+    cwd: directory,
+    env: { NO_COLOR: '1', ...temporaryDirectoryVariables(temporary) },
+    timeoutMs: SLOW_STEP_TIMEOUT_MS,
+  };
   return {
     directory,
     temporary,
-    run: (...args) =>
-      new Promise(resolve => {
-        const program = path === undefined ? [] : [path];
-        execFile(node, [...program, ...args], { cwd: directory, env }, (error, stdout, stderr) => {
-          resolve({ code: error === null ? 0 : Number(error.code), output: stdout + stderr });
-        });
-      }),
+    async run(...args) {
+      const { code, stdout, stderr } = await runCommand(node, path === undefined ? args : [path, ...args], options);
+      return { code, output: stdout + stderr };
+    },
   };
 }
 

@@ -5,9 +5,9 @@
  *
  * Each file in platforms/ defines the platform of its name. Exits with code 1 if a step failed.
  */
-import { chmodSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chmodSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
 import type { Platform } from './platform.js';
 import { createProject } from './project.js';
@@ -34,7 +34,7 @@ if (!PLATFORM_NAMES.includes(name)) await exitWithUsage(name === '' ? 'missing p
 for (const step of steps) if (!isStepName(step)) await exitWithUsage(`unknown step ${step}`);
 
 const platform = await loadPlatform(name);
-const directory = mkdtempSync(join(tmpdir(), 'tour-'));
+const directory = temporaryDirectory(undefined, { prefix: 'tour-' });
 // A platform may run the tour as another user.
 chmodSync(directory, 0o755);
 // Ctrl-C also reaches the tour. This process outlives it in order to remove the directory.
@@ -49,6 +49,4 @@ try {
 } catch (error) {
   console.error(`cannot run the tour on ${name}: ${(error as Error).message}`);
   process.exitCode = 1;
-} finally {
-  rmSync(directory, { recursive: true, force: true, maxRetries: 10 });
 }

@@ -54,7 +54,10 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
   process.once(signal, () => process.exit(128 + constants.signals[signal]));
 
 /** Runs a job. Its process writes to files, because a stray child would keep a pipe open. */
-export async function runFile(job: Job, { deadline = AbortSignal.timeout(FILE_TIMEOUT_MS), reportTimeoutMs = 15_000 }: RunFileOptions = {}): Promise<JobResult> {
+export async function runFile(
+  job: Job,
+  { deadline = AbortSignal.timeout(FILE_TIMEOUT_MS), reportTimeoutMs = 15_000 }: RunFileOptions = {},
+): Promise<JobResult> {
   const directory = temporaryDirectory();
   const [eventLog, outputFile] = [join(directory, 'events'), join(directory, 'output')];
   const output = openSync(outputFile, 'a');

@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
-import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { needsLinux, needsPosix } from '../support/platform.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
 import { Report } from './report.js';
-import { runFile, type RunFileOptions } from './run-file.js';
+import { type RunFileOptions, runFile } from './run-file.js';
 import { CPU_BOUND, isWithin } from './schedule.js';
 import { listDefaultJobs, listIntegrationJobs, listSoakOnlyJobs, listTestFiles } from './suites.js';
 
@@ -68,30 +68,41 @@ test('a run fails if a file has no tests, does not load, or exits in a test', as
   }
 });
 
-test('a file that waits forever is reported with its running test, threads and handles', needsPosix('sends SIGUSR2'), async t => {
-  const source = `import { createServer } from 'node:net';
+test(
+  'a file that waits forever is reported with its running test, threads and handles',
+  needsPosix('sends SIGUSR2'),
+  async t => {
+    const source = `import { createServer } from 'node:net';
     import { Worker } from 'node:worker_threads';
     test('ends', () => {});
     test('outer', t => t.test('waits', () => new Promise(() => {
       const worker = new Worker('setInterval(() => {}, 1000)', { eval: true });
       worker.on('online', () => createServer().listen(0, '127.0.0.1', hangs));
     })));`;
-  const { hasPassed, text } = await runHungSource(t, source, HANG_TIMEOUT_MS);
-  assert.equal(hasPassed, false);
-  assert.match(text, /The file timed out in the test: outer > waits\n/);
-  assert.match(text, /Main thread\n.*handle tcp .*127\.0\.0\.1.*Worker thread 1\n/s);
-});
+    const { hasPassed, text } = await runHungSource(t, source, HANG_TIMEOUT_MS);
+    assert.equal(hasPassed, false);
+    assert.match(text, /The file timed out in the test: outer > waits\n/);
+    assert.match(text, /Main thread\n.*handle tcp .*127\.0\.0\.1.*Worker thread 1\n/s);
+  },
+);
 
-test('a file that blocks its main thread is killed, and reported with its running test', needsLinux('reads /proc'), async t => {
-  const source = "test('ends', () => {}); test('spins', () => { hangs(); for (;;); });";
-  const { hasPassed, text } = await runHungSource(t, source, 1);
-  assert.equal(hasPassed, false);
-  assert.match(text, /The file timed out in the test: spins\n.*thread \d+: state .*The process was killed/s);
-});
+test(
+  'a file that blocks its main thread is killed, and reported with its running test',
+  needsLinux('reads /proc'),
+  async t => {
+    const source = "test('ends', () => {}); test('spins', () => { hangs(); for (;;); });";
+    const { hasPassed, text } = await runHungSource(t, source, 1);
+    assert.equal(hasPassed, false);
+    assert.match(text, /The file timed out in the test: spins\n.*thread \d+: state .*The process was killed/s);
+  },
+);
 
 test('every file that the runner names exists, and every test file is in a suite', () => {
   const files = listTestFiles();
   const jobs = [...listDefaultJobs(), ...listIntegrationJobs(), ...listSoakOnlyJobs()];
   assert.deepEqual([...new Set(jobs.map(({ name }) => name))].sort(), files);
-  assert.deepEqual(CPU_BOUND.filter(path => !files.some(name => isWithin(name, path))), []);
+  assert.deepEqual(
+    CPU_BOUND.filter(path => !files.some(name => isWithin(name, path))),
+    [],
+  );
 });

@@ -29,14 +29,17 @@ export async function runJobs(jobs: readonly Job[], report: Report, isTimeOver =
   // Slow files start first, so that none of them is left running alone at the end.
   const ordered = jobs.toSorted((a, b) => wallOf(b) - wallOf(a));
   const isCpuBound = (job: Job): boolean => CPU_BOUND.some(path => isWithin(job.name, path));
+  const computing = ordered.filter(isCpuBound);
+  const waiting = ordered.filter(job => !isCpuBound(job));
   const run = async (queue: Job[], filesPerCore: number): Promise<void> => {
     const drain = async (): Promise<void> => {
-      for (let job = queue.shift(); job !== undefined && !isTimeOver(); job = queue.shift()) report.add(await runFile(job));
+      while (queue.length > 0 && !isTimeOver()) report.add(await runFile(queue.shift() as Job));
     };
-    await Promise.all(Array.from({ length: Math.min(CONCURRENT_FILES_MAX, filesPerCore * availableParallelism()) }, drain));
+    const length = Math.min(CONCURRENT_FILES_MAX, filesPerCore * availableParallelism());
+    await Promise.all(Array.from({ length }, drain));
   };
-  await run(ordered.filter(isCpuBound), 1);
-  await run(ordered.filter(job => !isCpuBound(job)), WAITING_FILES_PER_CORE);
+  await run(computing, 1);
+  await run(waiting, WAITING_FILES_PER_CORE);
 }
 
 /** Returns whether the test file `name` is `path`, or is in that folder. */

@@ -4,10 +4,9 @@
  *     node globals-program.js before|after      when the fakes are installed, relative to the import
  */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { mock } from 'node:test';
+import { temporaryDirectory } from '../support/directory.js';
 
 const heldTicks: unknown[] = [];
 
@@ -25,7 +24,7 @@ if (process.argv[2] === 'before') replaceGlobals();
 const { GrpcCode, startCluster } = await import('kvorum');
 if (process.argv[2] === 'after') replaceGlobals();
 
-const directory = mkdtempSync(join(tmpdir(), 'kvorum-globals-'));
+const directory = temporaryDirectory();
 const cluster = await startCluster({ logLevel: 'silent', bcryptCost: 4, authToken: 'simple' });
 const client = cluster.client();
 await client.put('a', '1');
@@ -49,7 +48,6 @@ await (await cluster.checkpoint()).restore();
 assert.equal(lock.lost.aborted, false);
 
 await cluster.close();
-rmSync(directory, { recursive: true });
 
 // The program's own calls still go to its fake.
 heldTicks.length = 0;

@@ -8,14 +8,17 @@ import { readOutput } from './command.js';
 import { packageRoot } from './package-root.js';
 import { npmCommand } from './platform.js';
 
-export interface PackedPackage {
+interface PackedPackage {
   readonly filename: string;
-  readonly files: readonly { readonly path: string }[];
 }
 
-/** Parses the output of `npm pack --json`: an array up to npm 11, and an object by package name from npm 12. */
-export function parsePackOutput(json: string): PackedPackage {
-  return Object.values(JSON.parse(json) as PackedPackage[] | Record<string, PackedPackage>)[0] as PackedPackage;
+/**
+ * Parses the output of `npm pack --json`: an array up to npm 11, and an object by package name from npm 12. The output
+ * of lifecycle scripts may precede it.
+ */
+export function parsePackOutput(output: string): PackedPackage {
+  const packed = JSON.parse(output.slice(output.search(/^[[{]/m))) as PackedPackage[] | Record<string, PackedPackage>;
+  return Object.values(packed)[0] as PackedPackage;
 }
 
 /** Packs the output of the last `npm run build` into `directory`, and returns the path of the tarball. */

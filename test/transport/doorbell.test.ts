@@ -1,8 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Worker } from 'node:worker_threads';
 import { createDoorbell, Doorbell } from '../../src/transport/doorbell.js';
-import type { LitmusData } from './litmus.worker.js';
 
 /** Longer than any test may run, so a lost wakeup fails the test with a timeout. */
 const FOREVER_MS = 10 * 60_000;
@@ -106,30 +104,6 @@ test('a spinning wait detects a ring', () => {
   bell.ring();
   assert.equal(bell.wait(FOREVER_MS), undefined);
 });
-
-// Litmus test: a lost wakeup leaves both threads asleep for FOREVER_MS, and the test times out.
-for (const [name, options] of Object.entries({
-  'ping-pong, always asleep in between': { rounds: 20_000, delaysMax: 0, timeoutMs: FOREVER_MS, spinsMax: 0 },
-  'rings at random moments around arming': { rounds: 8000, delaysMax: 3000, timeoutMs: FOREVER_MS, spinsMax: 0 },
-  'alternating between block and wait': {
-    rounds: 8000,
-    delaysMax: 3000,
-    timeoutMs: FOREVER_MS,
-    spinsMax: 0,
-    blocks: true,
-  },
-  'with a spin before arming': { rounds: 8000, delaysMax: 3000, timeoutMs: FOREVER_MS, spinsMax: 500 },
-})) {
-  test(`no wakeup is lost between two threads: ${name}`, async () => {
-    const data = { ...options, bells: [createDoorbell(), createDoorbell()], counters: new SharedArrayBuffer(256) };
-    const ends = [0, 1].map(side => {
-      const workerData: LitmusData = { ...data, side };
-      const worker = new Worker(new URL('./litmus.worker.js', import.meta.url), { workerData });
-      return new Promise<number>((resolve, reject) => worker.once('message', resolve).once('error', reject));
-    });
-    assert.deepEqual(await Promise.all(ends), [options.rounds, options.rounds]);
-  });
-}
 
 test('ringUnlessCoalescing wakes the owner only when it is not coalescing, and block sees each earlier ring once', () => {
   const bell = new Doorbell(createDoorbell());

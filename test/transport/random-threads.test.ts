@@ -47,9 +47,9 @@ async function stress(capacityBytes: number, messages: number, bytesMax: number)
 }
 
 for (const [capacityBytes, messages, bytesMax] of [
-  [1024, fewOrMany(10_000, 50_000), 1000],
-  [16_384, fewOrMany(20_000, 100_000), 20_000],
-  [1 << 20, fewOrMany(30_000, 150_000), 100_000],
+  [1024, fewOrMany(3_000, 50_000), 1000],
+  [16_384, fewOrMany(5_000, 100_000), 20_000],
+  [1 << 20, fewOrMany(8_000, 150_000), 100_000],
 ] as const) {
   test(`two threads exchange ${messages} messages each way through rings of ${capacityBytes} bytes`, async () => {
     for (const { lossless, lossy, rejected } of await stress(capacityBytes, messages, bytesMax)) {

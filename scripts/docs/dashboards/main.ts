@@ -1,24 +1,13 @@
-/**
- * Takes the screenshots in dashboards/pictures/ from the shipped JSON, and fails if a panel is empty or a title or a
- * legend does not fit. Needs Prometheus and Chromium.
- *
- *     npm run docs:dashboards [-- --out DIR --rate PUTS_PER_SECOND]
- *
- * Three members with durable data and default options serve `kvorum bench` and a mixed workload. The leader is killed
- * and restarted. Prometheus scrapes them with the shipped configuration.
- */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { type Cluster, startCluster } from 'kvorum';
 import { launchBrowser } from '../../../test/support/browser.js';
+import { startKvorum } from '../../../test/support/command.js';
 import { readDashboards } from '../../../test/support/dashboards.js';
+import { temporaryDirectory } from '../../../test/support/directory.js';
 import { startPrometheus } from '../../../test/support/monitoring.js';
-import { packageRoot } from '../../../test/support/package-root.js';
-import { createTempDirectory } from '../../../test/support/server-process.js';
 import { eventually } from '../../../test/support/wait.js';
 import { startWorkload } from '../../../test/support/workload.js';
 import { withPalette } from '../png.js';
@@ -45,34 +34,33 @@ async function runScenario(cluster: Cluster): Promise<{ from: number; to: number
   const at = (seconds: number): Promise<void> => delay((start + seconds) * 1_000 - Date.now());
   const workload = await startWorkload(followers, 50);
   const options = ['--endpoints', followers.join(','), '--rate', flags.rate, '--seconds', String(2 * PLAN.end)];
-  const bench = spawn(process.execPath, [join(packageRoot, 'dist/lib/src/cli/main.js'), 'bench', 'put', ...options], {
-    stdio: ['ignore', 'ignore', 'inherit'],
-  });
-  const exited = once(bench, 'exit');
+  const bench = startKvorum(undefined, ['bench', 'put', ...options]);
   try {
     await at(PLAN.kill);
     await leader.kill();
     await at(PLAN.restart);
     await leader.start();
     await at(PLAN.end + 2);
-    if (bench.exitCode !== null) throw new Error(`kvorum bench has exited early with code ${bench.exitCode}`);
+    if (!bench.isRunning) throw new Error(`the benchmark has exited early: ${bench}`);
   } finally {
-    bench.kill('SIGKILL');
-    await Promise.all([exited, workload.stop()]);
+    await Promise.all([bench.stop(), workload.stop()]);
   }
   return { from: start + PLAN.shown, to: start + PLAN.end, member: leader.name };
 }
 
 async function recordViews(): Promise<Map<string, View>> {
-  const directory = await createTempDirectory('kvorum-pictures-');
+  const directory = temporaryDirectory();
   await using cluster = await startCluster({
     members: 3,
-    dataDir: join(directory.path, 'members'),
+    dataDir: join(directory, 'members'),
     logLevel: 'silent',
   });
-  const prometheus = await startPrometheus(directory.path, { dev: cluster.members }, 1);
+  const prometheus = await startPrometheus(directory, { dev: cluster.members }, 1);
   try {
-    await eventually(async () => (await prometheus.query('up == 1')).length === cluster.members.length);
+    await eventually(
+      () => prometheus.query('up == 1'),
+      up => up.length === cluster.members.length,
+    );
     const scenario = await runScenario(cluster);
     const views = new Map<string, View>();
     for (const [name, dashboard] of readDashboards())

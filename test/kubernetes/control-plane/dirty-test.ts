@@ -38,7 +38,10 @@ export async function define(api: Api, kind: string, field: string): Promise<voi
   const plural = `${kind.toLowerCase()}s`;
   const spec = { group: 'example.test', scope: 'Namespaced', names: { plural, kind }, versions: defineVersions(field) };
   await create(api, DEFINITIONS, { metadata: { name: `${plural}.example.test` }, spec });
-  await eventually(async () => (await api.send('GET', `/apis/example.test/v1/${plural}`)).status === 200);
+  await eventually(
+    () => api.send('GET', `/apis/example.test/v1/${plural}`),
+    ({ status }) => status === 200,
+  );
 }
 
 /** Creates what a suite would install before its checkpoint. */

@@ -1,9 +1,9 @@
 /** However a process ends, its Kubernetes programs and temporary files go with it. */
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import type { ChildProcess } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { test } from 'node:test';
+import { startCommand } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { packageRoot } from '../../support/package-root.js';
 import { needsPosix, temporaryDirectoryVariables } from '../../support/platform.js';
@@ -35,30 +35,28 @@ const ENDINGS: Readonly<Record<string, Ending>> = {
 };
 
 for (const [name, { program = START, end, keepsRunning }] of Object.entries(ENDINGS)) {
-  const options = { ...needsPosix('runs scripts'), timeout: HANG_TIMEOUT_MS };
-  test(`the API server and the temporary files of a process are gone after ${name}`, options, async t => {
-    const binaries = createFakeApiServer(t, HANGING_SCRIPT);
-    const temporary = temporaryDirectory(t);
-    const child = spawn(process.execPath, ['--input-type=commonjs', '--eval', program + EVALUATE], {
-      cwd: packageRoot,
-      env: {
-        ...process.env,
-        ...temporaryDirectoryVariables(temporary),
-        TEST_ASSET_KUBE_APISERVER: `${binaries}/kube-apiserver`,
-      },
-      stdio: ['pipe', 'pipe', 'ignore'],
-      detached: true,
-    });
-    t.after(() => child.kill('SIGKILL'));
-    const closed = once(child, 'close');
-    child.stdout.resume();
-    const pid = await waitForFakeApiServer(binaries);
-    const listFiles = (): string[] => readdirSync(temporary).filter(entry => /^kvorum-(kubernetes-)?\d/.test(entry));
-    assert.equal(listFiles().length, 2, 'the workspace and the data directory');
-    end(child);
-    // The processes that remove the files share the standard output.
-    await (keepsRunning ? eventually(() => listFiles().length === 0) : closed);
-    assert.deepEqual(listFiles(), []);
-    await eventually(() => !isRunning(pid));
-  });
+  test(
+    `the API server and the temporary files of a process are gone after ${name}`,
+    needsPosix('runs scripts'),
+    async t => {
+      const binaries = createFakeApiServer(t, HANGING_SCRIPT);
+      const temporary = temporaryDirectory(t);
+      const command = startCommand(t, process.execPath, ['--input-type=commonjs', '--eval', program + EVALUATE], {
+        cwd: packageRoot,
+        env: {
+          ...temporaryDirectoryVariables(temporary),
+          TEST_ASSET_KUBE_APISERVER: `${binaries}/kube-apiserver`,
+        },
+        detached: true,
+      });
+      const pid = await waitForFakeApiServer(binaries);
+      const listFiles = (): string[] => readdirSync(temporary).filter(entry => /^kvorum-(kubernetes-)?\d/.test(entry));
+      assert.equal(listFiles().length, 2, 'the workspace and the data directory');
+      end(command.child);
+      // The processes that remove the files share the standard output.
+      await (keepsRunning ? eventually(listFiles, files => files.length === 0) : command.waitForExit());
+      assert.deepEqual(listFiles(), []);
+      await eventually(() => !isRunning(pid));
+    },
+  );
 }

@@ -134,7 +134,10 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
     const original = await readLabels();
     const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
     await api.request('PATCH', '/api/v1/namespaces/default', { body: { metadata: { labels } } });
-    await eventually(async () => (await createPod()).status === 403);
+    await eventually(
+      () => createPod(),
+      ({ status }) => status === 403,
+    );
     await resetWithSlowInformer('namespaces');
     assert.equal((await createPod()).status, 201);
     assert.deepEqual(await readLabels(), original);
@@ -148,7 +151,7 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
     };
     const priorityClass = { metadata: { name: 'high' }, value: 7, globalDefault: true };
     await create(api, '/apis/scheduling.k8s.io/v1/priorityclasses', priorityClass);
-    await eventually(async () => (await readPriority()) === 7);
+    await eventually(readPriority, value => value === 7);
     await resetWithSlowInformer('priorityclasses');
     assert.equal(await readPriority(), 0);
   });
@@ -157,7 +160,7 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
     const definition = `${DEFINITIONS}/gadgets.example.test`;
     const readSize = async () => (await api.send<{ size?: number }>('GET', `${GADGETS}/fixture`)).body.size;
     await api.request('PATCH', definition, { body: { spec: { versions: defineVersions('other') } } });
-    await eventually(async () => (await readSize()) === undefined);
+    await eventually(readSize, value => value === undefined);
     await resetWithSlowInformer('apiextensions.k8s.io');
     assert.equal(await readSize(), 1);
     k8s.cluster.heal();

@@ -1,14 +1,13 @@
 /** Starts of a real API server: from the bootstrap cache, on existing data, with auth, and from the installed package. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { promisify } from 'node:util';
 import { type Kubernetes, type KubernetesOptions, startKubernetes } from 'kvorum/kubernetes';
 import { DEFAULT_FLAGS } from '../../../src/kubernetes/api-server.js';
 import { BootstrapCache } from '../../../src/kubernetes/bootstrap-cache.js';
 import { startTestCluster } from '../../support/cluster.js';
+import { readOutput } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { installPackage } from '../../support/installed-package.js';
 import { KUBERNETES_BINARIES, KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
@@ -16,7 +15,6 @@ import { temporaryDirectoryVariables } from '../../support/platform.js';
 import { CONFIG_MAPS, create, createFixtures, findStaleViews, openViews, runDirtyTest } from './dirty-test.js';
 import { createFakeApiServer } from './fake-api-server.js';
 
-const run = promisify(execFile);
 const API_SERVER = join(KUBERNETES_BINARIES ?? '', 'kube-apiserver');
 
 const start = (options: KubernetesOptions) =>
@@ -143,8 +141,8 @@ test(
     for (const [name, text] of Object.entries(programs)) {
       writeFileSync(join(directory, name), text);
       const temporary = temporaryDirectory(t);
-      const env = { ...process.env, ...temporaryDirectoryVariables(temporary), NODE_TEST_CONTEXT: undefined };
-      const { stdout } = await run(process.execPath, [name], { cwd: directory, env });
+      const env = temporaryDirectoryVariables(temporary);
+      const stdout = await readOutput(process.execPath, [name], { cwd: directory, env });
       assert.equal(stdout.trim(), '["",true]', name);
       assert.deepEqual(
         readdirSync(temporary).filter(entry => /^kvorum-(kubernetes-)?\d/.test(entry)),

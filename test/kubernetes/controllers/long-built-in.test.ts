@@ -21,7 +21,10 @@ describe('the built-in controllers', NEEDS_KUBERNETES, () => {
   async function define(kind: string): Promise<Pick<Created, 'path'>> {
     const plural = `${kind.toLowerCase()}s`;
     await k8s.api.request('POST', CRDS, { body: describeCrd(kind) });
-    await eventually(async () => (await k8s.api.send('GET', `/apis/example.com/v1/${plural}`)).status === 200);
+    await eventually(
+      () => k8s.api.send('GET', `/apis/example.com/v1/${plural}`),
+      ({ status }) => status === 200,
+    );
     return { path: `${CRDS}/${plural}.example.com` };
   }
 

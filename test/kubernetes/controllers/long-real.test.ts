@@ -7,7 +7,6 @@ import { type Kubernetes, startKubernetes } from 'kvorum/kubernetes';
 import { temporaryDirectory } from '../../support/directory.js';
 import { KUBERNETES_BINARIES, KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
 import { ARE_PEERS_REQUIRED, PEERS_HINT } from '../../support/peers.js';
-import { createTempDirectory } from '../../support/server-process.js';
 import { describeCrd } from './crd.js';
 import { type Created, Objects, POD_SPEC } from './objects.js';
 import { runScenarios } from './run-scenarios.js';
@@ -38,9 +37,9 @@ describe('the real controllers', NEEDS_CONTROLLERS, () => {
   };
 
   before(async () => {
-    const { path, remove } = await createTempDirectory('kvorum-manifests-');
+    const path = temporaryDirectory();
     writeFileSync(join(path, 'widgets.json'), JSON.stringify(describeCrd('Widget')));
-    k8s = await startKubernetes({ ...KUBERNETES_OPTIONS, controllers: true, manifests: [path] }).finally(remove);
+    k8s = await startKubernetes({ ...KUBERNETES_OPTIONS, controllers: true, manifests: [path] });
     objects = new Objects(k8s, 'default');
   });
   after(() => k8s.close());

@@ -1,9 +1,8 @@
 /** Creates, changes and awaits the objects of one namespace through the API server. */
 import assert from 'node:assert/strict';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { Kubernetes } from 'kvorum/kubernetes';
 import type { Condition, OwnerReference, StoredObject } from '../../../src/kubernetes/controllers/objects.js';
-import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
+import { eventually } from '../../support/wait.js';
 
 export const FINALIZER = 'example.com/hold';
 export const POD_SPEC = { containers: [{ name: 'web', image: 'nginx' }] };
@@ -100,14 +99,13 @@ export class Objects {
   }
 
   async #poll(object: Pick<Created, 'path'>, isWanted: (current?: Created) => unknown): Promise<Created | undefined> {
-    const deadlineMs = performance.now() + HANG_TIMEOUT_MS;
-    for (let delayMs = 5; ; delayMs = Math.min(2 * delayMs, 250)) {
-      // A read can fail during an election.
-      const current = await this.read(object).catch((error: Error) => error);
-      if (!(current instanceof Error) && isWanted(current)) return current;
-      assert.ok(performance.now() < deadlineMs, `${object.path} remains ${JSON.stringify(current)}`);
-      await delay(delayMs);
-    }
+    // A read can fail during an election.
+    const read = async () => ({ path: object.path, current: await this.read(object).catch((error: Error) => error) });
+    const { current } = await eventually(
+      read,
+      ({ current }) => !(current instanceof Error) && Boolean(isWanted(current)),
+    );
+    return current as Created | undefined;
   }
 }
 

@@ -1,17 +1,16 @@
 /** Compares `kvorum get -w yaml` with `kubectl get -o yaml` for everything that a real API server has stored. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { promisify } from 'node:util';
 import { startKubernetes } from 'kvorum/kubernetes';
 import { parse, parseAllDocuments } from 'yaml';
 import { generateRows } from '../../../scripts/kubernetes-schema/table.js';
 import { controlCommand } from '../../../src/cli/control/subcommands.js';
 import { SCHEMA_ROWS, SCHEMA_VERSION } from '../../../src/kubernetes/values/schema-table.js';
 import { formatYaml } from '../../../src/kubernetes/values/yaml.js';
+import { readOutput } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { KUBERNETES_BINARIES, KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
 import { packageRoot } from '../../support/package-root.js';
@@ -56,7 +55,7 @@ test('the decoder agrees with a real API server', NEEDS_KUBERNETES, async t => {
   const binary = (name: string): string => join(KUBERNETES_BINARIES as string, name);
   const kubectl = async (...args: string[]): Promise<string> => {
     const flags = ['--kubeconfig', k8s.kubeconfig, '--cache-dir', join(directory, 'cache')];
-    return (await promisify(execFile)(binary('kubectl'), [...flags, ...args], { maxBuffer: 2 ** 28 })).stdout;
+    return await readOutput(binary('kubectl'), [...flags, ...args]);
   };
   const create = (text: string): Promise<string> => {
     writeFileSync(join(directory, 'object.yaml'), text);
@@ -78,7 +77,10 @@ test('the decoder agrees with a real API server', NEEDS_KUBERNETES, async t => {
   await t.test('every stored object equals the one that kubectl shows', sameVersion, async t => {
     const manifests = readFileSync(OBJECTS, 'utf8');
     await create(manifests);
-    await eventually(async () => (await k8s.api.send('GET', '/apis/example.test/v1/widgets')).status === 200);
+    await eventually(
+      () => k8s.api.send('GET', '/apis/example.test/v1/widgets'),
+      ({ status }) => status === 200,
+    );
     await create('{apiVersion: example.test/v1, kind: Widget, metadata: {name: one}, size: 9223372036854775807}');
     const resources = (await kubectl('api-resources', '--verbs=watch', '-o', 'name')).trim().split('\n');
     const shown = await kubectl('get', resources.join(), '--all-namespaces', '--show-managed-fields', '-o', 'json');

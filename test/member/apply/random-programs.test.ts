@@ -16,7 +16,7 @@ import { decodeMessage, encodeMessage, type Message } from '../../support/messag
 import { generateProgram, methods, type Operation, PROGRAM_LEASES } from '../../support/programs.js';
 import { seeds } from '../../support/seeds.js';
 
-const PROGRAM_SEEDS = seeds(60, 1_000);
+const PROGRAM_SEEDS = seeds(25, 1_000);
 const PROGRAM_OPTIONS = {
   undefinedSortTargets: true,
   bigValues: false,

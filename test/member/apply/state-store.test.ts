@@ -1,9 +1,7 @@
 /** Tests the applier on the real state store: the data on disk after a close, crash or compaction is as applied. */
 import assert from 'node:assert/strict';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
 import { Mvcc } from '../../../src/member/mvcc/mvcc.js';
 import type { Entry } from '../../../src/member/raft/types.js';
@@ -16,6 +14,7 @@ import { StateImporter } from '../../../src/member/transfer/importer.js';
 import { InternalField } from '../../../src/wire/internal.js';
 import { encode } from '../../../src/wire/schema.js';
 import { CrashPoints } from '../../support/crash-points.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { compact, fromKey, keysOf, put, range, remove, revisionOf, run } from '../../support/kv-requests.js';
 import { KvSubject } from '../../support/kv-subject.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
@@ -28,16 +27,8 @@ const PROGRAM_OPTIONS = {
   leases: false,
   revisionsInTxns: true,
 };
-let directory = '';
+const directory = temporaryDirectory();
 let opened = 0;
-
-before(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'kvorum-apply-'));
-});
-
-after(async () => {
-  await rm(directory, { recursive: true });
-});
 
 function open(name: string): StateStore {
   return StateStore.open({

@@ -24,7 +24,7 @@ import {
   newInternalRequest,
 } from '../../../src/wire/internal.js';
 import { encode } from '../../../src/wire/schema.js';
-import { temporaryDirectory } from '../log/support.js';
+import { temporaryDirectory } from '../../support/directory.js';
 
 const settings = {
   heartbeatIntervalMs: 100,
@@ -138,7 +138,7 @@ function stateDirectories(directory: string): string[] {
 }
 
 test('a run serves the requests made before it, the next run those made during it', async t => {
-  const directory = await temporaryDirectory(t);
+  const directory = temporaryDirectory(t);
   const fixture = new Fixture(open(directory, 2_000));
   assert.equal(fixture.defragmentation.turn(0), false, 'there is no request');
   fixture.request(1);
@@ -160,7 +160,7 @@ test('a run serves the requests made before it, the next run those made during i
 });
 
 test('defragmentation after a compaction skips the compacted records and completes the compaction', async t => {
-  const directory = await temporaryDirectory(t);
+  const directory = temporaryDirectory(t);
   const fixture = new Fixture(compacted(directory, 3_000));
   const { applier, store } = fixture.member.state;
   const before = store.sizeBytes();
@@ -191,8 +191,8 @@ test('defragmentation after a compaction skips the compacted records and complet
 
 for (const seed of [1, 2, 3, 4, 5, 6]) {
   test(`a defragmentation at any moment of writes and compactions has no visible effect (${seed})`, async t => {
-    const fixture = new Fixture(open(await temporaryDirectory(t), 0));
-    const other = open(await temporaryDirectory(t), 0);
+    const fixture = new Fixture(open(temporaryDirectory(t), 0));
+    const other = open(temporaryDirectory(t), 0);
     const members = [fixture.member, other];
     const prng = new Prng(seed);
     for (let round = 0; round < 60; round += 1) {
@@ -233,7 +233,7 @@ for (const seed of [1, 2, 3, 4, 5, 6]) {
 }
 
 test('a member that stops during a defragmentation keeps its previous state', async t => {
-  const directory = await temporaryDirectory(t);
+  const directory = temporaryDirectory(t);
   const fixture = new Fixture(open(directory, 2_000));
   fixture.request(1);
   fixture.turns(2);
@@ -251,7 +251,7 @@ test('R20: a snapshot that replaces the state at any turn is defragmented (etcd 
 });
 
 test('R20: a snapshot that began to arrive before a defragmentation ended is still installed (etcd #20271)', async t => {
-  const directory = await temporaryDirectory(t);
+  const directory = temporaryDirectory(t);
   const fixture = new Fixture(open(directory, 2_000));
   const install = await snapshotFor(t, fixture.member, 700);
   fixture.request(1);
@@ -263,7 +263,7 @@ test('R20: a snapshot that began to arrive before a defragmentation ended is sti
 });
 
 async function replacedAfter(t: TestContext, turns: number): Promise<void> {
-  const directory = await temporaryDirectory(t);
+  const directory = temporaryDirectory(t);
   const fixture = new Fixture(open(directory, 2_000));
   fixture.request(1);
   fixture.turns(turns);
@@ -278,7 +278,7 @@ async function replacedAfter(t: TestContext, turns: number): Promise<void> {
 
 /** Receives the state of another member, applied to entry 500; the returned function installs it. */
 async function snapshotFor(t: TestContext, member: OpenMember, records: number): Promise<() => void> {
-  const leader = open(await temporaryDirectory(t), 0);
+  const leader = open(temporaryDirectory(t), 0);
   const { store } = leader.state;
   for (let main = 2; main < records + 2; main += 1) store.putRecord(main, 0, false, record(main));
   store.setApplied(500, 1);

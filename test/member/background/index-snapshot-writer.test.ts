@@ -1,158 +1,28 @@
 /**
- * Tests index snapshots with manually driven turns: when they are written, and that startup always yields the same
- * index as without a snapshot, whatever happened to the files.
+ * Tests index snapshots with manually driven turns: when they are written, and that a start yields the same index
+ * as without a snapshot. long-index-snapshot-faults.test.ts has the crashes and the damaged files.
  */
 import assert from 'node:assert/strict';
-import nodeFs, { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import nodeFs, { rmSync, statSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
-import { Defragmentation } from '../../../src/member/background/defragmentation.js';
-import { IndexSnapshotWriter } from '../../../src/member/background/index-snapshot-writer.js';
-import type { HostLink } from '../../../src/member/host-link.js';
-import type { Mvcc } from '../../../src/member/mvcc/mvcc.js';
-import { createImporter, type OpenMember, openMember, replaceState } from '../../../src/member/open.js';
-import { lmdbDisk, lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
+import { test } from 'node:test';
+import { createImporter, replaceState } from '../../../src/member/open.js';
 import { StateExporter } from '../../../src/member/transfer/exporter.js';
-import type { MemberBoot } from '../../../src/transport/control.js';
-import { CrashPoints } from '../../support/crash-points.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { RecordingCalls } from '../../support/open-calls.js';
-import { temporaryDirectory } from '../log/support.js';
-
-const settings = {
-  heartbeatIntervalMs: 100,
-  electionTimeoutMs: 1_000,
-  snapshotCount: 10_000,
-  snapshotCatchUpEntries: 5_000,
-  maxTxnOps: 128,
-  maxRequestBytes: 1_572_864,
-  quotaBackendBytes: 0,
-  leaseCheckpointIntervalMs: 0,
-  durable: true,
-};
-/** Enough records to make a snapshot worthwhile. */
-const MANY = 6_000;
-const intervalMs = 10_000;
-const value = Buffer.alloc(10);
-
-/** One run of a single member, opened without a thread. */
-class MemberRun {
-  readonly member: OpenMember;
-  readonly writer: IndexSnapshotWriter;
-  readonly defragmentation: Defragmentation;
-  readonly log: string[] = [];
-  nowMs = 0;
-
-  constructor(directory: string, durable = true) {
-    const identity = { id: 0xa1n, name: 'm1', peerUrls: ['http://127.0.0.1:12380'], clientUrls: [] };
-    const stores = { directory, mayBootstrap: true, settings, seed: 1 };
-    const boot = { position: 0, clusterId: 1n, identity, initialMembers: [identity], peers: [], ...stores };
-    this.member = openMember(boot as unknown as MemberBoot, durable ? lmdbDisk : lmdbDiskUnsynced);
-    const { store } = this.member.state;
-    if (store.appliedIndex === 0) store.setApplied(1, 1);
-    const host = { log: (level: string, text: string) => this.log.push(`${level} ${text}`), reply: () => {} };
-    this.writer = new IndexSnapshotWriter(host as unknown as HostLink, this.member);
-    this.defragmentation = new Defragmentation(host as unknown as HostLink, this.member);
-    this.writer.turn(this.nowMs);
-  }
-
-  get mvcc(): Mvcc {
-    return this.member.state.applier.mvcc;
-  }
-
-  /** The revision of the committed index snapshot. */
-  get snapshotRevision(): number | undefined {
-    return this.member.state.store.indexSnapshot?.revision;
-  }
-
-  /** Writes keys and commits. */
-  put(from: number, count: number): void {
-    const { store } = this.member.state;
-    for (let number = from; number < from + count; number += 1) {
-      this.mvcc.begin();
-      this.mvcc.put(Buffer.from(`key ${(number * 7_919) % 10_007}`), value, BigInt(number % 3));
-      if (number % 5 === 0) this.mvcc.deleteRange(Buffer.from(`key ${number % 10_007}`), undefined);
-      this.mvcc.end();
-    }
-    store.commit();
-  }
-
-  /** Writes keys in one revision, and commits. */
-  putAtOnce(count: number): void {
-    this.mvcc.begin();
-    for (let number = 0; number < count; number += 1) this.mvcc.put(Buffer.from(`key ${number}`), value, 0n);
-    this.mvcc.end();
-    this.member.state.store.commit();
-  }
-
-  /** Advances one interval and runs turns until no work remains, with `writes` writes between turns. */
-  turns(writes = 0): void {
-    this.nowMs += intervalMs;
-    for (let turn = 0; this.writer.turn(this.nowMs); turn += 1) {
-      if (writes > 0) this.put(turn * writes, writes);
-    }
-  }
-
-  async close(): Promise<void> {
-    await Promise.all([this.member.log.close(), this.member.state.store.close()]);
-  }
-}
-
-/** Starts a member from a directory and describes its index. With `bare`, removes the index snapshots first. */
-async function describeStartup(
-  directory: string,
-  bare = false,
-): Promise<{ lines: string[]; log: string[]; indexSnapshot: number }> {
-  if (bare) for (const file of listSnapshotFiles(directory)) rmSync(file);
-  const run = new MemberRun(directory);
-  const { index, currentRevision, indexSnapshotRevision } = run.mvcc;
-  const { table } = index;
-  const { lessor } = run.member.state.applier;
-  const lines = [`revision ${currentRevision}, compacted ${run.mvcc.compactRevision}`];
-  index.check();
-  index.visitAll(slot => {
-    const key = Buffer.from(table.key(slot)).toString();
-    const revisions = Array.from({ length: table.count(slot) }, (_, at) => table.mainAt(slot, at));
-    lines.push(`${key}: ${revisions.join(' ')}, created ${table.createdMain(slot)}, version ${table.version(slot)}`);
-    return true;
-  });
-  for (const lease of [1n, 2n]) {
-    const slots = lessor.slotsOf(lease);
-    lines.push(
-      slots
-        .map(slot => Buffer.from(table.key(slot)).toString())
-        .sort()
-        .join(' '),
-    );
-  }
-  await run.close();
-  return { lines, log: run.log, indexSnapshot: indexSnapshotRevision };
-}
-
-async function assertSameAsRebuild(directory: string, what: string): Promise<void> {
-  const found = await describeStartup(directory);
-  assert.deepEqual(found.lines, (await describeStartup(directory, true)).lines, what);
-}
-
-function listSnapshotFiles(directory: string): string[] {
-  const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
-  return names.filter(name => /^state-\d+[\\/]index-/.test(name)).map(name => join(directory, name));
-}
-
-/** Creates a directory whose index snapshot is MANY writes behind. */
-async function prepareDirectory(t: TestContext): Promise<string> {
-  const directory = join(await temporaryDirectory(t), 'm1');
-  const run = new MemberRun(directory);
-  run.put(0, MANY);
-  run.turns();
-  run.put(MANY, MANY);
-  await run.close();
-  assert.equal(listSnapshotFiles(directory).length, 1);
-  return directory;
-}
+import {
+  assertSameAsRebuild,
+  describeStartup,
+  intervalMs,
+  listSnapshotFiles,
+  MANY,
+  MemberRun,
+  prepareDirectory,
+} from './index-snapshot-support.js';
 
 test('an index snapshot is written once enough records are new, and replaces the previous one', async t => {
-  const directory = join(await temporaryDirectory(t), 'm1');
+  const directory = join(temporaryDirectory(t), 'm1');
   const run = new MemberRun(directory);
   run.put(0, 100);
   run.turns();
@@ -197,7 +67,7 @@ test('new records set the pace of an index snapshot, and complete it without bac
 
 test('a durable member writes an index snapshot when it stops, and a non-durable member does not', async t => {
   for (const durable of [true, false]) {
-    const directory = join(await temporaryDirectory(t), 'm1');
+    const directory = join(temporaryDirectory(t), 'm1');
     const run = new MemberRun(directory, durable);
     run.put(0, MANY);
     run.writer.close();
@@ -207,95 +77,6 @@ test('a durable member writes an index snapshot when it stops, and a non-durable
   }
 });
 
-test('F4: a crash at any step of writing an index snapshot loses no data', async t => {
-  const origin = await prepareDirectory(t);
-  const points = new CrashPoints(t);
-  const stepsMax = 10_000;
-  const live = async (steps: number): Promise<number> => {
-    const directory = join(await temporaryDirectory(t), 'm1');
-    cpSync(origin, directory, { recursive: true });
-    let made = steps;
-    await points.live(() => {
-      const run = new MemberRun(directory);
-      points.crashAfter(steps);
-      run.turns();
-      made = steps - points.left;
-    });
-    await points.live(() => assertSameAsRebuild(directory, `crash at step ${steps}`));
-    return made;
-  };
-  const steps = await live(stepsMax);
-  t.diagnostic(`${steps} steps`);
-  assert.ok(steps > 50 && steps < stepsMax, `${steps} steps`);
-  // The steps in the middle only write chunks, so one of them is enough.
-  for (const step of [0, 1, 2, steps >> 1, ...Array.from({ length: 8 }, (_, at) => steps - 8 + at)]) await live(step);
-});
-
-test('F5: a torn index snapshot causes a full rebuild and one log line', async t => {
-  const origin = await prepareDirectory(t);
-  const [name] = listSnapshotFiles(origin).map(file => file.slice(origin.length));
-  const length = readFileSync(join(origin, name!)).length;
-  const damages: [string, (file: string) => void][] = [
-    ['missing', file => rmSync(file)],
-    ['cut', file => truncateSync(file, length - 4_096)],
-    ['empty', file => truncateSync(file, 0)],
-    ['with a page of zeros', file => overwrite(file, length - 8_192, Buffer.alloc(4_096))],
-    ['with another byte', file => overwrite(file, 100_000, Buffer.from([77]))],
-  ];
-  for (const [damage, make] of damages) {
-    const directory = join(await temporaryDirectory(t), 'm1');
-    cpSync(origin, directory, { recursive: true });
-    make(join(directory, name!));
-    const { lines, log, indexSnapshot } = await describeStartup(directory);
-    assert.equal(indexSnapshot, 0, damage);
-    assert.deepEqual(
-      log,
-      ['warn rebuilt the key index from all records: the index snapshot is damaged or missing'],
-      damage,
-    );
-    assert.deepEqual(lines, (await describeStartup(origin)).lines, damage);
-    assert.deepEqual(listSnapshotFiles(directory), [], damage);
-  }
-});
-
-function overwrite(file: string, at: number, bytes: Buffer): void {
-  const content = readFileSync(file);
-  assert.notDeepEqual(content.subarray(at, at + bytes.length), bytes);
-  bytes.copy(content, at);
-  writeFileSync(file, content);
-}
-
-test('F5: an index snapshot that is newer than the state is ignored', async t => {
-  const origin = await prepareDirectory(t);
-  const later = join(await temporaryDirectory(t), 'm1');
-  cpSync(origin, later, { recursive: true });
-  const run = new MemberRun(later);
-  run.put(17, 100);
-  run.writer.close();
-  await run.close();
-  const [newer] = listSnapshotFiles(later);
-  cpSync(newer!, newer!.replace(later, origin));
-  for (const file of listSnapshotFiles(origin)) if (!file.endsWith(newer!.slice(later.length))) rmSync(file);
-  const { indexSnapshot, lines } = await describeStartup(origin);
-  assert.equal(indexSnapshot, 0);
-  assert.deepEqual(lines, (await describeStartup(origin, true)).lines);
-});
-
-test('an index snapshot is ignored after an older version without snapshot support has written', async t => {
-  const directory = await prepareDirectory(t);
-  const older = new MemberRun(directory);
-  // Such a version writes records and drops the snapshot reference.
-  older.member.state.store.setIndexSnapshot(undefined);
-  older.put(5, 30);
-  await older.close();
-  assert.equal(listSnapshotFiles(directory).length, 1);
-  const { indexSnapshot, log } = await describeStartup(directory);
-  assert.equal(indexSnapshot, 0);
-  assert.deepEqual(log, ['info rebuilt the key index from all records: there is no index snapshot']);
-  await assertSameAsRebuild(directory, 'after an older version');
-});
-
-/** Schedules and commits a compaction. */
 function compact(run: MemberRun, revision: number): void {
   const { state } = run.member;
   run.mvcc.scheduleCompaction(revision);
@@ -374,7 +155,7 @@ test('with low disk space no index snapshot is written, and one in progress is a
     t.mock.restoreAll();
     syncBuiltinESMExports();
   });
-  const directory = join(await temporaryDirectory(t), 'm1');
+  const directory = join(temporaryDirectory(t), 'm1');
   const run = new MemberRun(directory);
   run.put(0, MANY);
   freeBytes = 2 ** 30;
@@ -392,7 +173,7 @@ test('with low disk space no index snapshot is written, and one in progress is a
 });
 
 test('an index snapshot is written early after a second without writes', async t => {
-  const run = new MemberRun(join(await temporaryDirectory(t), 'm1'));
+  const run = new MemberRun(join(temporaryDirectory(t), 'm1'));
   const snapshotRevisionAt = (nowMs: number): number | undefined => {
     while (run.writer.turn(nowMs));
     return run.snapshotRevision;
@@ -405,7 +186,7 @@ test('an index snapshot is written early after a second without writes', async t
 });
 
 test('the index snapshot threshold counts records, not transactions, including those before a restart', async t => {
-  const directory = join(await temporaryDirectory(t), 'm1');
+  const directory = join(temporaryDirectory(t), 'm1');
   const run = new MemberRun(directory);
   run.put(0, MANY);
   run.turns();
@@ -421,7 +202,7 @@ test('the index snapshot threshold counts records, not transactions, including t
 });
 
 test('records that a checkpoint restore rolled back do not count toward the index snapshot threshold', async t => {
-  const run = new MemberRun(join(await temporaryDirectory(t), 'm1'));
+  const run = new MemberRun(join(temporaryDirectory(t), 'm1'));
   run.put(0, MANY);
   run.turns();
   run.putAtOnce(MANY);
@@ -433,7 +214,7 @@ test('records that a checkpoint restore rolled back do not count toward the inde
 });
 
 test('an index snapshot is written early at a high write rate', async t => {
-  const run = new MemberRun(join(await temporaryDirectory(t), 'm1'));
+  const run = new MemberRun(join(temporaryDirectory(t), 'm1'));
   const snapshotRevision: (number | undefined)[] = [];
   for (let round = 0; round < 4; round += 1) {
     run.putAtOnce(25_000);
@@ -445,7 +226,7 @@ test('an index snapshot is written early at a high write rate', async t => {
 });
 
 test('the index snapshot threshold is lower when the member is idle or stops', async t => {
-  const run = new MemberRun(join(await temporaryDirectory(t), 'm1'));
+  const run = new MemberRun(join(temporaryDirectory(t), 'm1'));
   run.putAtOnce(20 * MANY);
   run.turns();
   run.putAtOnce(MANY);

@@ -1,7 +1,7 @@
 /** Tests for streaming a member's state to the host: flow control, fairness and termination. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { SnapshotStreams } from '../../../src/member/calls/snapshot.js';
 import type { OpenMember } from '../../../src/member/open.js';
 import { OpenCalls, type ResponseLink } from '../../../src/member/pending/open-calls.js';
@@ -14,13 +14,14 @@ import { MetricCells } from '../../../src/transport/metric-cells.js';
 import { MESSAGE_OVERHEAD_BYTES } from '../../../src/transport/stream-credit.js';
 import { decodeStateHead } from '../../../src/transport/tasks.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
-import { STAMP, temporaryDirectory } from '../log/support.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { STAMP } from '../log/support.js';
 
 const RECORD_COUNT = 3_000;
 const FRAME_BYTES = FRAME_BYTES_MAX + MESSAGE_OVERHEAD_BYTES;
 
-async function createFixture(t: Parameters<typeof temporaryDirectory>[0]) {
-  const directory = join(await temporaryDirectory(t), 'state');
+async function createFixture(t: TestContext) {
+  const directory = join(temporaryDirectory(t), 'state');
   const store = StateStore.open({ directory, stamp: STAMP, mapSizeBytes: 1 << 30, disk: lmdbDiskUnsynced });
   t.after(() => store.close());
   for (let main = 2; main < RECORD_COUNT + 2; main += 1)

@@ -19,7 +19,7 @@ import { MemoryStateStore } from '../../support/memory-state-store.js';
 import type { Message } from '../../support/messages.js';
 import { seeds } from '../../support/seeds.js';
 
-const SEEDS = seeds(30, 300);
+const SEEDS = seeds(10, 200);
 const STEPS = 250;
 const EXTEND_MS = 1_000;
 const LEASE_IDS = [1n, 2n, 3n, -4n, 5n] as const;

@@ -1,5 +1,5 @@
 /**
- * Child process of random-kills.test.ts. Opens the log and state in the given directory, verifies their deterministic
+ * Child process of long-kills.test.ts. Opens the log and state in the given directory, verifies their deterministic
  * content, replays, prints `open <last index>`, and then appends until it is killed, printing each index after append()
  * returns. Small files and limits force moves, file reuse and compaction. The state is defragmented occasionally.
  */

@@ -13,20 +13,10 @@ import { lmdbDisk } from '../../../src/member/store/lmdb-disk.js';
 import { inspectStamp, STAMP_FILE } from '../../../src/member/store/stamp.js';
 import { StorageError, type StorageErrorKind } from '../../../src/member/store/storage-error.js';
 import { SimulatedDisk } from '../../../src/simulator/disk/disk.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { watchedDisk } from '../../support/watched-disk.js';
 import { SimulatedFiles } from './simulated-files.js';
-import {
-  CONF_STATE,
-  confStateOf,
-  contentOf,
-  described,
-  entries,
-  entry,
-  hardState,
-  openLog,
-  STAMP,
-  temporaryDirectory,
-} from './support.js';
+import { CONF_STATE, confStateOf, contentOf, described, entries, entry, hardState, openLog, STAMP } from './support.js';
 
 function fails(kind: StorageErrorKind, text?: RegExp): (error: unknown) => boolean {
   return error =>
@@ -41,7 +31,7 @@ function moveAll(log: RaftLog, nowMs = 1_000_000): void {
 
 describe('raft log', () => {
   test('a new log is empty and not bootstrapped', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     assert.equal(inspectStamp(nodeFiles, directory), undefined);
     const log = openLog(directory);
     assert.equal(log.bootstrapped, false);
@@ -80,7 +70,7 @@ describe('raft log', () => {
   });
 
   test('a directory that an older version left unfinished is recreated in the current format', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     await openLog(directory).abandon();
     await fs.rm(path.join(directory, STAMP_FILE));
     const stamp = { ...STAMP, formatVersion: STAMP.formatVersion + 1 };
@@ -94,7 +84,7 @@ describe('raft log', () => {
   });
 
   test('bootstrap, appends and a replaced suffix are recovered from WAL records after a crash', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const log = openLog(directory);
     log.bootstrap(entries(1, 3, 1), hardState(1, 3), CONF_STATE);
     log.append(entries(4, 9, 1), hardState(2, 3), true);
@@ -113,7 +103,7 @@ describe('raft log', () => {
   });
 
   test('a change of only the commit index is deferred to the next write', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const log = openLog(directory);
     log.append(entries(1, 5, 1), hardState(1, 0), true);
     log.append([], hardState(1, 4), false);
@@ -130,7 +120,7 @@ describe('raft log', () => {
   });
 
   test('entries moved to LMDB read the same, and a conflicting suffix replaces them there too', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     let log = openLog(directory, { cacheBytesMax: 0 });
     log.append(entries(1, 50, 1), hardState(1, 10), true);
     moveAll(log);
@@ -150,7 +140,7 @@ describe('raft log', () => {
   });
 
   test('compaction moves the first index and survives a close; the garbage is removed from LMDB', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     let log = openLog(directory);
     log.append(entries(1, 3000, 1, 10), hardState(1, 2500), true);
     moveAll(log);
@@ -170,7 +160,7 @@ describe('raft log', () => {
   });
 
   test('entries that are compacted before they were moved never reach LMDB, and nothing is lost', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     let log = openLog(directory);
     let last = 0;
     for (let round = 0; round < 40; round += 1) {
@@ -191,7 +181,7 @@ describe('raft log', () => {
 
   test('large entries can be compacted before they reach LMDB, and 8 MiB of them stay for followers', async context => {
     const bytes = 100_000;
-    const log = openLog(await temporaryDirectory(context), { walFileBytes: 16 << 20 });
+    const log = openLog(temporaryDirectory(context), { walFileBytes: 16 << 20 });
     let last = 0;
     let compactions = 0;
     while (last < 600) {
@@ -209,7 +199,7 @@ describe('raft log', () => {
     assert.ok(compactions > 0);
     assert.ok(log.sizeBytes() < 16 << 20, `${log.sizeBytes()} bytes of 60 MB are in LMDB`);
     await log.close();
-    const small = openLog(await temporaryDirectory(context));
+    const small = openLog(temporaryDirectory(context));
     for (let index = 1; index < 4_000; index += 100) {
       small.append(entries(index, index + 99, 1, 200), hardState(1, index - 1), true);
       assert.equal(small.largeEntriesIndex, undefined);
@@ -219,7 +209,7 @@ describe('raft log', () => {
   });
 
   test('a compaction that was written with an append survives a crash', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     let log = openLog(directory);
     log.append(entries(1, 100, 1), hardState(1, 0), true);
     log.append([], hardState(1, 90), false);
@@ -238,7 +228,7 @@ describe('raft log', () => {
   });
 
   test('WAL files grow under load, and the log reads the same after a crash', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const log = openLog(directory, { walFileBytes: 4 << 20 });
     const sizes = () =>
       Promise.all(['wal-0', 'wal-1'].map(async name => (await fs.stat(path.join(directory, name))).size));
@@ -301,7 +291,7 @@ describe('raft log', () => {
   });
 
   test('an append larger than a WAL file is written to LMDB in one transaction', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const log = openLog(directory, { walFileBytes: 64 << 10 });
     log.append(entries(1, 4, 1, 100), hardState(1, 0), true);
     log.append(entries(3, 10, 2, 50_000), hardState(2, 2), true);
@@ -316,7 +306,7 @@ describe('raft log', () => {
   });
 
   test('entries() stops at the byte limit but returns at least one', async context => {
-    const log = openLog(await temporaryDirectory(context));
+    const log = openLog(temporaryDirectory(context));
     log.append(entries(1, 10, 1, 84), undefined, true);
     assert.equal(log.entries(1, 11, 3 * entryBytes(entry(1, 1, 84))).length, 3);
     assert.equal(log.entries(1, 11, 1).length, 1);
@@ -325,7 +315,7 @@ describe('raft log', () => {
   });
 
   test('terms and sizes are known without reading the entry', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const reading = context.mock.method(LogEnvironment.prototype, 'readEntryUpTo').mock;
     const readSince = (from: number) => reading.calls.slice(from).filter(({ result }) => result !== undefined).length;
     let log = openLog(directory, { cacheBytesMax: 0 });
@@ -355,7 +345,7 @@ describe('raft log', () => {
   });
 
   test('append asserts that it leaves no gap and replaces no committed entry', async context => {
-    const log = openLog(await temporaryDirectory(context));
+    const log = openLog(temporaryDirectory(context));
     log.append(entries(1, 10, 1), hardState(1, 5), true);
     assert.throws(() => log.append(entries(12, 13, 1), undefined, true), AssertionError);
     assert.throws(() => log.append(entries(5, 6, 2), undefined, true), AssertionError);
@@ -364,7 +354,7 @@ describe('raft log', () => {
   });
 
   test('configurations are durable and chosen by the applied index', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     let log = openLog(directory);
     log.bootstrap(entries(1, 1, 1), hardState(1, 1), CONF_STATE);
     log.append(entries(2, 20, 1), hardState(1, 20), true);
@@ -387,7 +377,7 @@ describe('raft log', () => {
   });
 
   test('reconcile raises the commit index and rejects a state that does not match the log', async context => {
-    const log = openLog(await temporaryDirectory(context));
+    const log = openLog(temporaryDirectory(context));
     log.append(entries(1, 10, 2), hardState(2, 3), true);
     log.reconcile(7, 2);
     assert.equal(log.initialState().hardState.commit, 7);
@@ -399,7 +389,7 @@ describe('raft log', () => {
   });
 
   test('installSnapshot atomically empties the log and switches to the new state', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     let log = openLog(directory);
     log.append(entries(1, 2000, 1, 20), hardState(1, 100), true);
     moveAll(log);
@@ -423,7 +413,7 @@ describe('raft log', () => {
   });
 
   test('a directory of another cluster, member or format is rejected with a specific error', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const log = openLog(directory);
     log.append(entries(1, 3, 1), hardState(1, 0), true);
     await log.close();
@@ -438,7 +428,7 @@ describe('raft log', () => {
   });
 
   test('a directory without its log or one of its WAL files is rejected', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const log = openLog(directory);
     log.append(entries(1, 3, 1), hardState(1, 0), true);
     await log.close();
@@ -451,7 +441,7 @@ describe('raft log', () => {
   });
 
   test('a flipped bit in an entry that LMDB holds is detected when it is read', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const log = openLog(directory);
     log.append([{ ...entry(1, 1), data: Buffer.from('a needle in the haystack') }], hardState(1, 0), true);
     await log.close();
@@ -465,7 +455,7 @@ describe('raft log', () => {
   });
 
   test('after a failed write the log rejects all further writes', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     let failing = false;
     const disk = watchedDisk(lmdbDisk, what => {
       if (failing && what === 'files') throw new Error('EIO: i/o error, fdatasync');
@@ -485,7 +475,7 @@ describe('raft log', () => {
   });
 
   test('a full log rejects entries before an append would fail, but accepts elections', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     // A full map behaves like a full disk.
     const full = openLog(directory, { mapSizeBytes: (4 << 20) + (200 << 10) });
     let last = 0;
@@ -517,7 +507,7 @@ describe('raft log', () => {
   });
 
   test('a record that a failed sync left in the page cache is rewritten before the next record', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const files = new SimulatedFiles();
     const disk = { ...lmdbDisk, files };
     let log = openLog(directory, { disk });

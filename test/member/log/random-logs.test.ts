@@ -13,10 +13,11 @@ import { Prng } from '../../../src/base/prng.js';
 import { RaftLog } from '../../../src/member/log/raft-log.js';
 import type { Entry, HardState } from '../../../src/member/raft/types.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { seeds } from '../../support/seeds.js';
 import { watchedDisk } from '../../support/watched-disk.js';
 import { SimulatedFiles } from './simulated-files.js';
-import { confStateOf, entries, STAMP, temporaryDirectory } from './support.js';
+import { confStateOf, entries, STAMP } from './support.js';
 
 const STEPS = 200;
 
@@ -36,7 +37,7 @@ class PowerCut extends Error {}
 
 test('every completed log write survives a power cut', async context => {
   for (const seed of seeds(3, 12)) {
-    const directory = path.join(await temporaryDirectory(context), `seed-${seed}`);
+    const directory = path.join(temporaryDirectory(context), `seed-${seed}`);
     await fs.mkdir(directory);
     runSeed(seed, directory);
   }

@@ -1,23 +1,10 @@
-/** Shared helpers of the storage tests: a temporary directory, a stamp, entries. */
-import * as fs from 'node:fs/promises';
-import * as os from 'node:os';
-import * as path from 'node:path';
-import type { TestContext } from 'node:test';
 import { RaftLog, type RaftLogOptions } from '../../../src/member/log/raft-log.js';
 import { type ConfState, type Entry, EntryType, type HardState } from '../../../src/member/raft/types.js';
 import { lmdbDisk } from '../../../src/member/store/lmdb-disk.js';
 import { FORMAT_VERSION, type Stamp } from '../../../src/member/store/stamp.js';
-import { removeDirectory } from '../../support/directory.js';
 
 export const STAMP: Stamp = { clusterId: 0xc1n, memberId: 0xa1n, formatVersion: FORMAT_VERSION };
 export const CONF_STATE: ConfState = confStateOf(0xa1n);
-
-/** Creates a directory that is removed after the test. */
-export async function temporaryDirectory(context: TestContext): Promise<string> {
-  const directory = await fs.mkdtemp(path.join(os.tmpdir(), 'kvorum-storage-'));
-  context.after(() => removeDirectory(directory));
-  return directory;
-}
 
 export function openLog(directory: string, options: Partial<RaftLogOptions> = {}): RaftLog {
   return RaftLog.open({ disk: lmdbDisk, directory, stamp: STAMP, walFileBytes: 256 << 10, ...options });

@@ -7,7 +7,8 @@ import type { RaftLog } from '../../../src/member/log/raft-log.js';
 import { readWalFile, WAL_RECORD_HEADER_BYTES, WAL_RECORDS_START } from '../../../src/member/log/wal-file.js';
 import { nodeFiles } from '../../../src/member/store/files.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
-import { CONF_STATE, confStateOf, entries, hardState, openLog, STAMP, temporaryDirectory } from './support.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { CONF_STATE, confStateOf, entries, hardState, openLog, STAMP } from './support.js';
 
 const TERM = 3;
 
@@ -20,7 +21,7 @@ async function crashAfter(
   t: TestContext,
   writeLast = (log: RaftLog) => log.append(entries(4, 4, TERM), undefined, true),
 ) {
-  const directory = await temporaryDirectory(t);
+  const directory = temporaryDirectory(t);
   const log = open(directory);
   log.bootstrap([], hardState(1, 0), CONF_STATE);
   log.append(entries(1, 3, TERM), hardState(TERM, 2), true);
@@ -52,7 +53,7 @@ test('a log is certain after a crash between two writes', async t => {
 });
 
 test('a log is certain after it has shrunk its files at close', async t => {
-  const directory = await temporaryDirectory(t);
+  const directory = temporaryDirectory(t);
   const log = open(directory);
   for (let index = 1; index <= 100; index += 1) {
     log.append(entries(index, index, TERM, 9_000), hardState(TERM, 0), true);

@@ -15,7 +15,7 @@ import { MemoryStateStore } from '../../support/memory-state-store.js';
 import { fewOrMany, seeds } from '../../support/seeds.js';
 
 const NO_VALUE = new Uint8Array(0);
-const ROUNDS = fewOrMany(15, 60);
+const ROUNDS = fewOrMany(6, 60);
 
 /** One run of a member's key space, with its leases and compactions. */
 class KeySpace {
@@ -186,7 +186,7 @@ test('an index snapshot is consistent while the index grows and shrinks during t
   }
 });
 
-for (const seed of seeds(1, 8)) {
+for (const seed of seeds(1, 4)) {
   test(`an index restored from a snapshot equals one rebuilt from records, seed ${seed}`, () => {
     const loop = new CrashLoop(seed, seed % 2 === 0 ? 60 : 1_800);
     for (let step = 0; step < 6_000; step += 1) loop.step();

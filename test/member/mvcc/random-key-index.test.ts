@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
 import { KeyIndex, type RangeEnd } from '../../../src/member/mvcc/key-index.js';
-import { fewOrMany } from '../../support/seeds.js';
+import { fewOrMany, seeds } from '../../support/seeds.js';
 
 interface ModelRevision {
   readonly main: number;
@@ -120,7 +120,7 @@ test('keys that are inserted in order fill their leaves, also before a greater k
 });
 
 test('runs of ascending keys that cross other keys, and removals between them, keep the order', () => {
-  for (let seed = 1; seed <= fewOrMany(5, 50); seed += 1) {
+  for (const seed of seeds(2, 50)) {
     const prng = new Prng(seed);
     const index = new KeyIndex();
     const model = new Set<string>();

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { seeds } from '../../support/seeds.js';
 import { Simulation } from './support/simulation.js';
 
-const SEEDS = seeds(50, 600);
+const SEEDS = seeds(20, 600);
 
 test(`${SEEDS.length} random clusters keep the Raft invariants under faults and recover`, () => {
   const total = { applied: 0, readsConfirmed: 0, snapshotsInstalled: 0, confChanges: 0 };

@@ -13,7 +13,8 @@ import { StateStore } from '../../../src/member/store/state-store.js';
 import { RECORD_KEY_BYTES, writeRecordKey } from '../../../src/member/store/tables.js';
 import { checkTableKeys } from '../../../src/member/table-keys.js';
 import { StateExporter } from '../../../src/member/transfer/exporter.js';
-import { openLog, STAMP, temporaryDirectory } from '../log/support.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { openLog, STAMP } from '../log/support.js';
 
 const OPTIONS = { disk, stamp: STAMP, mapSizeBytes: 1 << 28 };
 const CORRUPT = { kind: 'corrupt', message: /state-1.data\.mdb is damaged/ };
@@ -26,7 +27,7 @@ function recordKey(main: number): Uint8Array {
 
 /** Opens a state with revisions 2 to 4, after the lowest bit of the byte at `offset` in `needle` was flipped. */
 async function openDamaged(t: TestContext, needle: Uint8Array, offset: number) {
-  const directory = await temporaryDirectory(t);
+  const directory = temporaryDirectory(t);
   const options = { ...OPTIONS, directory: stateDirectory(directory, 1) };
   const written = StateStore.open(options);
   const mvcc = new Mvcc(written);
@@ -79,7 +80,7 @@ test('a record that the index lists and the file lacks is reported as damage', a
 });
 
 test('a state that must exist is not created again when its file is empty or missing', async t => {
-  const directory = stateDirectory(await temporaryDirectory(t), 1);
+  const directory = stateDirectory(temporaryDirectory(t), 1);
   await StateStore.open({ ...OPTIONS, directory }).close();
   const open = () => StateStore.open({ ...OPTIONS, directory, mustExist: true });
   writeFileSync(dataFileIn(directory), '');
@@ -90,7 +91,7 @@ test('a state that must exist is not created again when its file is empty or mis
 });
 
 test('a log that references a missing state does not remove the state that exists', async t => {
-  const directory = await temporaryDirectory(t);
+  const directory = temporaryDirectory(t);
   await openLog(directory).close();
   mkdirSync(stateDirectory(directory, 2));
   assert.throws(() => openLog(directory), { kind: 'inconsistent' });

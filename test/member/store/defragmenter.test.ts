@@ -7,73 +7,17 @@ import * as fs from 'node:fs/promises';
 import * as path from 'node:path';
 import { describe, test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
-import { Defragmenter, type DefragmenterOptions } from '../../../src/member/store/defragmenter.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
 import { mapSizeFor } from '../../../src/member/store/sizes.js';
 import { stateDirectory } from '../../../src/member/store/state-directory.js';
-import { StateStore, type Table } from '../../../src/member/store/state-store.js';
 import { StorageError } from '../../../src/member/store/storage-error.js';
-import { needsPosix } from '../../support/platform.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { watchedDisk } from '../../support/watched-disk.js';
-import { entries, hardState, openLog, STAMP, temporaryDirectory } from '../log/support.js';
-
-const MAP_SIZE_BYTES = 1 << 30;
-const TABLES: readonly Table[] = ['meta', 'lease', 'alarm', 'members'];
-
-function openStore(directory: string, generation = 1): StateStore {
-  return StateStore.open({
-    disk: lmdbDiskUnsynced,
-    directory: stateDirectory(directory, generation),
-    stamp: STAMP,
-    mapSizeBytes: MAP_SIZE_BYTES,
-  });
-}
-
-function createDefragmenter(store: StateStore, directory: string, options: Partial<DefragmenterOptions> = {}) {
-  const generation = 2;
-  return new Defragmenter(store, {
-    disk: lmdbDiskUnsynced,
-    directory,
-    generation,
-    stamp: STAMP,
-    mapSizeBytes: MAP_SIZE_BYTES,
-    ...options,
-  });
-}
-
-function contentOf(store: StateStore): unknown {
-  const records: string[] = [];
-  store.scanRecords({ main: 0, sub: 0 }, (main, sub, tombstone, value) => {
-    records.push(`${main}_${sub}_${tombstone}_${Buffer.from(value).toString('base64')}`);
-    return true;
-  });
-  const tables = TABLES.map(table =>
-    store.list(table).map(pair => pair.map(part => Buffer.from(part).toString('hex'))),
-  );
-  return { records, tables, applied: [store.appliedIndex, store.appliedTerm] };
-}
-
-/** Creates a store with a few megabytes of records and deletes four in five, which leaves pages nearly empty. */
-function createFragmentedStore(directory: string, records: number, valueBytes = 400): StateStore {
-  const store = openStore(directory);
-  for (let main = 1; main <= records; main += 1) {
-    store.putRecord(main, 0, main % 9 === 0, new Uint8Array(valueBytes).fill(main));
-    store.setApplied(main, 1);
-    if (main % 500 === 0) store.commit();
-  }
-  for (let at = 0; at < 300; at += 1) store.put('lease', Buffer.from(`lease ${at}`), new Uint8Array(at));
-  store.put('meta', new Uint8Array(3_000).fill(7), new Uint8Array([1]));
-  store.commit();
-  for (let main = 1; main <= records; main += 1) {
-    if (main % 5 !== 0) store.deleteRecord(main, 0, main % 9 === 0);
-  }
-  store.commit();
-  return store;
-}
+import { contentOf, createDefragmenter, createFragmentedStore, openStore } from './defragmenter-support.js';
 
 describe('defragmentation', () => {
   test('keeps a small page size, because the values may need more space in large pages', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const store = createFragmentedStore(directory, 500, 17_000);
     const inUseBefore = store.sizeInUseBytes();
     const defragmenter = createDefragmenter(store, directory, { mapSizeBytes: mapSizeFor(2 ** 31) });
@@ -84,7 +28,7 @@ describe('defragmentation', () => {
   });
 
   test('preserves the content and shrinks the file', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const store = createFragmentedStore(directory, 20_000);
     const before = contentOf(store);
     const [sizeBefore, inUseBefore] = [store.sizeBytes(), store.sizeInUseBytes()];
@@ -112,7 +56,7 @@ describe('defragmentation', () => {
 
   for (const seed of [1, 2, 3, 4]) {
     test(`includes concurrent writes, deletions and compactions (${seed})`, async context => {
-      const directory = await temporaryDirectory(context);
+      const directory = temporaryDirectory(context);
       const prng = new Prng(seed);
       const store = createFragmentedStore(directory, 8_000);
       const kept = Array.from({ length: 1_600 }, (_, at) => (at + 1) * 5);
@@ -150,39 +94,8 @@ describe('defragmentation', () => {
     });
   }
 
-  test(
-    'R3: a crash at any step leaves the old state or the new one, intact (etcd #14685)',
-    needsPosix('removes a file that is open'),
-    async context => {
-      const base = await temporaryDirectory(context);
-      let switched = 0;
-      let steps = 0;
-      for (let step = 0; ; step += 1) {
-        const directory = path.join(base, `step-${step}`);
-        const log = openLog(directory);
-        log.append(entries(1, 4_000, 1), hardState(1, 4_000), true);
-        const store = createFragmentedStore(directory, 4_000, 3_000);
-        const expected = contentOf(store);
-        const crashed = crashAt(step, directory, log, store);
-        await Promise.all([log.abandon(), store.close()]);
-        const logAgain = openLog(directory);
-        const storeAgain = openStore(directory, logAgain.stateGeneration);
-        const left = (await fs.readdir(directory)).filter(name => name.startsWith('state-'));
-        assert.deepEqual(left, [`state-${logAgain.stateGeneration}`], `step ${step}`);
-        assert.deepEqual(contentOf(storeAgain), expected, `step ${step}`);
-        logAgain.reconcile(storeAgain.appliedIndex, storeAgain.appliedTerm);
-        if (logAgain.stateGeneration === 2) switched += 1;
-        await Promise.all([logAgain.close(), storeAgain.close()]);
-        steps = step;
-        if (!crashed) break;
-      }
-      assert.ok(steps > 6, `${steps} steps`);
-      assert.equal(switched, 2, 'one crash after the switch, and one complete run');
-    },
-  );
-
   test('a disk error leaves the store unchanged', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const store = createFragmentedStore(directory, 4_000);
     const before = contentOf(store);
     const disk = watchedDisk(lmdbDiskUnsynced, () => {
@@ -201,7 +114,7 @@ describe('defragmentation', () => {
   });
 
   test('a view of the previous file stays valid, and the file is closed after it', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const store = createFragmentedStore(directory, 4_000);
     const view = store.holdView();
     const defragmenter = createDefragmenter(store, directory);
@@ -223,32 +136,3 @@ describe('defragmentation', () => {
     await store.close();
   });
 });
-
-class Crash extends Error {}
-
-/** Runs a defragmentation and crashes it at step number `step`. Returns false if it finished before that. */
-function crashAt(step: number, directory: string, log: ReturnType<typeof openLog>, store: StateStore): boolean {
-  let left = step;
-  const point = (): void => {
-    left -= 1;
-    if (left < 0) throw new Crash();
-  };
-  let environment: { close(): Promise<void> } | undefined;
-  try {
-    const defragmenter = createDefragmenter(store, directory, { disk: watchedDisk(lmdbDiskUnsynced, point) });
-    point();
-    while (defragmenter.step()) point();
-    const finished = defragmenter.finish();
-    environment = finished;
-    point();
-    log.switchState(2);
-    point();
-    environment = store.adopt(finished);
-  } catch (error) {
-    if (!(error instanceof Crash || (error instanceof StorageError && error.cause instanceof Crash))) throw error;
-    void environment?.close();
-    return true;
-  }
-  void environment.close();
-  return false;
-}

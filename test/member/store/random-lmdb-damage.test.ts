@@ -2,25 +2,25 @@
  * The validation of LMDB files against real LMDB: it accepts every intact file, and no damage gets past it unnoticed.
  */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { Prng } from '../../../src/base/prng.js';
 import { dataFileIn, type View } from '../../../src/member/store/disk.js';
 import { checkLmdbFile } from '../../../src/member/store/lmdb-check.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
+import { runCommand } from '../../support/command.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { fewOrMany, seeds } from '../../support/seeds.js';
-import { temporaryDirectory } from '../log/support.js';
 
 const CHILD = fileURLToPath(new URL('damage-child.js', import.meta.url));
 
 for (const seed of seeds(1, 3)) {
   for (const kind of ['state', 'log']) {
     test(`a damaged ${kind} file is rejected or read correctly, without a signal (SEEDS=${seed})`, async t => {
-      const args = [CHILD, await temporaryDirectory(t), kind, String(seed), String(fewOrMany(120, 600))];
-      const { status, signal, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+      const args = [CHILD, temporaryDirectory(t), kind, String(seed), String(fewOrMany(40, 600))];
+      const { code, signal, stdout, stderr } = await runCommand(process.execPath, args);
       const lastLine = stdout.trimEnd().split('\n').at(-1) ?? '';
-      assert.deepEqual({ status, signal, stderr }, { status: 0, signal: null, stderr: '' }, `${lastLine}\n${stderr}`);
+      assert.deepEqual({ code, signal, stderr }, { code: 0, signal: null, stderr: '' }, `${lastLine}\n${stderr}`);
       const { rejectedAtOpen, harmless } = JSON.parse(lastLine);
       assert.ok(rejectedAtOpen > 0 && harmless > 0, lastLine);
     });
@@ -30,7 +30,7 @@ for (const seed of seeds(1, 3)) {
 for (const seed of seeds(1, 8)) {
   test(`an intact file passes after every commit of random puts, removals and views (SEEDS=${seed})`, async t => {
     const prng = new Prng(seed);
-    const directory = await temporaryDirectory(t);
+    const directory = temporaryDirectory(t);
     const pageBytes = seed % 2 === 0 ? 16_384 : 4096;
     const open = () => lmdbDiskUnsynced.open({ what: 'state', directory, mapSizeBytes: 2 ** 32, pageBytes });
     let environment = open();
@@ -39,7 +39,7 @@ for (const seed of seeds(1, 8)) {
     const value = new Uint8Array(5 * pageBytes);
     const randomValue = () => value.subarray(0, prng.nextBelow([60, 600, pageBytes, value.length][prng.nextBelow(4)]!));
     let appended = 0;
-    for (let commit = 0; commit < fewOrMany(60, 150); commit += 1) {
+    for (let commit = 0; commit < fewOrMany(30, 150); commit += 1) {
       const removals =
         prng.nextBelow(8) === 0 ? prng.nextBelow(keys.length + 1) : Math.min(keys.length, prng.nextBelow(20));
       environment.commit(0, writer => {

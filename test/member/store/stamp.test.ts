@@ -5,10 +5,11 @@ import { test } from 'node:test';
 import { nodeFiles } from '../../../src/member/store/files.js';
 import { checkStamp, encodeStamp, inspectStamp, STAMP_FILE } from '../../../src/member/store/stamp.js';
 import { StorageError } from '../../../src/member/store/storage-error.js';
-import { STAMP, temporaryDirectory } from '../log/support.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { STAMP } from '../log/support.js';
 
 test('a stamp is read without opening anything; a damaged one is reported', async context => {
-  const directory = await temporaryDirectory(context);
+  const directory = temporaryDirectory(context);
   const file = path.join(directory, STAMP_FILE);
   assert.equal(inspectStamp(nodeFiles, directory), undefined);
   assert.equal(inspectStamp(nodeFiles, path.join(directory, 'nowhere')), undefined);

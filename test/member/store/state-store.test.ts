@@ -9,8 +9,9 @@ import { lmdbDisk, lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.
 import { mapSizeFor } from '../../../src/member/store/sizes.js';
 import { StateStore, type StateStoreOptions, type Table } from '../../../src/member/store/state-store.js';
 import { StorageError, type StorageErrorKind } from '../../../src/member/store/storage-error.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { watchedDisk } from '../../support/watched-disk.js';
-import { STAMP, temporaryDirectory } from '../log/support.js';
+import { STAMP } from '../log/support.js';
 
 const MAP_SIZE_BYTES = 1 << 30;
 
@@ -61,7 +62,7 @@ function smallDisk(context: TestContext): { freeBytes: number } {
 
 describe('state store', () => {
   test('records are read from the buffer, from LMDB and from both, in order', async context => {
-    const store = openStore(await temporaryDirectory(context));
+    const store = openStore(temporaryDirectory(context));
     store.putRecord(2, 0, false, bytes('a'));
     store.putRecord(2, 1, true, bytes('gone'));
     store.putRecord(2, 2, false, bytes('b'));
@@ -91,7 +92,7 @@ describe('state store', () => {
   });
 
   test('revisions ascend, even across a reopen', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     let store = openStore(directory);
     store.putRecord(5, 1, false, bytes('x'));
     assert.throws(() => store.putRecord(5, 1, false, bytes('y')), AssertionError);
@@ -106,7 +107,7 @@ describe('state store', () => {
   });
 
   test('deleted records are gone from reads at once, buffered or committed', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     let store = openStore(directory);
     for (let main = 2; main < 8; main += 1) store.putRecord(main, 0, main === 4, bytes(`v${main}`));
     store.setApplied(1, 1);
@@ -133,7 +134,7 @@ describe('state store', () => {
   });
 
   test('small tables support empty, binary and very long keys, and list merges them in order', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     let store = openStore(directory);
     const long = 'k'.repeat(5000);
     store.put('meta', bytes(''), bytes('empty key'));
@@ -164,7 +165,7 @@ describe('state store', () => {
   });
 
   test('uncommitted changes are lost on close, and the applied index reflects that', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     let store = openStore(directory);
     const apply = (index: number) => {
       store.putRecord(index + 1, 0, false, bytes(`entry ${index}`));
@@ -188,7 +189,7 @@ describe('state store', () => {
   });
 
   test('an entry without effects still moves the applied index', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     let store = openStore(directory);
     store.setApplied(7, 3);
     assert.equal(store.commitIfDue(0), false);
@@ -202,7 +203,7 @@ describe('state store', () => {
   });
 
   test('a large buffer makes a commit due immediately', async context => {
-    const store = openStore(await temporaryDirectory(context));
+    const store = openStore(temporaryDirectory(context));
     store.putRecord(2, 0, false, new Uint8Array(4 << 20));
     store.setApplied(1, 1);
     assert.ok(store.pendingBytes > 4 << 20);
@@ -212,7 +213,7 @@ describe('state store', () => {
   });
 
   test("one commit holds 128 values of 1.5 MiB and a value larger than lmdb-js's shared buffer", async context => {
-    const store = openStore(await temporaryDirectory(context), { disk: lmdbDiskUnsynced });
+    const store = openStore(temporaryDirectory(context), { disk: lmdbDiskUnsynced });
     const value = new Uint8Array(1.5 * 2 ** 20);
     for (let sub = 0; sub < 128; sub += 1) store.putRecord(2, sub, false, value.fill(sub, 0, 9));
     const giant = new Uint8Array(20 << 20).fill(9);
@@ -230,7 +231,7 @@ describe('state store', () => {
   });
 
   test('a flipped bit in a stored value is detected by every read', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const store = openStore(directory);
     store.putRecord(2, 0, false, bytes('a needle in the haystack'));
     store.put('meta', bytes('k'), bytes('another needle'));
@@ -250,7 +251,7 @@ describe('state store', () => {
   });
 
   test('a commit that exceeds the map is rejected before any write, and the store stays usable', async context => {
-    const store = openStore(await temporaryDirectory(context), { mapSizeBytes: 64 << 20 });
+    const store = openStore(temporaryDirectory(context), { mapSizeBytes: 64 << 20 });
     store.putRecord(2, 0, false, new Uint8Array(40 << 20));
     store.setApplied(1, 1);
     assert.throws(() => store.commit(), fails('mapFull', /do not fit/));
@@ -265,7 +266,7 @@ describe('state store', () => {
   });
 
   test('with a full map, changes wait, writes are rejected, and a restart enlarges the map', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const options = { mapSizeBytes: 32 << 20, disk: lmdbDiskUnsynced };
     let store = openStore(directory, options);
     const value = new Uint8Array(1 << 20).fill(7);
@@ -292,7 +293,7 @@ describe('state store', () => {
   });
 
   test('with a full disk, changes stay buffered and are committed once space is available', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const store = openStore(directory, { disk: lmdbDiskUnsynced });
     const disk = smallDisk(context);
     store.putRecord(2, 0, false, bytes('a'));
@@ -327,7 +328,7 @@ describe('state store', () => {
   });
 
   test('a failed commit is fatal', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     let failing = false;
     const disk = watchedDisk(lmdbDisk, () => {
       if (failing) throw new Error('ENOSPC: no space left on device');
@@ -351,7 +352,7 @@ describe('state store', () => {
   });
 
   test('sizes grow with content; deleted content is no longer in use', async context => {
-    const store = openStore(await temporaryDirectory(context));
+    const store = openStore(temporaryDirectory(context));
     const empty = store.sizeInUseBytes();
     for (let main = 2; main < 2000; main += 1) store.putRecord(main, 0, false, new Uint8Array(500));
     store.setApplied(1, 1);
@@ -368,7 +369,7 @@ describe('state store', () => {
   });
 
   test('a state of another member, or one without a stamp, is rejected', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const store = openStore(directory);
     await store.close();
     assert.throws(() => openStore(directory, { stamp: { ...STAMP, memberId: 7n } }), fails('otherMember'));
@@ -378,7 +379,7 @@ describe('state store', () => {
 
   test('an unknown table is rejected instead of being ignored silently', async context => {
     for (const key of [0x00, 0x0f, 0x1a, 0x7f, 0x81]) {
-      const directory = await temporaryDirectory(context);
+      const directory = temporaryDirectory(context);
       await openStore(directory).close();
       const options = { what: 'state', directory, mapSizeBytes: MAP_SIZE_BYTES } as const;
       const environment = lmdbDisk.open(options);
@@ -391,7 +392,7 @@ describe('state store', () => {
   test('an environment whose creation was interrupted by a power cut is recreated', async context => {
     const contents = [Buffer.alloc(0), Buffer.alloc(8192), Buffer.alloc(11_776), Buffer.alloc(300)];
     for (const content of contents) {
-      const directory = await temporaryDirectory(context);
+      const directory = temporaryDirectory(context);
       await fs.writeFile(path.join(directory, 'data.mdb'), content);
       const store = openStore(directory);
       store.putRecord(2, 0, false, bytes('a'));
@@ -408,7 +409,7 @@ describe('state store', () => {
 test('a new state has large pages unless its quota is small, and keeps its pages under another quota', async context => {
   const value = new Uint8Array(4_200).fill(7);
   const sizeAfter = async (quotas: readonly number[]): Promise<number> => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     let [main, sizeBytes] = [0, 0];
     for (const quota of quotas) {
       const store = openStore(directory, { mapSizeBytes: mapSizeFor(quota) });

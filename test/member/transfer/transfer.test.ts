@@ -11,7 +11,8 @@ import { FRAME_BYTES_MAX, StateExporter } from '../../../src/member/transfer/exp
 import { StateImporter } from '../../../src/member/transfer/importer.js';
 import { SnapshotReceiver } from '../../../src/member/transfer/snapshots.js';
 import { MetricCells } from '../../../src/transport/metric-cells.js';
-import { confStateOf, entries, hardState, openLog, STAMP, temporaryDirectory } from '../log/support.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { confStateOf, entries, hardState, openLog, STAMP } from '../log/support.js';
 
 const MAP_SIZE_BYTES = 1 << 30;
 const RECEIVER = { ...STAMP, memberId: 0xb2n };
@@ -64,7 +65,7 @@ function contentOf(store: StateStore): unknown {
 
 describe('state transfer', () => {
   test('a partial state is removed when its sender stops sending', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const sender = createFilledStore(path.join(directory, 'sender'));
     context.after(() => sender.close());
     const receiver = new SnapshotReceiver(() => createImporter(directory, 2), new MetricCells());
@@ -77,7 +78,7 @@ describe('state transfer', () => {
   });
 
   test('the receiver gets the state as of the start of the transfer, with its own stamp', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const sender = createFilledStore(path.join(directory, 'sender'));
     const before = contentOf(sender);
     const exporter = StateExporter.start(sender);
@@ -106,7 +107,7 @@ describe('state transfer', () => {
   });
 
   test('an empty state can be transferred', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const sender = openStore(path.join(directory, 'sender'));
     const importer = createImporter(directory, 3);
     for (const frame of framesOf(sender)) importer.write(frame);
@@ -115,7 +116,7 @@ describe('state transfer', () => {
   });
 
   test('a lost, repeated, damaged or missing frame is detected', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const sender = createFilledStore(path.join(directory, 'sender'));
     const frames = framesOf(sender);
     await sender.close();
@@ -156,7 +157,7 @@ describe('state transfer', () => {
   });
 
   test('a crash at any step leaves the old state with the old log or the new with the new', async context => {
-    const base = await temporaryDirectory(context);
+    const base = temporaryDirectory(context);
     const sender = createFilledStore(path.join(base, 'sender'));
     const frames = framesOf(sender);
     await sender.close();
@@ -180,7 +181,7 @@ describe('state transfer', () => {
   });
 
   test('an import replaces a leftover directory of the same generation', async context => {
-    const directory = await temporaryDirectory(context);
+    const directory = temporaryDirectory(context);
     const sender = createFilledStore(path.join(directory, 'sender'));
     const frames = framesOf(sender);
     const first = createImporter(directory, 2);

@@ -16,8 +16,8 @@ import { EnvelopeKind, FLAG_END } from '../../../src/transport/envelope.js';
 import { encodeInternalRequest, InternalField } from '../../../src/wire/internal.js';
 import { Method } from '../../../src/wire/methods.js';
 import { ProtoWriter } from '../../../src/wire/proto.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { seeds } from '../../support/seeds.js';
-import { temporaryDirectory } from '../log/support.js';
 import {
   appliedTuple,
   encodeMessage,
@@ -173,9 +173,9 @@ function act(subject: MemberWithRemotePeers, random: Generator): void {
 
 test('a member survives any records of remote peers, and opens its files afterwards', async t => {
   let [rejections, appended] = [0, 0];
-  for (const seed of seeds(5, 60)) {
+  for (const seed of seeds(2, 60)) {
     const random = new Generator(seed);
-    const directory = await temporaryDirectory(t);
+    const directory = temporaryDirectory(t);
     try {
       const subject = new MemberWithRemotePeers(directory);
       for (let step = 0; step < STEPS; step++) {
@@ -195,7 +195,7 @@ test('a member survives any records of remote peers, and opens its files afterwa
 });
 
 test('decodeMessage either asserts on damaged bytes or returns a message that round-trips', () => {
-  for (const seed of seeds(1_000, 20_000)) {
+  for (const seed of seeds(300, 20_000)) {
     const random = new Generator(seed);
     const snapshot = random.below(4) === 0 ? { index: 9, term: 2, confState: VOTERS } : undefined;
     const bytes = random.damage(random.damage(encodeMessage({ ...random.message(2n, 5, 9, 4), snapshot }), 1), 2);

@@ -8,7 +8,7 @@ import { encodeSmallValue, smallKey } from '../../../src/member/store/tables.js'
 import { EnvelopeKind, FLAG_END } from '../../../src/transport/envelope.js';
 import { encodeInternalRequest, InternalField } from '../../../src/wire/internal.js';
 import { Method } from '../../../src/wire/methods.js';
-import { temporaryDirectory } from '../log/support.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { appliedTuple, MemberWithRemotePeers, message, type Tuple, transferChunks, VOTERS } from './support.js';
 
 const { App, AppResp, Heartbeat, HeartbeatResp, Prop, ReadIndex, Snap, Vote } = MessageType;
@@ -33,7 +33,7 @@ function append(entries: readonly Partial<Entry>[], fields: Partial<Message> = {
 
 /** Returns a follower of member 2 in term 2. */
 async function openFollower(t: TestContext): Promise<MemberWithRemotePeers> {
-  const subject = new MemberWithRemotePeers(await temporaryDirectory(t));
+  const subject = new MemberWithRemotePeers(temporaryDirectory(t));
   t.after(() => subject.close());
   assert.deepEqual(subject.step(append([])), []);
   return subject;

@@ -10,7 +10,7 @@ import { seeds } from '../../support/seeds.js';
 import { bytesOf, FROM_KEY, WatchFixture } from './support.js';
 import { WatchModel } from './watch-model.js';
 
-const SEEDS = seeds(30, 300);
+const SEEDS = seeds(15, 300);
 const OPERATIONS = 250;
 const STREAMS = [1, 2, 3, 4];
 const KEYS = ['a', 'b', 'ba', 'c', 'd', 'e\xff'];

@@ -1,12 +1,11 @@
 /** What differs on macOS, tested in its imitation (like-macos.c). */
 import assert from 'node:assert/strict';
-import { execFile, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { promisify } from 'node:util';
-import { temporaryDirectory } from '../../member/log/support.js';
-import { missingPeer } from '../../support/peers.js';
+import { runCommand } from '../../support/command.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { missingPeer, requirePeer } from '../../support/peers.js';
 import { needsLinux } from '../../support/platform.js';
 import { buildImitation, NODE_HEADERS } from './build.js';
 
@@ -17,24 +16,25 @@ const KEYS_MAX = 4;
 /** Defines a test whose `run` executes scenarios in one directory. A scenario must log no error. */
 function testInImitation(title: string, body: (run: Run) => Promise<void>): void {
   test(title, needsLinux('preloads a library'), async (t: TestContext) => {
-    if (spawnSync('g++', ['--version']).status !== 0) return missingPeer(t, 'g++');
+    if (requirePeer(t, 'g++') === undefined) return;
     if (!existsSync(NODE_HEADERS)) return missingPeer(t, "Node's headers");
-    const directory = join(await temporaryDirectory(t), 'data');
+    const directory = join(temporaryDirectory(t), 'data');
     t.after(removeOwnSets);
     await body(async (scenario, settings) => {
-      const env = { ...process.env, ...buildImitation(), ...settings };
+      const env = { ...buildImitation(), ...settings };
       const args = [join(import.meta.dirname, 'scenarios.js'), scenario, directory];
-      const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { env });
-      assert.equal(stderr, '');
+      const { code, signal, stdout, stderr } = await runCommand(process.execPath, args, { env });
+      if (signal !== null) throw Object.assign(new Error(`${scenario} was killed: ${stderr}`), { signal });
+      assert.deepEqual({ code, stderr }, { code: 0, stderr: '' });
       if (stdout !== '') t.diagnostic(stdout.trim());
     });
   });
 }
 
 /** Removes the sets with the keys that LIKE_MACOS_KEYS gives to this process's children. */
-function removeOwnSets(): void {
+async function removeOwnSets(): Promise<void> {
   const first = (0x4d << 24) | ((process.pid & 0xffff) << 8);
-  spawnSync('ipcrm', Array.from({ length: KEYS_MAX }, (_, at) => ['-S', `${first + at}`]).flat());
+  await runCommand('ipcrm', Array.from({ length: KEYS_MAX }, (_, at) => ['-S', `${first + at}`]).flat());
 }
 
 testInImitation('five clusters of one thread never ask for an eleventh semaphore', run =>

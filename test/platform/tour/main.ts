@@ -18,6 +18,8 @@ const settings = JSON.parse(readFileSync(join(PROJECT, SETTINGS_FILE), 'utf8')) 
 
 /** Long enough that only a hang reaches it. */
 const STEP_TIMEOUT_MS = 1_000 * (settings.stepTimeoutSeconds ?? 300);
+/** A wait may take half of that, and then fails with what it last saw (support/timeouts.ts). */
+const TIMEOUT_SCALE = String(STEP_TIMEOUT_MS / 2 / 60_000);
 /** Time that a step has to report its own timeout. */
 const KILL_DELAY_MS = 30_000;
 /** Maximum length of the output that is shown for a failed step. */
@@ -41,7 +43,7 @@ async function runStep(name: string): Promise<Outcome> {
   // Inside the project, so that the step's scripts can import kvorum.
   const cwd = mkdtempSync(join(PROJECT, 'step-'));
   const temporary = mkdtempSync(join(tmpdir(), 'step-'));
-  const env = { ...process.env, TMPDIR: temporary, TEMP: temporary, TMP: temporary };
+  const env = { ...process.env, TMPDIR: temporary, TEMP: temporary, TMP: temporary, TIMEOUT_SCALE };
   const startMs = performance.now();
   const step = startScript([SELF, name], { cwd, env });
   const timer = setTimeout(() => step.stop('SIGKILL'), STEP_TIMEOUT_MS + KILL_DELAY_MS);

@@ -4,6 +4,7 @@ import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
+import { eventually } from '../../support/wait.js';
 
 export const RUNTIME = (['bun', 'deno'] as const).find(name => name in process.versions) ?? 'node';
 
@@ -13,7 +14,6 @@ const TEST_ARGS = { node: ['--test'], bun: ['test', '--timeout=600000'], deno: [
   RUNTIME
 ];
 
-const POLL_INTERVAL_MS = 50;
 /** Time to wait for the end of a child's output after its exit. A grandchild may keep the pipes open. */
 const OUTPUT_TIMEOUT_MS = 5_000;
 
@@ -41,7 +41,10 @@ export class Child {
 
   /** Resolves to the first match in the output. Rejects if the process ends without one. */
   async waitForOutput(pattern: RegExp): Promise<RegExpExecArray> {
-    await until(() => this.#hasEnded || pattern.test(this.output));
+    await eventually(
+      () => this.output,
+      output => this.#hasEnded || pattern.test(output),
+    );
     return pattern.exec(this.output) ?? assert.fail(`ended without printing ${pattern}:\n${this.output}`);
   }
 
@@ -79,9 +82,4 @@ export async function runTestFile(source: string): Promise<void> {
 
 export function killChildren(): void {
   for (const child of children) child.kill('SIGKILL');
-}
-
-/** Waits until `condition` holds. The step's timeout ends the wait if it never does. */
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await delay(POLL_INTERVAL_MS);
 }

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect as connectSocket, createServer, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
+import { eventually } from '../../../support/wait.js';
 import { CONNECT_TIMEOUT_MS, post, withCluster } from '../kvorum.js';
-import { until } from '../processes.js';
 
 export const PROTOCOL_STEPS = {
   /** macOS and Windows would allow a second listener on 127.0.0.1. */
@@ -53,7 +53,10 @@ export const PROTOCOL_STEPS = {
         await Promise.all(Array.from({ length: 20 }, (_, at) => delay(at).then(() => client.put(`k${at}`, 'v'))));
       }
       await client.put('k', 'last');
-      await until(() => received.includes(btoa('last')));
+      await eventually(
+        () => received,
+        text => text.includes(btoa('last')),
+      );
       socket.destroy();
       assert.ok(!received.includes('}\n{'), 'two messages share a chunk');
     });

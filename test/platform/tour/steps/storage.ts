@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { eventually } from '../../../support/wait.js';
 import { get, kvorum, post, put, startServer, withCluster } from '../kvorum.js';
-import { startScript, until } from '../processes.js';
+import { startScript } from '../processes.js';
 
 export const STORAGE_STEPS = {
   async 'data-dir'() {
@@ -80,7 +81,7 @@ export const STORAGE_STEPS = {
     await (await startServer(['--ephemeral'])).server.stop('SIGKILL');
     const abandoned = listTemporaryData();
     const { server } = await startServer(['--ephemeral']);
-    await until(() => !listTemporaryData().some(name => abandoned.includes(name)));
+    await eventually(listTemporaryData, names => !names.some(name => abandoned.includes(name)));
     await server.stop();
   },
 };

@@ -12,10 +12,10 @@ import { StateStore } from '../../../src/member/store/state-store.js';
 import { InternalField } from '../../../src/wire/internal.js';
 import { encode } from '../../../src/wire/schema.js';
 import { CrashPoints } from '../../support/crash-points.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { fromKey, put, remove, run, txn } from '../../support/kv-requests.js';
 import { applyEntry, KvSubject } from '../../support/kv-subject.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
-import { temporaryDirectory } from '../log/support.js';
 
 /** Duration of one turn of a busy member. Every third turn commits. */
 const TURN_MS = 40;
@@ -73,7 +73,7 @@ function apply(store: StateStore, log: readonly Entry[]): KvSubject<StateStore> 
 }
 
 test('R1: a crash at any step of applying skips no entry and repeats none (etcd #13766, #13514, #12855)', async t => {
-  const root = await temporaryDirectory(t);
+  const root = temporaryDirectory(t);
   const twin = new KvSubject(new MemoryStateStore());
   propose(twin);
   const { log } = twin;

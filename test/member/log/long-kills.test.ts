@@ -1,31 +1,24 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import * as readline from 'node:readline';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { Prng } from '../../../src/base/prng.js';
+import { startCommand } from '../../support/command.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { fewOrMany } from '../../support/seeds.js';
-import { temporaryDirectory } from './support.js';
 
 const RUNS = fewOrMany(4, 20);
 const CHILD = fileURLToPath(new URL('kill-child.js', import.meta.url));
 
 test('acknowledged entries survive repeated kill -9', async context => {
-  const directory = await temporaryDirectory(context);
+  const directory = temporaryDirectory(context);
   const prng = new Prng(11);
   let acknowledged = 0;
   for (let run = 0; run < RUNS; run += 1) {
-    const child = spawn(process.execPath, [CHILD, directory], { stdio: ['ignore', 'pipe', 'pipe'] });
-    context.after(() => child.kill('SIGKILL'));
-    const exited = once(child, 'exit');
-    let stderr = '';
-    child.stderr.setEncoding('utf8').on('data', text => {
-      stderr += text;
-    });
+    const writer = startCommand(context, process.execPath, [CHILD, directory]);
     let reportsLeft = 1 + prng.nextBelow(200);
     let opened = false;
-    for await (const line of readline.createInterface({ input: child.stdout })) {
+    for await (const line of readline.createInterface({ input: writer.child.stdout })) {
       const index = Number(line.replace('open ', ''));
       if (!opened) {
         assert.ok(line.startsWith('open '), line);
@@ -34,11 +27,11 @@ test('acknowledged entries survive repeated kill -9', async context => {
       }
       acknowledged = index;
       reportsLeft -= 1;
-      if (reportsLeft === 0) child.kill('SIGKILL');
+      if (reportsLeft === 0) writer.kill('SIGKILL');
     }
-    await exited;
+    const { signal, stderr } = await writer.waitForExit();
     assert.ok(opened, `run ${run} did not open: ${stderr}`);
-    assert.equal(child.signalCode, 'SIGKILL', stderr);
+    assert.equal(signal, 'SIGKILL', stderr);
   }
   assert.ok(acknowledged > RUNS * 50, 'the runs were too short to be meaningful');
 });

@@ -9,6 +9,7 @@ import { KvSubject } from '../../support/kv-subject.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 import { decodeMessage, type Message } from '../../support/messages.js';
 import { generateProgram, methods } from '../../support/programs.js';
+import { seeds } from '../../support/seeds.js';
 
 type Subject = KvSubject<MemoryStateStore>;
 
@@ -56,7 +57,7 @@ function compareAll(subject: Subject, model: KvModel): void {
 }
 
 test('random histories hash as defined, before, during and after compactions and restarts', () => {
-  for (let seed = 1; seed <= 150; seed += 1) {
+  for (const seed of seeds(20, 150)) {
     const { model, requests } = writesOf(seed);
     const prng = new Prng(seed);
     const subject: Subject = new KvSubject(new MemoryStateStore());
@@ -74,7 +75,7 @@ test('random histories hash as defined, before, during and after compactions and
 });
 
 test('members with different restart and compaction timing have equal hashes at equal revisions', () => {
-  for (let seed = 1_000; seed < 1_100; seed += 1) {
+  for (const seed of seeds(15, 100)) {
     const { model, requests } = writesOf(seed);
     const prng = new Prng(seed);
     const lazy: Subject = new KvSubject(new MemoryStateStore());
