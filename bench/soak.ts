@@ -7,7 +7,8 @@
  * starts a member, or forks the cluster and closes the fork. Prints a row ten times, and one after the cluster is closed.
  *
  * Resident memory alone does not show a leak, because malloc keeps freed memory, and a ring becomes resident as it is
- * used. A leak shows in `heap` (of the main thread), `malloc used`, or one of the counts.
+ * used. A leak shows in `heap` (of the main thread), `malloc used`, or one of the counts. Exits with code 1 if
+ * the process holds more after the cluster is closed than it did with the new cluster.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -21,6 +22,8 @@ const KEYS = 100;
 const VALUE = 'x'.repeat(1_000);
 /** Longer than the threads and rings of a closed cluster stay pooled. */
 const POOL_EXPIRY_MS = 12_000;
+/** The heap also grows by compiled code and caches. */
+const HEAP_GROWTH_BYTES_MAX = 16 * 2 ** 20;
 const COLUMNS = ['rounds', 'resident', 'heap', 'malloc used', 'malloc free', 'threads', 'descriptors', 'LMDB maps'];
 
 const { values } = parseArgs({
@@ -65,22 +68,25 @@ function printRow(cells: readonly (string | number)[]): void {
   console.log(cells.map(cell => String(cell).padStart(12)).join(''));
 }
 
-async function printResources(rounds: number | string): Promise<void> {
+/** Prints a row, and returns the figures that must not grow. */
+async function printResources(rounds: number | string) {
   const { rss, heapUsed } = await measureLiveMemory();
   const { uordblks, hblkhd, fordblks } = mallinfo();
   const sizes = [rss, heapUsed, uordblks + hblkhd, fordblks].map(bytes => `${(bytes / 2 ** 20).toFixed(1)} MiB`);
   const maps = readFileSync('/proc/self/maps', 'utf8').match(/\.mdb\b/g)?.length ?? 0;
-  printRow([rounds, ...sizes, readdirSync('/proc/self/task').length, readdirSync('/proc/self/fd').length, maps]);
+  const [threads, descriptors] = [readdirSync('/proc/self/task').length, readdirSync('/proc/self/fd').length];
+  printRow([rounds, ...sizes, threads, descriptors, maps]);
+  return { heap: heapUsed, malloc: uordblks + hblkhd, threads, descriptors, maps };
 }
 
+printRow(COLUMNS);
+const first = await printResources(0);
 try {
   const steps = values.steps.split(',').map(name => {
     const step = STEPS[name];
     if (step === undefined) throw new Error(`unknown step ${name}; use ${Object.keys(STEPS).join(', ')}`);
     return step;
   });
-  printRow(COLUMNS);
-  await printResources(0);
   const startedMs = performance.now();
   for (let row = 1, rounds = 0; row <= ROWS; row += 1) {
     while (performance.now() - startedMs < (Number(values.minutes) * 60_000 * row) / ROWS) {
@@ -97,4 +103,10 @@ try {
   await cluster.close();
 }
 await delay(POOL_EXPIRY_MS);
-await printResources('closed');
+const last = await printResources('closed');
+const limits = { ...first, heap: first.heap + HEAP_GROWTH_BYTES_MAX, maps: 0 };
+for (const [name, limit] of Object.entries(limits) as [keyof typeof limits, number][]) {
+  if (last[name] <= limit) continue;
+  console.error(`leak: ${name} is ${last[name]} after the cluster was closed; the limit is ${limit}`);
+  process.exitCode = 1;
+}

@@ -1,32 +1,35 @@
-# The default suite and the tour on each supported system and Node.js release. The tests that need real peers, such as
-# etcd, are skipped here; .ci/run runs those on Debian.
+# `npm test` and the tour on each supported system and Node.js release, and the soak once a week. .ci/run adds the tests
+# that need real peers, on Debian.
 name: test
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 3 * * 0"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
   node:
     name: Node.js ${{ matrix.node }} on ${{ matrix.os }}
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 60
+    timeout-minutes: 30
     strategy:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, ubuntu-24.04-arm, macos-latest, windows-latest]
         node: [20, 22, 24, 26]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version: ${{ matrix.node }}
           cache: npm
@@ -39,9 +42,6 @@ jobs:
       - run: npm run test:platform native
       - run: npm test
         if: ${{ !cancelled() }}
-        env:
-          # With CI set, a test whose peer is missing fails instead of being skipped.
-          CI: ""
 
   other-runtimes:
     name: ${{ matrix.runtime }} on ubuntu-latest
@@ -52,10 +52,30 @@ jobs:
       matrix:
         runtime: [bun, deno]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version: 24
           cache: npm
       - run: npm ci
       - run: npm run test:platform ${{ matrix.runtime }}
+
+  soak:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 210
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 20
+          cache: npm
+      - uses: mamba-org/setup-micromamba@v3
+      - run: npm ci
+      # Ubuntu lacks some of Debian's packages. The soak lists the tests that it skips.
+      - run: npm run peers
+        continue-on-error: true
+      - run: npm run soak -- --minutes 180
+        env:
+          # With CI set, a test whose peer is missing fails instead of being skipped.
+          CI: ""
